@@ -8,7 +8,10 @@ export interface MemberResponse {
   readonly problem: string | null;
 }
 
-/** A member that the first node cannot reach is queried directly, if it is an endpoint. @throws Failure */
+/**
+ * Sends `query` to one node, which fans it out. A member that this node cannot reach is then
+ * queried directly, if it is among the CLI's endpoints. @throws Failure
+ */
 export async function fromAllMembers<T extends MemberResponse>(
   cluster: Cluster,
   nodeIds: number[] | undefined,

@@ -60,8 +60,8 @@ export function recognize(type: object, isAlike: (value: unknown) => boolean): v
 }
 
 /**
- * Changes the error's outcome from `none` to `unknown`, because the call has already had an effect,
- * even if the request that failed had none.
+ * For an error that is thrown after an earlier part of the same operation took effect. Changes its
+ * outcome from `none` to `unknown`, even if the request that failed did nothing.
  */
 export function afterEffect<Thrown>(error: Thrown): Thrown {
   if (isError(error) && 'outcome' in error && error.outcome === 'none')
@@ -71,7 +71,10 @@ export function afterEffect<Thrown>(error: Thrown): Thrown {
 
 const NESTING_MAX = 32;
 
-/** The error itself, or the first of a `Promise.any` that got nothing but failures. */
+/**
+ * Returns `error` if it is a FailureError. For the AggregateError of a `Promise.any` in which all
+ * errors are FailureErrors, returns the first.
+ */
 export function failureIn(error: unknown, depth = 0): FailureError | undefined {
   if (error instanceof FailureError) return error;
   if (!isAggregateError(error) || depth === NESTING_MAX) return undefined;
@@ -90,8 +93,8 @@ export class FailureError extends DtmError {
 }
 
 /**
- * A service's failure, with the bytes that a workflow records for it. They match those of dtm's
- * other clients.
+ * A service's business failure, with the bytes that a workflow records as the step's result. dtm's
+ * other clients record the same bytes.
  */
 export class ServiceFailure extends FailureError {
   readonly recorded: Uint8Array;
@@ -113,15 +116,15 @@ export class OngoingError extends DtmError {
 }
 
 /**
- * The transaction's state forbids the request, or a waiting submit did not succeed. With the
- * outcome `unknown`, the transaction may still succeed (docs/protocol.md §5.4).
+ * The transaction's state forbids the request, or a submit with `wait_result` did not succeed. With
+ * the outcome `unknown`, the transaction may still succeed (docs/protocol.md §5.4).
  */
 export class RefusedError extends DtmError {
   override readonly name = 'RefusedError';
   readonly code = 'REFUSED';
   /** The coordinator's record afterwards. Undefined if it could not be queried, as over gRPC. */
   readonly transaction: TransactionRecord | undefined;
-  /** The step of a saga whose service refused. Undefined if none did. */
+  /** The saga step that its service rejected with a business failure. Undefined if none did. */
   readonly refusal: StepRefusal | undefined;
 
   constructor(
@@ -129,7 +132,8 @@ export class RefusedError extends DtmError {
     outcome: Outcome,
     more: { readonly transaction?: TransactionRecord; readonly cause?: unknown } = {},
   ) {
-    // A reason that is only the word FAILURE leaves a dangling colon. Details may follow the word.
+    // Strips dtm's result word FAILURE, which details in parentheses may follow, and the colon that
+    // this leaves dangling.
     super(
       message.replace(/(^|:?\s+)FAILURE(?=$| \()/, '').replace(/:\s*$/, ''),
       outcome,
@@ -246,7 +250,7 @@ export class NondeterminismError extends DtmError {
   }
 }
 
-/** Another run took over the workflow, or it has finished. This run takes no further step. */
+/** Another execution took over the workflow, or it has finished. This one takes no further step. */
 export class LeaseLostError extends DtmError {
   override readonly name = 'LeaseLostError';
   readonly code = 'LEASE_LOST';
@@ -266,7 +270,7 @@ export class UsageError extends DtmError {
   }
 }
 
-/** Strips the trailing result word (docs/protocol.md §5.12) for an error message. */
+/** Strips dtm's trailing FAILURE or ONGOING (docs/protocol.md §5.12) for an error message. */
 function withoutSuffix(text: string, word: string): string {
   const bare = word.trim();
   if (text === bare) return '';
@@ -287,7 +291,9 @@ export function messageOf(error: unknown): string {
   }
 }
 
-/** An incoming call is not signed as required. It is no refusal: the caller retries. */
+/**
+ * An incoming call is not signed as required. It is not a business failure, so the caller retries.
+ */
 export class SignatureError extends DtmError {
   override readonly name = 'SignatureError';
   readonly code = 'SIGNATURE_REJECTED';
@@ -317,9 +323,10 @@ const CLASSES: Readonly<Record<DtmErrorCode, object>> = {
 };
 
 /**
- * A process may load several copies and versions of this package, each with its own classes. The
- * fields tell which class it is. They alone prove nothing: a library's error may have them too, or
- * copy them from a response, and a refusal lets a workflow pay in another way.
+ * Returns the code of a DtmError from any copy of this package: a process may load several copies
+ * and versions, each with its own classes. The prototype chain is checked as well as the fields,
+ * because a library's error may have the same fields, or copy them from a response. If it passed
+ * for a business failure, a workflow might pay a second time in another way.
  */
 function codeOfAnyCopy(value: unknown): string | undefined {
   if (!isError(value)) return undefined;
@@ -332,8 +339,8 @@ function codeOfAnyCopy(value: unknown): string | undefined {
 }
 
 /**
- * Detects the class by the mark of `recognize`, which survives a minifier, or for older versions by
- * its name.
+ * Detects the class by the `Symbol.hasInstance` that `recognize` defines, which survives a
+ * minifier, or for older versions by its name.
  */
 function isDtmErrorClass(type: unknown): boolean {
   // Function.prototype, of any realm, has a Symbol.hasInstance too, but no `prototype`.
@@ -350,7 +357,7 @@ recognize(
   (value) => value instanceof FailureError && isUint8Array(Reflect.get(value, 'recorded')),
 );
 
-/** Reports an error that no caller gets. */
+/** Reports an error that cannot be thrown to any caller, as a process warning. */
 export function warn(error: unknown, doing: string): void {
   process.emitWarning(`${doing}: ${String(error)}`, 'DtmHiddenError');
 }

@@ -20,7 +20,7 @@ import type { VirtualTime } from './time.ts';
 import type { Work } from './work.ts';
 
 const IDENTITY = soleIdentity('test');
-/** Without jitter, every run takes the same course, and retries come at round times. */
+/** Without jitter, every test run takes the same course, and retries come at round times. */
 export const NO_JITTER = { next: (): number => 0.5 };
 
 const AT_ONCE = (): Promise<void> => Promise.resolve();
@@ -82,9 +82,9 @@ export class MemoryNode {
   }
 
   /**
-   * Rejects if the node crashes first. A route may pause in real time while it writes a long
-   * response, so it runs as an activity (work.ts), which holds virtual time except while it waits
-   * for the engine.
+   * Serves one request, and rejects if the node crashes first. A handler may yield in real time
+   * while it writes a long response. So it runs as a tracked activity (work.ts), during which
+   * virtual time stands still, except while it waits for the engine.
    */
   serve<T>(handle: (coordinator: Coordinator) => Promise<T>): Promise<T> {
     const incarnation = this.#incarnation;
@@ -180,6 +180,7 @@ export class MemoryNode {
     for (const reset of incarnation.connections) reset();
   }
 
+  /** `isExact`: virtual time treats the timers as events, and never jumps past one (time.ts). */
   #clockOf(incarnation: Incarnation, isExact: boolean): Clock {
     const time = this.#time;
     const whileAlive = (run: () => void) => (): void => {

@@ -13,7 +13,7 @@ type Job = ResponseOf<'GET /v1/jobs/{id}'>;
 const args = { id: text('id', 'Job id.') };
 const example = 'after-outage';
 const POLL_MS = 250;
-/** A watch survives an outage of this many times --timeout. */
+/** `watch` keeps polling through a cluster outage of up to this multiple of --timeout. */
 const OUTAGE_TIMEOUTS = 8;
 
 function countsText({ done, skipped, failed, total }: Job): string {

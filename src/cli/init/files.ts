@@ -1,4 +1,5 @@
-// Writes the files of a cluster's folder. Only their owner can read them.
+// Writes the files that the CLI generates for a cluster, as in `assent init`. Only their owner can
+// read them.
 
 import { randomBytes } from 'node:crypto';
 import {
@@ -60,9 +61,12 @@ async function createAbsent(path: string, files: Files): Promise<void> {
   }
 }
 
-/** The folder is not replaced: it may be a working directory, a mount point or a link. */
+/**
+ * Writes into an existing empty folder. Renaming another one over it is not an option: it may be a
+ * working directory, a mount point or a link.
+ */
 async function fillEmpty(path: string, files: Files, notEmpty: Failure): Promise<void> {
-  // The fixed name keeps a concurrent run out.
+  // The fixed name acts as a lock: the `mkdir` of a concurrent `assent init` fails.
   const part = join(path, 'unfinished');
   await mkdir(part, { mode: 0o700 });
   try {
@@ -117,7 +121,10 @@ export async function replaceInPlace(path: string, text: string): Promise<void> 
   }
 }
 
-/** Writes all files before it replaces the first, so that a full disk changes nothing. @throws Failure */
+/**
+ * Writes all files before it replaces the first, so that a full disk changes nothing.
+ * @throws Failure
+ */
 export async function replaceFiles(folder: string, files: Files): Promise<void> {
   const parts = Object.entries(files).map(([name, text]) => {
     const path = join(folder, name);

@@ -19,7 +19,10 @@ export interface Database {
 
 const CONNECTIONS_MAX = 8;
 const CONNECT_MS_MAX = 10_000;
-/** The fence changes all unfinished transactions in one statement. */
+/**
+ * Long, because one statement fences all unfinished transactions: it gives them a status that dtm
+ * ignores (store.ts).
+ */
 const QUERY_MS_MAX = 120_000;
 
 function quoted(name: string, mark: string): string {
@@ -48,7 +51,8 @@ export async function openMysql(settings: StoreSettings): Promise<Database> {
     connectionLimit: CONNECTIONS_MAX,
     connectTimeout: CONNECT_MS_MAX,
   });
-  // With the server's autocommit=0, reads would be stale, and the fence would not be committed.
+  // With the server's autocommit=0, reads would be stale, and the fencing update would never
+  // commit.
   pool.pool.on('connection', (connection) =>
     connection.query('SET autocommit = 1', () => undefined),
   );
@@ -84,7 +88,7 @@ export async function openPostgres(settings: StoreSettings): Promise<Database> {
       const numbered = sql.replaceAll('?', () => `$${++count}`);
       return (await pool.query<Row>(numbered, [...values])).rows;
     },
-    // dtm does not quote these names, so PostgreSQL folds them.
+    // dtm does not quote these names, so PostgreSQL folds them to lower case.
     table: (name) => quoted((name.includes('.') ? name : `${schema}.${name}`).toLowerCase(), '"'),
     timeOf: (value) => (value instanceof Date ? value.getTime() : null),
     close: () => pool.end(),

@@ -1,4 +1,4 @@
-// The Lua scripts of the Redis barrier.
+// The Lua scripts of the branch barrier on Redis, which deduplicates calls with one key for each.
 //
 // Invariants
 //   RD1. Redis does not roll a script back. So a change is recorded after it is made, and reverted
@@ -13,7 +13,7 @@
 
 /** Prefix of the reply of a script that rejects the eviction policy. */
 export const EVICTS = 'EVICTS ';
-/** Prefix of a value that points to the hash slot of the real barrier key. */
+/** On Redis Cluster, the prefix of a value that names the hash slot of the real barrier key. */
 export const POINTER = 'slot:';
 
 const PRELUDE = `
@@ -48,8 +48,11 @@ end
 export const RESULT = 'op:';
 
 /**
- * KEYS: …, account, own key, and the origin's key if there is one. ARGV: …, the amount, its
- * negative, and a non-empty text if the result is to be stored.
+ * Adds an amount to an account, unless the barrier skips the call.
+ *
+ * KEYS[2] is the account, KEYS[3] this call's barrier key, and for a compensation KEYS[4] is the
+ * barrier key of the op that it undoes (dtm's "origin"). ARGV[3] is the amount, ARGV[4] its
+ * negative, and ARGV[5] is non-empty if the result is to be stored.
  */
 export const ADJUST = `${PRELUDE}
 local own = redis.call('GET', KEYS[3])
@@ -72,8 +75,8 @@ return redis.error_reply(type(problem) == 'table' and problem.err or problem)
 `;
 
 /**
- * KEYS: …, a key. ARGV: …, the value to set if absent, or empty to only read. Returns the old
- * value.
+ * Sets KEYS[2] to ARGV[3] if the key is absent, and returns the old value. An empty ARGV[3] only
+ * reads.
  */
 export const CLAIM = `${PRELUDE}
 local found = redis.call('GET', KEYS[2])

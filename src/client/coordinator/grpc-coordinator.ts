@@ -1,4 +1,4 @@
-// A coordinator over the gRPC service dtmgimp.Dtm, at several endpoints.
+// The client of the coordinator's gRPC service dtmgimp.Dtm, with failover between endpoints.
 //
 // Source: docs/protocol.md §3. Status codes: §3.3 and docs/errors.md.
 
@@ -64,9 +64,9 @@ const TOO_LONG = /^(grpc: )?received message larger than max/i;
 type Refusal = Exclude<GrpcResponse, { readonly kind: 'ok' }>;
 
 /**
- * UNAVAILABLE without an Assent code may follow a request that was sent. If the request waits for
- * its branches, dtm forwards a branch's status while the transaction continues (docs/protocol.md
- * §3.3).
+ * Whether a failed request may have taken effect. UNAVAILABLE without an Assent error code may
+ * follow a request that was sent. With `waits` (`wait_result`), a rejection proves nothing either:
+ * dtm forwards a branch's status while the transaction continues (docs/protocol.md §3.3).
  */
 function outcomeOf({ code, details, assentCode }: Refusal, waits: boolean): Outcome {
   if (assentCode !== undefined) return OUTCOME_UNKNOWN.has(assentCode) ? 'unknown' : 'none';
@@ -87,7 +87,7 @@ const METHODS = {
 } as const satisfies Readonly<Record<Change, string>>;
 
 interface ErrorMapping {
-  /** Whether the request waits for branches. */
+  /** Whether the request waits for the transaction's result (`wait_result`). */
   readonly waits?: boolean;
   /** Builds the error for ABORTED. */
   readonly refused?: (details: string, earlier: Outcome) => DtmError;

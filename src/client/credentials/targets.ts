@@ -1,8 +1,9 @@
-// Adds the target's credentials to the calls that the client makes itself, by the same rules as the
-// nodes.
+// Adds a target service's credentials to the calls that the client makes itself, by the same rules
+// as the nodes.
 //
 // Invariants: no response contains a secret that its call was sent with. Missing or rejected
-// credentials never refuse a step, because an earlier attempt may have succeeded.
+// credentials never count as a step's business failure, because an earlier attempt may have
+// succeeded.
 
 import type { GrpcCall, GrpcChannels, GrpcResponse } from '../coordinator/grpc-channels.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
@@ -20,7 +21,7 @@ const UNAUTHORIZED = 401;
 const UNAUTHENTICATED = 16;
 
 export class Targets {
-  /** The entries, sorted with the longest prefix first. */
+  /** The configured credentials, with the longest path prefix first. */
   readonly #credentials: readonly Credential[];
 
   /** @throws UsageError */
@@ -55,11 +56,14 @@ export class Targets {
       const left = grant !== undefined && !isCovered;
       throw rejection('answered 401', left ? { withheld: 'a redirect left their prefix' } : first);
     }
-    // A redirect may have carried a secret on, so its response is cleaned too.
+    // A redirect may have passed a secret on, so the response after it is redacted too.
     return grant === undefined ? response : withoutSecrets(response, grant.spellings);
   }
 
-  /** `send` gets the channels of a client certificate. @throws CredentialsError */
+  /**
+   * If the credentials have a client certificate, `send` gets the channels that present it.
+   * @throws CredentialsError
+   */
   async sendGrpc(
     call: GrpcCall,
     send: (call: GrpcCall, channels?: GrpcChannels) => Promise<GrpcResponse>,
@@ -102,7 +106,10 @@ function rejection(what: string, choice: Choice<Credential>): CredentialsError {
   return new CredentialsError(`${what}; the credentials were ${why}`, 'unknown');
 }
 
-/** Redacts the body. A raw body may be compressed, so its decoder gets the secrets instead. */
+/**
+ * Redacts `spellings`, the encodings in which the body may echo a secret. A raw body may be
+ * compressed, so they are passed on for redaction after it is decoded.
+ */
 function withoutSecrets(response: HttpResponse, spellings: readonly string[]): HttpResponse {
   if (response.raw !== undefined)
     return { ...response, raw: { ...response.raw, secrets: spellings } };

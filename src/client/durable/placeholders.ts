@@ -1,17 +1,18 @@
-// The values that stand for the results of new steps in a lookahead (lookahead.ts). Each is a guess
-// at what lets the function go on, the likeliest first. Pure.
+// Placeholder results for a trial replay of a workflow function, which tells an inserted step from
+// a renamed one (lookahead.ts). A new step has no recorded result, so each placeholder is a guess
+// at a value that lets the function continue, the likeliest first. Pure.
 
 import type { Workflow } from './definition.ts';
 import { recordedValue } from './results.ts';
 
 /** The most literals that are tried. Each costs up to three replays. */
 const LITERALS_MAX = 12;
-/** What a result is compared with, as in `=== 'low'` or `case 3`. */
+/** Matches the literals that the function's source compares with, as in `=== 'low'` or `case 3`. */
 const COMPARED = /(?:[!=]==?|\bcase)\s*(?:(['"`])(.{0,100}?)\1|(-?\d+(?:\.\d+)?))/g;
-/** A bound on numbers, because the function may count up to one, or make a list of that length. */
+/** Kept moderate, because the function may count up to it, or make a list of that length. */
 const LARGE = 1e6;
 
-/** `likelyResults`: recorded ones, which a new step may well return too. */
+/** `likelyResults` are the recorded results of other steps, which a new step may return too. */
 export function* placeholdersOf(
   { run }: Workflow,
   likelyResults: readonly (string | undefined)[],
@@ -38,7 +39,10 @@ export function* placeholdersOf(
   }
 }
 
-/** A proxy with every field. It must not look like a promise, and may end up in a payload. */
+/**
+ * A proxy whose every field is `value`. It must not look like a promise, and must be serializable,
+ * because it may end up in a payload.
+ */
 function withEveryField(value: unknown): object {
   return new Proxy(
     {},

@@ -27,7 +27,10 @@ export interface Jwk {
   readonly x?: string;
   readonly d?: string;
   readonly k?: string;
-  /** The only caller that a worker's key signs for. The cluster's keys have none. */
+  /**
+   * In a workflow worker's key, the only caller identity that it signs for. Absent in the
+   * cluster's.
+   */
   readonly sub?: string;
   /** The only origin whose calls a derived HS256 key verifies. */
   readonly aud?: string;
@@ -55,7 +58,8 @@ const ED25519_PART = /^[\w-]{43}$/;
 const ADDRESS_SCHEME = /^(?:https?|grpcs?):/i;
 const ADDRESS = /^(\w+):\/\/([^\s/\\?#@,*]+)\/?$/;
 /**
- * Matches the targets of a service registry, as src/engine/transaction/service-url.ts names them.
+ * Matches a target that is resolved through a service registry, in the form that
+ * src/engine/transaction/service-url.ts gives it.
  */
 const REGISTRY_TARGET =
   /^(?:etcd|discovery|consul|nacos|k8s|direct|daprhttp|daprgrpc):\/\/[\w.:,/?&=%[\]-]+$/;
@@ -71,7 +75,7 @@ export function parseKeys(source: unknown): readonly Key[] {
   return parsed;
 }
 
-/** As `parseKeys`, for a service. */
+/** Like `parseKeys`, for a service that only verifies: rejects keys that can sign. */
 export function parseVerifyingKeys(source: unknown): readonly Key[] {
   const keys = parseKeys(source);
   const root = keys.find(({ signing }) => signing !== undefined);
@@ -146,7 +150,7 @@ function isPart(value: unknown): value is string {
   return typeof value === 'string' && ED25519_PART.test(value);
 }
 
-/** Generates a private key. With `sub` it is a worker's key. */
+/** Generates a private key. With `sub`, it is for a workflow worker that signs as that caller. */
 export function generateKey(alg: Algorithm = 'EdDSA', sub?: string): Jwk {
   const kid = randomBytes(9).toString('base64url');
   const common = { kid, alg, use: 'sig', ...(sub === undefined ? {} : { sub }) };
@@ -158,14 +162,14 @@ export function generateKey(alg: Algorithm = 'EdDSA', sub?: string): Jwk {
 }
 
 /**
- * Normalizes an origin. The target of a registry stays as it is, because its names are
- * case-sensitive.
+ * Normalizes a URL origin for use as `aud`. A service registry target keeps its case, because its
+ * names are case-sensitive.
  */
 export function audienceOf(origin: string): string {
   return (ADDRESS_SCHEME.test(origin) ? addressOf(origin) : undefined) ?? origin.replace(/\/$/, '');
 }
 
-/** Also the name of a registry's target, which can have a path and a query. */
+/** Also accepts a service registry target, which can have a path and a query. */
 export function isOrigin(text: string): boolean {
   return ADDRESS_SCHEME.test(text) ? addressOf(text) !== undefined : REGISTRY_TARGET.test(text);
 }
@@ -196,7 +200,9 @@ export function derivedKey(root: Key, origin: string): Jwk & { readonly k: strin
   };
 }
 
-/** What a service with these origins needs. It is secret if it has an HS256 key. */
+/**
+ * The verification keys for a service with these origins. The set is secret if it has an HS256 key.
+ */
 export function serviceKeys(keys: readonly Key[], origins: readonly string[]): Jwks {
   const audiences = [...new Set(origins.map(audienceOf))];
   return {
@@ -206,7 +212,7 @@ export function serviceKeys(keys: readonly Key[], origins: readonly string[]): J
   };
 }
 
-/** What may be published. It leaves out HS256 keys, which have no public part. */
+/** The keys that may be published. HS256 keys are left out, because they have no public part. */
 export function publicKeys(keys: readonly Key[]): Jwks {
   return {
     keys: keys

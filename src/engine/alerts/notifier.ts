@@ -11,7 +11,7 @@ const BACKOFF_MS_MAX = 60_000;
 interface NotifierDeps {
   readonly clock: Clock;
   readonly sender: AlertSender;
-  /** Called when a message was delivered, or its last attempt has failed. */
+  /** Called when a notification was delivered, or its last attempt has failed. */
   readonly ended: (alert: Alert, outcome: AlertOutcome) => void;
 }
 
@@ -36,7 +36,7 @@ export class Notifier {
     this.#config = config;
   }
 
-  /** Does nothing while a message of this alert is in progress. */
+  /** Does nothing while a notification of this alert is pending. */
   deliver(alert: Alert): void {
     if (this.#deliveries.has(alert.id)) return;
     this.#deliveries.set(alert.id, { alert, attemptCount: 0, isReady: true });

@@ -1,5 +1,5 @@
-// Reads a compressed or encrypted file by offsets, as if it were its content. It is made for
-// reading forwards: an earlier offset starts it again from the beginning.
+// Reads a compressed or encrypted file by offsets into its plain content. It is made for sequential
+// reads: seeking backwards unpacks the file again from the beginning.
 
 import { Buffer } from 'node:buffer';
 import { type BackupKey, unpacked } from './packing.ts';

@@ -1,5 +1,6 @@
-// Tells which history files may have a gid. Each file has a Bloom filter, and one more, only in
-// memory, spans them all, so that a new gid costs one probe however many files there are.
+// Tells which history files (immutable files of finished transactions) may have a gid. Each file
+// has a Bloom filter. A combined filter, only in memory, spans them all, so that a new gid costs
+// one probe however many files there are.
 //
 // Invariants
 //   GF1. The combined filter is used only for the files whose gids were all added to it. The others
@@ -17,7 +18,10 @@ import type { HistoryConfig } from './config.ts';
 import type { HistoryFile } from './history-file.ts';
 
 const BYTES_PER_GID = 2;
-/** Up to this load, false positives rise from 0.2 % to 1.5 %. Each one probes every file. */
+/**
+ * The most gids as a multiple of the capacity. Up to this load, false positives rise from 0.2 % to
+ * 1.5 %. Each one probes every file.
+ */
 const LOAD_MAX = 1.5;
 const LOAD_MIN = 0.25;
 const NONE: readonly HistoryFile[] = [];
@@ -50,8 +54,8 @@ export class GidFilter {
   }
 
   /**
-   * The files that may have the gid in `key`, which follows its first byte. `files` must never be
-   * mutated.
+   * The files that may have the gid in `key`, which follows the key's one-byte prefix. `files` must
+   * never be mutated, because it is a cache key.
    */
   candidates(files: readonly HistoryFile[], key: Key): readonly HistoryFile[] {
     if (files.length === 0) return NONE;
@@ -71,8 +75,9 @@ export class GidFilter {
   }
 
   /**
-   * Reads about as many gids as one file can have, from files that are not covered. False if there
-   * are none. One call at a time. @throws {HistoryDamage}, and what reading throws
+   * One step of filling the combined filter: adds about one full file's worth of gids, from files
+   * that it does not cover yet. Resolves to false if there are none. Calls must not overlap.
+   * @throws {HistoryDamage}, and what reading throws
    */
   async extend(readable: readonly HistoryFile[], isStopped: () => boolean): Promise<boolean> {
     this.#next ??= this.#successor(readable);
@@ -110,7 +115,7 @@ export class GidFilter {
     return { bloom, capacity, covered: new WeakSet(), gidCount: 0 };
   }
 
-  /** Resolves to false if it was stopped. */
+  /** Adds the file's gids to `combined`. Resolves to false if it was stopped. */
   async #cover(
     combined: CombinedFilter,
     file: HistoryFile,

@@ -1,5 +1,5 @@
-// The transactions and topics of one node of 0.1 or 0.2: its stored state plus the rest of its log.
-// The records of the state still have the same format.
+// Reads the transactions and topics of a node of Assent 0.1 or 0.2: its stored state, plus a replay
+// of the log entries that the state lacks. The state's record format has not changed since then.
 
 import type { SnapshotMeta } from '../../raft/index.ts';
 import { BackupError, type ImportRecord, takeCensus } from '../backup/index.ts';
@@ -28,7 +28,9 @@ export interface NodeState {
   records(): AsyncIterable<ImportRecord>;
 }
 
-/** The tail is decoded in memory: about a second's worth, unless the state is lost. */
+/**
+ * The log's tail is decoded in memory. It has about a second of writes, unless the state is lost.
+ */
 const TAIL_BYTES_MAX = 256 * 1024 ** 2;
 
 /** Reads the whole state once. @throws {DATA_REFUSED, STATE_DAMAGED, LOG_DAMAGED} */
@@ -94,7 +96,7 @@ async function* recordsOf(image: StateImage, changes: Tables): AsyncGenerator<Im
     while (definition !== undefined && definition[0].slice(1) < name) {
       definition = await nextDefinition();
     }
-    // The census has already reported this state without a definition.
+    // `takeCensus` has already reported this transaction state without a definition as a problem.
     if (definition?.[0].slice(1) !== name) continue;
     yield { transaction: decodeTransaction(definition[1], value) };
   }

@@ -1,5 +1,5 @@
-// The state that results from the log's records. Replay and live writes apply records through the
-// same function, so they always agree.
+// The in-memory state that results from the write-ahead log's records. Replay and live writes apply
+// records through the same function, so they always agree.
 //
 // Invariants
 // Entries have no gap, and their terms never decrease (Raft paper Fig. 3, Log Matching). Term and
@@ -31,14 +31,18 @@ interface PlacedConfiguration {
 
 export class LogState {
   readonly entries = new EntryIndex();
+  /** The position just before the first entry that the log still has. */
   base: SnapshotMeta;
   lastIndex: LogIndex;
   lastTerm: Term;
   lastTimeMs: LogTimeMs;
   hardState: HardState;
+  /** The last recorded flush of the state machine to disk. */
   flushMark: FlushMark | undefined;
   installed: InstalledSnapshot | undefined;
+  /** The number of the state machine's directory. Installing a snapshot switches to a new one. */
   generation: number;
+  /** Set while the node may have lost acknowledged entries, until it has caught up. */
   recovering: RecoveringInfo | undefined;
   #termRuns: TermRun[] = [];
   #configurations: PlacedConfiguration[] = [];
@@ -63,13 +67,16 @@ export class LogState {
     return this.#configurations;
   }
 
-  /** The end of the log as the base of a segment that starts here. */
+  /** The log's last position, which is the base of a segment file that starts here. */
   get end(): SnapshotMeta {
     const configuration = this.#configurations.at(-1)?.configuration ?? this.base.configuration;
     return { index: this.lastIndex, term: this.lastTerm, timeMs: this.lastTimeMs, configuration };
   }
 
-  /** The state is durable up to this index, according to a flush mark or an installed snapshot. */
+  /**
+   * The state machine's data is durable up to this index, as a recorded flush or an installed
+   * snapshot proves.
+   */
   get provenIndex(): LogIndex {
     return Math.max(this.flushMark?.appliedIndex ?? 0, this.installed?.meta.index ?? 0);
   }
@@ -115,9 +122,9 @@ export class LogState {
   }
 
   /**
-   * Whether the entries after the snapshot are kept. A snapshot can be below the base when replay
-   * begins at a segment with a later base. Then either the entries were kept when the snapshot was
-   * installed, or that base has been invalidated.
+   * Whether installing the snapshot keeps the entries after it. A snapshot can be below the base
+   * when replay begins at a segment file with a later base. Then either the entries were kept when
+   * the snapshot was installed, or that base has been invalidated.
    */
   keepsEntriesAfter(meta: SnapshotMeta): boolean {
     return meta.index < this.base.index || this.termAt(meta.index) === meta.term;

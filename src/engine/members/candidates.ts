@@ -1,11 +1,12 @@
-// Which voter should take over from a leader outside the preferred zone. Pure.
+// Chooses the voter that should take over from a leader outside `cluster.preferredLeaderZone`. The
+// leader polls the voters periodically. Pure.
 //
 // Invariants
-//   PZ1. A candidate is in the zone that it prefers itself. It therefore never hands over for a
-//        zone, so nodes with different settings cannot pass leadership back and forth.
+//   PZ1. A candidate is in the zone that its own settings prefer. As leader it has no reason to
+//        hand over again, so nodes with different settings cannot pass leadership back and forth.
 //   PZ2. A candidate has been eligible at every poll for `steadyMs`, without a restart.
 //   PZ3. A candidate has stored and applied what the leader had applied at the previous poll.
-//        Nothing is appended while a transfer waits for it.
+//        This keeps the leadership transfer short, which matters because it blocks appends.
 
 import {
   type BootId,
@@ -23,13 +24,14 @@ export interface Zones {
 
 /** A node's report of whether it could lead, sent at the leader's request. */
 export interface Candidacy extends Zones {
+  /** Changes with each restart of the node. */
   readonly bootId: BootId;
   readonly appliedIndex: LogIndex;
   /** Why it should not lead, as in "node 2 is stopping". */
   readonly unfitness?: string | undefined;
 }
 
-/** Another voter that has responded. */
+/** Another voter that has responded to the leader's poll. */
 export interface Voter extends Candidacy {
   readonly id: NodeId;
   readonly matchIndex: LogIndex;
@@ -43,6 +45,7 @@ export interface Candidate {
 }
 
 export interface Poll {
+  /** The zone that the leader's settings prefer. */
   readonly zone: string;
   readonly voters: readonly Voter[];
   /** The leader's applied index at the previous poll. */

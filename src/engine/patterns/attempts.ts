@@ -1,5 +1,6 @@
-// The consequences of a call attempt: whether its response ends the row (docs/protocol.md §4.5),
-// the backoff before the next attempt, and when the result is recorded.
+// The consequences of an attempt to call a branch row (one op of one branch): whether the response
+// ends the row (docs/protocol.md §4.5), the backoff before the next attempt, and when the result is
+// recorded.
 
 import {
   type Attempt,
@@ -14,7 +15,7 @@ import {
 } from '../transaction/index.ts';
 import type { Pattern, UncommittedResults } from './types.ts';
 
-/** Undefined: the row stays open, and is called again. */
+/** The row's final status after this outcome. Undefined: it stays open, and is called again. */
 export function rowEnd(
   pattern: Pattern,
   op: BranchOp,
@@ -28,11 +29,11 @@ export function rowEnd(
 
 // ------------------------------------------------------------------------------------------------
 // Retry delays, by dtm's rules (docs/protocol.md §5.6): an unknown error doubles the row's
-// interval, and an ongoing response keeps it. Unlike in dtm, it is capped (§12.16), and an early
-// retry keeps it too. The scheduler adds jitter, and the command carries the result, so that
-// execution is deterministic (machine.ts SM1).
+// interval, and an ongoing response keeps it. Unlike in dtm, the interval is capped (§12.16), and a
+// retry that was requested early does not double it. The scheduler adds jitter, and the command
+// carries the resulting time, so that executing the command is deterministic (machine.ts SM1).
 
-/** An attempt comes up to this share of the interval earlier or later. */
+/** Jitter moves an attempt earlier or later by up to this fraction of the interval. */
 const JITTER = 0.1;
 
 export interface AttemptEnd {
@@ -69,12 +70,15 @@ export function nextAttempt(end: AttemptEnd): {
  * start.
  */
 export function hasPlannedAttempt({ state }: Transaction, nowMs: number): boolean {
-  // A client's retry must not substitute for the operator's.
+  // A client's retry may resume a transaction that is parked (suspended) after an internal error,
+  // but not one that has reached its retry limit and waits for an operator.
   if (state.parked !== undefined) return !awaitsOperator(state);
   return state.branches.some(({ retryAtMs }) => retryAtMs !== undefined && retryAtMs > nowMs);
 }
 
-/** Makes all planned attempts due now, and ends a parking. The intervals stay as they are. */
+/**
+ * Makes all planned attempts due now, and resumes a parked transaction. Intervals are unchanged.
+ */
 export function retryNow({ definition, state }: Transaction, nowMs: number): Transaction {
   const branches = state.branches.map((progress) =>
     progress.retryAtMs !== undefined && progress.retryAtMs > nowMs
@@ -85,13 +89,14 @@ export function retryNow({ definition, state }: Transaction, nowMs: number): Tra
 }
 
 // ------------------------------------------------------------------------------------------------
-// Held results. A success may wait up to HOLD_MS for the transaction's next command. Any other
-// result is proposed at once, so that a new leader knows when to retry (docs/architecture.md
-// §Transactions, "Held successes").
+// Held results: call results that the leader has in memory and the log does not have yet. A success
+// may wait up to HOLD_MS to be batched with the transaction's next command. Any other result is
+// proposed at once, so that a new leader knows when to retry (docs/architecture.md §Transactions,
+// "Held successes").
 
 const HOLD_MS = 20;
 
-/** The held results whose rows are open, by row. */
+/** The held results whose rows are still open, sorted by row. */
 export function heldResults(
   { state }: Transaction,
   pending: UncommittedResults,
@@ -120,8 +125,8 @@ export function recordedResults(held: readonly BranchResult[]): readonly BranchR
 }
 
 /**
- * The cluster time by which the held results must be proposed. A clock set back only makes it
- * earlier.
+ * The cluster time (the log's clock) by which the held results must be proposed. Setting a clock
+ * back only makes it earlier.
  */
 export function proposeHeldMs(held: readonly BranchResult[], pending: UncommittedResults): number {
   if (pending.commitEachResult) return Number.NEGATIVE_INFINITY;
@@ -143,11 +148,14 @@ export function earliest(times: readonly (number | undefined)[]): number | undef
 }
 
 // ------------------------------------------------------------------------------------------------
-// Assent's own call: a message's check-back (`query_prepared`), or a workflow's callback. It is an
+// The coordinator's own call, as opposed to a step's: a message's check-back, which asks the sender
+// whether it committed (`query_prepared`), or the callback that resumes a workflow. It is an
 // ordinary row, always the first, so retries and failover need no extra code. dtm has no such row,
 // so clients do not see it.
 
-/** Fixed, because rows that are registered or expanded come after it. */
+/**
+ * The position is fixed, because rows from registered branches or topic subscribers come after it.
+ */
 export const OWN_CALL_ROW = 0;
 
 const OWN_CALL_BRANCH_ID = '00';

@@ -101,9 +101,10 @@ function checkDecision(
 }
 
 /**
- * Every unfinished saga has a due time. It is the next planned attempt of the rows whose turn has
- * come, or the timeout if that is earlier. A row without a planned attempt counts as due in one
- * interval, because its response comes before.
+ * When the scheduler must next evaluate the saga; every unfinished one has such a time. It is the
+ * earliest planned attempt of the branch rows whose prerequisites are done, or the timeout if that
+ * is earlier. A row without a planned attempt counts as due after one retry interval, because its
+ * response is expected sooner.
  */
 function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   const { definition, state } = transaction;
@@ -132,7 +133,10 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   }
 }
 
-/** Whether all that a row waits for is committed: earlier steps, or their compensations. */
+/**
+ * Whether the row's prerequisites have succeeded: the earlier steps for an action, and the
+ * compensations of the later steps for a compensation.
+ */
 function hasTurn({ definition, state }: Transaction, row: number, forward: boolean): boolean {
   const { predecessors, followers } = graphOf(definition);
   const step = stepOfRow(row);

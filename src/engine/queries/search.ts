@@ -1,5 +1,5 @@
 // Finds transactions by filter, in bounded pages, newest first. A gid prefix search that includes
-// finished ones goes by gid, because a time index cannot find a few among millions.
+// finished ones is in gid order instead, because the time index cannot find a few among millions.
 //
 // Invariants
 //   SE1. A cursor is a position in an order in which no transaction ever moves. So a search visits
@@ -20,12 +20,13 @@ export interface Search {
   readonly cursor: string;
   readonly limit: number;
   readonly nowMs: number;
+  /** Whether calls to a service are held back, because it is paused, down or at its limit. */
   readonly isHeld?: IsHeld;
   readonly timeSlice?: TimeSlice;
 }
 
 export interface SearchPage {
-  /** The transactions lack the payloads that are stored separately. */
+  /** Large payloads, which are stored out of line, are not loaded. */
   readonly transactions: readonly Transaction[];
   /** The cursor is undefined when the search is complete. */
   readonly cursor: string | undefined;
@@ -34,15 +35,18 @@ export interface SearchPage {
 }
 
 const KEYS_MAX = 10_000;
-/** The default limit. Reading this many takes about 200 ms, which suits interactive search. */
+/**
+ * The most transactions that a page reads, unless `limit` is higher. This many take about 200 ms,
+ * which suits interactive search.
+ */
 const SCANNED_MAX = 500;
 const BYTES_MAX = 8 * 1024 * 1024;
 const CANDIDATES_AT_ONCE = 500;
 const READS_AT_ONCE = 16;
 
 /**
- * `reader` is called per read, because a snapshot replaces it. Returns undefined for an invalid
- * cursor.
+ * `reader` is called for each read, because installing a snapshot replaces the reader. Returns
+ * undefined for an invalid cursor.
  */
 export async function searchTransactions(
   reader: () => StateReader,
@@ -98,7 +102,7 @@ export async function countTransactions(
   const needsNoReads = isDecidedByKeys(search.filter);
   let count = 0;
   let cursor: string | undefined = '';
-  // SE2 bounds each page.
+  // Each page does bounded work (SE2), so a limit on pages bounds the whole count.
   const pagesMax = needsNoReads ? keysMax / CANDIDATES_AT_ONCE : scannedMax / SCANNED_MAX;
   for (let pages = 0; pages < pagesMax && cursor !== undefined; pages += 1) {
     await search.timeSlice?.yieldIfOver();
@@ -117,7 +121,8 @@ export async function countTransactions(
 }
 
 /**
- * The keys of the time index have status, type and time. Those of the gid index have only the gid.
+ * Whether index keys alone decide the filter, so that no transaction must be read. The keys of the
+ * time index have status, type and time. Those of the gid index have only the gid.
  */
 function isDecidedByKeys(filter: TransactionFilter): boolean {
   const isByGid = filter.gidPrefix !== undefined && (filter.statuses?.some(isFinal) ?? true);

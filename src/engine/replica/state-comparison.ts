@@ -1,7 +1,8 @@
 // Anti-entropy check: the nodes compare their states in the background, one key range at a time.
 //
 // The leader appends a comparison request to the log, so that all nodes read the range at the same
-// index. Each sends it a checksum. If one differs, the next request orders that node to rebuild.
+// index. Each sends it a checksum. If one differs, the next request orders that node to rebuild:
+// to discard its state and recreate it from its log or a snapshot.
 //
 // Owns: when the leader requests a comparison, when a node responds, and when it obeys a rebuild
 // order. Does not own: the checksum (store/range-checksum.ts), which node is wrong (verdict.ts),
@@ -9,13 +10,13 @@
 //
 // Invariants
 //   SC1. A node is ordered to rebuild only if it was wrong about the same range twice in a row. A
-//        bit that flips while a checksum is made or checked costs nobody its state.
+//        bit that flips while a checksum is made or checked causes no rebuild.
 //   SC2. An order is valid only in the request that directly follows the one it is based on, and a
 //        node that obeys one or is recovering does not respond. As every verdict needs a majority
 //        that agrees (verdict.ts VD1), a majority never rebuilds because of it, whoever leads.
-//   SC3. An order is valid only for the boot and the state generation that responded, and only for
-//        a short time. So it is not obeyed again when the log is applied once more, nor when other
-//        nodes may have failed since.
+//   SC3. An order is valid only for a short time, and only if the node has neither restarted
+//        (`bootId`) nor replaced its state (`generation`) since it responded. So it is not obeyed
+//        again when the log is replayed, nor when other nodes may have failed since.
 //   SC4. A node reads one range at a time. Requests that arrive meanwhile get no response.
 
 import { asError } from '../../base/errors.ts';
@@ -59,7 +60,7 @@ interface Round {
   readonly responses: Map<NodeId, ComparisonResponse>;
 }
 
-/** The last comparison request that was applied here, and its context. */
+/** The last comparison request that this node applied, and the node's situation at that time. */
 interface AppliedRequest {
   readonly index: LogIndex;
   readonly atMs: number;
@@ -69,11 +70,14 @@ interface AppliedRequest {
 
 /** A range is in memory as a whole, and its checksum is made in one event loop iteration. */
 const RANGE_BYTES_MAX = 4 * 1024 * 1024;
-/** An order expires after this many intervals: one for the responses, and one for the order. */
+/**
+ * A rebuild order expires after this many comparison intervals: one for the responses, and one for
+ * the order.
+ */
 const ORDER_INTERVALS_MAX = 2;
 /**
- * For this long after an order, a silent voter is probably rebuilding, and the next one waits for
- * it.
+ * For this many intervals after a rebuild order, a silent voter is assumed to be rebuilding, and no
+ * further order is given.
  */
 const REBUILD_INTERVALS = 60;
 
@@ -82,13 +86,14 @@ export class StateComparison {
   readonly #config: StoreConfig;
   readonly #stats = { completeCount: 0, differentCount: 0, undecidedCount: 0 };
   /**
-   * Where the next ranges begin. Every node tracks this, so that the next leader continues there.
+   * Where the next range begins, in the live state (LevelDB) and in the history (immutable files of
+   * finished transactions). Every node tracks this, so that the next leader continues there.
    */
   readonly #next: Record<'live' | 'history', Key> = { live: '', history: '' };
   #last: 'live' | 'history' = 'history';
   #round: Round | undefined;
   #lastRequest: AppliedRequest | undefined;
-  /** When the last order to any node was applied here. */
+  /** When this node last applied a rebuild order for any node. */
   #orderedAtMs = Number.NEGATIVE_INFINITY;
   #isProposing = false;
   #isReading = false;
@@ -212,8 +217,8 @@ export class StateComparison {
     this.#schedule();
     consensus.propose({ kind: 'compare', comparison }, 'progress', (result) => {
       this.#isProposing = false;
-      // The responses to an order are not checked. Otherwise, if it is not obeyed, requests would
-      // follow each other without a pause.
+      // The responses to a request with a rebuild order are not checked. Otherwise, if the order is
+      // not obeyed, requests would follow each other without a pause.
       if (!result.accepted || comparison.rebuild !== undefined) return;
       this.#round = { index: result.index, range: comparison.range, suspect, responses: new Map() };
     });

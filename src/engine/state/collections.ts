@@ -1,9 +1,9 @@
-// Collections: catalogs of named documents, and journals of numbered records. They rarely change,
-// so they are stored as JSON, to which a newer version can add fields.
+// Collections in the replicated state: catalogs of named documents, and journals of numbered
+// records. They rarely change, so they are stored as JSON, to which a newer version can add fields.
 //
 // Invariants
-//   CE1. Every collection is bounded, and can be read by single keys. So a command can read all of
-//        it, although it cannot read a range.
+//   CE1. Every collection is bounded, and can be read by single keys. So a state machine
+//        command, which has no range reads, can read all of it.
 //   CE2. The numbers of a journal have no gaps. Only its oldest records are ever deleted.
 
 import { packVersioned, unpackVersioned } from './format.ts';
@@ -24,9 +24,9 @@ function write(state: MutableState, key: Key, value: unknown): void {
   state.put(key, packVersioned(DOCUMENT_VERSION, [JSON.stringify(value)]));
 }
 
-/** Document names follow the rules of gids. The writer must ensure that. */
+/** Document names must be valid as gids. The caller must check that. */
 export class Catalog<T> {
-  /** The name is ASCII, and part of the keys. */
+  /** The name is ASCII, and part of the storage keys. */
   readonly name: string;
   readonly countMax: number;
 
@@ -78,7 +78,7 @@ export interface JournalBounds {
 }
 
 export class Journal<T> {
-  /** The name is ASCII, and part of the keys. */
+  /** The name is ASCII, and part of the storage keys. */
   readonly name: string;
   readonly countMax: number;
 

@@ -8,7 +8,7 @@ import type { KvErrorCode } from './ports.ts';
 export type StoreErrorCode =
   /** A stored value does not match its checksum; the replica must be rebuilt. */
   | 'STATE_DAMAGED'
-  /** A history file is damaged. Only reads that need it fail, until it is repaired. */
+  /** A file of finished transactions is damaged. Only reads that need it fail, until its repair. */
   | 'HISTORY_DAMAGED'
   /** A read failed for a reason outside the data, such as EACCES or EIO. The process must end. */
   | 'STATE_UNREADABLE'
@@ -32,7 +32,9 @@ export type StoreErrorCode =
   | 'SNAPSHOT_EMPTY'
   | 'STORE_CLOSED';
 
-/** An expected failure. None of them changes the state, so its outcome is always `none`. */
+/**
+ * An expected failure. None of them changes the state, so `outcome` is always `none` (no effect).
+ */
 export class StoreError extends Error {
   readonly code: StoreErrorCode;
   readonly outcome = 'none';
@@ -49,13 +51,15 @@ export function isStateLost(error: unknown): boolean {
   return error instanceof StoreError && error.code === 'STATE_DAMAGED';
 }
 
-/** The same read succeeds once the file is repaired. */
+/**
+ * Whether a read hit a damaged file of finished transactions. It succeeds after the file's repair.
+ */
 export function isHistoryDamaged(error: unknown): boolean {
   if (error instanceof DamagedRecordError) return true;
   return error instanceof StoreError && error.code === 'HISTORY_DAMAGED';
 }
 
-/** The cause of an error of LevelDB or the history. An unknown error counts as a disk error. */
+/** Classifies an error from LevelDB or a history file. An unknown error counts as a disk error. */
 export function kvErrorCode(error: unknown): KvErrorCode {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   switch (code) {
@@ -69,9 +73,9 @@ export function kvErrorCode(error: unknown): KvErrorCode {
   }
 }
 
-/** For an error that shows no corruption. Its message names the path and the cause. */
+/** Wraps a read error that does not indicate corruption. */
 export function unreadable(cause: unknown): StoreError {
-  // Clients see this message, so it contains no path.
+  // Clients see the STATE_NO_RESOURCES message, so it omits the cause's text, which names a path.
   if (kvErrorCode(cause) === 'KV_NO_RESOURCES') {
     const message = 'no file descriptors or no memory are left';
     return new StoreError('STATE_NO_RESOURCES', message, { cause });

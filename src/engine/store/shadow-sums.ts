@@ -9,7 +9,7 @@
 // Invariants
 //   SH1. A value and its shadow change in the same batch.
 //   SH2. Shadows count only in the epoch in which they were written. A flush by a release that does
-//        not keep them (0.8, after a rollback) begins a new epoch.
+//        not maintain them (0.8, after a downgrade) begins a new epoch.
 
 import { Buffer } from 'node:buffer';
 import { isIndexKey, isRecordKey, type Key } from '../state/index.ts';
@@ -28,7 +28,7 @@ export class ShadowSums {
     this.#epoch = epoch;
   }
 
-  /** `ledger` is the sequence number of the last flush in `kv`. */
+  /** `flushSeq` is the sequence number of the last flush in `kv`. */
   static async open(kv: OrderedKv, ledger: number): Promise<ShadowSums> {
     const sealed = await kv.get(EPOCH_KEY);
     const value = sealed && unseal(EPOCH_KEY, sealed);
@@ -37,7 +37,9 @@ export class ShadowSums {
     return new ShadowSums(isSameEpoch ? bytes.readUIntBE(0, NUMBER_BYTES) : ledger + 1);
   }
 
-  /** The epoch marker that every flush writes (SH2). */
+  /**
+   * The epoch marker that every flush writes. `open` starts a new epoch if a flush lacks it (SH2).
+   */
   stamp(ledger: number): KvOperation {
     const bytes = Buffer.alloc(2 * NUMBER_BYTES);
     bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);
@@ -45,11 +47,14 @@ export class ShadowSums {
     return sealedPut(EPOCH_KEY, bytes);
   }
 
-  /** What must be written together with `change` (SH1). */
+  /**
+   * The change of the shadow that must be in the same batch as `change` (SH1). `isNew`: the key is
+   * not on disk yet.
+   */
   changeFor(key: Key, change: KvOperation, isNew: boolean): KvOperation | undefined {
     if (isIndexKey(key) || (isNew && isRecordKey(key))) return undefined;
-    // Other keys are marked as new without a read, so a removed transaction's shadow may still
-    // exist.
+    // For keys other than a transaction's records, `isNew` is set without a read, so a shadow left
+    // by a removed transaction may still exist.
     if (change.type === 'del' || isNew) return { type: 'del', key: shadowKey(key) };
     const bytes = Buffer.allocUnsafe(NUMBER_BYTES + CHECKSUM_BYTES);
     bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);
@@ -57,7 +62,10 @@ export class ShadowSums {
     return sealedPut(shadowKey(key), bytes);
   }
 
-  /** Whether `sealed` is the newest version, or rightly absent. `key` must not be in a batch. */
+  /**
+   * Whether `sealed` (a stored value with its checksum) is the newest version, or rightly absent.
+   * `key` must not be in a batch that is being written.
+   */
   isCurrent(kv: OrderedKv, key: Key, sealed: Uint8Array | undefined): boolean {
     const name = shadowKey(key);
     const shadow = kv.getSync(name);

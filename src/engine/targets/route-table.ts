@@ -1,5 +1,6 @@
-// The routes of one target, with the gates that apply to each. Their number is bounded, whatever
-// paths clients choose.
+// The queues of one target service, by route: a URL path with `*` in place of its ids. Each route
+// passes the gates (an operator's pause and limits, gate.ts) of the target and of its path
+// prefixes. The number of routes is bounded, whatever paths clients choose.
 
 import type { TargetRecord } from '../execution/index.ts';
 import { hasPrefix, RouteNames } from '../transaction/index.ts';
@@ -7,14 +8,14 @@ import { Gate } from './gate.ts';
 import { RouteQueue } from './route-queue.ts';
 
 const PATHS_CACHED_MAX = 32;
-/** When all route names are used up, they are reassigned this often, because routes come and go. */
+/** At the limit on routes, idle ones are dropped this often, to make room for new ones. */
 const RENEW_MS = 600_000;
 
 export class RouteTable<Target> {
   readonly gate: Gate;
   readonly #target: Target;
   readonly #namesMax: () => number;
-  /** The queues of first attempts. */
+  /** Each route's queue of first attempts, which links to its queue of retries. */
   readonly #byName = new Map<string, RouteQueue<Target>>();
   readonly #nameOfPath = new Map<string, string>();
   /** The gates of the path prefixes, the shortest first. */
@@ -53,6 +54,10 @@ export class RouteTable<Target> {
     return first.retries;
   }
 
+  /**
+   * Applies the target's new pauses and limits. If a route is now paused or no longer limited, its
+   * waiting calls move to the backlog, which drains gradually (route-queue.ts).
+   */
   setRecord(record: TargetRecord, nowMs: number): void {
     const routes = this.all;
     const limited = routes.filter((route) => route.isLimited);
@@ -69,6 +74,7 @@ export class RouteTable<Target> {
       route.gates = this.#gatesOf(route.route);
       for (const gate of route.gates.slice(1)) {
         gate.inflight += route.inflight;
+        // Slots that are reserved for woken transactions whose calls have not started yet.
         gate.invitedCount += route.invited.size;
       }
       if (route.gates.some(({ pausedUntilMs }) => pausedUntilMs > nowMs)) route.moveLineToBacklog();
@@ -92,7 +98,7 @@ export class RouteTable<Target> {
     return name;
   }
 
-  /** Busy routes are kept, so names are renewed only while those are few. */
+  /** Drops idle routes, and frees their names unless the busy ones alone reach the limit. */
   #renew(): void {
     this.#renewAtMs = undefined;
     for (const [name, { isIdle, retries }] of this.#byName)
@@ -100,7 +106,7 @@ export class RouteTable<Target> {
     if (this.#byName.size >= this.#namesMax()) return;
     this.#names = new RouteNames(this.#namesMax);
     this.#nameOfPath.clear();
-    // Routes that are in use keep their names, and so their limits.
+    // Routes that are in use keep their names, and so their adaptive concurrency limits.
     for (const name of this.#byName.keys()) this.#names.routeOf(name);
   }
 }

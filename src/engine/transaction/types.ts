@@ -1,5 +1,7 @@
 // The transaction types that the whole engine shares. Statuses and ops are dtm's
-// (docs/glossary.md). All times are cluster time in milliseconds.
+// (docs/glossary.md). A row is the record of one op of one branch, as in dtm's branch table. All
+// times are cluster time (the timestamps of the log) in milliseconds. "Cluster version" is the
+// replicated number that says which formats every node understands.
 //
 // Sources: docs/architecture.md §Transactions; docs/protocol.md §1.3, §1.5, §5.
 
@@ -17,13 +19,15 @@ export type BranchOp =
   | 'cancel'
   | 'commit'
   | 'rollback'
-  /** The check-back of a message: the coordinator's own call. */
+  /** The coordinator's check-back, which asks a message's sender whether it committed. */
   | 'msg'
-  /** A workflow's first half of a local XA. */
+  /** The first phase of a local XA transaction in a workflow. */
   | 'business'
-  /** The resumption of a workflow: the coordinator's own call; on the wire, the workflow's name. */
+  /** The coordinator's call that resumes a workflow. On the wire, the op is the workflow's name. */
   | 'callback'
-  /** The rows of a durable workflow (patterns/journal.ts). They require cluster version 9. */
+  /**
+   * The rows of a durable (typed) workflow (patterns/journal.ts). They require cluster version 9.
+   */
   | 'resume'
   | 'sleep'
   | 'wait'
@@ -55,15 +59,17 @@ export interface TransactionOptions {
   /** Requires cluster version 9. */
   readonly extensions?: Extensions;
   /**
-   * The principals that have written the transaction's calls (execution/principals.ts). Requires
-   * cluster version 12.
+   * The authenticated identities that have defined the transaction's calls
+   * (execution/principals.ts). Requires cluster version 12.
    */
   readonly principals?: readonly string[];
   /** The principals that have subscribed the URLs of some rows to a topic. Needs `principals`. */
   readonly subscribedBy?: readonly (readonly [principal: string, rows: readonly number[]])[];
 }
 
-/** What dtm's protocol lacks (docs/protocol.md §13). It is stored as JSON, so keys never change. */
+/**
+ * Options that dtm's protocol lacks (docs/protocol.md §13). Stored as JSON: never rename a field.
+ */
 export interface Extensions {
   readonly name?: string;
   readonly labels?: Readonly<Record<string, string>>;
@@ -90,29 +96,37 @@ export interface StepOptions {
   readonly compensatePayload?: string;
 }
 
-/** How a row is sent to a service that has idempotency keys (provider-calls.ts). Stored as JSON. */
+/**
+ * How a row is sent to a provider: a service that deduplicates by idempotency key, and has no
+ * barrier (provider-calls.ts). Stored as JSON.
+ */
 export interface ProviderCall {
   readonly header?: string | undefined;
   readonly lifetimeMs?: number | undefined;
   readonly method?: HttpMethod | undefined;
   readonly encoding?: 'form' | undefined;
   readonly refusedBy?: readonly ProviderRefusal[] | undefined;
-  /** A rollback looks the outcome up at this URL by GET, instead of repeating the action. */
+  /**
+   * A rollback looks the outcome up at this URL by GET, instead of repeating the action. "Not
+   * found" counts only after `settleMs`, because the action may still be in transit.
+   */
   readonly lookup?: { readonly url: string; readonly settleMs?: number | undefined } | undefined;
   /** These four are for workflows. `inputs`: JSON Pointers into the result of the action. */
   readonly inputs?: StepValues | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly field?: OutcomeRule['field'] | undefined;
+  /** The step is code that the worker runs, instead of an HTTP call. */
   readonly isCode?: true | undefined;
-  /** The inputs that stood in a workflow's URL until an operator replaced it. */
+  /** The inputs that appeared in the URL of a workflow's step before an operator replaced it. */
   readonly urlInputs?: readonly string[] | undefined;
 }
 
+/** A response that counts as the provider's business failure. */
 export type ProviderRefusal = number | { readonly status: number } | BodyRefusal;
 
 /**
- * The status refuses only if the body has one of `values` at `path`, or one that is not in
- * `except`.
+ * A response with this status is a business failure only if its body has one of `values` at `path`,
+ * or a value that is not in `except`.
  */
 export interface BodyRefusal {
   readonly status: number;
@@ -126,29 +140,40 @@ export interface IdempotencyKey {
   readonly call: ProviderCall;
   /** How often an operator has replaced the key. */
   readonly generation: number;
-  /** The last repair that replaced the key. A call that began before it had another key. */
+  /**
+   * The last operator repair that replaced the key. A call that began before it had another key.
+   */
   readonly repairSeq?: number;
   /** No call with this key was sent earlier. Absent: none was sent. */
   readonly sinceMs?: number | undefined;
-  /** The term in which `sinceMs` was read from the clock. Absent: not in this cluster. */
+  /** The Raft term in which `sinceMs` was set. Absent: it was not set in this cluster. */
   readonly term?: number | undefined;
   /**
    * By how much cluster time may have understated the key's age when a worker got it for a retry.
    */
   readonly behindMs?: number | undefined;
-  /** The term of the only leader that may have sent it, or one of `SENDER`. */
+  /** The term of the only leader that may have sent the key, or a value of `SENDER`. */
   readonly sender: number;
-  /** From this time on, only the rollback calls this action. */
+  /** Set by a rollback. From this time on, the action is called only to learn its outcome. */
   readonly closedMs?: number | undefined;
   /** The compensation was not needed. */
   readonly isSkipped?: true | undefined;
-  /** The `timeMs` of the origin for which `sinceMs` has been corrected. */
+  /**
+   * The `timeMs` of the restore point for which `sinceMs` has been corrected. The cluster that the
+   * backup came from may have sent the key after that point (execution/keys.ts).
+   */
   readonly originMs?: number;
-  /** The `timeMs` of the origin whose cluster did not send it, as an operator has checked. */
+  /**
+   * The `timeMs` of a restore point, if an operator has verified that the old cluster did not make
+   * this call after it.
+   */
   readonly checkedForMs?: number | undefined;
 }
 
-/** Positions of rows: those that the leader is about to call, and those that it has not sent. */
+/**
+ * Positions of rows with idempotency keys. `announced`: the leader is about to call them. `unsent`:
+ * it had announced them, but did not send them.
+ */
 export interface KeyChanges {
   readonly announced: readonly number[];
   readonly unsent: readonly number[];
@@ -157,7 +182,7 @@ export interface KeyChanges {
 export type StepValues = Readonly<Record<string, string>>;
 export type FieldValue = string | number | boolean | null;
 
-/** What a response over HTTP means. The lists have statuses, or a class such as `2xx`. */
+/** Maps an HTTP response to an outcome. The lists have statuses, or a class such as `2xx`. */
 export interface OutcomeRule {
   readonly success?: readonly (number | string)[];
   readonly failure?: readonly (number | string)[];
@@ -173,14 +198,20 @@ export interface OutcomeRule {
   };
   /** An internal rule, which is never stored: the body is read as by `flow.call`. */
   readonly isOfTypedWorkflow?: true;
-  /** An internal rule: any 2xx is a success, and only `failure` and `bodyRefusals` refuse. */
+  /** An internal rule: any 2xx is a success, and only `failure` and `bodyRefusals` are failures. */
   readonly isOfProvider?: true;
   readonly bodyRefusals?: readonly BodyRefusal[];
-  /** Statuses that refuse only a first attempt. They explain why a retry has no result. */
+  /**
+   * Statuses that are a failure only on a first attempt, because the retry of a successful call can
+   * get them too. Used to explain why such a retry has an unknown outcome.
+   */
   readonly firstOnly?: readonly number[];
 }
 
-/** Defaults of the node that received the request; they travel with the command (P3). */
+/**
+ * Defaults of the node that received the request. They travel with the command, so that the result
+ * does not depend on which node executes it (architecture.md P3).
+ */
 export interface TransactionDefaults {
   readonly timeoutToFailMs: number;
   readonly retryIntervalMs: number;
@@ -189,9 +220,12 @@ export interface TransactionDefaults {
   readonly retentionMs: number;
   /** A prepared transaction that is never submitted fails at this age. */
   readonly preparedExpiryMs: number;
-  /** Respond to a resubmit of a finished transaction as dtm does (P6). */
+  /**
+   * Respond to a resubmit of a finished transaction as dtm does, instead of idempotently
+   * (architecture.md P6).
+   */
   readonly strictResubmit: boolean;
-  /** The row limit after topic expansion. Absent: the command predates the setting. */
+  /** The most rows, after topics are expanded to subscribers. Absent: the command predates this. */
   readonly rowsMax?: number;
   /** The default of the option `commitEachResult`. */
   readonly commitEachResult?: true;
@@ -207,9 +241,12 @@ export interface SpanContext {
 
 /** Fixed by the request that creates the transaction. Requires cluster version 4. */
 export interface TransactionTrace {
-  /** The anchor's span context, or else the client's. */
+  /** The span context of `anchor`, or else the client's. */
   readonly context: SpanContext;
-  /** The parent of all other spans. Undefined: not sampled; the context is only propagated. */
+  /**
+   * The zero-length span that is the parent of all the transaction's other spans. Undefined: not
+   * sampled; the context is only propagated.
+   */
   readonly anchor:
     | {
         readonly parentId: string | undefined;
@@ -221,7 +258,7 @@ export interface TransactionTrace {
     | undefined;
 }
 
-/** A transaction as a client sends it. `undefined` = the key was absent, null or empty. */
+/** A transaction as a client sends it. `undefined` = the field was absent, null or empty. */
 export interface TransactionInput {
   readonly gid: string;
   readonly type: TransactionType;
@@ -232,9 +269,12 @@ export interface TransactionInput {
   readonly protocol: Protocol | undefined;
   readonly customData: string | undefined;
   readonly rollbackReason: string | undefined;
-  /** Workflow submit only (`req_extra`): how the client's run ended. */
+  /** Workflow submit only (`req_extra`): how the client's execution of the workflow ended. */
   readonly workflowEnd?: WorkflowEnd | undefined;
-  /** Workflow only (`req_extra.run`): the run that requests the lease, or ends the workflow. */
+  /**
+   * Workflow only (`req_extra.run`): the id of the client's execution (run) that requests the
+   * workflow's lease, or ends the workflow.
+   */
   readonly workflowRun?: string | undefined;
   readonly options: Partial<TransactionOptions>;
   readonly trace?: TransactionTrace;
@@ -277,23 +317,23 @@ export interface Attempt {
   /** When the next attempt was planned, if one was. */
   readonly retryAtMs: number | undefined;
   /**
-   * The HTTP status of a failure, or of a response whose Retry-After counts. Older versions skip
-   * it.
+   * The HTTP status of a failure, or of a response whose Retry-After was honoured. Older versions
+   * ignore this field.
    */
   readonly status?: number;
   /** The values that other calls need from a successful response: JSON texts, by JSON Pointer. */
   readonly values?: StepValues;
 }
 
-/** A placeholder for a payload that is stored apart and was not read. */
+/** A placeholder for a large payload that is stored out of line and was not read. */
 export interface PayloadStub {
   readonly length: number;
   /** The `hashPayload` of its bytes. */
   readonly hash: string;
-  /** The number of the record that holds the bytes. */
+  /** The number of the out-of-line record that holds the bytes (state/parts-codec.ts). */
   readonly part: number;
 }
-/** A complete transaction has only bytes. During execution, a large one has stubs instead. */
+/** A fully loaded transaction has only bytes. While a command executes, a large one has stubs. */
 export type Payload = Uint8Array | PayloadStub;
 
 /** The definition of a branch row. Only an operator's correction changes it. */
@@ -326,7 +366,7 @@ export interface BranchProgress {
   readonly lastAttempts: readonly Attempt[];
   /** Requires cluster version 12. */
   readonly key?: IdempotencyKey | undefined;
-  /** A commit point has made this step of a durable workflow final. */
+  /** The durable workflow has passed a commit point, so this step will never be compensated. */
   readonly isCommitted?: true;
   readonly details?: RowDetails | undefined;
 }
@@ -342,8 +382,9 @@ export interface TransactionDefinition {
   readonly customData: string;
   readonly options: TransactionOptions;
   readonly branches: readonly BranchDefinition[];
-  /** For sagas, from `customData`: each step's prerequisites, by step number. */
+  /** For sagas, from `customData`: whether steps may run in parallel. */
   readonly concurrent: boolean;
+  /** For sagas, from `customData`: each step's prerequisites, by step number. */
   readonly orders: ReadonlyMap<number, readonly number[]>;
   /** Effective limits, in ms; undefined = never. */
   readonly timeoutMs: number | undefined;
@@ -366,7 +407,10 @@ export interface TransactionState {
   readonly rollbackReason: string;
   /** Workflow: what its client submitted, as sent; empty otherwise. */
   readonly result: string;
-  /** The term of the submit: that leader has driven it throughout. 0: not submitted, or parked. */
+  /**
+   * The Raft term of the submit. The leader of that term knows of every call that was made. 0: not
+   * submitted, or parked since.
+   */
   readonly acceptedTerm: number;
   /** Calls repeated because of `retry_limit`, over all leaders (docs/protocol.md §12.17). */
   readonly retryCount: number;
@@ -374,12 +418,16 @@ export interface TransactionState {
   readonly dueMs: number | undefined;
   readonly intervalMs: number;
   readonly forced: { readonly by: string; readonly reason: string } | undefined;
-  /** Set after an internal error, or at the retry limit. Never set for a finished transaction. */
+  /**
+   * Set while the transaction is suspended, after an internal error or at the retry limit. Never
+   * set for a finished transaction.
+   */
   readonly parked: ParkedState | undefined;
   /** The operators' repairs, the oldest first. There are none below cluster version 3. */
   readonly repairs?: readonly Repair[] | undefined;
-  /** Workflow: the run that may take steps. There is none below cluster version 5. */
+  /** Workflow: which run (one execution by a worker) may take steps. Requires cluster version 5. */
   readonly lease?: WorkflowLease | undefined;
+  /** Durable workflow: its links to its parent and its earlier runs. */
   readonly lineage?: Lineage | undefined;
   readonly branches: readonly BranchProgress[];
 }
@@ -391,12 +439,13 @@ export interface WorkflowLease {
   /** The term in which the lease was granted, or last extended for a change of leader. */
   readonly term: number;
   /**
-   * The run's last checkpoint, in durable workflows only. When such a lease is released, `untilMs`
-   * becomes 0 and `run` stays.
+   * The number of the run's last checkpoint (its request to record results), in durable workflows
+   * only. When such a lease is released, `untilMs` becomes 0 and `run` stays.
    */
   readonly seq?: number;
 }
 
+/** An operator's change to one transaction. */
 export interface Repair {
   /** Counts the repairs of the transaction from 1, also those that are no longer kept. */
   readonly seq: number;
@@ -407,7 +456,7 @@ export interface Repair {
     | 'edit-branch'
     | 'edit-headers'
     | 'resolve-branch'
-    /** From cluster version 5 on. */
+    /** These three are for use after a restore from a backup, and require cluster version 5. */
     | 'add-branch'
     | 'reverse'
     | 'release';
@@ -424,7 +473,7 @@ export interface ParkedState {
   readonly reason: string;
   readonly atMs: number;
   readonly untilMs: number;
-  /** How many times in a row the transaction was parked. */
+  /** How many consecutive times the transaction was parked. */
   readonly count: number;
 }
 
@@ -440,7 +489,9 @@ export interface AbortRequest {
   /** The request's type, compared with the stored one (docs/protocol.md §12.12). */
   readonly type: string;
   readonly rollbackReason: string;
-  /** If true, a repeated request gets dtm's response instead of the idempotent one (P6). */
+  /**
+   * If true, a repeated request gets dtm's response, not the idempotent one (architecture.md P6).
+   */
   readonly strict?: boolean;
 }
 
@@ -471,7 +522,7 @@ export type OperationResult =
   | {
       readonly kind: 'failure';
       readonly message: string;
-      /** The request describes another transaction than this gid's: a field that differs. */
+      /** Set if the gid belongs to a transaction with other content: names a field that differs. */
       readonly differsIn?: string;
     }
   /** 500 on the wire: the request cannot be carried out. */
@@ -486,13 +537,13 @@ export type OperationResult =
 export interface BranchResult extends Attempt {
   /** Position of the row. */
   readonly row: number;
-  /** The last repair of the transaction when the call began. Absent: there was none. */
+  /** The `seq` of the transaction's last repair when the call began. Absent: there was none. */
   readonly repairSeq?: number;
-  /** The generation to which the row belonged, if the workflow has continued as new. */
+  /** If the workflow has used continue-as-new, the number of the run that the row belonged to. */
   readonly generation?: number;
   /** No byte was written. Only the leader that called knows that: it is not encoded. */
   readonly isUnsent?: true;
-  /** The new interval of the row. The scheduler chooses it, with a random part. */
+  /** The row's new backoff interval, which the scheduler chooses. */
   readonly intervalMs: number;
 }
 

@@ -4,7 +4,7 @@
 //   RL1. Nothing is looked up unless `s3.credentials` names a source, and then only that source.
 //   RL2. These requests bypass the egress policy, so that metadata addresses stay closed to
 //        transactions. Only the node's environment says where they go, and only its own settings
-//        say which store sees the credentials.
+//        say which S3 service sees the credentials.
 //   RL3. STS is reached like any remote host, through the proxy. The other sources are local.
 
 import { messageOf } from '../../base/errors.ts';
@@ -24,8 +24,8 @@ type Source = Exclude<Config['s3']['credentials'], 'static'>;
 
 const TIMEOUT_MS = 5_000;
 /**
- * Renew this long before the expiry. An instance has new credentials by then, and no request to the
- * store takes as long.
+ * Renew this long before the expiry. An instance has new credentials by then, and no S3 request
+ * takes as long.
  */
 const RENEW_BEFORE_MS = 5 * 60_000;
 const RENEW_PAUSE_MS = 10_000;
@@ -99,9 +99,7 @@ export class RoleCredentials {
     }
   }
 
-  /**
-   * Call this when the store has refused the credentials, perhaps because the role was replaced.
-   */
+  /** Call this when S3 has rejected the credentials, perhaps because the role was replaced. */
   forget(): void {
     this.#cached = undefined;
   }

@@ -1,7 +1,5 @@
-// The tracing of a node. It exists only if a collector is set, so that nothing of it runs
-// otherwise.
-//
-// Owns: wiring its components, and their access to the replica.
+// Wires up a node's tracing components, and gives them access to the replica. It is created only if
+// an OTLP collector is configured, so that tracing costs nothing otherwise.
 
 import { hostname } from 'node:os';
 import type { Counter } from 'prom-client';
@@ -64,8 +62,8 @@ export class Tracing {
   }
 
   /**
-   * Returns undefined until the upgrade is finalized, because an older node would lose the context
-   * when it rewrites a transaction.
+   * Returns undefined until the rolling upgrade to `PLATFORM_VERSION` is finalized, because an
+   * older node would lose the trace context when it rewrites a transaction.
    */
   request(engine: Coordinator, header: (name: string) => unknown): TracedRequest | undefined {
     const state = this.#deps.replica()?.store.apply;

@@ -1,5 +1,5 @@
-// The invariants of one core. `checkAlways` is cheap and runs in production; `checkAll` is for
-// tests. The simulator checks the invariants between nodes.
+// Asserts the invariants of one node's Raft core. `checkAlways` is cheap and runs in production;
+// `checkAll` is for tests. The simulator checks the invariants between nodes.
 
 import { assertThat } from './assert.ts';
 import { entryBytes } from './log/window.ts';

@@ -1,4 +1,4 @@
-// Checks the boot id and the term of every incoming message.
+// Checks the term of every incoming message, and its boot id, which counts the sender's starts.
 //
 // Invariants
 //   B1. Once a message from a node's newer boot has arrived, those from its older boots are
@@ -8,7 +8,7 @@
 //       current term.
 //   B3. A pre-vote never changes a term. A refusal by a node with a newer term does.
 //
-// Source: paper §5.1; thesis §9.6.
+// Source: Raft paper §5.1; Ongaro's thesis §9.6.
 
 import { becomeFollower } from './become-follower.ts';
 import { isSticky, onPreVote, onPreVoteResponse, refuseVote, retryLater } from './election.ts';
@@ -49,6 +49,7 @@ function adoptNewer(state: CoreState, message: Message): boolean {
       retryLater(state, message.term);
       return false;
     case 'requestVote': {
+      // Leader stickiness (thesis §4.2.3): the request is ignored while a leader seems alive.
       if (isSticky(state, message.from) && !isTransferElectionAllowed(state, message)) return false;
       // Only a vote for another node may reset the election timer.
       const dueMs = state.role === 'leader' ? Number.POSITIVE_INFINITY : state.electionDeadlineMs;
@@ -81,7 +82,7 @@ function respondToOlderTerm(state: CoreState, message: Message): void {
       onPreVote(state, message);
       return;
     case 'preVoteResponse':
-      // A lagging node has refused. The round shows whether the refusal counts.
+      // A node with an older term has refused. The message's `round` shows whether that is stale.
       if (!message.granted) onPreVoteResponse(state, message);
       return;
     case 'requestVote':

@@ -1,9 +1,9 @@
-// Sends snapshots to nodes that need deleted entries, and receives them.
+// Sends snapshots to nodes that need log entries which were compacted away, and receives them.
 //
-// Invariants: one snapshot is received or installed at a time. If the core does not accept it, it
-// is deleted. While it is being installed, nothing is applied or written, and the `Installed`
-// record is in the log before the machine switches (docs/architecture.md §Storage). A node that
-// cannot be reached delays nobody else.
+// Invariants: one snapshot is received or installed at a time. If the Raft core does not accept it,
+// it is deleted. While it is being installed, nothing is applied or written, and the `Installed`
+// record is in the log before the state machine switches to it (docs/architecture.md §Storage). A
+// node that cannot be reached delays nobody else.
 
 import { backoffMs } from '../../base/backoff.ts';
 import { asError } from '../../base/errors.ts';
@@ -46,11 +46,14 @@ interface OutgoingSnapshot {
 
 interface ReceivedSnapshot {
   readonly meta: SnapshotMeta;
+  /** The number of the state directory in which the snapshot was stored. */
   readonly generation: number;
   state: 'offered' | 'installing';
 }
 
-/** Consecutive failed streams to one boot of a node. */
+/**
+ * Consecutive failed snapshot streams to a node since it last started (`toBoot` counts its starts).
+ */
 interface Failures {
   readonly toBoot: BootId;
   readonly count: number;
@@ -83,7 +86,10 @@ export class Snapshots {
     return this.#receiving || this.#received !== undefined;
   }
 
-  /** Returns how far the log can be compacted without harming a snapshot's receiver. */
+  /**
+   * Advances the pins, which keep the log entries that a snapshot's receiver will need next
+   * (log-pin.ts). Returns the index up to which the log can be compacted.
+   */
   movePins(peers: readonly PeerStatus[]): LogIndex {
     // Sending another snapshot is better than refusing transactions for lack of space.
     if (this.#deps.log.isSpaceLow()) this.#pins.clear();
@@ -106,7 +112,7 @@ export class Snapshots {
     }
     const failures = this.#failures.get(to);
     const isBackingOff = failures?.toBoot === toBoot && clock.monotonicMs() < failures.untilMs;
-    // A stream to the same boot may be left over from an earlier term as leader.
+    // A stream to the same boot of the node may be left over from an earlier term as leader.
     if (isBackingOff || this.#sending.has(to) || this.#sending.size >= limits.snapshotSendsMax) {
       clock.defer(() => dispatch({ kind: 'snapshotSent', to, toBoot, meta: undefined, ok: false }));
       return;
@@ -125,7 +131,9 @@ export class Snapshots {
     );
   }
 
-  /** Resolves when the snapshot is durable here; the core then decides what becomes of it. */
+  /**
+   * Resolves when the snapshot is durable here. The Raft core then decides whether to install it.
+   */
   async receive(
     from: NodeId,
     meta: SnapshotMeta,
@@ -137,8 +145,8 @@ export class Snapshots {
       throw new RaftNodeError('snapshotBusy', 'another snapshot is being received or installed');
     }
     if (meta.index <= applier.appliedIndex) {
-      // The snapshot has nothing new. The core acknowledges what is here, so that the sender
-      // continues.
+      // The snapshot has nothing new, so it is not read. The core acknowledges what this node
+      // already has, so that the sender continues.
       dispatch({ kind: 'snapshotReceived', from, meta });
       return;
     }
@@ -233,7 +241,8 @@ export class Snapshots {
     };
     try {
       if (this.#sending.get(to) !== sending) throw receiverRestarted();
-      // Without space to flush, the stored state may be older than the receiver's, and useless.
+      // A snapshot is taken from disk. If a full disk prevents flushes, it may predate the
+      // receiver's joining, and is then useless to it.
       if (to > highestId(source.meta.configuration)) {
         throw new RaftNodeError('overloaded', 'the state on disk does not know the new member yet');
       }

@@ -1,5 +1,5 @@
-// Serves the audit log. The chain is checked by whoever reads it, because a node cannot vouch for
-// itself.
+// Serves the audit log. Its hash chain is verified by whoever reads it, because a node cannot vouch
+// for itself.
 
 import { AUDIT_LOG, type AuditRecord } from '../../engine/admin/index.ts';
 import { requestSlice } from '../http/pacing.ts';

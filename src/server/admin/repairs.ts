@@ -1,5 +1,6 @@
-// Repairs of one transaction. A dry run plans the repair on this node's newest state, and the
-// leader plans it again for the real request.
+// The endpoints for an operator's repairs of one transaction, such as retry or abort. A dry run
+// plans the repair on this node's newest state, and the leader plans it again for the real request.
+// If the plan's hash then differs from the dry run's, the repair is rejected.
 
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import {
@@ -92,7 +93,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
         stored.definition.branches.find(
           ({ branchId, op }) => branchId === input.branchId && op === input.op,
         )?.url ?? '';
-      // The admin command's report has no URL. An actor who may correct one may also read it.
+      // Adds the URLs, which the leader's report omits. Whoever may edit a URL may also read it.
       const [from, to] = [redactedUrl(old), redactedUrl(input.url ?? old)];
       if (!result.changed || from === to) return result;
       return { ...result, summary: `${result.summary} It calls ${to} in the place of ${from}.` };
@@ -114,6 +115,7 @@ type RepairInput = RepairRequest & {
   readonly dryRun: boolean;
 };
 
+/** The repairs for a cluster restored from a backup. `release` ends a transaction's quarantine. */
 const RESTORE_ACTIONS: ReadonlySet<string> = new Set(['add-branch', 'reverse', 'release']);
 
 function repairHandler(previews: Previews<string>) {
@@ -129,7 +131,7 @@ function repairHandler(previews: Previews<string>) {
         'NOT_POSSIBLE',
         `this needs cluster version ${INTEGRITY_VERSION}; finalize the upgrade first`,
       );
-    // An older leader would ignore the outcome, and mark the call as succeeded.
+    // A leader of an older version would ignore `outcome`, and mark the call as succeeded.
     const knowsOutcomes = () => call.replica.admin.isAtLeast(PROVIDERS_VERSION);
     if ('outcome' in request && request.outcome !== undefined && !(await call.read(knowsOutcomes)))
       throw new ApiError(
@@ -143,7 +145,7 @@ function repairHandler(previews: Previews<string>) {
       return { gid, action, ...report, index: null };
     }
     const planHash = requestedHash ?? previews.get(key);
-    // An older leader ignores the hash, so this node compares it first.
+    // A leader of an older version ignores the plan hash, so this node compares it first.
     const mismatch =
       isUpgraded || planHash === undefined
         ? undefined

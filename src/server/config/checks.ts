@@ -55,7 +55,10 @@ function clusterProblems(config: Config): readonly string[] {
   return problems;
 }
 
-/** Whether an empty node waits for a cluster to give it an id. Otherwise it needs `--format`. */
+/**
+ * Whether a node with an empty data directory waits for a cluster to give it an id. Otherwise it
+ * needs `--format`.
+ */
 export function waitsWhenEmpty({ join, expect, manage }: Config['cluster']): boolean {
   return join || manage || expect > 0;
 }
@@ -76,7 +79,8 @@ function joiningProblems({ cluster, listen }: Config): readonly string[] {
           `cluster.${key} must name each node as host:port, not "${address.slice(0, 80)}"`,
       ),
   );
-  // A node that only joins may keep the seeds, so that `expect: 0` alone forbids a bootstrap.
+  // A node that only joins may keep `cluster.seeds`, so setting `expect: 0` is enough to forbid
+  // bootstrapping a new cluster.
   if (expect > 0 ? seeds.length === 0 : seeds.length > 0 && !waitsWhenEmpty(cluster)) {
     problems.push(
       `cluster.expect (${expect}) and cluster.seeds ("${cluster.seeds}") must be set together`,
@@ -132,7 +136,8 @@ function sizeProblems(config: Config): readonly string[] {
   const body: readonly [string, number] = ['api.bodyBytesMax', api.bodyBytesMax];
   atMost(['api.transactionBytesMax', api.transactionBytesMax], body);
   atMost(body, ['api.inflightBytesMax', api.inflightBytesMax]);
-  // An entry may be as large as the largest transaction, and must fit a segment with its headers.
+  // A log entry may be as large as the largest transaction, and must fit into a log segment file
+  // with its headers.
   const transaction: readonly [string, number] = [
     'twice api.transactionBytesMax',
     2 * api.transactionBytesMax,

@@ -33,7 +33,10 @@ export interface RequestsOptions {
   readonly operationTimeoutMs: number;
 }
 
-/** Each woken transaction is read in full, and may have some megabytes. */
+/**
+ * How many transactions `resetCronTime` wakes at once. Each is read in full, and may have
+ * megabytes.
+ */
 const WAKE_BATCH_SIZE = 20;
 
 /** The result of resetCronTime. */
@@ -85,6 +88,7 @@ export class TransactionRequests {
     return operationReply(await this.#execute(coordinator, request), transaction.gid);
   }
 
+  /** `ticket` is the request's slot in admission control, which it gives up while it waits. */
   async submit(
     coordinator: Coordinator,
     transaction: TransactionInput,
@@ -200,7 +204,9 @@ export class TransactionRequests {
     return successReply({ count, hasRemaining });
   }
 
-  /** One command each, because all changes of an operation must fit into one log entry. */
+  /**
+   * Uses one command per transaction, because all changes of a command must fit into one log entry.
+   */
   #wake(coordinator: Coordinator, gid: string): Promise<OperationOutcome> {
     const request = { kind: 'resetNextCronTime', gids: [gid], mustExist: false } as const;
     return this.#execute(coordinator, request);

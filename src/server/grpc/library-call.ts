@@ -1,5 +1,6 @@
-// One call inside the gRPC library. As its interceptor, this applies the limits and checks that
-// the library lacks.
+// One call that is served by `@grpc/grpc-js` ("the library"). As its interceptor, this applies the
+// limits and checks that the library lacks.
+//
 // Invariant: a handler gets no message or half-close of a call that has ended.
 
 import type { Duplex } from 'node:stream';
@@ -19,7 +20,7 @@ import { ACCEPTED_ENCODINGS, type CallStatus, libraryStatus } from './status.ts'
 import { Transfer } from './transfer.ts';
 
 export interface LibraryMethod {
-  /** Defined only for dtm's methods that use the engine. */
+  /** The priority in admission control. Defined only for dtm's methods that use the engine. */
   readonly priority: Priority | undefined;
   readonly isStreaming: boolean;
 }

@@ -7,7 +7,7 @@ import type { Connections } from '../listener/listening.ts';
 import { Handshakes, type PortTls, REJECTIONS, type Rejection } from '../tls/index.ts';
 
 export interface Https {
-  /** Whether the socket's next response must close it. */
+  /** Whether the socket is being phased out (tls/keyring.ts): its next response must close it. */
   isRetired(socket: Socket): boolean;
   /** Closes the connections whose handshake has not ended. */
   close(): void;
@@ -29,6 +29,7 @@ export function serveHttps(
     secured: (socket, wire) => {
       connections.forget(wire);
       for (const listener of listeners) listener.call(server, socket);
+      // Retires the connection. `isLate`: the client has had time to disconnect by itself.
       return (isLate) => {
         retired.add(socket);
         if (isLate && connections.countOf(socket) === 0) socket.destroy();

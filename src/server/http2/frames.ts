@@ -1,4 +1,4 @@
-// The numbers of HTTP/2 (RFC 9113 §6, §7), and its fatal error.
+// The constants of HTTP/2 (RFC 9113 §6, §7), and its connection error.
 
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 
@@ -6,7 +6,7 @@ export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 export const SHUTDOWN_NOTICE = Buffer.from('000008070000000000' + '7fffffff00000000', 'hex');
 
 export const FRAME_HEAD_BYTES = 9;
-/** The default, which every peer takes. No more is sent or accepted. */
+/** The protocol's default, which every peer accepts. No larger frame is sent or accepted. */
 export const FRAME_BYTES_MAX = 16_384;
 export const DEFAULT_WINDOW_BYTES = 65_535;
 export const WINDOW_BYTES_MAX = 2 ** 31 - 1;
@@ -72,7 +72,8 @@ export class ConnectionError extends Error {
 }
 
 /**
- * `frames` must be complete frames. Such a GOAWAY obliges its sender to close (RFC 9113 §5.4.1).
+ * Whether `frames`, which must be complete, include a GOAWAY with an error code. That obliges its
+ * sender to close the connection (RFC 9113 §5.4.1).
  */
 export function hasErrorGoaway(frames: Buffer): boolean {
   const codeAt = FRAME_HEAD_BYTES + 4;

@@ -1,14 +1,14 @@
-// How a feature sees dtm's requests over HTTP and gRPC, for example to trace them.
+// The hook by which an optional feature, such as tracing, intercepts dtm's HTTP and gRPC requests.
 
 import type { Coordinator } from '../../engine/operations/index.ts';
 
-/** Undefined: this request goes to the engine directly. */
+/** Returns undefined if the request is to go to the engine directly. */
 export type RequestWrapper = (
   engine: Coordinator,
   header: (name: string) => unknown,
 ) => WrappedRequest | undefined;
 
-/** Stands in for the engine during one request, and is notified of the response. */
+/** Proxies the engine during one request, and is notified of the response. */
 export interface WrappedRequest extends Coordinator {
   onHttpResponse(route: { readonly method: string; readonly path: string }, status: number): void;
   onGrpcResponse(

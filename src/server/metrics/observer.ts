@@ -9,7 +9,8 @@ export function metricsObserver(metrics: Metrics, isLeader: () => boolean): Tran
     callEnded({ call, end }) {
       const { type, branchId } = call;
       const { kind, durationMs } = end;
-      // The op of a workflow is its name, which the client chooses: unbounded as a label.
+      // A workflow callback's op is the workflow's name, which the client chooses. As a metric
+      // label, it would have unbounded cardinality.
       const op = type === 'workflow' && call.op !== 'compensate' ? 'callback' : call.op;
       const protocol = transportOf(call.protocol, call.url);
       metrics.branchCalled({ type, branchId, op, protocol, outcome: kind, durationMs });

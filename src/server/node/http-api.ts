@@ -23,6 +23,7 @@ export interface HttpApiDeps extends V1Deps {
   readonly metrics: Metrics;
   readonly features: readonly Feature[];
   readonly ioThreads?: IoThreads | undefined;
+  /** Set if the node lets tests skip its clock forward. */
   readonly skipper?: TimeSkipper | undefined;
   readonly wrapRequest?: RequestWrapper | undefined;
 }

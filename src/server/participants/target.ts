@@ -1,5 +1,5 @@
-// One target (scheme, host and port, or a gRPC address): its queue, circuit breaker and
-// connections. Targets share only the total queue limit.
+// One target service (scheme, host and port, or a gRPC address): its call queue, circuit breaker
+// and connections. Targets share only the total queue limit.
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
@@ -21,10 +21,11 @@ export interface QueuedCall {
   probe: boolean;
   /** Dispatched, and not written yet. */
   isConnecting?: boolean;
-  /** Calls with different routes take turns in the queue. */
+  /** The URL path without its ids. The queue serves calls with different ones round-robin. */
   readonly routeName?: string | undefined;
+  /** False once the leader's lease to call services has ended, or the call is withdrawn. */
   mayWrite(): boolean;
-  /** The call gets a connection. Later, exactly one `slotFreed` follows. */
+  /** Gives the call a connection. The call reports its release exactly once, by `slotFreed`. */
   dispatch(): void;
   /** `mayWrite` has returned false. */
   refuseWrite(): void;
@@ -33,7 +34,9 @@ export interface QueuedCall {
 }
 
 export interface Connections {
-  /** How many calls could be written now without a new connection. Absent: connects are not paced. */
+  /**
+   * How many calls could be written now without a new connection. Absent: connects are not paced.
+   */
   readonly idleCount?: number;
   /** Closes idle connections at once, and aborts busy ones with the error `why`. */
   close(why?: string): Promise<void>;
@@ -45,10 +48,13 @@ export class Target<T extends Connections, C extends QueuedCall> {
   key: string;
   readonly circuit: Circuit;
   readonly connections: T;
-  /** Takes calls from the queue when its turn comes. */
+  /** Sends calls from the queue. The senders of all targets take turns (fair-turns.ts). */
   readonly sender: Worker;
   inflightCount = 0;
-  /** The last call ended without a response. So its calls are started only a few at a time. */
+  /**
+   * The last call ended with neither a response nor a timeout, as on a broken connection. That
+   * costs much CPU, so calls are started only a few at a time.
+   */
   isBreaking = false;
   /** A logical timestamp for LRU eviction. */
   lastUse = 0;
@@ -57,7 +63,7 @@ export class Target<T extends Connections, C extends QueuedCall> {
   hasResponded = false;
   /** Since when the next call has waited for the global limit of calls in flight. */
   waitsSinceMs: number | undefined;
-  /** The queue is processed again in the next event loop iteration. */
+  /** Another pass over the queue is scheduled for the next event loop iteration. */
   isPumpDue = false;
   #connectingCount = 0;
   readonly #queue = new CallQueue<C>();

@@ -18,7 +18,9 @@ export const END_BYTES = 16;
 /** A socket that buffers more than this is sure to emit `drain`. */
 const DRAIN_BYTES = 64 * 1024;
 
-/** A signal that may be awaited again and again. */
+/**
+ * Like a condition variable: the sender waits on it repeatedly, for progress, an error or the end.
+ */
 class Progress {
   #wake: (() => void) | undefined;
   #error: PeerError | undefined;
@@ -137,7 +139,7 @@ class SnapshotSender {
     let sequence = 0;
     for await (const chunk of this.#source.chunks()) {
       this.#check();
-      // The receiver may have all of it already.
+      // The receiver confirms early if it already has everything in the snapshot.
       if (this.#progress.isDone()) return;
       const header = Buffer.allocUnsafe(CHUNK_HEADER_BYTES);
       header.writeUInt32BE(sequence++, 0);

@@ -1,5 +1,6 @@
-// Parses and cross-checks PEM files first, because OpenSSL silently ignores an empty or truncated
-// CA file. With an empty one, Node would even trust the public CAs.
+// Reads TLS certificates and keys. The PEM files are parsed and cross-checked before OpenSSL gets
+// them, because it silently ignores an empty or truncated CA file. With an empty one, Node would
+// even trust the public CAs.
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
@@ -86,7 +87,9 @@ export function expiryMsOf(certificate: X509Certificate): number {
   return Date.parse(certificate.validTo);
 }
 
-/** Node escapes a comma within a name, so no name can pose as two. */
+/**
+ * The subject alternative names. Node escapes a comma within a name, so no name can pose as two.
+ */
 export function namesOf({ subjectAltName = '' }: X509Certificate): readonly string[] {
   return subjectAltName
     .split(', ')

@@ -1,5 +1,6 @@
-// The idempotency keys of the calls that a worker makes (patterns/keyed-steps.ts). A run receives a
-// key only after the log says that it may use it.
+// Hands out idempotency keys for the steps that a workflow's worker runs itself
+// (patterns/keyed-steps.ts). The worker receives a key only after the log records that it may be
+// sent. So a key without that record was provably never sent.
 
 import {
   calledInsteadOf,
@@ -21,8 +22,12 @@ import { aheadUntilMsOf } from '../time-jumps.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
 
 /**
- * Records the keys of the rows that the lease holder may run now as possibly sent (keyed-steps.ts
- * IK1), and withholds those that the provider may have forgotten (keyed-steps.ts IK4).
+ * Records as possibly sent the keys of the branch rows that the worker with the workflow's lease
+ * may run now (keyed-steps.ts IK1). Withholds a key that the provider (the service that
+ * deduplicates by it) may have forgotten, because a repeat could then take effect twice
+ * (keyed-steps.ts IK4).
+ *
+ * `behindMs` is how far cluster time, the clock of the log, lags behind wall-clock time.
  */
 export function withKeysHandedOut(
   stored: ReadableState,
@@ -38,6 +43,7 @@ export function withKeysHandedOut(
   for (const row of rowsOfWorker(transaction)) {
     const { key, retryAtMs = 0 } = draft.progressOf(row) ?? {};
     if (key === undefined || retryAtMs > at.timeMs) continue;
+    // This cluster has not sent the key, but the one whose backup it was restored from may have.
     const isRestored = key.sender === SENDER.oldCluster;
     const isOnlyToUndo = draft.state.status === 'aborting' && draft.rows[row]?.op === 'action';
     const isFirstCall = key.sender === SENDER.worker;
@@ -49,14 +55,14 @@ export function withKeysHandedOut(
     } else if (key.sinceMs === undefined) {
       draft.change(row, { key: { ...key, sinceMs: nowMs, term, sender: SENDER.worker } });
     } else if (isRestored || (!isFirstCall && lagMs > (key.behindMs ?? 0))) {
-      // The run receives the key's remaining lifetime, which must allow for the lag.
+      // The worker is sent the key's remaining lifetime, which must allow for cluster time's lag.
       draft.change(row, { key: { ...key, behindMs: lagMs, sender: SENDER.anybody } });
     }
   }
   return draft.transaction;
 }
 
-/** The rows that the holder of the lease may run. */
+/** The positions of the branch rows that the worker with the workflow's lease may run. */
 export function rowsOfWorker(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (state.status === 'prepared') {

@@ -1,10 +1,14 @@
-// Reads and writes what the rows of a workflow record of their target's limits.
+// Reads and writes the throttle of a workflow's branch row (one op of one step): its permit or its
+// queue position under the rate and concurrency limits of the target service.
 
 import { OWN_CALL_ROW } from '../../patterns/index.ts';
 import type { Throttle, Transaction } from '../../transaction/index.ts';
 import type { WorkflowDraft } from '../durable/draft.ts';
 
-/** Code without a `service` has its worker's URL, whose limits are meant for the callbacks. */
+/**
+ * Whether the row calls a service. A code step without the option `service` has the worker's own
+ * URL, whose limits apply only to the coordinator's callbacks.
+ */
 export function callsService({ definition }: Transaction, row: number): boolean {
   const { branches, queryPrepared } = definition;
   const url = branches[row]?.url;
@@ -17,7 +21,10 @@ export function throttleOf(draft: WorkflowDraft, row: number): Throttle | undefi
   return details?.throttle?.attemptCount === attemptCount ? details?.throttle : undefined;
 }
 
-/** A row that stays as it is keeps its object, so that its part is not written again. */
+/**
+ * An unchanged row keeps its object identity, so that the chunk of rows in which it is stored is
+ * not written again (state/parts-codec.ts).
+ */
 export function setThrottle(
   draft: WorkflowDraft,
   row: number,

@@ -1,5 +1,5 @@
-// The routes of topics, and of the KV that shows them. dtm's KV has one category that anybody uses,
-// `topics`; here it is the only one.
+// The HTTP routes for message topics, and dtm's key-value routes (scanKV, queryKV), which list
+// them. `topics` is the only KV category that is used in dtm, and the only one here.
 //
 // Source: docs/protocol.md §1.4, §1.5, §6.
 
@@ -30,7 +30,10 @@ export interface TopicRoutesOptions {
 
 const CATEGORY = 'topics';
 
-/** Every key is always present. `v` is a JSON array as text (docs/protocol.md §1.5, §1.6). */
+/**
+ * A topic as a KV entry, which omits no field. `v` is a JSON array as text (docs/protocol.md §1.5,
+ * §1.6).
+ */
 function topicView(topic: Topic, time: TimeFormat, actor: Actor): View {
   const shown = seesPayloads(actor) ? String : redactedUrl;
   return {
@@ -76,7 +79,7 @@ function kvResponse(kv: ChunkedText, rest: string): ApiResponse {
   return textResponse(text);
 }
 
-/** An empty category means every one. */
+/** An empty `cat` parameter means all categories. */
 function isOtherCategory(parameters: Parameters): boolean {
   const category = parameters.text('cat');
   return category !== '' && category !== CATEGORY;
@@ -104,6 +107,7 @@ export function topicRoutes(options: TopicRoutesOptions): readonly Route[] {
     const limit = parameters.limit(listLimitMax);
     const position = parameters.text('position');
     if (isOtherCategory(parameters)) return valueResponse({ kv: [], next_position: '' });
+    // Reserves the largest possible response against the node's limit on bytes in flight.
     hold(bytesMax);
     const reply = await topics.list(coordinator, { name: '', position, limit, bytesMax });
     if (reply.kind !== 'success') return replyResponse(reply);
@@ -111,7 +115,10 @@ export function topicRoutes(options: TopicRoutesOptions): readonly Route[] {
     return kvResponse(kv, `,"next_position":"${nextPosition}"`);
   }
 
-  /** Without a key, one page of the whole category (P8). scanKV continues from there. */
+  /**
+   * Without `key`, returns only the category's first page, because responses are bounded
+   * (architecture.md P8). scanKV continues from there.
+   */
   async function query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<ApiResponse> {
     if (isOtherCategory(parameters)) return valueResponse({ kv: [] });
     const filter = { name: parameters.text('key'), position: '', limit: listLimitMax, bytesMax };

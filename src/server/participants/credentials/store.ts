@@ -1,8 +1,8 @@
-// The credentials of all targets, and their rotation.
+// The credentials with which a node calls target services, and their rotation.
 //
-// Invariants: files that cannot be used refuse the start. Later, the last good ones stay in use. An
-// edited credentials file is adopted whole or not at all, but the secrets of each entry rotate on
-// their own, so that one broken file holds up no other.
+// Invariants: an unusable file prevents the node from starting. After the start, the last good
+// contents stay in use. An edited credentials file is adopted whole or not at all, but the secrets
+// of each entry rotate on their own, so that one broken secret file blocks no other.
 
 import type { X509Certificate } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
@@ -57,7 +57,7 @@ export class CredentialStore implements Reloadable {
     return this.#all.flatMap(({ certificates }) => certificates);
   }
 
-  /** The longest prefix first, and otherwise in the order of the file. */
+  /** The target's credentials: the longest path prefix first, and otherwise in file order. */
   of(target: string): readonly Credential[] | undefined {
     return this.#byTarget.get(target);
   }

@@ -52,7 +52,7 @@ export interface HttpConnections extends Connections {
 export interface DispatchedCall extends ResponseHandler {
   /** The gid is only used in log lines. */
   readonly gid: string | undefined;
-  /** For a test cluster, which cannot read the step from a request without dtm's query. */
+  /** For the test kit, which cannot identify the step from a request without dtm's query string. */
   readonly call?: BranchCall | undefined;
   readonly path: string;
   readonly method: HttpMethod;
@@ -61,7 +61,10 @@ export interface DispatchedCall extends ResponseHandler {
   readonly body: HttpBody;
 }
 
-/** The connections to one address. Each `dispatch` is followed by one `ended`. */
+/**
+ * A route in the network sense: the connection pool of one address of a target service. Each
+ * `dispatch` is followed by one `ended`.
+ */
 export interface Route {
   readonly endpoint: Endpoint;
   dispatch(call: DispatchedCall): void;
@@ -90,6 +93,7 @@ export interface HttpCallOwner {
   readonly detailBytesMax: number;
   readonly responseMemory: ResponseMemory;
   readonly decoder: ResponseDecoder;
+  /** Error pages and pages behind redirects are read like any response, as dtm does. */
   readonly trustAnyPage: boolean;
   readonly sign: Sign | undefined;
   nowMs(): number;
@@ -97,7 +101,10 @@ export interface HttpCallOwner {
   started(call: HttpCall): void;
   /** The connection is established, and the current request is about to be written. */
   connected(call: HttpCall): void;
-  /** The call's current request has left its connection. */
+  /**
+   * The call's current request no longer occupies a connection. `reach`: what it showed about the
+   * target's reachability.
+   */
   slotFreed(call: HttpCall, reach: Reach): void;
   /** The response is a redirect. */
   redirected(call: HttpCall, status: number, location: string): void;
@@ -122,7 +129,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   /** The headers without credentials and signature, which are decided for each hop. */
   ownHeaders: string[];
   headers: string[];
-  /** Once a redirect has left the grant's scope, no later one restores it. */
+  /** The call's credentials. Once a redirect has left their scope, no later one restores them. */
   grant: Grant | undefined;
   body: HttpBody;
   route: Route | undefined;
@@ -147,8 +154,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
   #responseBytes = 0;
   #redirection: Redirection | undefined;
   /**
-   * A redirect has led to another route, so no further hop is signed. Otherwise a service could get
-   * calls signed for another one by redirecting them.
+   * A redirect has led to another origin or path, so no further hop is signed. Otherwise a service
+   * could get calls signed for another one by redirecting them.
    */
   #hasLeftRoute = false;
 
@@ -185,6 +192,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     return this.call.gid;
   }
 
+  /** The URL path without its ids, for fair queueing. Unrelated to `route`. */
   get routeName(): string | undefined {
     return this.call.route;
   }
@@ -254,7 +262,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.#responseBytes = 0;
   }
 
-  /** The lease ended, or the call is withdrawn. Only before any byte of this request is sent. */
+  /**
+   * Ends the call because the leader's lease to call services has ended, or the call is withdrawn.
+   * Only valid before any byte of the current request is sent.
+   */
   refuseWrite(): void {
     this.settle(
       this.#anythingWritten
@@ -272,7 +283,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.settle(this.unknown(`is where a redirect leads, and was not called: ${why}`));
   }
 
-  /** `what` went wrong. It continues a sentence after the request's name. */
+  /** Builds an unknown outcome. `what` completes a sentence that begins with the request's name. */
   unknown(what: string, cause = ''): CallOutcome {
     const reason = `${requestName(this.method, this.path)} ${what}`;
     return unknownOutcome(reason, cause, this.#durationMs());
@@ -439,7 +450,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
     );
   }
 
-  /** For a body that cannot be read in full. It may contain a refusal, so a 200 is no success. */
+  /**
+   * The outcome by status alone, for a body that cannot be read in full. The body may contain
+   * FAILURE, so a 200 does not count as a success.
+   */
   #byStatus(what: string, cause = ''): CallOutcome {
     const status = this.#dtmStatus();
     if (status !== 409 && status !== 425) return this.unknown(what, cause);
