@@ -51,7 +51,7 @@ async function readLog(cluster: Cluster, progress: Progress) {
   return { bounds: { first, last }, pages: pages() };
 }
 
-/** A broken chain is saved as well, because it is evidence. */
+/** Writes the audit log to a file, even if its hash chain is broken, because that is evidence. */
 export async function exportLog(cluster: Cluster, path: string, progress: Progress): Promise<Copy> {
   const { bounds, pages } = await readLog(cluster, progress);
   const chain = new Chain(bounds, []);
@@ -67,8 +67,9 @@ export async function exportLog(cluster: Cluster, path: string, progress: Progre
 }
 
 /**
- * The log may grow meanwhile, so the heads can differ. But reads are linearizable, so each copy
- * must contain the heads that all nodes reported earlier.
+ * Verifies each node's copy. The log may grow meanwhile, so the heads (each copy's newest record)
+ * can differ. But reads are linearizable, so each copy must contain the heads that all nodes
+ * reported earlier.
  */
 export async function checkNodes(
   cluster: Cluster,
@@ -107,7 +108,8 @@ export async function checkFile(
     if (line.trim() === '') continue;
     const value = parsedOrUndefined(line);
     if (chain !== undefined) {
-      // A duplicate key could show a reader something other than what the hash covers.
+      // A line must be exactly as exported, because a duplicate JSON key could show a reader
+      // something other than what the hash covers.
       chain.add(value !== undefined && jsonLine(value) === line ? value : undefined);
       continue;
     }

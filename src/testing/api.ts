@@ -1,4 +1,4 @@
-// dtm's routes of a real node, served without an HTTP server.
+// Serves a real node's dtm API routes in memory, without an HTTP server, for the test kit.
 
 import { Socket } from 'node:net';
 import { parse } from 'node:querystring';

@@ -1,4 +1,4 @@
-// The node.yaml of a host.
+// Generates the node.yaml of a host, for `assent init`.
 
 import { parseDocument } from 'yaml';
 import { addressOf } from './host-name.ts';

@@ -1,9 +1,13 @@
-// Finds out which gid a request of dtm's protocol is about, as dtm would read it.
+// Finds the subject of a request in dtm's protocol: a gid (read as dtm would read it), the topics,
+// or nothing. The migration router sends the request to dtm or Assent accordingly (routing.ts).
 
 import { gunzipSync } from 'node:zlib';
 import type { Subject } from './routing.ts';
 
-/** Only these paths are forwarded: a /v1 request from the router's address could count as local. */
+/**
+ * Only these paths are forwarded. A node could take a forwarded admin (/v1) request for one from a
+ * local user, because it comes from the router's address.
+ */
 const HTTP_PATH =
   /^\/api\/(?:ping|json-rpc|dtmsvr\/(\w+)|dtmsvr\/(topic)\/(?!(?:\.|%2e){1,2}$)[^/\\]+)$/i;
 const GRPC_PATH = /^\/(?:dtmgimp\.Dtm\/(\w+)|grpc\.health\.v1\.Health\/Check)$/;
@@ -14,7 +18,7 @@ function subjectOfGid(gid: unknown): Subject {
   return typeof gid === 'string' && gid !== '' ? { gid } : 'nothing';
 }
 
-/** Go matches keys in any case, and takes the last. */
+/** Reads a JSON field as dtm's Go decoder does: keys are case-insensitive, and the last wins. */
 function fieldOf(object: unknown, name: string): unknown {
   const entries = Object.entries(typeof object === 'object' && object !== null ? object : {});
   return entries.findLast(([key, value]) => key.toLowerCase() === name && value !== null)?.[1];
@@ -60,7 +64,7 @@ export function grpcSubject(path: string, frame: Buffer): Subject {
   }
 }
 
-/** The gid is field 1 of all requests. @throws if the message is truncated */
+/** Reads protobuf field 1, which is the gid in all requests. @throws if it is truncated */
 function firstFieldOf(message: Buffer): string | undefined {
   let at = 0;
   const varint = (): number => {

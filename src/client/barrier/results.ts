@@ -1,5 +1,6 @@
-// The result that a barrier stores in its row, so that a duplicate request gets the same response.
-// It is in the row itself, so it commits with the effect, and is pruned with the row. Pure.
+// The result that a branch barrier stores, so that a duplicate request gets the same response. It
+// is a column of the barrier's table row, so it commits with the handler's changes, and is pruned
+// with the row. Pure.
 
 import type { Branch } from '../branch.ts';
 import { FailureError, messageOf, UsageError } from '../errors.ts';
@@ -14,7 +15,7 @@ export interface StoredRow {
   readonly result?: unknown;
 }
 
-/** ASCII, so that it fits a table of any character set. */
+/** Encodes a result as ASCII-only JSON, so that it fits a table of any character set. */
 export function resultText(value: unknown): string {
   const json = value === undefined ? '{}' : `{"value":${jsonText(value, 'result')}}`;
   const text = asciiJson(json);
@@ -29,7 +30,10 @@ export function parseResult(text: string): unknown {
   return (JSON.parse(text) as { readonly value?: unknown }).value;
 }
 
-/** What the call that wrote this row returned. An empty compensation has returned nothing. */
+/**
+ * The result of the call that wrote this row. Undefined for an empty compensation (one whose action
+ * never ran). dtm's "origin" of an op is the op that it undoes.
+ */
 export function storedResult(row: BarrierRow, stored: StoredRow | null | undefined): unknown {
   const { reason, result } = stored ?? {};
   if (typeof result === 'string' && result.startsWith('{')) return parseResult(result);

@@ -1,5 +1,6 @@
-// The events of one checkpoint. What does not fit waits for the next one, so that no limit of a
-// request becomes a limit of the workflow.
+// The events of one checkpoint (a worker's request that records a workflow's last results and next
+// steps). Events that do not fit wait for the next one, so that request size limits do not limit
+// the workflow.
 
 import type { WorkflowEvent } from './wire.ts';
 

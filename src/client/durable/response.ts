@@ -1,6 +1,6 @@
-// What a service's response means for a step. Pure.
+// Classifies a service's HTTP response to a workflow step. Pure.
 //
-// The cluster reads a compensation's response by the same table (docs/protocol.md §4.4). This
+// The cluster classifies a compensation's response by the same rules (docs/protocol.md §4.4). This
 // package imports no server code, so test/unit/client/durable/responses.test.ts keeps both alike.
 
 import { keywordInError } from '../branch-outcome.ts';
@@ -11,7 +11,7 @@ import { refuses, verdictByField } from './body-rules.ts';
 
 export type Verdict = 'success' | 'failure' | 'ongoing' | 'unknown';
 
-/** How a call came to the address that responded. */
+/** The redirect that a call followed to the address that responded. */
 export interface Redirection {
   readonly from: URL;
   readonly to: URL;
@@ -28,16 +28,19 @@ export interface ServiceResponse {
 }
 
 export interface ResponseRule {
+  /** The responses that count as a business failure. */
   readonly refusedBy: readonly ProviderRefusal[];
+  /** Lets an HTML page or a redirected response, which may be a login page, decide the step. */
   readonly trustAnyPage: boolean;
   /**
-   * The service has idempotency keys: 409 means that the key is in use, and FAILURE or ONGOING in
-   * the body mean nothing.
+   * The service is a provider: a third-party API, as for payments, with idempotency keys. Its 409
+   * means that the key is in use, and dtm's keywords FAILURE and ONGOING in its body mean nothing.
    */
   readonly isProvider?: true;
   /**
-   * `field` and `firstOnly` apply only to a provider. `firstOnly` has the statuses that refuse only
-   * a first attempt.
+   * `field` and `firstOnly` apply only to a provider. `field` is the JSON field that decides what a
+   * 2xx means. `firstOnly` has the statuses that count as a refusal only on a first attempt,
+   * because the retry of a successful call can get them too.
    */
   readonly field?: FieldRule | undefined;
   readonly firstOnly?: readonly number[];
@@ -54,7 +57,7 @@ const DTM_RESULT_FIELD = /(?<!\\)"dtm_result"\s*:\s*"(FAILURE|ONGOING)"/;
 const TRAILING_KEYWORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
 const HTML_PAGE = /^(?=<)(?:.*<(?:!doctype html|html)|<(?:head|body|meta|script|form))[\s>]/is;
 const SEARCHED_LENGTH_MAX = 4_096;
-/** Caps Retry-After, so that one wrong response does not hold a step for days. */
+/** Caps Retry-After, so that one wrong response does not delay a step for days. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
 
 export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdict {
@@ -67,7 +70,7 @@ function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdic
   const { status, redirection } = response;
   const text = response.text?.trim();
   const isRefusal = status === 409 || rule.refusedBy.includes(status);
-  // What cannot be read may hide a refusal.
+  // An unreadable body might have contained FAILURE.
   if (text === undefined && !isRefusal && status !== 425) return 'unknown';
   const body = text ?? '';
   if (redirection !== undefined && !rule.trustAnyPage && !isFromService(redirection, body))
@@ -90,7 +93,10 @@ function verdictOfProvider(response: ServiceResponse, { refusedBy, field }: Resp
   return field === undefined ? 'success' : (verdictByField(field, text) ?? 'unknown');
 }
 
-/** A word in the data of a success means nothing. It counts only in the forms that state a result. */
+/**
+ * Finds dtm's keyword FAILURE or ONGOING. It counts only as a `dtm_result` field or as the last
+ * word of plain text, because a successful response can contain the same word as data.
+ */
 function resultKeywordIn(body: string): string | undefined {
   if (!body.includes('FAILURE') && !body.includes('ONGOING')) return undefined;
   const json = objectIn(body);
@@ -128,7 +134,7 @@ function isFromService({ from, to, lostBody }: Redirection, body: string): boole
 /** Reads Retry-After (RFC 9110 §10.2.3). Zero if it is missing or cannot be read. */
 export function retryAfterMsOf(header: string | undefined, wallMs: number): number {
   const text = header?.trim() ?? '';
-  // One of the three forms of a date names no zone, and means GMT.
+  // One of HTTP's three date formats (asctime) has no time zone, and means GMT.
   const date = /^[A-Z][a-z]{2}/.test(text) ? text.replace(/( GMT)?$/, ' GMT') : '';
   const waitMs = /^\d+$/.test(text) ? 1_000 * Number(text) : Date.parse(date) - wallMs;
   return waitMs > 0 ? Math.min(Math.ceil(waitMs), RETRY_AFTER_MS_MAX) : 0;

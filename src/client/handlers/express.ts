@@ -32,7 +32,7 @@ interface ExpressRequest extends IncomingMessage {
 
 type Next = (error?: unknown) => void;
 
-/** `app.use` takes the pair as it is. */
+/** A handler and an error handler. `app.use` accepts the array as it is. */
 export type ExpressMiddleware = [
   (request: IncomingMessage, response: ServerResponse, next: Next) => void,
   (error: unknown, request: IncomingMessage, response: ServerResponse, next: Next) => void,
@@ -66,7 +66,7 @@ export function expressMiddleware(routes: Routes, options: RouteOptions = {}): E
   ];
 }
 
-/** A signature covers the URL as it was before any mounting or rewriting. */
+/** Uses `originalUrl` if signatures are checked: they cover the URL before mounts and rewrites. */
 function headOf(request: ExpressRequest, options: RouteOptions): RequestHead {
   const { method = '', url = '', headers } = request;
   const original = options.signature && request.originalUrl;
@@ -77,7 +77,7 @@ async function bodyOf(request: ExpressRequest, router: Router): Promise<Body> {
   const known = rejected.get(request);
   if (known?.kind === 'lost') return known;
   if (!request.readableEnded) return router.read(request);
-  // A parser makes {} of an empty body.
+  // Checks for an empty body here, because a body parser turns it into {}.
   if (!request.readableDidRead) return NO_BODY;
   const length = Number(request.headers['content-length'] ?? 0);
   return router.limited(length, known ?? parsedBody(request, length));
@@ -100,8 +100,9 @@ function isUnparsed(text: string, length: number): boolean {
 }
 
 /**
- * express.json() rejects `null`, which is the payload of a step without one, all other JSON that is
- * no object or array, and bodies over 100 kB. The coordinator would retry those for ever.
+ * Recovers the body from a body parser's error. express.json() rejects `null` (sent for a step
+ * without a payload), all other JSON that is not an object or array, and bodies over 100 kB. The
+ * coordinator would retry those for ever.
  */
 function rejectedBody(error: unknown): Body | undefined {
   const { type, body, limit } = Object(error) as Readonly<Record<string, unknown>>;

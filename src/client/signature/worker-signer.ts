@@ -1,4 +1,5 @@
-// Signs the calls that a worker makes itself, as the caller that its key names.
+// Signs the calls that a workflow worker makes to services directly. The signature identifies the
+// caller by the `sub` (subject) of the worker's signing key.
 
 import type { Clock } from '../clock.ts';
 import { Secret, type SecretSource } from '../credentials/secret.ts';
@@ -6,7 +7,7 @@ import { warn } from '../errors.ts';
 import { generateKey, type Jwks, parseKeys, publicKeys } from './keys.ts';
 import { SIGNATURE_HEADER, type SignedCall, signerOf } from './token.ts';
 
-/** Returns the header. */
+/** Returns the signature header for a call. */
 export type WorkerSigner = (call: Omit<SignedCall, 'principals'>) => Record<string, string>;
 
 /** @throws UsageError */

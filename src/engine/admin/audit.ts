@@ -1,7 +1,7 @@
 // The audit log: who did what, when and from where, and how things were before and after.
 //
 // Invariants
-//   AU1. A change of the state and its record are written by the same command. So a leader's crash
+//   AU1. A state change and its audit record are written by the same command. So a leader's crash
 //        cannot leave one without the other.
 //   AU2. The hash of a record covers all its other fields, and with them the hash of the record
 //        before it.
@@ -69,10 +69,7 @@ export const recordNote = adminCommand({
   },
 });
 
-/**
- * The value after a JSON round trip. A value that is too long becomes the beginning of its JSON
- * text.
- */
+/** The value after a JSON round trip. A value that is too long becomes its truncated JSON text. */
 function bounded(value: unknown): unknown {
   const text = JSON.stringify(value ?? null);
   const kept = truncateText(text, VALUE_BYTES_MAX);

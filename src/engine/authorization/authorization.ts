@@ -17,7 +17,10 @@ import { originOf } from '../state/index.ts';
 import { type OperationResult, redactedUrl } from '../transaction/index.ts';
 import { hasValidCredentials } from './credentials.ts';
 
-/** The permission for work outside the state, by the first word of its action. */
+/**
+ * The permission for work outside the replicated state, by the first word of its audit action. Such
+ * work is recorded by the admin command `note`, which only writes an audit record.
+ */
 const NOTE_PERMISSIONS: ReadonlyMap<string, Permission> = new Map([
   ['member', 'cluster:admin'],
   ['upgrade', 'cluster:admin'],
@@ -52,10 +55,12 @@ const UNAUTHENTICATED: OperationResult = {
 
 /** Why the actor may not request this operation, or undefined. */
 export function denialOfOperation(request: OperationRequest, actor: Actor): string | undefined {
+  // `directive` is the wire name of an admin command. In a rescue, an operator submits or aborts
+  // for a service during the post-restore quarantine (in which the cluster calls no service).
   if (request.kind === 'directive') return 'an admin command is not one of the operations of dtm';
   const needed =
     request.requester?.isRescue === true ? 'cluster:admin' : OPERATION_PERMISSIONS[request.kind];
-  // Whether dtm's routes are open is a setting of each node.
+  // Anonymous requests pass, because each node's own settings decide whether it accepts them.
   if (actor.method === 'anonymous' && needed !== 'cluster:admin') return undefined;
   if (gidsOf(request).every((gid) => isOwnGid(actor, gid))) return permissionDenial(actor, needed);
   return `${actor.name} may only use gids that begin with ${JSON.stringify(actor.gidPrefix)}`;
@@ -99,7 +104,7 @@ function runCommandIfAllowed(
   request: AdminRequest,
   commands: AdminCommands,
 ): OperationResult {
-  // What has happened is recorded even if the token was revoked meanwhile.
+  // A note on work that is already done is recorded even if the token was revoked meanwhile.
   const isNote = request.name === 'note' && !announcesWork(request.input);
   if (!isNote && !isValid(context, request.actor)) return UNAUTHENTICATED;
   const denial = denialOfCommand(request, commands);
@@ -129,7 +134,7 @@ function denialOfNote(auditEvent: string, actor: Actor): string | undefined {
 interface AuditProbe {
   readonly action: string;
   readonly subject: string;
-  /** Reads what the operation can change. If this stays the same, there is no record. */
+  /** Reads what the operation can change. If this stays the same, no audit record is written. */
   readonly snapshot: () => unknown;
 }
 
@@ -177,7 +182,7 @@ function transactionsProbe(
   return { action, subject: gids.join(', '), snapshot };
 }
 
-/** A record cannot hold all subscribers, only their count and those in the request. */
+/** An audit record is too small for all subscribers: it has their count and the affected URLs. */
 function topicProbe(
   { topics }: OperationContext,
   action: string,

@@ -42,7 +42,10 @@ export function isOwnGid({ gidPrefix = '' }: Actor, gid: string): boolean {
   return gid.startsWith(gidPrefix);
 }
 
-/** Security, egress and destination settings would let an operator escalate privileges. */
+/**
+ * Why the actor may not change these settings, or undefined. Those for security, egress, TLS, the
+ * archive and backups need `security:admin`, or an operator could escalate privileges.
+ */
 export function settingsDenial(
   actor: Actor,
   changes: readonly { readonly name: string }[],

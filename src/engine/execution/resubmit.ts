@@ -1,11 +1,11 @@
 // The idempotency check: compares a request with the transaction stored under its gid. Prepare,
 // submit and prepareWorkflow all use it.
 //
-//   work      the type, steps, inputs and payloads, or the name and input of a workflow. Other
-//             work is another transaction.
+//   work      the type, steps, inputs and payloads, or the name and input of a workflow. A request
+//             with different work is a different transaction.
 //   schedule  when and in which order the work is done. A repeat cannot change it, but is the
 //             same transaction.
-//   the rest  names, labels, headers, outcome rules, timeouts and retries. Clients renew these
+//   the rest  names, labels, headers, outcome rules, timeouts and retries. Clients may change these
 //             between repeats, so they are not compared.
 //
 // A field that is absent, empty, zero or false is not compared (docs/protocol.md §5.3): after a
@@ -32,7 +32,10 @@ import {
 
 const NO_BYTES = new Uint8Array();
 
-/** The request's first differing field. Undefined: same work (P6, docs/protocol.md §12.41). */
+/**
+ * The first field in which the request's work differs, or undefined if it is the same work
+ * (architecture.md P6, docs/protocol.md §12.41).
+ */
 export function differingWork(
   input: TransactionInput,
   definition: TransactionDefinition,
@@ -41,7 +44,7 @@ export function differingWork(
   if (type !== definition.type) return 'trans_type';
   const { isImported = false } = definition.options;
   if (type === 'workflow') {
-    // On Redis and bolt, dtm drops the input when the workflow ends.
+    // On Redis and BoltDB, dtm drops the input when the workflow ends, so it cannot be compared.
     if (isImported && definition.customData === '') return undefined;
     return isAbsent(customData) || startsSameWorkflow(customData, definition.customData)
       ? undefined
@@ -54,7 +57,7 @@ export function differingWork(
   if (hasSteps && !areSame(steps, definition.steps)) return 'steps';
   if (hasSteps && !isImported && !hasSameInputs(input, definition)) return 'steps';
   if (payloads === undefined || payloads.length === 0) return undefined;
-  // Operators' corrections follow the payloads of the steps.
+  // Payloads that an operator has edited are appended after the originals, and are not compared.
   const sent = definition.payloads.slice(0, definition.steps.length);
   const same = sent.every((stored, at) => samePayload(stored, payloads[at]));
   return same ? undefined : 'payloads';
@@ -66,7 +69,7 @@ export function differingSchedule(
   stored: Transaction,
 ): string | undefined {
   const { definition, state } = stored;
-  // dtm's store does not keep the whole schedule.
+  // The schedule of a transaction imported from dtm is not compared: dtm stores only part of it.
   if (definition.options.isImported) return undefined;
   const { type, protocol = definition.protocol, queryPrepared } = input;
   const isCalledAlike = ({ url }: { readonly url: string }): boolean =>
@@ -76,7 +79,8 @@ export function differingSchedule(
   }
   if (!isAbsent(input.customData) && !hasSameCustomData(input, stored)) return 'custom_data';
   if (type !== 'msg') return undefined;
-  // Another sender would commit its change where the check-back does not look.
+  // The check-back URL (`query_prepared`) is asked whether the sender committed. It must match, or
+  // a second sender would commit its change where the check-back does not look.
   const hasOtherCheckBack = !isAbsent(queryPrepared) && queryPrepared !== definition.queryPrepared;
   if (state.status === 'prepared' && hasOtherCheckBack) return 'query_prepared';
   const isNewlyConcurrent = input.options.concurrent === true && !definition.concurrent;
@@ -99,7 +103,10 @@ function hasSameCustomData(input: TransactionInput, stored: Transaction): boolea
   );
 }
 
-/** A message's delay comes with the submit, which is too late if the check-back came first. */
+/**
+ * Whether the check-back submitted the message before its sender did. The sender's submit is then
+ * too late to set a delay, so its delay and concurrency are not compared.
+ */
 function isSubmittedByCheckBack({ state }: Transaction): boolean {
   return state.branches[OWN_CALL_ROW]?.status === 'succeed';
 }
@@ -137,7 +144,8 @@ function withExtensions(
   const requested = submit.options.extensions;
   if (requested === undefined)
     return stored === undefined ? options : { extensions: stored, ...options };
-  // With `strictResubmit` a submit may have other steps, which are ignored with their options.
+  // With the setting `compat.strictResubmit` a submit may have other steps, which are ignored with
+  // their options. The stored `keySeed` always stays, because idempotency keys derive from it.
   const fits = differingWork(submit, definition) === undefined;
   const taken = Object.entries(requested).filter(
     ([key]) => (fits || key !== 'steps') && (key !== 'keySeed' || stored?.keySeed === undefined),
@@ -178,7 +186,10 @@ function sameSteps(requested: readonly StepInput[], stored: readonly StepInput[]
   );
 }
 
-/** dtm keeps the subscribers of a topic, but not its name. Its rows may also have expired. */
+/**
+ * Compares leniently, for a transaction imported from dtm. dtm stores a topic's subscribers but not
+ * its name, so a topic step matches any step. Its branch rows may also have expired.
+ */
 function mayBeSameSteps(requested: readonly StepInput[], stored: readonly StepInput[]): boolean {
   const known = requested.map((step, at) =>
     topicOf(step) === undefined ? step : (stored[at] ?? step),

@@ -1,4 +1,4 @@
-// Immutable files of finished transactions (state/history.ts says what a record is).
+// The history: immutable files of finished transactions (state/history.ts describes the records).
 
 export { Compactor } from './compactor.ts';
 export { DEFAULT_HISTORY_CONFIG, type HistoryConfig } from './config.ts';

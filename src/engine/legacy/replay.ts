@@ -1,6 +1,7 @@
-// Replays the log entries that the stored state of 0.1 or 0.2 lacks. They hold commands, not
-// effects, and the current state machine accepts and rejects others than 0.2 did. So this folder
-// has the rules of 0.2 (commit b72f390), reduced to their effects. They must not follow newer ones.
+// For upgrades from version 0.1 or 0.2: replays the log entries that their stored state lacks.
+// These entries hold commands, not the resulting state changes, and the current state machine would
+// accept and reject different ones than 0.2 did. So this folder keeps the rules of 0.2 (commit
+// b72f390), reduced to their state changes. Do not update them to match newer rules.
 
 import { topicOf } from '../patterns/index.ts';
 import { definitionKey, endedMs, type Key, stateKey, topicKey } from '../state/index.ts';
@@ -17,7 +18,7 @@ export interface CommandEntry {
   readonly commands: readonly Command[];
 }
 
-/** `stored`: all sessions, and the stored values of `keysRead`. */
+/** `stored` has all sessions (which deduplicate retried operations), and the keys of `keysRead`. */
 export function replay(
   entries: readonly CommandEntry[],
   stored: ReadonlyMap<Key, Uint8Array>,

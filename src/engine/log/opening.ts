@@ -1,9 +1,11 @@
-// Opens the log: identity, slots, segment chain, tail check, recovery, and a new boot id.
+// Opens the Raft log. Reads the node's identity, the slot file (two alternating copies of term,
+// vote and segment range, slots.ts) and the chain of segment files. Then checks the tail, recovers
+// from corruption, and increments the boot id (a counter of this node's starts).
 //
 // Invariants
 //   OP1. Everything that this node has acknowledged is in the opened log. Otherwise the node is
 //        `recovering`, and reports the first index that may be missing.
-//   OP2. What is reported is durable. To make sure, the last batch that was read is written and
+//   OP2. The opened log is durable. To make sure, the last batch that was read is written and
 //        synced again: after a killed process or a failed fsync it may be only in the page cache.
 //   OP3. The boot id is durable before it is used.
 //   OP4. If the log and one of the slots are damaged, the last vote is unknown, and the node does
@@ -35,9 +37,9 @@ export interface OpenLogOptions {
   readonly clock: Clock;
   readonly fatal: Fatal;
   readonly logger: Logger;
-  /** The state is lost: begin at index 0, `recovering`, keeping identity and HardState. */
+  /** The state store is lost: begin at index 0 as `recovering`, keeping identity and HardState. */
   readonly startOver?: boolean;
-  /** The increment of the boot id. Defaults to 1. */
+  /** The increment of the boot id. Defaults to 1, and is larger for a restored data directory. */
   readonly bootStep?: number;
 }
 
@@ -93,7 +95,7 @@ async function openIdentity({ files, directory, logger }: OpenLogOptions): Promi
   }
 }
 
-/** Everything that steps of opening share. */
+/** What the steps of opening share. */
 interface OpenContext extends HealingContext {
   readonly options: OpenLogOptions;
   readonly config: LogConfig;
@@ -119,7 +121,7 @@ async function begin(options: OpenLogOptions): Promise<OpenContext> {
     space: new SpaceWatch(supply, config, hasBallast),
   };
   await opening.space.start();
-  // On a full disk the state needs space to open and to compact.
+  // On a full disk, delete the ballast file: the state store needs space to open and to compact.
   if (opening.space.belowFloor) await opening.space.releaseBallast();
   return opening;
 }
@@ -212,11 +214,13 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   state.generation = Math.max(state.generation, slots.fields.generation);
   const active = writer.segments.at(-1)?.sequence ?? 0;
   const firstSegment = writer.segments[0]?.sequence ?? slots.fields.firstSegment;
-  // The state is not checked yet. If it is corrupt too, these may be the last copy: keep them.
+  // Old segments that were skipped because of corruption are set aside, not deleted. The state
+  // store is not checked yet, and if it is corrupt too, they may be the last copy of their entries.
   const skippedSegments = found.unlinked.filter(({ sequence }) => sequence < firstSegment);
   await putAside(writerContext, skippedSegments);
   await slots.writeBoth({
-    // A crash may have come between writing this header and the slots (log-writer.ts LW2).
+    // Rewritten, because a crash may have come between the segment's header and the slot file
+    // (log-writer.ts LW2).
     activeSegment: active,
     firstSegment,
     bootId: slots.fields.bootId + (options.bootStep ?? 1),

@@ -1,5 +1,6 @@
-// The leader's loop for the preferred zone: poll the voters, choose one (candidates.ts), record the
-// move (admin/leader-moves.ts), and hand over. It lives for one term.
+// Moves leadership into the zone `cluster.preferredLeaderZone`. The leader polls the voters,
+// chooses one (candidates.ts), records the move (admin/leader-moves.ts), and transfers leadership.
+// An instance lives for one term.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { isJoint, type LogIndex, type NodeId, type RaftNode } from '../../raft/index.ts';
@@ -24,12 +25,13 @@ export interface LeaderMoverDeps {
   readonly admin: Pick<Admin, 'state' | 'propose' | 'isAtLeast'>;
   readonly rpc: PeerRpc;
   readonly clock: Clock;
-  /** Cluster time. */
+  /** Cluster time: the clock of the timestamps in log entries. */
   readonly nowMs: () => number;
   readonly logger: Logger;
   readonly electionTimeoutMs: number;
+  /** How long a voter must stay eligible before it is chosen. */
   readonly steadyMs?: number | undefined;
-  /** `isStillWanted` is checked when the calls in flight have drained. */
+  /** Transfers leadership. `isStillWanted` is checked once the calls to services have drained. */
   readonly handOver: (to: NodeId, isStillWanted: () => Promise<boolean>) => Promise<boolean>;
 }
 
@@ -45,6 +47,7 @@ const STEADY_MS = 10_000;
 export class LeaderMover {
   readonly #deps: LeaderMoverDeps;
   #candidates: readonly Candidate[] = [];
+  /** This node's applied index at the previous poll, which a candidate must have reached. */
   #earlierIndex: LogIndex;
   /** The outcome of the last poll. */
   #last: PreferenceStatus | undefined;
@@ -139,7 +142,10 @@ export class LeaderMover {
     logger.warn({ to, zone }, 'the node of the preferred zone has not taken over');
   }
 
-  /** Draining the calls takes time, and a transfer to a dead node would stop all commits. */
+  /**
+   * Polls the successor again just before the transfer. Draining the calls to services takes time,
+   * and a transfer to a node that has died meanwhile would stop all commits.
+   */
   async #isStillEligible(zone: string, to: NodeId): Promise<boolean> {
     const { clock, zones } = this.#deps;
     const voters = await this.#pollVoters([to]);

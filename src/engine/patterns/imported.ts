@@ -31,6 +31,7 @@ import { twoPhaseOf } from './two-phase-rows.ts';
 import type { Pattern } from './types.ts';
 import { bytesOfBase64 } from './workflow-input.ts';
 
+/** A row of dtm's branch table: one op of one branch. */
 export interface ImportedRow {
   readonly branchId: string;
   readonly op: string;
@@ -55,7 +56,7 @@ export interface ImportedRecord {
   readonly result: string;
   readonly createMs: number;
   readonly updateMs: number;
-  /** dtm's next attempt, and its interval. */
+  /** The time of dtm's next attempt, and its retry interval. */
   readonly nextMs: number | null;
   readonly intervalMs: number;
   /** Base64. */
@@ -65,10 +66,10 @@ export interface ImportedRecord {
 
 export interface ImportContext {
   readonly defaults: TransactionDefaults;
-  /** Cluster time, and how far it is ahead of the wall clock. */
+  /** Cluster time (the timestamps in the log), and how far it is ahead of the wall clock. */
   readonly nowMs: number;
   readonly aheadMs: number;
-  /** dtm wrote the results of sagas up to 200 ms late: SQL with `UpdateBranchSync: 0`. */
+  /** dtm stored the results of saga steps up to 200 ms late (SQL with `UpdateBranchSync: 0`). */
   readonly hasLateResults: boolean;
 }
 
@@ -80,7 +81,7 @@ const OPS: Readonly<Record<TransactionType, readonly BranchOp[]>> = {
   workflow: ['action', 'commit', 'rollback', 'business'],
 };
 const NO_BYTES = new Uint8Array();
-/** SQL keeps whole seconds. */
+/** The tolerance for comparing times, which dtm's SQL stores keep in whole seconds. */
 const ROUNDING_MS = 2_000;
 
 interface ImportedContent {
@@ -89,7 +90,7 @@ interface ImportedContent {
   readonly branches: readonly BranchDefinition[];
 }
 
-/** The transaction, or why it could not go on here. */
+/** The transaction, or the reason why it cannot be imported. */
 export function importedTransaction(
   record: ImportedRecord,
   pattern: Pattern,
@@ -97,7 +98,8 @@ export function importedTransaction(
 ): Transaction | string {
   const made = transactionOf(record, pattern, context);
   if (typeof made !== 'string' || !isFinal(record.status)) return made;
-  // A client may still query the gid and the outcome, so these are imported anyway.
+  // A finished transaction with invalid content is imported without it, because a client may still
+  // query its outcome.
   return transactionOf({ ...record, customData: '', payloads: [], rows: [] }, pattern, context);
 }
 
@@ -107,7 +109,7 @@ function transactionOf(
   context: ImportContext,
 ): Transaction | string {
   const { gid, type, protocol, queryPrepared, rollbackReason } = record;
-  // dtm goes on calling a workflow back, whatever its unfinished status.
+  // dtm calls back an unfinished workflow in any status. Assent keeps it as `prepared`.
   const status = type === 'workflow' && !isFinal(record.status) ? 'prepared' : record.status;
   if (type === 'msg' && status === 'aborting') return 'a message cannot be aborting';
   const shape = shapeOf(record);
@@ -130,6 +132,7 @@ function transactionOf(
   if (refusal !== undefined && refusal.kind !== 'success') return refusal.message;
   const at = { timeMs: createMs, term: 0, submitted: status !== 'prepared' };
   const created = pattern.create(input, defaultsOf(record, context, createMs, updateMs), at);
+  // The coordinator's own call (a message's check-back or a workflow's callback) has no row in dtm.
   const ownCallRows = created.definition.branches.filter((row) => isOwnCall(row));
   const { baseIntervalMs } = created.definition;
   const progress = record.rows.map((row) => progressOf(record, row, timeOf, baseIntervalMs));
@@ -147,7 +150,9 @@ function transactionOf(
   });
 }
 
-/** dtm has neither retention nor an expiry of what is prepared, so both count from the import. */
+/**
+ * dtm has no retention period and no expiry for prepared transactions, so both start at the import.
+ */
 function defaultsOf(
   { status }: ImportedRecord,
   { defaults, nowMs }: ImportContext,
@@ -158,7 +163,8 @@ function defaultsOf(
     ...defaults,
     retentionMs: defaults.retentionMs + (isFinal(status) ? nowMs - updateMs : 0),
     preparedExpiryMs: defaults.preparedExpiryMs + nowMs - createMs,
-    // As dtm does. A later rollback then leaves out the steps that nobody can have started.
+    // dtm also stores each result before the next step. A later rollback can then skip the steps
+    // that cannot have started.
     commitEachResult: true,
   };
 }
@@ -172,7 +178,7 @@ function shapeOf({ type, rows, payloads: encoded }: ImportedRecord): ImportedCon
     branches.push({ branchId, op, url, payload: payload ?? undefined });
   }
   if (type !== 'saga' && type !== 'msg') return { steps: [], payloads: decoded, branches };
-  // A step is a pair of rows, or the subscribers of a topic: 01-01, 01-02.
+  // A saga step is a pair of rows. A message step has a row per topic subscriber: 01-01, 01-02.
   const groups = new Map<string, BranchDefinition[]>();
   const stepRows: BranchDefinition[] = [];
   const payloads: Uint8Array[] = [];
@@ -224,7 +230,8 @@ function waitMsOf({ nextMs, updateMs }: ImportedRecord, { nowMs, aheadMs }: Impo
 }
 
 /**
- * IM3: SQL loses the delay of a message that was prepared first. Only its next attempt shows it.
+ * Restores a message's delay from the time of its next attempt (IM3). dtm's SQL stores lose the
+ * delay of a message that was prepared first.
  */
 function customDataOf(record: ImportedRecord, context: ImportContext): string {
   const { type, status, customData, nextMs, updateMs, intervalMs } = record;
@@ -236,7 +243,7 @@ function customDataOf(record: ImportedRecord, context: ImportContext): string {
   return JSON.stringify({ deliver_at: Math.round(context.nowMs - context.aheadMs + waitMs) });
 }
 
-/** Marks what is still to be called, and when. */
+/** Marks the rows that are still to be called, and when. `wanted` marks a required undo call. */
 function resumed(
   record: ImportedRecord,
   context: ImportContext,
@@ -255,7 +262,7 @@ function resumed(
   };
   if (isFinal(state.status)) return transaction;
   if (definition.type === 'workflow') {
-    // The workflow's client may be in the middle of a run.
+    // Delay the callback, because the client may be executing the workflow right now.
     const retryAtMs = context.nowMs + definition.baseIntervalMs;
     return marked(transaction, (row) => isOwnCall(row) && { retryAtMs });
   }
@@ -263,7 +270,8 @@ function resumed(
   const isOpen = (at: number): boolean => state.branches[at]?.status === 'prepared';
   switch (definition.type) {
     case 'msg': {
-      // A lost delay that is shorter than the interval looks like a retry.
+      // A lost delay that is shorter than the retry interval looks like a retry, so wait for dtm's
+      // next attempt (IM3).
       const mayHaveLostDelay = record.queryPrepared !== '' && definition.customData === '';
       const waitMs = mayHaveLostDelay ? waitMsOf(record, context) : 0;
       const retryAtMs = context.nowMs + waitMs;
@@ -278,6 +286,7 @@ function resumed(
       return marked(transaction, ({ op }) => op === backward && { wanted: true });
     }
     case 'saga': {
+      // dtm may have called more actions than it recorded, so all open ones count as tried (IM2).
       const isLate =
         context.hasLateResults && !definition.concurrent && definition.timeoutMs === undefined;
       const started = marked(

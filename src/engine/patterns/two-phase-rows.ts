@@ -1,5 +1,5 @@
-// The differences between TCC and XA, the order of their rows, and the timeout of a prepared
-// transaction.
+// The differences between TCC and XA, the call order of their branch rows (a row is one op of one
+// branch, as in dtm's branch table), and the timeout of a prepared transaction.
 
 import {
   type BranchOp,
@@ -16,7 +16,7 @@ export interface TwoPhase {
   readonly backward: BranchOp;
   /** Whether the branch registered last is called first. */
   readonly newestFirst: boolean;
-  /** Whether a call carries what was registered: XA's never has a body (docs/protocol.md §4.6). */
+  /** Whether a call sends the registered payload. XA calls have no body (docs/protocol.md §4.6). */
   readonly sendsPayload: boolean;
 }
 

@@ -13,11 +13,14 @@ import type { QueryContext } from './explanation.ts';
 export interface Summary {
   readonly status: TransactionStatus;
   readonly createdMs: number;
-  /** The name is set only if the transaction is stuck, or can be. */
+  /** The transaction's name. It is set only if the transaction is stuck, or can be. */
   readonly name: string | undefined;
-  /** There is one blocker for each target, path, error kind and exception site. */
+  /**
+   * The failed, overdue or parked calls that make the transaction stuck: one for each target
+   * service, path, error kind and exception site.
+   */
   readonly blockers: readonly Blocker[];
-  /** These blockers count only while their target is held back. */
+  /** These count only while calls to their target are held back, as by an operator's pause. */
   readonly ifHeld: readonly Blocker[];
   /** From this time on the summary may be stale, even if the transaction has not changed. */
   readonly validUntilMs: number;
@@ -25,8 +28,9 @@ export interface Summary {
 
 interface StuckGroup {
   readonly target: string;
+  /** The URL path with `*` in place of its ids, or the gRPC method. */
   readonly route: string;
-  /** The path of one of the group's calls. The same rules apply to all of them. */
+  /** The path of one of the group's calls. The same pauses and rate limits apply to all of them. */
   readonly path: string;
   readonly errorKind: string;
   readonly thrownAt: string | undefined;
@@ -77,7 +81,7 @@ export function summaryOf(transaction: Transaction, nowMs: number): Summary | un
   };
   const blockers = distinct(haveAllFailed ? possible : blockersOf(transaction, nowMs));
   const ifHeld = distinct(possible);
-  // Time alone lets a first call become due, and then overdue.
+  // Even without a state change, a first call becomes due, and then overdue.
   let validUntilMs = Number.POSITIVE_INFINITY;
   if (ifHeld.length > 0) validUntilMs = Math.max(overdueAtMs(transaction), nowMs + VALID_MS_MIN);
   else if (possible.length === 0)

@@ -1,8 +1,10 @@
-// Supplies records of the history to a peer whose file is damaged, and fetches them for this node.
+// Repairs damaged history files (immutable files of finished transactions) from peers: fetches
+// pages of records for this node, and serves them to others.
 //
 // Invariants
-//   HS1. A page counts as complete only if its node had applied all that the damaged file may hold.
-//   HS2. A page is used only when this node has applied as much as its node had. Otherwise it could
+//   HS1. A page counts as complete only if the peer had applied every log entry whose records the
+//        damaged file may hold.
+//   HS2. A page is used only when this node has applied as much as the peer had. Otherwise it could
 //        have records from this node's future, or lack some that have not expired here.
 
 import { Buffer } from 'node:buffer';
@@ -24,7 +26,7 @@ export interface HistoryPeersDeps {
   readonly store: Store;
   readonly rpc: PeerRpc;
   readonly clock: Clock;
-  /** Does nothing unless this node leads. */
+  /** Transfers leadership. Does nothing unless this node leads. */
   readonly handOverTo: (id: NodeId) => void;
 }
 
@@ -50,7 +52,9 @@ const CATCH_UP_MS_MAX = 1_000;
 
 export class HistoryPeers {
   readonly #deps: HistoryPeersDeps;
-  /** This peer is tried first, so that a peer that hangs delays only one page. */
+  /**
+   * The peer that supplied the last page. It is tried first, so a hung peer delays only one page.
+   */
   #lastSupplier: NodeId | undefined;
   /**
    * The timeout per peer. It is never lowered: a failed repair restarts, and must get past every
@@ -68,7 +72,10 @@ export class HistoryPeers {
     this.#isStopped = true;
   }
 
-  /** See `FetchHistory`. If no peer has the complete page, it is the union of their pages. */
+  /**
+   * Implements `FetchHistory` (store/generation.ts). If no peer has the complete page, returns the
+   * union of their pages.
+   */
   async fetch(range: KeyRange, index: number): Promise<RecordPage | undefined> {
     const { nodeId, store, handOverTo } = this.#deps;
     const peers = memberIds(store.apply.configuration).filter((id) => id !== nodeId);
@@ -82,7 +89,8 @@ export class HistoryPeers {
         continue;
       }
       this.#lastSupplier = id;
-      // As leader, this node would refuse every new gid until the repair ends.
+      // Transfer leadership: with a history file lost, this node cannot tell whether a gid is new,
+      // so as leader it would refuse every new gid until the repair ends.
       if (store.hasLostHistoryFile && !response.hasLostFile) handOverTo(id);
       return { records: recordsOf(response), end: response.end, isComplete: true };
     }

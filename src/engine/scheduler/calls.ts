@@ -1,18 +1,21 @@
-// The calls of running transactions: when one starts, when it may be written, and how it ends.
+// The leader's calls to services: when one starts, when its request may be written to the
+// connection, and how it ends. A `Run` is a transaction that the leader is working on, a row is one
+// op of one branch, and a target is a service's scheme, host and port.
 //
 // Invariants
 //   CL1. Just before a request is written, four things are checked: this node has led without a
-//       break since the call was requested, it holds the dispatch lease, the transaction has the
-//       same status as then, and no later time for the call has been committed. (A workflow that
-//       reports progress postpones its callback in this way.) Nor is a call written that a repair
-//       has withdrawn.
+//       break since the call was requested, it holds the dispatch lease (a quorum has recently
+//       acknowledged it as leader), the transaction has the same status as then, and no later time
+//       for the call has been committed. (A workflow that reports progress postpones its callback
+//       in this way.) Nor is a call written that an operator's repair has withdrawn.
 //   CL2. A transaction has at most `callsPerTransactionMax` calls in progress. It may start a
-//       further call to a target only while it has fewer calls there than it has free slots. With a
-//       limit of 8, one target gets at most 4.
-//   CL3. The same rule holds for the transactions in memory that call a target. A transaction that
-//       finds no slot need not stay in memory: it is woken when a call to that target ends.
-//   CL4. Every call passes the throttle of its target (targets/throttle.ts). One that is held back
-//       there does not count as an attempt.
+//       further call to a target only while it has fewer calls there than remain of that limit.
+//       With a limit of 8, one target gets at most 4.
+//   CL3. The same rule divides the in-memory transaction slots among targets (target-slots.ts).
+//       A transaction that finds no slot need not stay in memory: it is woken when a call to that
+//       target ends.
+//   CL4. Every call passes the throttle of its target: its pauses, and rate and concurrency limits
+//       (targets/throttle.ts). A call that is held back there does not count as an attempt.
 
 import type { Cancel } from '../../base/ports.ts';
 import { mayBeForgotten, type Pattern } from '../patterns/index.ts';
@@ -40,9 +43,12 @@ export interface CallEvents {
   ended(run: Run, result: BranchResult | undefined): void;
   /** Calls may start again: the dispatch lease is back. */
   mayCall(run: Run): void;
-  /** If `step` throws, parks the transaction and returns undefined. */
+  /** If `step` throws, parks (suspends) the transaction and returns undefined. */
   guard<T>(run: Run, step: () => T): T | undefined;
-  /** How many transactions wait for a due time in memory, and whether that is the limit. */
+  /**
+   * How many idle transactions wait in memory for their due time, and whether that is near the
+   * limit.
+   */
   waitingCount(): number;
   isCrowded(): boolean;
   /** Returns the free capacity for more transactions. */
@@ -51,7 +57,7 @@ export interface CallEvents {
   wake(gid: string): void;
 }
 
-/** The earliest retry of a transaction for which the throttle has no slot. */
+/** The least delay before a retry, if the throttle's queue is too full to take the transaction. */
 const NO_SLOT_DELAY_MS = 1_000;
 
 type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
@@ -152,7 +158,10 @@ export class Calls {
     return takenCount === 0 || takenCount < leftCount;
   }
 
-  /** True if the transaction must not call the target now: already deferred, or no slot (CL3). */
+  /**
+   * True if the transaction must not call the target now: it is already deferred, or the target has
+   * used up its share of the transaction slots (CL3).
+   */
   #isDeferred(run: Run, target: string, route: Route, nowMs: number): boolean {
     if ((run.deferred?.get(target) ?? 0) > nowMs) return true;
     if (run.callsAt.has(target)) return false;
@@ -244,14 +253,14 @@ export class Calls {
         }
       });
     } catch (error) {
-      // Something may have been sent, so the row stays in `started`.
+      // Something may have been sent, so the row stays in `started`, and counts as possibly run.
       finish();
       throw error;
     }
     if (transport.hasQueued && !route.unsent.has(run.gid)) route.unsent.set(run.gid, nowMs);
   }
 
-  /** Returns the check of CL1 for a call that is requested now. */
+  /** Returns the last check before the request is written (CL1), for a call requested now. */
   #writeCheckOf(run: Run, call: StartedCall, target: string): () => boolean {
     const { row } = call;
     const leadershipId = this.#leadershipId;
@@ -271,7 +280,7 @@ export class Calls {
       }
       const { key } = progressOf(run.transaction, row);
       if (key !== undefined) {
-        // The key may have expired while the call was queued.
+        // The idempotency key may have expired while the call was queued.
         const at = clockReadingsOf(this.#deps, call.term, writtenMs);
         if (verdictOf(run.transaction, row, at) !== 'call' && !call.mayBeSent) return false;
         call.mayBeSent = true;
@@ -342,10 +351,10 @@ export class Calls {
 
   /** Nothing was sent. The call is tried again, and does not count as an attempt. */
   #notSent(run: Run, target: string, { reason, retryAfterMs }: NotSent): undefined {
-    // The throttle holds the call back from now on.
+    // The target is down, so its throttle queues the call from now on, and no delay is needed.
     if (reason === 'circuitOpen' && this.#throttle.queues.get(target)?.isDown === true) return;
     // Without the lease, the transaction waits for the lease. All other reasons are about the
-    // target, and hold for the other calls to it as well.
+    // target, so they defer the transaction's other calls to it as well.
     if (reason !== 'lease') this.#defer(run, target, retryAfterMs ?? 0);
   }
 
@@ -356,7 +365,8 @@ export class Calls {
     if ((run.deferred.get(target) ?? 0) > nowMs) return;
     const { refusedCallDelayMsMin, refusedCallsPerSecondMax } = this.#config;
     const paceMs = (1000 * this.#events.waitingCount()) / refusedCallsPerSecondMax;
-    // Under a large backlog, long waiters wait longer, since each evaluation costs a command.
+    // Under a large backlog, the delay grows with the time already waited, since each re-evaluation
+    // of a transaction costs a command in the log.
     const { updateTimeMs } = run.transaction.state;
     const longerMs = this.#events.isCrowded() ? (nowMs - updateTimeMs) / 2 : 0;
     const leastMs = Math.max(

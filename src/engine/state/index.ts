@@ -1,4 +1,5 @@
-// The stored format: keys, record codecs, catalogs and journals.
+// The stored format of the replicated state: keys, record codecs, and collections of JSON documents
+// (catalogs by name, journals by sequence number).
 
 export { Catalog, Journal, type ReadableState } from './collections.ts';
 export {

@@ -1,5 +1,7 @@
-// One open generation: a LevelDB directory with its history files, overlay, flusher, scrub and
-// readers.
+// An open generation: one on-disk copy of the state, which a received snapshot replaces with the
+// next. It ties together the LevelDB directory, the history (immutable files of finished
+// transactions), the overlay (applied changes not yet flushed), the flusher, the scrub (a
+// background check for corruption) and the readers.
 
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Configuration } from '../../raft/index.ts';
@@ -34,8 +36,9 @@ import { StateLayers } from './state-layers.ts';
 import { LayeredReader } from './state-reader.ts';
 
 /**
- * Fetches from peers the first records in a range of keys by expiry. A page is complete only if it
- * comes from a peer that has applied `index`. It has no record that this node has yet to apply.
+ * Fetches from peers the first history records in a range of the expiry index. A page is complete
+ * only if it comes from a peer that has applied `index`. It has no record that this node has yet to
+ * apply.
  */
 export type FetchHistory = (range: KeyRange, index: number) => Promise<RecordPage | undefined>;
 
@@ -61,6 +64,7 @@ export interface GenerationMetrics {
   readonly generation: number;
   readonly appliedIndex: number;
   readonly flushedIndex: number;
+  /** The sequence number of the last flush (ledger.ts). */
   readonly ledger: number;
   /** Bytes and keys applied but not yet being flushed; bytes of the flush in progress. */
   readonly overlayBytes: number;
@@ -211,7 +215,7 @@ export class Generation {
     return this.#history.damaged;
   }
 
-  /** The files that wait for a merge (history/merge-policy.ts MP1). */
+  /** How many history files wait for a merge (history/merge-policy.ts MP1). */
   get mergeBacklog(): number {
     const { healthyFiles } = this.#history;
     return backlogCount(healthyFiles, this.#apply.appliedTimeMs, this.#config.history);
@@ -241,8 +245,8 @@ export class Generation {
 
   /** @throws {SNAPSHOT_EMPTY, STORE_CLOSED} */
   async snapshot(): Promise<SnapshotSender> {
-    // Flush first, for a recent snapshot. If that must wait, the last flushed state will do: the
-    // log is compacted only up to a flush mark, so it continues every flushed state.
+    // Flush first, for a recent snapshot. If disk space is low, the last flushed state will do: the
+    // log is compacted only up to a flush, so it still has all entries after that state.
     if (!this.#spaceLow()) await this.#flusher.flush();
     return this.#flusher.atFlushed(async () => {
       const { index, term, timeMs, digest } = this.#flusher.flushed;

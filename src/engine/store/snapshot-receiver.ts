@@ -1,9 +1,11 @@
-// Writes a received snapshot into a new generation, which the caller removes on failure.
+// Writes a received snapshot into a new generation (a state directory), which the caller removes on
+// failure.
 //
-// Chunks and values are verified, and written in synced batches with ledger entries, the last with
-// the meta record, after the history files. The store is reopened, so that LevelDB syncs its log
-// again, and checked against the ledger and the stream's totals. Last, the directories are synced,
-// against power failure.
+// Chunks and values are verified, and written to LevelDB in synced batches. Each batch has an entry
+// in the ledger, a numbered list that reveals lost batches (ledger.ts). The last batch has the meta
+// record, and follows the history files (of finished transactions). The store is reopened, so that
+// LevelDB syncs its log again, and checked against the ledger and the stream's totals. Last, the
+// directories are synced, against power failure.
 
 import type { Configuration, SnapshotMeta } from '../../raft/index.ts';
 import {

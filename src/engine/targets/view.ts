@@ -1,4 +1,5 @@
-// Resolves the names that operators give to targets, and describes a target's status. Pure.
+// Describes the status of a target service (a scheme, host and port), and resolves the names that
+// operators type for it. Pure.
 
 import type { Alert } from '../admin/index.ts';
 import { isInForce, type PathRules, type TargetRecord } from '../execution/index.ts';
@@ -20,11 +21,11 @@ export const HEALTHS = [
   'unknown',
 ] as const;
 
-/** Shares of the last minute's calls that gave no usable response. */
+/** Thresholds for the fraction of the last minute's calls that got no usable response. */
 const FAILING_SHARE = 0.5;
 const DEGRADED_SHARE = 0.01;
 
-/** The limits that no operator has set. A wait below `THROTTLED_MS` is not reported. */
+/** The concurrency limits that no operator has set. A wait below `THROTTLED_MS` is not reported. */
 const AUTOMATIC_LIMITS: readonly WaitLimit[] = ['adaptive', 'connections', 'node'];
 const THROTTLED_MS = 100;
 

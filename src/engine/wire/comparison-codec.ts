@@ -1,7 +1,8 @@
-// The wire format of a state comparison: the leader's request and a node's response.
+// The wire format of a state comparison, which detects diverged replicas: the leader's request for
+// a checksum of a key range, and a node's response.
 //
-// Versions 0.3 and 0.4 stop on unknown data. So both messages are encoded as a digest that those
-// versions ignore, with the new data after the fields that they read.
+// Versions 0.3 and 0.4 exit on unknown data. So both messages are encoded like the state digest of
+// those versions, in a form that they ignore, with the new data after the fields that they read.
 
 import type { Comparison, ComparisonResponse } from '../commands/index.ts';
 import { packVersioned, unpackVersioned } from '../state/index.ts';
@@ -35,8 +36,8 @@ export function packComparison({ range, rebuild }: Comparison): readonly unknown
 }
 
 /**
- * False for the digest of a leader of version 0.3 or 0.4, which alone does not show which node is
- * wrong.
+ * False for the plain digest that a leader of version 0.3 or 0.4 sends. It is not used, because a
+ * mismatch alone does not show which node is wrong.
  */
 export function isComparison(fields: readonly unknown[] | undefined): fields is readonly unknown[] {
   return fields !== undefined && fields.length > NO_DIGEST.length;

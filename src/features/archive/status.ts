@@ -1,5 +1,5 @@
-// The status of the archive and of backups, and when each is due next. Any node computes it from
-// its state.
+// The status of the archive (the export of expired transactions) and of backups, and when each is
+// due next. Any node computes it from its state.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { PLATFORM_VERSION } from '../../engine/commands/index.ts';
@@ -17,13 +17,16 @@ export interface ExportConfig extends Pick<Config, 'archive' | 'backup'> {
 
 type Status = ResponseOf<'GET /v1/backup/status'>;
 
-/** Why nothing is written at present, or null. */
+/**
+ * Why no archive or backup is written at present: the upgrade is not finalized, or the cluster is
+ * in post-restore quarantine. Otherwise null.
+ */
 export function holdOf({ store, quarantine }: LocalReplica): Status['hold'] {
   if (clusterVersionOf(store.apply.configuration) < PLATFORM_VERSION) return 'upgrade';
   return quarantine.isActive ? 'quarantine' : null;
 }
 
-/** Returns null if no transaction can be deleted yet. */
+/** When the archive is due next. Null if no transaction can be deleted yet. */
 export async function archiveDueMs(
   replica: LocalReplica,
   { archive }: ExportConfig,
@@ -34,8 +37,9 @@ export async function archiveDueMs(
   const historyMs = await firstExpiredMs(store, now);
   if (historyMs !== null) return Math.min(historyMs, liveMs ?? historyMs) + archive.intervalMs;
   if (liveMs === null) return null;
-  // A time jump may delay the expiry of history records. A live copy that waits for its record
-  // could be archived but not deleted, so it would be archived again and again without a pause.
+  // A finished transaction can have a record in the history (immutable files) and a newer copy in
+  // LevelDB, which is not deleted before the record (state/history.ts HR1). A clock jump may delay
+  // the record's expiry. Nothing is due then, or the copy would be archived again and again.
   const held = await store.reader.range({ ...historyExpiryRange(liveMs), limit: 1 });
   return held.length > 0 ? null : liveMs + archive.intervalMs;
 }

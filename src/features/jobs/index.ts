@@ -1,4 +1,5 @@
-// Jobs: one repair for all unfinished transactions that match a filter (docs/operations/repair.md).
+// Jobs: an operator's repair, such as a retry, applied in bulk to all unfinished transactions that
+// match a filter (docs/operations/repair.md).
 
 import type { Feature } from '../../server/admin/feature.ts';
 import { JOBS_ENGINE } from './engine.ts';

@@ -6,7 +6,7 @@
 //        committed. So the next leader sends whatever may not have arrived.
 //   WD2. A receiver that keeps failing gets one request at a time. The events that wait meanwhile
 //        use up no attempts.
-//   WD3. Nothing is sent while the hook is paused, or before the time that Retry-After has named.
+//   WD3. Nothing is sent while the hook is paused, or before the time given by Retry-After.
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
@@ -38,7 +38,7 @@ export interface WebhookReceiver {
 
 export interface DeliveryDeps {
   readonly clock: Pick<Clock, 'after' | 'defer' | 'monotonicMs'>;
-  /** The cluster's time. */
+  /** Cluster time: the clock of the timestamps in log entries. */
   readonly nowMs: () => number;
   readonly admin: Pick<Admin, 'state' | 'propose'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
@@ -47,21 +47,25 @@ export interface DeliveryDeps {
 }
 
 const RECORD_MS = 50;
-/**
- * The most results that may await their commit, because the next leader sends those events again.
- */
+/** Limits the uncommitted results, because the next leader would send those events again. */
 const UNRECORDED_MAX = 4 * EVENTS_AT_ONCE_MAX;
-/** After this many failures in a row, the fault is taken to be the receiver's. */
+/**
+ * After this many failures in a row, the receiver counts as failing. It then gets only probes: one
+ * request at a time, with backoff.
+ */
 const FAILURES_MAX = 10;
 const PROBE_MS_MIN = 250;
 const PROBE_MS_MAX = 10_000;
-/** The cluster's time can jump ahead, so no timer is trusted for longer. */
+/** Cluster time can jump ahead, so due times are checked at least this often. */
 const SLEEP_MS_MAX = 60_000;
 const WARN_EVERY_MS = 60_000;
 const GONE = 410;
 
 export class Delivery {
-  /** An edit replaces the hook. A restart replaces the whole delivery instead. */
+  /**
+   * Replaced when the webhook is edited. If it is resumed, or gets another URL or concurrency, a
+   * new `Delivery` is created instead.
+   */
   hook: Webhook;
   readonly #deps: DeliveryDeps;
   readonly #receiver: WebhookReceiver;
@@ -154,7 +158,8 @@ export class Delivery {
   #sendDue(outbox: Outbox, nowMs: number): number {
     while (this.#hasCapacity) {
       const readers = this.#readersByPriority();
-      // The oldest events may be the very ones that the receiver cannot take.
+      // Every other probe sends the newest event, because the oldest may be the very ones that the
+      // receiver rejects.
       const triesNewest = this.#isFailing && this.#probeCount % 2 === 0;
       let taken = triesNewest ? this.#new.takeNewest(outbox) : undefined;
       for (const reader of readers) taken ??= reader.take(outbox, nowMs);
@@ -164,7 +169,9 @@ export class Delivery {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Retries go first, but take only half of the slots, because each may hang until its timeout. */
+  /**
+   * Retries go first, but use only half of `inflightMax`, because each may hang until its timeout.
+   */
   #readersByPriority(): readonly QueueReader[] {
     if (this.#isFailing) return [this.#new, ...this.#retries];
     return 2 * this.#retryingCount < this.hook.inflightMax
@@ -229,8 +236,8 @@ export class Delivery {
     const { admin, clock, nowMs, fail } = this.#deps;
     const { id, name, restartedMs } = this.hook;
     const readers = [this.#new, ...this.#retries];
-    // An unrecorded batch is sent again at the start of the next one, so closing its events here
-    // never skips one.
+    // Closing an event lets its queue's `first` move past it before the result is committed. That
+    // skips no event, because a batch that fails is proposed again at the start of the next one.
     const results = this.#results.slice(0, EVENTS_AT_ONCE_MAX);
     for (const [queue, number] of results) readers[queue - NEW_QUEUE]?.close(number);
     const firsts = readers.map(({ queue, first }) => [queue, first] as const);
@@ -247,7 +254,8 @@ export class Delivery {
     admin.propose(command, progress, { actor: CLUSTER_ACTOR }).then((outcome) => {
       if (this.#isStopped) return;
       if (outcome.kind !== 'done') {
-        // Until the upgrade is finalized, 410 is a failure like any other.
+        // Until the cluster upgrade is finalized, a 410 cannot pause the hook, and is a plain
+        // failure.
         if (outcome.code === 'NOT_POSSIBLE') this.#gone = undefined;
         this.#cancelRecord = clock.after(10 * RECORD_MS, () => this.#record());
         return;
@@ -260,7 +268,9 @@ export class Delivery {
     }, fail);
   }
 
-  /** Returns the time until a postponed warning is due. */
+  /**
+   * Logs new dead letters and dropped events. Returns the time until a postponed warning is due.
+   */
   #warnOfLosses(outbox: Outbox): number {
     const { logger, clock } = this.#deps;
     const [dead, dropped, before] = [

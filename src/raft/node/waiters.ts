@@ -74,7 +74,8 @@ export class AppliedWaiters {
 // Callers that wait for a leadership transfer (thesis §3.10).
 //
 // Invariants: there is one transfer at a time, and later callers wait for the same one. Every wait
-// ends at the latest after `timeoutMs`, because a node that does not lead begins none.
+// ends after `timeoutMs` at the latest: a node that does not lead starts no transfer, and so would
+// never report its end.
 
 export class Transfers {
   readonly #clock: Clock;

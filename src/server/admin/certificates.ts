@@ -72,7 +72,7 @@ function usesOf({ keyrings, others }: Certificates): Uses {
 }
 
 function certificateView(certificate: X509Certificate): Uses[number]['certificates'][number] {
-  // A certificate that has alternative names may lack a subject.
+  // The subject may be undefined, in a certificate that has subject alternative names.
   const line = (name = ''): string => name.replaceAll('\n', ', ');
   return {
     subject: line(certificate.subject),

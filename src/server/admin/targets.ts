@@ -1,5 +1,5 @@
-// Serves targets and alerts: replicated data from this node's state, and live statistics from the
-// leader.
+// The admin API for target services (each a scheme, host and port) and their alerts. Replicated
+// data comes from this node's state, and live statistics from the leader.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import {
@@ -137,7 +137,10 @@ function recordOf(call: Call, name: string): TargetRecord {
   return call.replica.targets.conditionOf(name) ?? defaultTargetRecord(name);
 }
 
-/** `force` is undefined where the endpoint has no such field. @throws ApiError */
+/**
+ * Resolves an operator's text to one target name. `force` accepts an unknown target, and is
+ * undefined where the endpoint has no such field. @throws ApiError
+ */
 function nameOf(text: string, known: readonly string[], force?: boolean): string {
   const { name, found } = findTarget(text, known);
   const some = (names: readonly string[]): string =>
@@ -183,7 +186,8 @@ async function change(
   }
   const command = path === undefined ? changeTarget : changeTargetPath;
   const { index, result } = await call.propose(command, { target, path, change: wanted }, reason);
-  // This node can have applied a pause before the leader, which would then still start calls.
+  // Waits for the leader's confirmation: this node can apply a pause before the leader, which would
+  // then still start calls.
   const confirmed = await targets.live(target);
   if (confirmed === undefined && wanted.kind === 'pause') {
     throw new ApiError(
@@ -194,7 +198,7 @@ async function change(
   return { target: viewOfTarget(result.record, confirmed, alerts), changed: result.changed, index };
 }
 
-/** Omits the alert's example, whose URL and error not every reader may see. */
+/** Omits the alert's sample call, because not every reader may see its URL and error. */
 function alertView(alert: Alert): ResponseOf<'GET /v1/alerts'>['alerts'][number] {
   const { id, target, errorKind, summary, count, countMax, oldestMs, gids } = alert;
   const { openedMs, updatedMs, endedMs, delivery } = alert;

@@ -1,5 +1,5 @@
-// What the settings of service discovery say: this node's own registry, and where the service of a
-// URL is looked up. Pure.
+// Interprets the service discovery settings: the registry with which this node registers itself,
+// and the registry in which a service URL is looked up. Pure.
 
 import { addressText, parseAddress } from '../../base/addresses.ts';
 import { itemsOf } from '../../base/parse.ts';
@@ -23,7 +23,7 @@ const DRIVERS: ReadonlyMap<string, Framework> = new Map([
 ]);
 const NAMESPACES_MAX = 7;
 
-/** Undefined: this node has no registry of its own. */
+/** The registry that `discovery.target` names. Undefined if there is none, or it is invalid. */
 export function ownRegistryOf(config: Config): OwnRegistry | undefined {
   const registry = read(config);
   return typeof registry === 'string' ? undefined : registry;
@@ -38,12 +38,14 @@ export function discoveryProblems(config: Config): readonly string[] {
   return typeof registry === 'string' ? [registry, ...malformed] : malformed;
 }
 
-/** Names a driver of dtm that has no counterpart here. */
+/** Whether this is one of dtm's microservice drivers that Assent does not support. */
 export function isUnknownDriver(driver: unknown): boolean {
   return typeof driver === 'string' && !['', 'default', DAPR, ...DRIVERS.keys()].includes(driver);
 }
 
-/** A configuration of dtm for another registry must still start. */
+/**
+ * These are only warnings, so that a dtm configuration with an unsupported registry still starts.
+ */
 export function discoveryWarnings(config: Config): readonly string[] {
   const { driver, target, daprHttp, daprGrpc } = config.discovery;
   const served = `the drivers that register are ${[...DRIVERS.keys()].join(', ')}`;
@@ -70,8 +72,9 @@ export function discoveryWarnings(config: Config): readonly string[] {
 }
 
 /**
- * The defaults that the variables of Consul, Kubernetes and Dapr give, by path. A malformed one is
- * skipped: Kubernetes sets DAPR_HTTP_PORT to a URL if a Service is called dapr-http.
+ * The default settings, by path, from the environment variables of Consul, Kubernetes and Dapr. A
+ * malformed one is skipped: Kubernetes sets DAPR_HTTP_PORT to a URL if a Service is called
+ * dapr-http.
  */
 export function discoveryDefaults(
   environment: Readonly<Record<string, string | undefined>>,
@@ -91,7 +94,8 @@ export function discoveryDefaults(
 }
 
 /**
- * The namespaces in which `k8s:///name` is looked up. dtm's ego driver lists them in its target.
+ * The namespaces in which `k8s:///name` is looked up. As with dtm's driver for the ego framework,
+ * they are listed in the query of `discovery.target`.
  */
 export function defaultNamespacesOf({ discovery: { target } }: Config): readonly string[] {
   const query = new URLSearchParams(/^k8s:[^?]*\?(.*)/.exec(target)?.[1]);
@@ -126,7 +130,7 @@ export function ownHostsOf(url: ServiceUrl, config: Config): readonly string[] |
 function read(config: Config): OwnRegistry | string | undefined {
   const { driver } = config.discovery;
   const framework = DRIVERS.get(driver);
-  // The driver for kratos lets a target run over several lines.
+  // dtm's driver for the kratos framework allows line breaks in the target.
   const target = config.discovery.target.replace(/[\r\n]/g, '').trim();
   if (framework === undefined || target === '' || target.startsWith('k8s:')) return undefined;
   const isSpring = framework === 'springcloud';

@@ -15,6 +15,7 @@ export interface Assignment {
   readonly rank: SourceRank;
   /** The name as it was written: ours or dtm's. */
   readonly name: string;
+  /** Where it was set, for messages, such as "flag --node.id". */
   readonly origin: string;
 }
 
@@ -30,7 +31,7 @@ type SourceLocation = Pick<Assignment, 'rank' | 'name' | 'origin'>;
 
 const DTM_BY_KEY = new Map(DTM_KEYS.map((entry) => [entry.key, entry]));
 
-/** Returns false if the name is unknown. */
+/** Adds one setting to `findings`. Returns false if its name is unknown. */
 export function record(findings: Findings, at: SourceLocation, value: unknown): boolean {
   const dtmKey = DTM_BY_KEY.get(at.name);
   const deprecated = DEPRECATED_KEYS.get(at.name);
@@ -80,7 +81,7 @@ const PATH_BY_ENVIRONMENT = new Map([
   ]),
 ]);
 
-/** Ours are `ASSENT_<SECTION>__<KEY>`. A variable that is set but empty counts as unset. */
+/** Assent's variables are named `ASSENT_<SECTION>__<KEY>`. An empty one counts as unset. */
 export function readEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
   findings: Findings,

@@ -1,4 +1,4 @@
-// Validates the requests on durable workflows (docs/workflow-protocol.md).
+// Parses and validates the requests of typed (durable) workflows (docs/workflow-protocol.md).
 
 import { canonicalJson } from '../../engine/admin/index.ts';
 import { SHORT_RESULT_BYTES_MAX, shadowedInput } from '../../engine/patterns/index.ts';
@@ -25,13 +25,15 @@ import { checkObjectPayload, workflowActionOf, workflowCompensationOf } from './
 import { traceOf } from './stack-input.ts';
 import { checkBranchUrl, checkRun } from './validation.ts';
 
-/** The leading letter keeps a name distinct from the callback's branch id, 00. */
+/**
+ * The leading letter keeps a step's name distinct from 00, the branch id of the worker callback.
+ */
 const NAME = /^[A-Za-z][\w.:-]{0,99}$/;
 const NAME_RULE = 'a letter, then at most 99 letters, digits and _ . : -';
-/** The nth wait for a repeatable signal. */
+/** The suffix `#n` in the name of the nth wait for a repeatable signal. */
 const SLOT = /#[1-9]\d{0,5}$/;
 const EVENTS_MAX = 1_000;
-/** The command that records the children also creates them. */
+/** Limits the child workflows per checkpoint, because one command records and creates them all. */
 const CHILDREN_MAX = 200;
 /** The year 9999. */
 const DATE_MS_MAX = 253_402_300_799_999;
@@ -94,7 +96,7 @@ export class Members {
     throw wrongType(this.pathOf(key), `an array of at most ${lengthMax}`, value);
   }
 
-  /** Lets a reader of plain JSON look at the members. */
+  /** Passes the raw object and its path to a parser that works on plain JSON. */
   read<T>(reader: (object: Readonly<Record<string, unknown>>, path: string) => T): T {
     return reader(this.#object, this.#prefix.slice(0, -1));
   }
@@ -114,7 +116,10 @@ export interface WorkflowReader {
   readTransaction(text: string): TransactionInput;
 }
 
-/** @throws InvalidRequestError */
+/**
+ * Parses a checkpoint: a worker's request that records a workflow's last results and next steps.
+ * @throws InvalidRequestError
+ */
 export function checkpointOf(body: Members, reader: WorkflowReader, gid: string): Checkpoint {
   const generation = body.has('generation')
     ? body.count('generation', Number.MAX_SAFE_INTEGER, 2)
@@ -322,7 +327,7 @@ function stepOf(event: Members, name: string, limits: InputLimits): StepEvent {
   };
 }
 
-/** The service URL is only recorded: the cluster never calls it. */
+/** `service` is the URL that a step's own code calls. It is only recorded, never called here. */
 function serviceOf(event: Members): { readonly service?: string } {
   if (!event.has('service')) return {};
   const service = event.text('service');
@@ -332,7 +337,8 @@ function serviceOf(event: Members): { readonly service?: string } {
 }
 
 function keyedStepOf(event: Members, name: string, limits: InputLimits): StepEvent {
-  // The action comes first, because a client copies its options to the compensation.
+  // The action is validated first, because a client copies its options to the compensation, and an
+  // error in them should name the action.
   const provider = event.read((raw, path) => workflowActionOf(raw, path, urlOf(event)));
   const body = event.text('payload', limits.transactionBytesMax);
   if (provider.encoding === 'form') checkObjectPayload(body, event.pathOf('payload'));

@@ -15,9 +15,10 @@ import {
 import type { CallSession, CallSessionDeps, CallStream } from './transport.ts';
 
 /**
- * nghttp2 fails a connection at its 1,000th reset in a burst, unless it has sent GOAWAY. So the
- * client is moved to a new one while all its open streams could still be reset below that. That
- * does not cover the further streams of waiting calls (docs/capacity.md, "Waiting clients").
+ * nghttp2 fails a connection at its 1,000th stream reset in a burst, unless it has sent GOAWAY. So
+ * after this many, the client is asked to reconnect, while resetting all its open streams would
+ * still stay below 1,000. That margin does not cover the extra streams allowed for long-polling
+ * calls (docs/capacity.md, "Waiting clients").
  */
 const RESETS_MAX = 400;
 const RESETS_WAIT_MS_MAX = 1_000;
@@ -71,7 +72,8 @@ export class LibrarySession implements CallSession {
 
   ping(acknowledged: () => void): void {
     if (this.#session.destroyed) return;
-    // Node sends no ping after the final GOAWAY, which must not end the calls that still run.
+    // Node sends no ping after the final GOAWAY. Report an acknowledgement anyway, so that the
+    // calls that still run are not ended.
     if (this.#session.closed) this.#deps.clock.defer(() => this.isClosed || acknowledged());
     else this.#session.ping((error) => error === null && acknowledged());
   }
@@ -81,7 +83,8 @@ export class LibrarySession implements CallSession {
     if (session.closed || session.destroyed) return;
     const close = (): void => session.close();
     if (this.#timers.push(this.#deps.clock.after(waitMsMax, close)) > 1) return;
-    // Node has no API for this notice: after `goaway()`, nghttp2 ignores all new streams.
+    // Writes the first GOAWAY of a graceful shutdown directly. Node has no API for it: after
+    // `goaway()`, nghttp2 ignores all new streams.
     this.#relay.insert(SHUTDOWN_NOTICE);
     this.ping(close);
   }
@@ -101,12 +104,14 @@ export class LibrarySession implements CallSession {
         this.closeGracefully(RESETS_WAIT_MS_MAX);
       }
     });
-    // Only `set-cookie` is a list, and nothing reads it.
+    // The cast is safe: only `set-cookie` is an array, and nothing reads it.
     if (this.#fits(fields)) opened(stream, headers as Headers);
     else oversized(stream);
   }
 
-  /** `fields`: names and values in turn. */
+  /**
+   * Whether the headers are within the count and size limits. `fields` alternates names and values.
+   */
   #fits(fields: readonly string[]): boolean {
     let bytes = 0;
     for (let at = 0; at < fields.length; at += 2) {
@@ -123,13 +128,13 @@ export class NodeStream implements CallStream {
   constructor(raw: ServerHttp2Stream) {
     this.raw = raw;
     this.hasArrived = raw.endAfterHeaders;
-    // Node also ends the data of a stream that was reset.
+    // Node also emits 'end' for a stream that was reset, whose request is incomplete.
     raw.once('end', () => {
       this.hasArrived ||= !this.isClosed;
     });
     // A stream that is reset with NO_ERROR would stay until its unread data has been read.
     raw.once('aborted', () => setImmediate(() => raw.destroy()));
-    // The call learns of an error from the close.
+    // Ignored, because the call sees an error as the stream's close.
     raw.on('error', () => undefined);
   }
 
@@ -151,8 +156,8 @@ export class NodeStream implements CallStream {
 }
 
 /**
- * Passes bytes between a socket and node:http2. Given the socket itself, Node would read and write
- * behind its back, where the port's limits can neither pause a client nor see that it does not read.
+ * Passes bytes between a socket and node:http2. Given the socket itself, Node would bypass its
+ * stream API, so the listener could neither pause a client nor detect one that does not read.
  */
 class Relay extends Duplex {
   readonly #socket: Socket;
@@ -170,7 +175,7 @@ class Relay extends Duplex {
       this.#pauseOrResume();
     });
     socket.on('end', () => this.destroy()).on('close', () => this.destroy());
-    // The session learns of the close.
+    // Ignored, because the session sees an error as the close that follows.
     this.on('error', () => undefined);
   }
 
@@ -194,7 +199,7 @@ class Relay extends Duplex {
   override _writev(pieces: { readonly chunk: Buffer }[], written: () => void): void {
     const frames = Buffer.concat(pieces.map(({ chunk }) => chunk));
     this.#socket.write(frames, () => written());
-    // When nghttp2 gives a connection up, Node may leave it open, and its calls without a response.
+    // When nghttp2 fails a connection, Node may leave it open and its calls unanswered, so end it.
     if (hasErrorGoaway(frames)) this.end();
   }
 

@@ -1,9 +1,9 @@
 // The optional port for probes and metrics: plain HTTP without credentials, whatever the API
-// demands.
+// requires.
 //
-// Invariants: nothing else is served here. A connection carries one request, and the oldest
-// connection of the address with the most is closed for a new one,
-// so that connections which are merely held open cannot make a probe fail.
+// Invariants: nothing else is served here. A connection carries one request. At the connection
+// limit, the client address with the most connections loses its oldest to a new one, so that idle
+// connections cannot make a probe fail.
 
 import type { Socket } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
@@ -26,7 +26,8 @@ export function createMonitoringServer(options: OperatorRoutesOptions): Monitori
     sendTimeoutMs: TIMEOUT_MS,
   });
   app.server.on('connection', (socket: Socket) => connections.accept(socket));
-  // Node's maxRequestsPerSocket ignores HTTP/1.0, where a packet can hold 1,000 scrapes.
+  // Enforces one request per connection. Node's maxRequestsPerSocket ignores HTTP/1.0, where a
+  // packet can hold 1,000 pipelined scrapes.
   const used = new WeakSet<Socket>();
   app.addHook('onRequest', ({ socket }, reply, next) => {
     if (used.has(socket)) {

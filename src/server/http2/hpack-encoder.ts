@@ -1,6 +1,7 @@
 // Encodes header blocks (RFC 7541), without Huffman coding. The dynamic table only grows: when it is
 // full, further fields are sent as literals.
-// Invariant: only the values of the names given enter the table, so no length betrays a secret.
+// Invariant: only the header names given to the constructor enter the table, so the compressed size
+// cannot leak a secret (as in the CRIME attack).
 
 import type { ByteBuffer } from './byte-buffer.ts';
 import { type Headers, sizeOf } from './fields.ts';
@@ -21,7 +22,7 @@ export class HpackEncoder {
   #freeBytes = TABLE_BYTES_MAX;
   #mustEmptyTable = false;
 
-  /** `repeated`: the names whose values recur, and are no secrets. */
+  /** `repeated`: the header names whose values recur and are not secret. */
   constructor(repeated: ReadonlySet<string>) {
     this.#repeated = repeated;
   }
@@ -38,7 +39,7 @@ export class HpackEncoder {
   encode(out: ByteBuffer, headerSets: readonly Headers[]): void {
     if (this.#mustEmptyTable) writeInteger(out, TABLE_SIZE, 0x1f, 0);
     this.#mustEmptyTable = false;
-    // Pseudo-headers come first, but an object lists names that are numbers before all others.
+    // Two passes, because pseudo-headers must come first, and an object lists numeric keys first.
     for (const headers of headerSets) this.#encodePart(out, headers, true);
     for (const headers of headerSets) this.#encodePart(out, headers, false);
   }
@@ -60,7 +61,7 @@ export class HpackEncoder {
     }
     const size = sizeOf(name, value);
     const isIndexed = size <= this.#freeBytes && this.#repeated.has(name);
-    // The index 0: the name follows.
+    // A name index of 0 means that the name follows as a literal.
     writeInteger(out, isIndexed ? INCREMENTAL_INDEXING : NEVER_INDEXED, 0x0f, 0);
     writeText(out, name);
     writeText(out, value);

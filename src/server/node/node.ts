@@ -277,9 +277,10 @@ export class Node {
     this.#replica.engine?.preference.withdraw();
     logger.info({}, 'stopping');
     for (const feature of this.#features) await feature.drain?.();
-    // A removed node soon stops receiving the log, so it could not respond to requests accepted
-    // later.
+    // A removed node skips the drain delay. It soon stops receiving the log, so it could not
+    // respond to requests accepted later.
     const hasDelay = drainDelayMs > 0 && !this.#isRemoved;
+    // A standby (a learner in a managed cluster) has been reporting not ready all along.
     const isBalanced = hasDelay || this.#health.isStandby;
     if (hasDelay) await delay(drainDelayMs);
     if (isBalanced) {
@@ -321,7 +322,10 @@ function ioThreadsOf(deps: NodeDeps, gate: WriteGate): IoThreads | undefined {
   });
 }
 
-/** False while there is no replica: requests are then rejected as STARTING, so clients retry. */
+/**
+ * Whether the cluster version is still below `version`. False while there is no replica: requests
+ * are then rejected as STARTING, so clients retry.
+ */
 function awaitsUpgrade(replica: LocalReplica | undefined, version: number): boolean {
   const state = replica?.store.apply;
   return state !== undefined && clusterVersionOf(state.configuration) < version;

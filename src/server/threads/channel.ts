@@ -1,5 +1,6 @@
-// Messages between two threads. The frequent ones travel in a ring, and wake the other thread only
-// if it has run out of work. The others are posted, as are those for which the ring has no space.
+// Messages between two threads. The frequent ones travel as records in a shared-memory ring buffer,
+// and wake the other thread only if it has run out of work. The others use `postMessage`, as do
+// those for which the ring has no space.
 //
 // Invariant: messages arrive once and in order, whichever way they take. For that, each record
 // carries the count of messages posted before it.
@@ -8,7 +9,10 @@ import { performance } from 'node:perf_hooks';
 import type { MessagePort, Worker } from 'node:worker_threads';
 import { Ring } from './ring.ts';
 
-/** How the frequent messages become records. `numbers[0]` belongs to the channel. */
+/**
+ * Converts frequent messages to ring records, each a few numbers and some bytes. `numbers[0]` is
+ * reserved for the channel.
+ */
 export interface Codec<Message> {
   /** Sets the numbers and returns the bytes. Returns undefined if the message must be posted. */
   pack(message: Message, numbers: Float64Array): Uint8Array | undefined;
@@ -17,7 +21,9 @@ export interface Codec<Message> {
 
 type Port = MessagePort | Worker;
 
-/** After delivering for this long, the receiver yields, so that a burst delays no heartbeat. */
+/**
+ * After delivering for this long, the receiver yields, so that a burst delays no Raft heartbeat.
+ */
 const TURN_MS_MAX = 5;
 
 export class Sender<Message extends object> {
@@ -131,7 +137,7 @@ export class Receiver<Message extends object> {
     }
   }
 
-  /** Whether the next message is a record. */
+  /** Whether the next message in order is in the ring, and not a posted one. */
   #hasRecord(end: number): boolean {
     return this.#ring.peek(end) && (this.#ring.numbers[0] ?? 0) <= this.#receivedPostedCount;
   }

@@ -1,4 +1,5 @@
-// A service that is not ours, such as a payment provider. It has idempotency keys, and no barrier.
+// A fake third-party service, such as a payment provider. It deduplicates by idempotency key, and
+// has no branch barrier.
 
 import { validateHeaderName } from 'node:http';
 import { durationMs } from '../../client/duration.ts';
@@ -29,7 +30,7 @@ const DECLINED = { error: { code: 'declined', message: 'declined by the test' } 
 const errorOf = (status: number, code: string, message: string): ReceivedResponse =>
   jsonResponse(status, { error: { code, message } });
 
-/** A call that an exploration has made slow. */
+/** A call that the test kit's fault injection has made slow. */
 interface SlowCall {
   hasBeenRepeated: boolean;
   /** Finishes the call, and resolves when its response is stored. */
@@ -66,7 +67,10 @@ export class MemoryProvider implements Provider {
     this.#network = network;
   }
 
-  /** For how long a call can be slow or late. No network holds one until its key has expired. */
+  /**
+   * The longest delay of a slow or late call. No real network delays one until its idempotency key
+   * has expired.
+   */
   get delayMsMax(): number {
     return Math.min(DELAY_MS_MAX, this.keyLifetimeMs / 2);
   }
@@ -129,7 +133,7 @@ export class MemoryProvider implements Provider {
     });
   }
 
-  /** A request that is rejected here leaves its key unused. */
+  /** Parses and routes a request. One that is rejected here leaves its idempotency key unused. */
   #read(
     sent: SentRequest,
     headers: Headers,
@@ -166,8 +170,8 @@ export class MemoryProvider implements Provider {
   }
 
   /**
-   * Runs `work`. A slow call is held until the second retry, after the first has found its key in
-   * use, or for `delayMsMax`.
+   * Runs `work`. A slow call is delayed so that its first retry finds the idempotency key in use.
+   * It finishes at the second retry, or after `delayMsMax`.
    */
   #runOrDelay(
     sent: SentRequest,

@@ -1,5 +1,6 @@
-// An operator's pause of a target also holds the steps that workers run. Such a step gets a retry
-// time without an attempt, so its run suspends, and the check is repeated when it resumes.
+// Applies an operator's pause of a target service to the workflow steps that workers run. The
+// step's branch row (one op of one step) gets a retry time without using an attempt. So the worker
+// suspends the workflow, and the check is repeated when it resumes.
 
 import { pathOfRow } from '../../descriptions/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
@@ -8,11 +9,14 @@ import { setThrottle, throttleOf } from '../permits/rows.ts';
 import { pauseOf } from '../target-records.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
 
-/** A share of the wait so far, so that a long pause costs few callbacks. */
+/**
+ * The next check comes after this fraction of the time paused so far, so that a long pause causes
+ * few callbacks to the worker.
+ */
 const RECHECK_SHARE = 0.25;
 const RECHECK_MS_MIN = 2_000;
 const RECHECK_MS_MAX = 5 * 60_000;
-/** A row that is due this soon may be due when the response arrives. */
+/** A row that is due this soon is checked too: it may be due when the worker gets the response. */
 const DUE_SOON_MS = 1_000;
 
 export function withPausesApplied(
@@ -32,8 +36,8 @@ export function withPausesApplied(
     const waitMs = Math.min(RECHECK_MS_MAX, Math.max(RECHECK_MS_MIN, heldMs * RECHECK_SHARE));
     const retryAtMs = Math.min(timeMs + Math.round(waitMs), pause.untilMs ?? Number.MAX_VALUE);
     draft ??= new WorkflowDraft(transaction, at);
-    // A keyed compensation keeps a retry time before its first attempt only while it awaits a
-    // permit.
+    // Before its first attempt, a compensation with an idempotency key loses its retry time unless
+    // it awaits a rate or concurrency permit (patterns/keyed-steps.ts). So mark it as awaiting one.
     const isKeyedUndo = progress.key !== undefined && definition.branches[row]?.op === 'rollback';
     if (isKeyedUndo && progress.attemptCount === 0 && throttleOf(draft, row)?.run === undefined)
       setThrottle(draft, row, { sinceMs: timeMs }, retryAtMs);

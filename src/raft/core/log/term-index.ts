@@ -1,5 +1,6 @@
 // The term of every log entry, so that the core never reads the disk for one. Memory grows with
-// elections, not with entries.
+// elections, not with entries: it stores runs of consecutive entries with the same term. The base
+// is the last entry that was compacted away.
 //
 // Invariants: there is no gap between base.index + 1 and lastIndex. Terms never decrease. An
 // unknown term is `undefined` and never 0, because two unknown terms must not look equal.
@@ -113,7 +114,7 @@ export class TermIndex {
     this.#baseTerm = term;
   }
 
-  /** Replaces the log by a base. */
+  /** Discards all entries, and sets a new base. */
   resetTo(index: LogIndex, term: Term): void {
     this.#baseIndex = index;
     this.#baseTerm = term;

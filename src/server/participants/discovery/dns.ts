@@ -1,14 +1,17 @@
 // Direct DNS queries: SRV records, and addresses if name servers are configured.
 //
-// A host like `_http._tcp.pay.example` without a port means its SRV records (RFC 2782). Calls are
-// verified for `pay.example`, because whoever forges a record chooses its host (RFC 9525).
+// A host like `_http._tcp.pay.example` without a port means its SRV records (RFC 2782). TLS
+// certificates are verified for `pay.example` and not for a record's host, because whoever forges a
+// record chooses that host (RFC 9525).
 
 import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import type { Directory } from './directory.ts';
 import { instanceOf, type ResolverDeps } from './resolve.ts';
 
-/** A target's name includes the default port, so that port counts as absent. */
+/**
+ * A target (a service's scheme, host and port) always has a port, so the default counts as none.
+ */
 const SRV_TARGET = /^(?:http:\/\/(_[\w.-]+)(?::80)?|(?:https:\/\/)?(_[\w.-]+)(?::443)?)$/;
 /** Consul has a tag in the place of the protocol: `_pay._blue.service.consul`. */
 const SRV_HOST = /^_[\w-]+\._(?:tcp|[\w-]+(?=\.service\.))\.([a-z0-9][\w.-]*)$/i;
@@ -52,7 +55,7 @@ export function serviceNames(
       const { host } = instanceOf(target);
       const service = srvServiceOf(target) ?? host;
       const records = await query(host, (to) => to.resolveSrv(host));
-      // The root as a host says that the service is not offered.
+      // The host "." means that the service is not offered (RFC 2782).
       return records
         .filter(({ name }) => name !== '' && name !== '.')
         .map(({ name, port, weight, priority }) => ({

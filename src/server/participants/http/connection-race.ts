@@ -1,4 +1,4 @@
-// Races connections to a target's addresses, like Happy Eyeballs (RFC 8305). The next attempt
+// Races connections to a service's addresses, like Happy Eyeballs (RFC 8305). The next attempt
 // starts at once on a refusal, and in parallel if an address stays silent.
 //
 // Invariant: the request is written at most once. Every connection calls `onRequestStart` right
@@ -18,12 +18,12 @@ export interface RaceOwner {
   readonly deadlines: Deadlines;
   readonly connectTimeoutMs: number;
   readonly routeTo: (endpoint: Endpoint) => Route;
-  /** The races to resume when the lookup has settled. */
+  /** The races to resume when the address lookup has settled. */
   readonly waiting: Set<ConnectionRace>;
   closedWith: Error | undefined;
 }
 
-/** The limit of concurrent connection attempts for one request (P8). */
+/** The limit of concurrent connection attempts for one request (architecture.md P8). */
 const AT_ONCE_MAX = 3;
 /** Limits retries of unreachable addresses, so that an outage does not dial all for each call. */
 const UNREACHABLE_TRIES_MAX = 3;
@@ -157,9 +157,9 @@ export class ConnectionRace {
 }
 
 /**
- * The candidates for a call that has already tried an unreachable address. By rank alone,
- * infrequent calls would use up their tries on the same few of the first priority, and never reach
- * one that works.
+ * The candidates for a call that has already tried an unreachable address: the reachable ones, or
+ * else the least recently tried. By priority alone, infrequent calls would use up their tries on
+ * the same few top addresses, and never reach one that works.
  */
 function afterProbe(untried: readonly Endpoint[]): readonly Endpoint[] {
   const reachable = untried.filter(({ health }) => health !== 'unreachable');
@@ -168,7 +168,10 @@ function afterProbe(untried: readonly Endpoint[]): readonly Endpoint[] {
   return untried.filter(({ triedAtMs }) => triedAtMs === oldestMs);
 }
 
-/** How far a connection got. A refusal on IPv6 must not hide a bad certificate on IPv4. */
+/**
+ * Ranks an error by how far its connection got. The highest is reported, so that a refusal on IPv6
+ * does not hide a bad certificate on IPv4.
+ */
 function progressOf({ message }: Error): number {
   if (/ENETUNREACH|EADDRNOTAVAIL|EAFNOSUPPORT/.test(message)) return 0;
   return /ECONNREFUSED|EHOSTUNREACH/.test(message) ? 1 : 2;
