@@ -20,7 +20,7 @@ function damaged(what: string): Failure {
   );
 }
 
-/** Yields how many bytes it needs next, and is given them. */
+/** A parser that yields how many bytes it needs next, and is resumed with those bytes. */
 function* frameReader(): Generator<number, undefined, Buffer> {
   let hash = yield MAGIC.length;
   if (!hash.equals(MAGIC)) throw damaged('has an unsupported format');

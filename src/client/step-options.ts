@@ -1,7 +1,8 @@
-// The options of a step that only Assent knows, and their form on the wire. Pure.
+// The step options that Assent has and dtm lacks, and their wire format. Pure.
 //
-// They are sent as objects, which dtm and older versions refuse in a step instead of ignoring.
-// So the transaction's rule for outcomes is repeated in its steps.
+// dtm and older versions of Assent ignore unknown fields of a transaction, but reject a step that
+// contains an object. So the transaction's `outcome` rule is copied into its steps, where it cannot
+// be silently ignored.
 //
 // Source: docs/protocol.md §13.
 
@@ -18,13 +19,13 @@ import { type Payload, payloadBytes, payloadText } from './payload.ts';
 import type { TransactionOptions } from './transaction.ts';
 
 export interface StepOptions extends ProviderRequestOptions {
-  /** For a service with idempotency keys and no barrier. `method` and `encoding` need it. */
+  /** For a service with idempotency keys and no branch barrier. `method` and `encoding` need it. */
   readonly idempotency?: 'key' | CallKeyOptions;
-  /** Shown to operators and in a refusal. Inputs refer to it. */
+  /** Shown to operators, and when the step is refused. Other steps' `inputs` refer to it. */
   readonly name?: string;
   /** Added to `branchHeaders` for the calls of this step. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Replaces the transaction's rule. */
+  /** Which responses mean success, failure or ongoing. Replaces the transaction's `outcome`. */
   readonly outcome?: OutcomeRule;
 }
 
@@ -46,7 +47,9 @@ export interface SagaStepOptions extends StepOptions {
    * action. A field is null if the action's result is not known, although it may have run.
    */
   readonly compensateInputs?: Readonly<Record<string, Partial<StepResult>>>;
-  /** With `idempotency`: the only errors that refuse the action. */
+  /**
+   * With `idempotency`: the only error responses that count as a definite failure of the action.
+   */
   readonly refusedBy?: readonly ProviderRefusal[];
   /** With `idempotency`. Default: the action's payload and encoding, by POST. */
   readonly compensatePayload?: Payload;

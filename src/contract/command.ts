@@ -47,6 +47,7 @@ export const OUTPUTS = {
     hosts: z.array(z.string()),
   }),
   jwks: z.object({ keys: z.array(z.record(z.string(), z.string())) }),
+  /** A newly issued TLS certificate. */
   issued: z.object({
     certificateFile: z.string(),
     keyFile: z.string(),
@@ -63,6 +64,7 @@ export const OUTPUTS = {
     encrypted: z.boolean(),
   }),
   backupKey: z.object({ file: z.string(), recipient: z.string() }),
+  /** A support bundle of diagnostics. */
   bundle: z.object({
     file: z.string(),
     bytes: z.int(),
@@ -114,6 +116,7 @@ export const OUTPUTS = {
     durationMs: z.int(),
     problems: z.array(z.object({ gid: z.string(), problem: z.string() })).describe('Up to 1,000.'),
   }),
+  /** The verification of each copy of the audit log: intact, broken, or not readable. */
   auditCopies: z.object({
     copies: z.array(
       z.object({

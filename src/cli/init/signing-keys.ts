@@ -1,5 +1,6 @@
-// The file of signing keys: the key that signs, the next one, and the previous one. So a key is
-// published one rotation before it signs, and for one after.
+// The JWKS file of the keys that sign calls to services. It holds, in this order, the current key,
+// the next one and the previous one. So services can learn a key one rotation before it signs, and
+// still accept it for one rotation afterwards.
 
 import {
   type Algorithm,
@@ -16,8 +17,8 @@ export function firstKeys(algorithm: Algorithm, worker?: string): Jwks {
 }
 
 /**
- * Rotates the keys. A file with a single key only gains a next key, because no service knows that
- * one yet.
+ * Rotates the keys. If there is no next key, it only adds one: a key must not sign before the
+ * services know it.
  */
 export function rotated({ keys }: Jwks, algorithm: Algorithm | undefined): Jwks {
   const [current, next] = keys;

@@ -1,9 +1,12 @@
-// Reads MySQL's DATETIME, which is the wall clock of dtm's process.
+// Converts MySQL's DATETIME to epoch milliseconds. dtm writes it in the local time of its process,
+// without a zone.
 
 import { usageFailure } from '../failure.ts';
 
 const MINUTE_MS = 60_000;
-/** No zone changes its offset at a finer step. */
+/**
+ * UTC offsets are cached per interval of this length: zones change them only at such boundaries.
+ */
 const STEP_MS = 15 * MINUTE_MS;
 const OFFSETS_MAX = 10_000;
 

@@ -1,8 +1,9 @@
-// The rules of the branch barrier, which makes an effect happen once in any order of requests.
+// The rules of the branch barrier, a deduplication table in a service's database. It makes an
+// effect happen once, in whatever order the requests arrive.
 //
 // Each request inserts its own row, and a compensation also inserts the row of the op that it
-// undoes. The first insert wins: a compensation that finds no action is empty and blocks the late
-// action, and a duplicate finds its own row.
+// undoes (its `origin`). The first insert wins: a compensation that finds no action has nothing to
+// undo and blocks the late action, and a duplicate finds its own row.
 //
 // Source: docs/protocol.md §10.1.
 
@@ -13,11 +14,11 @@ export const MSG_BRANCH = '00';
 export const MSG_OP = 'msg';
 export const FIRST_BARRIER = '01';
 export const ROLLBACK = 'rollback';
-/** The reason in the row of a call whose refusal is stored. */
+/** The `reason` in the row of a call that the handler refused by throwing a FailureError. */
 export const REFUSED = 'refused';
 /** The reason in the rows of the compensations of a refused call. */
 export const ACTION_REFUSED = 'action-refused';
-/** Marks the barrier's own transaction. */
+/** Marks the barrier's own database transaction. */
 export const SAVEPOINT = 'assent_barrier';
 /** How error messages refer to a barrier call. */
 export const BARRIER_CALL = 'the call of a barrier';
@@ -37,7 +38,10 @@ export interface BarrierRow {
   readonly reason: string;
 }
 
-/** `skipped` is a success too: the call was a duplicate, an empty compensation or a late action. */
+/**
+ * `skipped` is a success too: the call was a duplicate, a compensation with nothing to undo, or an
+ * action that arrived after its compensation.
+ */
 export type BarrierResult<T> =
   | { readonly kind: 'done'; readonly value: T }
   | { readonly kind: 'skipped'; readonly why: SkipReason };
@@ -89,8 +93,8 @@ export function barrierRows(branch: Branch): BarrierRows {
 }
 
 /**
- * The rows that store a refusal: its own, and one for each op that could undo it. So clients that
- * do not know these reasons skip the compensation too.
+ * The rows that store a refusal: the call's own, and one for each op that could undo it. With
+ * these, even a barrier library that does not know the two reasons skips the compensation.
  */
 export function refusalRows(own: BarrierRow): readonly [BarrierRow, ...BarrierRow[]] {
   const undoing = UNDOING_OPS.filter((op) => originOf(op) === own.op);
@@ -105,12 +109,18 @@ export function endedEarly(cause?: unknown): CommitUnknownError {
   return new CommitUnknownError('the transaction ended before the handler returned', cause);
 }
 
-/** A refusal aborts a message without a check-back, so its rollback must be certain. */
+/**
+ * Whether the error is a FailureError from a two-phase message's local transaction. That aborts the
+ * message without a check-back, so the caller must be certain that it has rolled back.
+ */
 export function decidesMessage({ op }: Branch, error: unknown): boolean {
   return op === MSG_OP && error instanceof FailureError;
 }
 
-/** The row with which a check-back records that the local transaction did not commit. */
+/**
+ * The row with which a check-back (the coordinator asking a message's sender whether it committed)
+ * records that the local transaction did not commit.
+ */
 export function checkBackRow({ transactionType, gid }: Branch): BarrierRow {
   const row: BarrierRow = {
     transactionType,
@@ -142,6 +152,7 @@ export function xaRow(
   return row;
 }
 
+/** Which of the `BarrierRows` were inserted, rather than found to exist. */
 export interface InsertResult {
   readonly origin: boolean;
   readonly own: boolean;

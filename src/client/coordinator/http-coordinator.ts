@@ -1,4 +1,4 @@
-// A coordinator over dtm's HTTP routes, at several endpoints.
+// The client of the coordinator's HTTP API (dtm's routes), with failover between endpoints.
 //
 // Source: docs/protocol.md §1.
 
@@ -45,12 +45,16 @@ interface RouteCall extends AttemptOptions {
   /** Relative to the API prefix, including the query string. */
   readonly route: string;
   readonly body?: JsonObject | undefined;
-  /** Stored values in the response may contain FAILURE or ONGOING, so only the status counts. */
+  /**
+   * The response includes stored data, which may contain dtm's result words FAILURE or ONGOING. So
+   * a 200 is a success, whatever its body says.
+   */
   readonly hasStoredTexts?: boolean;
+  /** Sends with node:http, which is several times cheaper than fetch. */
   readonly avoidsFetch?: true;
 }
 
-/** `http://host:36789`, with or without dtm's prefix. */
+/** Accepts a URL such as `http://host:36789`, and appends dtm's API prefix if it is missing. */
 export function httpEndpoint(endpoint: string): string {
   const bare = endpoint.replace(/\/+$/, '');
   if (!URL.canParse(bare) || !/^https?:$/.test(new URL(bare).protocol)) {
@@ -217,7 +221,9 @@ export class HttpCoordinator implements Coordinator {
     return { record, shown };
   }
 
-  /** Any server can return 200, so require `dtm_result`. */
+  /**
+   * Also requires `dtm_result: SUCCESS`, because a server that is no coordinator can return 200.
+   */
   async #expectSuccess(call: RouteCall): Promise<void> {
     const text = await this.#text(call);
     if (jsonOf(text)?.['dtm_result'] === 'SUCCESS') return;

@@ -1,4 +1,5 @@
-// Reads the outcome from the JSON of a provider's response. Pure.
+// Reads a call's outcome from the JSON body of an external provider's response, such as a payment
+// API's. Pure.
 //
 // The cluster applies the same rules when it repeats a call
 // (src/engine/transaction/outcome-rule.ts).

@@ -1,7 +1,8 @@
-// How the result of a step is recorded. Pure.
+// Encodes the result of a workflow step for the cluster to record. Pure.
 //
-// A step that has succeeded must never run again, even if its result cannot be recorded. So a mark
-// is recorded in its place, at which every replay stops. It is stored, so its form never changes.
+// A step that has succeeded must never run again, even if its result cannot be recorded. So a
+// marker is recorded in its place, at which every replay stops. Markers are stored, so their format
+// must never change.
 
 import { afterEffect, messageOf, UsageError } from '../errors.ts';
 import { jsonText } from '../payload.ts';
@@ -38,8 +39,8 @@ export function recordOfBody(text: string): string {
 }
 
 /**
- * The marker that replaces a result which the cluster has rejected. Undefined if the result is
- * already that short.
+ * Shrinks a result that the cluster has rejected: a success becomes the marker, and a failure loses
+ * its response body. Undefined if the result is already that short.
  */
 export function shortened(result: ResultEvent, why: string): ResultEvent | undefined {
   const { status, data = '' } = result;
@@ -53,7 +54,7 @@ export function whyUnrecorded(data = ''): string | undefined {
   return data.startsWith(UNRECORDED) ? data.slice(UNRECORDED.length) : undefined;
 }
 
-/** A service may respond with plain text, or with a byte order mark. */
+/** Parses a recorded result. A service may have sent plain text, or a byte order mark. */
 export function recordedValue(data = ''): unknown {
   const text = data.replace(/^\uFEFF/, '');
   try {

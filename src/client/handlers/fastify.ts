@@ -1,4 +1,5 @@
-// Routes as a Fastify plugin. The types name only what is used, so that Fastify is no dependency.
+// Serves the client library's route handlers (routes.ts) as a Fastify plugin. Fastify's types are
+// redeclared here, as far as they are used, so that it is not a dependency.
 
 import { SIGNATURE_HEADER } from '../signature/token.ts';
 import { METHODS, NO_BODY, type RouteOptions, Router, type Routes } from './routes.ts';

@@ -1,6 +1,7 @@
-// An admin command is a replicated change of anything but dtm's transactions and topics. It is sent
-// as an operation, so it runs exactly once across leader changes. Input and result are JSON, and
-// the receiving node has validated the input.
+// An admin command is a replicated change of anything but dtm's transactions and topics. Like a
+// client's request, it is deduplicated by an operation id (execution/sessions.ts), so it runs
+// exactly once across leader changes. Input and result are JSON, and the node that received the
+// request has validated the input.
 
 import type { Permission } from '../../contract/index.ts';
 import type { AdminOutcome } from '../commands/index.ts';
@@ -11,9 +12,11 @@ export interface AdminCommand<Input = never, Result = unknown> {
   readonly name: string;
   /** The required permission, which the leader checks again. Null: no permission is needed. */
   readonly needs: Permission | null;
-  /** The first cluster version in which it may be proposed. Default: `ADMIN_VERSION`. */
+  /** The lowest cluster version (format level) that allows it. Default: `ADMIN_VERSION`. */
   readonly since?: number;
-  /** Deterministic and synchronous. It must write nothing before it refuses. */
+  /**
+   * Deterministic and synchronous. If it refuses the command, it must not have written anything.
+   */
   readonly run: (context: AdminContext, input: Input) => AdminOutcome<Result>;
 }
 

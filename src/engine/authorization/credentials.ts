@@ -1,5 +1,6 @@
-// Replicated tokens and browser sessions, as hashes only. The receiving node generates the secret
-// and sets its expiry by its own clock, because cluster time can lag far behind after a restore.
+// Replicated API tokens and browser sessions, stored as hashes only. The node that receives the
+// request generates the secret and sets its expiry by its own clock, because cluster time (the
+// timestamps in the log) can lag far behind after a restore from a backup.
 
 import { adminCommand } from '../admin/index.ts';
 import { type Actor, type AdminOutcome, type Role, refuse } from '../commands/index.ts';
@@ -23,10 +24,11 @@ export interface Token {
   readonly secrets: readonly [Secret, ...Secret[]];
 }
 
-/** A browser session: the actor that its cookie authenticates. */
+/** A browser session: the actor (authenticated identity) that its cookie stands for. */
 export type Login = Actor & {
   readonly loginHash: string;
   readonly expiresAtMs: number;
+  /** For a login through an identity provider, the claims on which its role is based. */
   readonly grounds?: LoginClaims | undefined;
 };
 
@@ -68,7 +70,9 @@ export function redactedToken({ secrets: [present, previous], ...fields }: Token
 
 interface TokenChange {
   readonly name: string;
-  /** The hash of the present secret, as the node has read it. Null: there was no such token. */
+  /**
+   * For compare-and-set: the current secret's hash, as last read. Null: there was no such token.
+   */
   readonly basedOn: string | null;
   /** Null revokes it. */
   readonly token: Token | null;
@@ -79,7 +83,8 @@ export const changeToken = adminCommand({
   needs: 'security:admin',
   run({ state }: AdminContext, { name, basedOn, token }: TokenChange): AdminOutcome<null> {
     const before = TOKENS.get(state, name);
-    // A stolen token must not be able to escape revocation by being rotated continuously.
+    // Revocation ignores `basedOn`, or a stolen token could escape it by being rotated
+    // continuously.
     if (token === null) TOKENS.delete(state, name);
     else if ((before?.secrets[0].hash ?? null) !== basedOn) {
       return refuse('NOT_POSSIBLE', `somebody else has changed the token ${name} meanwhile`);
@@ -100,7 +105,7 @@ export const changeToken = adminCommand({
   },
 });
 
-/** No audit event: any user can log in and out at will, so the server rate-limits these. */
+/** Has no audit event, as any user can log in and out at will. The server rate-limits logins. */
 export const logIn = adminCommand({
   name: 'logIn',
   needs: null,

@@ -1,10 +1,12 @@
-// The plan of a repair: its effect on a transaction, and a description for the operator. A dry run
-// shows the same plan that the admin command executes, so the two cannot diverge.
+// The plan of a repair (an operator's change to one transaction): its effect, and a description for
+// the operator. A dry run shows the same plan that the admin command executes, so the two cannot
+// diverge.
 
 import type { ReadableState } from '../state/index.ts';
 import { type Registration, type Transaction, truncateText } from '../transaction/index.ts';
 import type { AdminRefusal } from './admin.ts';
 
+/** Identifies a branch row: one op of one branch, as in dtm's branch table. */
 export interface NamedRow {
   readonly branchId: string;
   readonly op: string;
@@ -17,14 +19,18 @@ export interface Correction extends NamedRow {
   readonly force?: boolean | undefined;
 }
 
+/** An operator's record of a call's outcome, in place of making the call. */
 export interface Resolution extends NamedRow {
   /** The JSON that the service would have returned, if other calls take values from it. */
   readonly response?: string | undefined;
   /**
-   * Only a keyed call, or a step of a durable workflow, can have an outcome other than `succeeded`.
+   * An outcome other than `succeeded` needs a call with an idempotency key, or a step of a typed
+   * workflow.
    */
   readonly outcome?: 'succeeded' | 'refused' | 'not-done' | undefined;
-  /** The receiving node adds credentials or a signature to calls. */
+  /**
+   * The node that received the request is configured to add credentials or a signature to calls.
+   */
   readonly hasCallSecrets?: boolean | undefined;
 }
 
@@ -39,12 +45,14 @@ export interface HeaderCorrection {
   readonly force?: boolean | undefined;
 }
 
+/** A branch whose registration was lost by a restore from a backup. */
 export interface LostBranch {
   readonly branchId: string;
   readonly registration: Registration;
   readonly payloadBase64?: string | undefined;
 }
 
+/** The repairs that a bulk job can apply. `release` ends the post-restore quarantine. */
 export type JobAction = 'retry' | 'abort' | 'force-stop' | 'release';
 
 export type RepairRequest =
@@ -60,26 +68,28 @@ export interface RepairContext {
   readonly by: string;
   readonly reason: string;
   readonly jobId?: string;
+  /** How far `timeMs`, the log's timestamp, is ahead of wall-clock time. */
   readonly aheadMs?: number | undefined;
-  /** How far `timeMs` is behind the wall clocks. Only the leader knows. */
+  /** How far `timeMs` is behind wall-clock time. Only the leader knows. */
   readonly behindMs?: number | undefined;
   readonly clusterVersion?: number | undefined;
 }
 
 export interface PlannedRepair {
   readonly kind: 'planned';
-  /** The stored transaction itself, if it is already as requested. */
+  /** The transaction after the repair. It is the stored object itself if nothing changes. */
   readonly after: Transaction;
   readonly summary: string;
   readonly warnings?: readonly string[];
   /** The ids of the branches that are compensated. */
   readonly compensated?: readonly string[];
+  /** The ids of the branches that may have run, and will not be compensated. */
   readonly notUndone?: readonly string[];
-  /** The row, if the repair concerns only one. */
+  /** The index of the branch row, if the repair concerns only one. */
   readonly row?: number;
   /** Later calls take inputs from the response that the repair records. */
   readonly shapesCalls?: boolean;
-  /** Further fields of the request that the plan's hash covers. */
+  /** Further request fields for the hash by which a repair is checked against its dry run. */
   readonly hashedFields?: readonly unknown[];
 }
 
@@ -92,7 +102,10 @@ export interface RefusedRepair {
 export type Plan = PlannedRepair | RefusedRepair;
 
 const NAMED_BRANCHES_MAX = 10;
-/** Forty client-chosen ids must fit into an admin response, where JSON can grow them sixfold. */
+/**
+ * Forty client-chosen ids must fit into an admin response, where JSON escapes can grow them
+ * sixfold.
+ */
 const NAMED_ID_BYTES_MAX = 100;
 
 export function impossible(message: string): RefusedRepair {

@@ -1,6 +1,7 @@
-// Parks a transaction at its retry limit until an operator retries it, which resets the budget
-// (transaction/header-options.ts). Each row counts its recorded calls, so the count survives a
-// leader change. No result is lost, so parking.ts PK1 does not apply.
+// Parks (suspends) a transaction at its retry limit until an operator retries it, which resets the
+// retry budget (transaction/header-options.ts). Each branch row (one op of one branch) counts its
+// recorded calls, so the count survives a leader change. Unlike parking after an internal error
+// (parking.ts PK1), this loses no call's result, so a rollback need not compensate more.
 
 import { blocksTransaction } from '../descriptions/index.ts';
 import {
@@ -31,7 +32,8 @@ export function withRetryLimit(
       : 0;
   };
   if (awaitsOperator(state)) {
-    // Calls in flight can still bring the missing success, or a failure that rolls back.
+    // A call that was still in flight may have succeeded, or failed and so started a rollback.
+    // Either can unpark the transaction.
     const isRefused =
       state.type === 'saga' &&
       state.status === 'submitted' &&

@@ -1,5 +1,8 @@
-// Finds a record in a file: the index by gid gives the expiry, and the expiry the block.
-// The blocks read last are cached, because a list shows neighbours.
+// Finds a finished transaction's record in one immutable history file. The gid index gives the
+// record's expiry time, and the expiry time locates its block. A record that expires at or before
+// `watermarkMs` counts as deleted.
+//
+// Recently read blocks are cached, because a listing reads neighbouring records.
 
 import type { Buffer } from 'node:buffer';
 import { expiryOfValue, type Key, keyByExpiry, keyByGid } from '../state/index.ts';

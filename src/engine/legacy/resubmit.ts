@@ -1,5 +1,5 @@
-// How 0.2 compared a submit with the stored transaction, and merged the two. A field that is
-// absent, empty, zero or false is ignored.
+// How Assent 0.2 compared a repeated submit with the stored transaction, and merged the two. A
+// submitted field that is absent, empty, zero or false is ignored.
 
 import { OWN_CALL_ROW } from '../patterns/index.ts';
 import {
@@ -65,7 +65,7 @@ export function mergeSubmit(
     gid: definition.gid,
     type: definition.type,
     steps: definition.steps,
-    // Only their number matters, because the stored payloads stay.
+    // Empty placeholders: only their number matters, because the stored payloads are kept.
     payloads: definition.payloads.map(() => new Uint8Array()),
     queryPrepared: submit.queryPrepared ?? definition.queryPrepared,
     protocol: submit.protocol ?? definition.protocol,

@@ -1,5 +1,5 @@
-// The log's file system port. Data is durable after `datasync`, and a create, rename or remove
-// after `syncDirectory`. Errors have a `code` (`ENOSPC`, `EIO`, …).
+// The file system interface of the write-ahead log. Data is durable after `datasync`, and a create,
+// rename or remove after `syncDirectory`. Errors have a `code` (`ENOSPC`, `EIO`, …).
 
 export interface FileHandle {
   readonly path: string;

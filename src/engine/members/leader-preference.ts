@@ -1,5 +1,6 @@
-// The preferred zone on any node: whether this node could lead, and why the leader is elsewhere. On
-// the leader, it runs the mover. Elections ignore zones, so availability does not depend on them.
+// Keeps the leader in the preferred zone (`cluster.preferredLeaderZone`). Every node reports
+// whether it could lead, and why the leader is in another zone. The leader also runs `LeaderMover`,
+// which transfers leadership. Elections ignore zones, so availability does not depend on them.
 
 import type { BootId, NodeId } from '../../raft/index.ts';
 import { holdLeader } from '../admin/index.ts';
@@ -9,7 +10,7 @@ import { LeaderMover, type LeaderMoverDeps, type PreferenceStatus } from './lead
 
 export interface LeaderPreferenceDeps extends LeaderMoverDeps {
   readonly bootId: BootId;
-  /** See `Candidacy`. */
+  /** Why this node should not lead, or undefined if it could. */
   readonly unfitness: () => string | undefined;
 }
 
@@ -30,7 +31,8 @@ export class LeaderPreference {
   }
 
   /**
-   * Pins the leader that an operator has chosen. Best effort: the transfer has already succeeded.
+   * Keeps leadership for a while with the node that an operator has transferred it to. Best effort:
+   * the transfer has already succeeded.
    */
   async hold(leaderId: NodeId): Promise<void> {
     const { admin } = this.#deps;
@@ -54,7 +56,7 @@ export class LeaderPreference {
     return { zone, reason };
   }
 
-  /** Starts the leader task. */
+  /** Called when this node becomes the leader. */
   start(): { stop(): void } {
     const mover = new LeaderMover(this.#deps);
     this.#mover = mover;

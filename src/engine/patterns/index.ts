@@ -92,7 +92,7 @@ export { acquireLease, leasedUntilMs, leaseMsOf } from './workflow-lease.ts';
 export { endWorkflow, startWorkflow } from './workflow-requests.ts';
 
 // ------------------------------------------------------------------------------------------------
-// Which patterns exist. A type without one is refused clearly, never half accepted.
+// The implementation of each transaction type. A type without one is rejected with an error.
 
 export type Patterns = Readonly<Record<TransactionType, Pattern | undefined>>;
 

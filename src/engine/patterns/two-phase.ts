@@ -1,11 +1,14 @@
 // What TCC and XA have in common. Clients register branches while the transaction is prepared. Then
-// one decision sends all of them the same way, one at a time (docs/protocol.md §5.9).
+// one decision commits all of them or rolls all back, one at a time (docs/protocol.md §5.9). Each
+// branch has two rows, one for each direction: forward (confirm, commit) and backward (cancel,
+// rollback).
 //
 // Invariants
 //   TW1. Only a prepared transaction is decided, and only once: `submitted` never becomes
-//        `aborting`. So what is confirmed is never cancelled, and vice versa (P3).
-//   TW2. Every row of the chosen direction is called until it succeeds, in the order of its type.
-//       Rows of the other direction are never called. A failure is retried like an unknown error.
+//        `aborting`. So what is confirmed is never cancelled, and vice versa (architecture.md P3).
+//   TW2. Every row of the chosen direction is called until it succeeds, in the order that TCC
+//        or XA defines. Rows of the other direction are never called. A failure is retried like an
+//        unknown error.
 
 import type { BranchOp, Decision, Transaction } from '../transaction/index.ts';
 import { defaultTimeoutMs, NO_ORDERS, newTransaction } from './new-transaction.ts';
@@ -33,7 +36,7 @@ export function createTwoPhasePattern(phases: TwoPhase): Pattern {
     failureEndsRow: () => false,
     checkDecision: (transaction, decision, timeMs) =>
       checkDecision(phases, transaction, decision, timeMs),
-    // Not needed: the decision itself marks every row that is to be rolled back.
+    // Unused here: the abort decision itself lists every row to roll back (`checkDecision`).
     compensationOf: () => undefined,
     abort: (stored, request, timeMs) => abortTwoPhase(phases, stored, request, timeMs),
     register: (stored, request, timeMs) => registerTwoPhase(phases, stored, request, timeMs),
@@ -72,7 +75,9 @@ function checkDecision(
   }
 }
 
-/** The timeout while prepared; then the planned attempt of the row whose turn it is. */
+/**
+ * When the transaction is next due: at its timeout while prepared, then at its next row's retry.
+ */
 function dueMs(phases: TwoPhase, transaction: Transaction, nowMs: number): number | undefined {
   const { definition, state } = transaction;
   switch (state.status) {

@@ -1,4 +1,4 @@
-// The phrases of which explanations are made.
+// The phrases for explaining to an operator what a transaction waits for (explanation.ts).
 
 import {
   type BranchDefinition,
@@ -14,6 +14,7 @@ export const TYPE_NAMES: Readonly<Record<TransactionType, string>> = {
   workflow: 'workflow',
 };
 
+/** Names a branch row (one op of one branch), such as "compensation 02". */
 export function rowName(branch: BranchDefinition | undefined): string {
   if (branch === undefined) return 'a call';
   if (branch.op === 'msg') return 'the check-back';
@@ -93,7 +94,10 @@ const ROLLBACKS: readonly (readonly [RegExp, string])[] = [
   [/^Not submitted within/, 'it was never submitted'],
 ];
 
-/** Describes a reason without any text from a client or a participant, or returns undefined. */
+/**
+ * Summarizes a rollback reason without quoting any text from a client or a service. Undefined for
+ * an unknown reason.
+ */
 export function rollbackText(reason: string): string | undefined {
   return ROLLBACKS.find(([pattern]) => pattern.test(reason))?.[1];
 }

@@ -1,6 +1,10 @@
-// The leader task for the history. It enables the history and the search index once the cluster
-// version allows, migrates transactions that ended earlier or were deferred, and raises the
-// watermark.
+// The leader's background task for the history (immutable files of finished transactions). It
+// enables the history and the search index once the cluster version allows them, and raises the
+// watermark, the time up to which the history has expired.
+//
+// It also migrates finished transactions from LevelDB into the history: those that ended before it
+// was enabled, and "deferred" ones, which were too large to move when they ended
+// (execution/deferred-history.ts).
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel } from '../../base/ports.ts';
@@ -24,6 +28,7 @@ import type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 export interface HistoryTaskDeps {
   readonly store: Store;
   readonly admin: Pick<Admin, 'isAtLeast'>;
+  /** How far cluster time (the timestamps in the log) is ahead of wall-clock time. */
   readonly aheadMs: () => number;
   readonly config: { readonly purgeIntervalMs: number; readonly purgeBatchMax: number };
 }
@@ -31,14 +36,14 @@ export interface HistoryTaskDeps {
 /** The interval while work remains. With the default batch, it migrates up to 5,000 a second. */
 const BUSY_INTERVAL_MS = 100;
 /**
- * The pause between steps for deferred transactions, as a multiple of a step's duration
- * (raft/node/proposals.ts).
+ * The pause between migration batches of deferred transactions, as a multiple of a batch's
+ * duration. Large commands are paced in the same way (raft/node/proposals.ts).
  */
 const PAUSE_FACTOR = 3;
 const PAUSE_MS_MAX = 5_000;
-/** An upgrade is noticed within this time. */
+/** The polling interval for the cluster version, so an upgrade is noticed within this time. */
 const START_INTERVAL_MS = 1_000;
-/** Keeps a command of the longest gids below a megabyte. */
+/** Keeps a migration command below a megabyte, even with the longest gids. */
 const CANDIDATE_BYTES_MAX = 64 * 1024;
 
 export function historyTask(deps: HistoryTaskDeps): LeaderTask {
@@ -51,7 +56,8 @@ class HistoryTask implements RunningTask {
   readonly #timers = new Set<Cancel>();
   #isStopped = false;
   /**
-   * `deferred` means a rerun for deferred transactions, or a migration begun by an earlier leader.
+   * The kind of migration in progress. `deferred`, which is paced more slowly, is a rerun for
+   * deferred transactions, or a migration begun by an earlier leader.
    */
   #migration: 'upgrade' | 'done' | 'deferred' = 'deferred';
 
@@ -87,8 +93,8 @@ class HistoryTask implements RunningTask {
     if (!admin.isAtLeast(HISTORY_VERSION)) return START_INTERVAL_MS;
     const mustStart = watermarkOf(store.apply) === undefined || this.#lacksSearchIndex;
     if (mustStart && !(await this.#expireUntil(0))) return BUSY_INTERVAL_MS;
-    // Starts only now, because from here on no transaction ends that the migration would have to
-    // find.
+    // The migration starts only after the history is enabled. Transactions that end from now on go
+    // there directly or are marked as deferred, so its scan cannot miss them.
     this.#repeat(0, () => this.#migrate());
     this.#repeat(config.purgeIntervalMs, () => this.#expire());
     return undefined;
@@ -158,8 +164,8 @@ class HistoryTask implements RunningTask {
     const nowMs = this.#leader.nowMs();
     const firstMs = await firstExpiredMs(store, { timeMs: nowMs, aheadMs: aheadMs() });
     if (firstMs === null || this.#isStopped) return config.purgeIntervalMs;
-    // In an idle cluster the applied time lags. This command then advances it, and the next one
-    // deletes the records.
+    // In an idle cluster, the timestamp of the last applied entry lags behind. This command then
+    // advances it, and the next one deletes the records.
     const wasIdle = store.apply.appliedTimeMs < firstMs;
     const untilMs = await historyHorizonMs(store, aheadMs());
     const isDone = await this.#expireUntil(untilMs);

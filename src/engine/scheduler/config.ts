@@ -1,43 +1,56 @@
-// The limits of the scheduler. Every queue and cache in this folder has one.
+// The limits of the scheduler, which drives transactions on the leader. Every queue and cache in
+// this folder is bounded. A target is a called service, identified by scheme, host and port.
 
 import type { BacklogConfig, ThrottleConfig } from '../targets/index.ts';
 
 export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
-  /** Concurrent transactions with calls, held results or a proposal in progress. */
+  /**
+   * Concurrent transactions with calls in flight, unrecorded results or a pending Raft proposal.
+   */
   readonly runningMax: number;
   /** Calls of one transaction that are in progress or wait in the queue of their target. */
   readonly callsPerTransactionMax: number;
-  /** Memory for the transactions that are driven. When it is used up, no further one is started. */
+  /** Memory for the transactions in progress. When it is used up, no further one is started. */
   readonly memoryBytesMax: number;
   /** Accepted transactions not yet started. Any more wait for their due time. */
   readonly readyMax: number;
   /** How many transactions are read from the state at the same time. */
   readonly loadsMax: number;
-  /** The due times in memory are those of the next `dueHorizonMs`, at most `dueEntriesMax`. */
+  /** Due times are kept in memory for the next `dueHorizonMs`, and at most `dueEntriesMax`. */
   readonly dueHorizonMs: number;
   readonly dueEntriesMax: number;
   /** Entries read from an index at once. */
   readonly pageSize: number;
-  /** Transactions resumed at first after a leader change. Grows to `rampMax` in `rampUpMs`. */
+  /**
+   * Slow start after a leader change: how many resumed transactions may be in progress at first.
+   * Grows to `rampMax` in `rampUpMs`.
+   */
   readonly rampInitial: number;
   readonly rampMax: number;
   readonly rampUpMs: number;
   /** After a leader change, timeouts wait this long, so that client requests come first. */
   readonly timeoutGraceMs: number;
-  /** `UpdateBranchSync: 1`: each result is committed before the next step starts. */
+  /** Each result is committed before the next step starts, like dtm's `UpdateBranchSync: 1`. */
   readonly commitEachResult: boolean;
   /** Upper limit of the backoff, unless the client asked for a longer one. */
   readonly retryIntervalMsMax: number;
   /** Initial backoff before a refused proposal is retried. It doubles up to a second. */
   readonly proposeRetryMs: number;
-  /** While calls wait for the dispatch lease, it is polled at this interval. */
+  /**
+   * While calls wait for the dispatch lease (a leader's right to call services), it is polled at
+   * this interval.
+   */
   readonly leasePollMs: number;
   /** A call that its target's queue refused is tried again no sooner than this. */
   readonly refusedCallDelayMsMin: number;
-  /** Total polling rate of transactions that wait for a target at which no call ends. */
+  /**
+   * Total retry rate of such refused calls. They are normally woken when another call to their
+   * target ends, so this polling is the fallback.
+   */
   readonly refusedCallsPerSecondMax: number;
-  /** Results from former leaders that wait until their transaction has been read. */
+  /** Call results forwarded by former leaders, buffered until their transaction has been loaded. */
   readonly forwardedResultsMax: number;
+  /** How often finished transactions past their retention are deleted. */
   readonly purgeIntervalMs: number;
   readonly purgeBatchMax: number;
 }

@@ -1,5 +1,5 @@
-// A transaction as a client sends it, and the defaults that travel with it, as positional arrays.
-// Part of the command format: its version is the command's.
+// Encodes a transaction as a client submits it, and the node's defaults that accompany it, as
+// positional arrays. This is part of the command format, and has no version of its own.
 
 import {
   type Extensions,
@@ -35,7 +35,7 @@ export function packInput(input: TransactionInput): readonly unknown[] {
   const type = TRANSACTION_TYPES.indexOf(input.type);
   return [
     input.gid,
-    // An unknown type is stored as the text that came. It is refused when the command is executed.
+    // An unknown type is kept as the client's string, and refused when the command is executed.
     type < 0 ? input.type : type,
     steps === undefined ? null : packSteps(steps),
     input.payloads,
@@ -131,7 +131,7 @@ function packPartialOptions(options: Partial<TransactionOptions>): readonly unkn
 }
 
 const EXTENSIONS_AT = 10;
-/** Only in stored options: a request cannot carry them. */
+/** The identities that defined the calls. Only stored options have them, never a request. */
 const PRINCIPALS_AT = 11;
 const SUBSCRIBED_BY_AT = 12;
 

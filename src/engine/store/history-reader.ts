@@ -1,6 +1,7 @@
-// Reads the history as of the applied index: the records that are not flushed yet, and the files,
-// without what the watermark has passed. Memory, files and watermark are taken in one event loop
-// iteration.
+// Reads the history (finished transactions) as of the applied index. It merges the records that are
+// still in memory with the immutable files, and omits those at or before the watermark, the time up
+// to which the history has expired. For a consistent view, memory, files and watermark are captured
+// in one event loop iteration.
 
 import {
   byKey,
@@ -26,13 +27,13 @@ import type { StateLayers } from './state-layers.ts';
 const RECORD_PAGE = { limit: 1_000, bytesMax: 256 * 1024 };
 
 /**
- * Every read throws {STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED}. At a damaged file, a gid
- * throws {DamagedRecordError}, and a range {HISTORY_DAMAGED}.
+ * Every read may throw {STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED}. In a damaged file, a
+ * lookup by gid throws {DamagedRecordError}, and a range read {HISTORY_DAMAGED}.
  */
 export class HistoryReader {
   readonly #history: History;
   readonly #layers: StateLayers;
-  /** The files are open for as long as LevelDB is. */
+  /** A reference count on LevelDB. It also keeps the history files open, as they close with it. */
   readonly #lease: KvLease;
   readonly #sealed: SealedReader;
 
@@ -85,8 +86,9 @@ export class HistoryReader {
   }
 
   /**
-   * The first records in a range of keys by expiry that can be read. A page is either wholly inside
-   * a damaged range or wholly outside, so that two damaged nodes can supply each other.
+   * The first page of readable records in a range of the expiry index, for repairing a damaged
+   * file. A page is either wholly inside a locally damaged range or wholly outside, so that two
+   * damaged nodes can supply each other. The file `except` is treated as empty.
    */
   async records(range: KeyRange, except?: DamagedFile): Promise<RecordPage> {
     const { watermarkMs } = this.#layers;
@@ -113,7 +115,10 @@ export class HistoryReader {
     };
   }
 
-  /** The records of `page` that are unexpired, and in no other file than `damaged`. */
+  /**
+   * Those records of a peer's `page` that are unexpired, and that this node lacks outside
+   * `damaged`.
+   */
   async missingOf(gte: Key, page: RecordPage, damaged: DamagedFile): Promise<RecordPage> {
     const missing = new Map(page.records);
     for (let from = gte; from < page.end; ) {

@@ -1,5 +1,9 @@
-// Sends a checkpoint of LevelDB and the history files in checksummed chunks, while applying and
-// flushing continue. All is verified on reading, so that corruption does not spread to other nodes.
+// Sends a point-in-time view of LevelDB and of the history (immutable files of finished
+// transactions) in checksummed chunks, while applying and flushing continue. Everything is verified
+// on reading, so that corruption does not spread to other nodes.
+//
+// The "live" state is what LevelDB holds. A "sealed" value has its checksum appended, and a "piece"
+// is a run of a history file's blocks, sent as one key-value pair.
 
 import type { SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
 import { HistoryDamage, type HistoryView, piecesOf, settledFiles } from '../history/index.ts';
@@ -30,7 +34,10 @@ export interface StateImage {
   pairs(): AsyncIterable<StatePair>;
 }
 
-/** A state split for incremental backups: each settled history file, and all the rest. */
+/**
+ * The state, split for incremental backups: each settled history file (one that is unlikely to be
+ * merged again), and all the rest. `watermarkMs` is the time up to which the history has expired.
+ */
 export interface DividedImage extends Pick<StateImage, 'pairs'> {
   readonly watermarkMs: number;
   readonly settled: readonly (Pick<StateImage, 'pairs'> & {
@@ -96,7 +103,8 @@ export class SnapshotSender implements SnapshotSource, StateImage {
 
   divided(): DividedImage {
     const { watermarkMs } = this.#history;
-    // A file may have expired while it was merged. As a backup part, it would be deleted too early.
+    // Skips files that have expired, as one can during a merge. Stored as a separate part of a
+    // backup, such a file would be deleted while the backup still refers to it.
     const files = this.#history.files.filter(({ index }) => index.lastExpiryMs > watermarkMs);
     const settled = settledFiles(files, this.#config.history);
     return {
@@ -151,7 +159,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
   }
 
   #failure(error: unknown): StoreError {
-    // LevelDB refuses to read an image that was closed meanwhile. The state is not damaged.
+    // LevelDB refuses to read a snapshot that was closed meanwhile. The state is not damaged.
     if (this.#closed) return new StoreError('STORE_CLOSED', 'the snapshot was aborted');
     return this.#reader.failure(error, KEYS_FROM);
   }
@@ -164,7 +172,8 @@ async function* livePages(
   checks?: AsyncIterator<void>,
 ): AsyncGenerator<readonly KvPair[], void> {
   for (let from = KEYS_FROM; ; ) {
-    // One file per page, so that the reader of a large state is not starved for minutes.
+    // Checks one LevelDB file per page. Checking all of them first would starve the consumer of a
+    // large state for minutes.
     const isChecked = checks === undefined || (await checks.next()).done === true;
     const page = await reader.page(snapshot, from, { limit: pageKeysMax, bytesMax: pageBytesMax });
     yield page;
@@ -199,7 +208,7 @@ async function* checkFiles(kv: OrderedKv): AsyncGenerator<void, void> {
   }
 }
 
-/** `pairs`: in the order of their keys, with sealed values. */
+/** `pairs`: in key order, each value with its checksum appended. */
 export async function* snapshotChunks(
   header: SnapshotHeader,
   pairs: AsyncIterable<KvPair>,

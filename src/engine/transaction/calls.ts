@@ -7,7 +7,7 @@ export function isHttpUrl(url: string): boolean {
   return url.startsWith('http://') || url.startsWith('https://');
 }
 
-/** The schemes of Spring Cloud and of Dapr over HTTP. This spares other URLs the parser. */
+/** Service discovery URLs of Spring Cloud, and of Dapr over HTTP. Only these need to be parsed. */
 const HTTP_SERVICE = /^(?:(?:discovery|nacos|lb):\/\/\w[\w.-]*(?:[/?#]|$)|daprp?http:)/;
 
 /** Whether the URL can be called by HTTP: at its own host, or at an instance of its service. */

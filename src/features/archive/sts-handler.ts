@@ -1,9 +1,9 @@
-// Sends the requests of AWS's library to STS through the node's proxy, and with its CAs. The
-// library's own handler knows neither.
+// A request handler for the AWS SDK, which sends its STS requests through the node's outbound
+// proxy, and trusts the node's CAs. The SDK's default handler knows neither.
 
 import { type Egress, guardedRequest, withoutPolicy } from '../../server/egress/index.ts';
 
-/** The subset of the library's request type that STS uses. */
+/** The subset of the SDK's request type that STS uses. */
 interface StsRequest {
   readonly method: string;
   readonly protocol: string;

@@ -1,15 +1,16 @@
-// The transactions that an operator saw in the preview of a job. The job changes no others.
+// A job is an operator's bulk action on the transactions that match a filter. Its members are those
+// that the operator saw in its preview, and it changes no others.
 //
-// Each is kept as a fingerprint of fixed width, in one sorted text, so that a step of the job reads
-// one record.
+// Each is kept as a fixed-width fingerprint of its gid, in one sorted string, so that each batch of
+// the job reads only one record.
 
 import { Catalog } from '../../engine/state/index.ts';
 import { hashPayload } from '../../engine/transaction/index.ts';
 
 export interface JobMembers {
   /**
-   * Each fingerprint is followed by `!` if the preview warned that something is not undone, or else
-   * by a space.
+   * Each fingerprint is followed by `!` if the preview warned that a branch which may have run will
+   * not be compensated, or else by a space.
    */
   readonly sorted: string;
   readonly warnedCount: number;

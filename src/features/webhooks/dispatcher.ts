@@ -1,5 +1,5 @@
-// Keeps one delivery running for each webhook while this node leads, and deletes the outboxes of
-// removed hooks.
+// Keeps one delivery loop running for each webhook while this node leads, and deletes the outboxes
+// (queues of undelivered events) of removed webhooks.
 //
 // The deliveries share nothing, so no receiver can hold up another.
 
@@ -64,7 +64,10 @@ export class WebhookDispatcher implements RunningTask {
     this.#deliveries = deliveries;
   }
 
-  /** Keeps deleting from this outbox until the next call, which comes when the outbox is gone. */
+  /**
+   * Deletes this outbox in batches until `#readHooks` calls again, as it does once the outbox is
+   * gone. Undefined stops the deletion.
+   */
   #sweep(id: string | undefined): void {
     const { clock, admin, fail } = this.#deps;
     this.#cancelSweep?.();

@@ -27,7 +27,7 @@ export interface ApplierDeps {
   readonly observer: RaftObserver;
   /** Up to this index, the log on disk is final. */
   readonly durableIndex: () => LogIndex;
-  /** Entries `[from, to)` if the core still has them. */
+  /** Entries `[from, to)` if the Raft core still has them in memory. */
   readonly window: (from: LogIndex, to: LogIndex) => readonly Entry[] | undefined;
   readonly applied: (index: LogIndex) => void;
   readonly bytesMax: number;

@@ -1,5 +1,5 @@
-// Wraps the engine for one actor: operations go to the leader in its name, and gids outside its
-// scope are hidden.
+// Wraps the engine for one actor (an authenticated caller): operations go to the leader in its
+// name, and transactions outside its gid prefix are hidden.
 
 import { newGid } from '../../base/gid.ts';
 import { denialOfOperation } from '../../engine/authorization/index.ts';
@@ -13,8 +13,8 @@ import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 
 /**
- * Adds the actor's prefix, so a service that gets its gids here can be confined without a code
- * change.
+ * Generates a gid with the actor's prefix. So a service that gets its gids from the cluster can be
+ * confined to a prefix without a code change.
  */
 export function newGidFor({ gidPrefix = '' }: Actor): string {
   return gidPrefix + newGid();
@@ -27,7 +27,7 @@ export function actingAs(
 ): Coordinator {
   const { actor } = requester;
   const withRequester = (request: OperationRequest): OperationRequest => {
-    // dtm's forceStop brings its own reason.
+    // dtm's forceStop request has its own reason field.
     const reason =
       requester.reason === '' && request.kind === 'forceStop' ? request.reason : requester.reason;
     return replica?.admin.withRequester(request, { actor, reason }) ?? request;

@@ -1,4 +1,4 @@
-// The children that a durable workflow waits for, and whether any descendant is stuck.
+// The child workflows that a typed workflow waits for, and whether any descendant is stuck.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { blockerOf } from '../../engine/descriptions/index.ts';
@@ -10,10 +10,16 @@ type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 type Read = (gid: string) => Promise<Transaction | undefined>;
 
 const CHILDREN_MAX = 50;
-/** The limit is shared by all children. The items of a fan-out are one level below its slices. */
+/**
+ * The most descendants read in the search for a stuck one, over all children together. The search
+ * recurses because a fan-out runs its items as grandchildren, in batches that are the children.
+ */
 const DESCENDANTS_MAX = 50;
 
-/** The gids of running children, and of those that the workflow has notified to end. */
+/**
+ * The gids of running children, and of those that were notified to roll back or finalize
+ * (`isTold`), but have not done so yet.
+ */
 function awaitedChildren({ definition, state }: Transaction, rows: Iterable<number>): string[] {
   const gids: string[] = [];
   for (const row of rows) {
@@ -25,7 +31,7 @@ function awaitedChildren({ definition, state }: Transaction, rows: Iterable<numb
   return gids;
 }
 
-/** `rows` are the indexes of the parent's rows that the response includes. */
+/** `rows` are the indexes of the parent's branch rows (its steps) that the response includes. */
 export async function childViews(
   parent: Transaction,
   rows: readonly number[],

@@ -14,7 +14,7 @@ import { hashOf, newSecret, TOKEN_PREFIX } from '../access/index.ts';
 import { shownValue, validateGid } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
-/** The audit log uses these names for built-in actors. */
+/** The audit log uses these names for built-in identities. */
 const RESERVED_NAMES = [BOOTSTRAP_NAME, 'anonymous', 'local', 'cluster'];
 
 export const tokenHandlers = {

@@ -3,7 +3,10 @@
 //
 // Source: docs/protocol.md §7.
 
-/** How a value is read (dtm-values.ts). With `secondsOrNever`, zero or less means no limit. */
+/**
+ * How a value is parsed (dtm-values.ts). `secondsFromTen` must be at least 10, and `switch` is an
+ * integer that is true unless zero. With `secondsOrNever`, zero or less means no limit.
+ */
 export type DtmForm =
   | 'same'
   | 'seconds'
@@ -24,7 +27,9 @@ export type DtmKey = { readonly key: string } & (
   | {
       readonly kind: 'ignored';
       readonly because: string;
-      /** The key's environment variable would mean something else, such as HOST. */
+      /**
+       * Not read from the environment, where its variable would mean something else, such as HOST.
+       */
       readonly isFileOnly?: boolean;
     }
 );

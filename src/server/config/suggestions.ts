@@ -45,7 +45,7 @@ export function suggestion(unknown: string, known: Iterable<string>): string {
   return best === undefined ? '' : ` (did you mean "${best}"?)`;
 }
 
-/** For a name without its section, such as `--port` or `--data-dir`. */
+/** Suggests the full setting paths for a name that lacks its section, such as `--data-dir`. */
 export function withSection(name: string, paths: Iterable<string>): string | undefined {
   const end = name.replaceAll('-', '').toLowerCase();
   const found = [...paths].filter((path) => path.toLowerCase().endsWith(end));

@@ -1,5 +1,7 @@
-// The client requests on durable workflows. Each responds with the workflow as it then stands
-// (docs/workflow-protocol.md).
+// Handles client requests for typed workflows, which the protocol calls durable. Each responds with
+// the workflow's resulting state (docs/workflow-protocol.md). A checkpoint is a worker's request
+// that records its last results and next steps. A `Ticket` is a request's place in admission
+// control.
 
 import type { OperationRequest } from '../../engine/commands/index.ts';
 import { NOT_DURABLE, validateInput } from '../../engine/execution/index.ts';
@@ -31,7 +33,9 @@ import { newKeySeed } from './provider-input.ts';
 interface Options {
   readonly defaults: TransactionDefaults;
   readonly operationTimeoutMs: number;
-  /** The simulator injects a deterministic one. */
+  /**
+   * Generates the seed of a workflow's idempotency keys. The simulator injects a deterministic one.
+   */
   readonly newKeySeed?: () => string;
 }
 
@@ -63,7 +67,8 @@ export class WorkflowRequests {
     if (problem?.kind === 'error') return invalidReply(problem.message);
     const { run, events } = first;
     const { options } = transaction;
-    // Any later step may need a key, and it must be the same after a restore.
+    // The seed is stored at the start: any later step may need an idempotency key, which must be
+    // the same after a restore from a backup.
     const extensions = {
       ...options.extensions,
       keySeed: (this.#options.newKeySeed ?? newKeySeed)(),
@@ -102,8 +107,8 @@ export class WorkflowRequests {
   }
 
   /**
-   * A long poll, which responds at the workflow's end or after some seconds. `hold` receives the
-   * workflow that stays in memory meanwhile.
+   * A long poll, which responds at the workflow's end or after some seconds. `hold` is called with
+   * the workflow, to account for the memory that it occupies during the wait.
    */
   async poll(
     coordinator: Coordinator,
@@ -121,7 +126,9 @@ export class WorkflowRequests {
   }
 
   /**
-   * The worker calls the steps itself, so the egress policy concerns only what a rollback calls.
+   * Checks URLs against the egress policy. The worker calls the steps itself, so only the URLs that
+   * the cluster calls are checked: children's callbacks, compensations, and steps with an
+   * idempotency key, which a rollback may repeat.
    */
   #forbiddenUrlOf({ events }: Checkpoint): string | undefined {
     for (const event of events) {

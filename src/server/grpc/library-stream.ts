@@ -1,5 +1,6 @@
-// A stream in the shape of node:http2's, as far as the gRPC library uses it. The library serves
-// what is rare on the built-in HTTP/2: health, reflection, and unknown methods.
+// Adapts a stream of Assent's own HTTP/2 server to node:http2's stream interface, as far as the
+// gRPC library uses it. The library serves only the rare calls: health, reflection, and unknown
+// methods.
 
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
@@ -14,15 +15,15 @@ export class LibraryStream extends Duplex {
   #written: (() => void) | undefined;
 
   constructor(stream: Http2Stream, socket: Socket) {
-    // What the library does not read at once waits in the stream, which bounds it.
+    // Buffers as little as possible: unread data waits in the HTTP/2 stream, which bounds it.
     super({ readableHighWaterMark: 1 });
     this.#stream = stream;
     this.session = { socket };
-    // A call that has ended may still be written to.
+    // Ignores errors, because the library may still write to a call that has ended.
     this.on('error', () => undefined);
   }
 
-  /** Hands the request to the library. */
+  /** Starts passing the request to the library. `transfer` enforces its time and size limits. */
   begin(transfer: Transfer): void {
     this.#transfer = transfer;
     this.#stream.read({

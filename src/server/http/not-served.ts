@@ -1,5 +1,5 @@
-// Error responses for requests that reach no route. First, malformed or incomplete ones, which the
-// framework never sees.
+// Error responses for requests that reach no route. This first section handles malformed or
+// incomplete requests, which Fastify never sees.
 
 import type { Socket } from 'node:net';
 import type { FastifyInstance, HTTPMethods } from 'fastify';
@@ -42,8 +42,8 @@ export function respondToClientError(error: { readonly code?: string }, socket: 
 }
 
 // ------------------------------------------------------------------------------------------------
-// Unknown routes get Go's 404, also for a wrong method outside /v1. A path with an extra slash is
-// redirected (docs/protocol.md §1.1, §11.31).
+// As in dtm, unknown routes get Go's plain-text 404, and so does a wrong method outside /v1. A path
+// with a trailing slash is redirected (docs/protocol.md §1.1, §11.31).
 
 export function registerUnknownRoutes(app: FastifyInstance, metrics: Metrics): void {
   app.setNotFoundHandler((request, reply) => {

@@ -2,7 +2,7 @@
 
 import { type Field, fieldOf } from './fields.ts';
 
-/** The default. Neither side uses more. */
+/** HTTP/2's default size of the dynamic table. Neither the encoder nor the decoder uses more. */
 export const TABLE_BYTES_MAX = 4_096;
 
 const ENTRIES = `

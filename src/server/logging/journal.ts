@@ -4,7 +4,10 @@ import { fstatSync } from 'node:fs';
 
 const PRIORITIES: Readonly<Record<string, number>> = { error: 3, warn: 4, info: 6, debug: 7 };
 
-/** A child process inherits the variable, even if its output goes elsewhere. */
+/**
+ * Whether the descriptor is connected to the journal. Compares device and inode, because a child
+ * process inherits JOURNAL_STREAM even if its output goes elsewhere.
+ */
 export function isJournal(descriptor: number): boolean {
   const stream = process.env['JOURNAL_STREAM'];
   if (stream === undefined) return false;

@@ -1,4 +1,4 @@
-// The metrics of all transactions together. Every node has them, from its own copy of the state.
+// Aggregate metrics of all transactions. Every node computes them from its own copy of the state.
 
 import { Gauge, type Registry } from 'prom-client';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -48,7 +48,7 @@ export class TransactionMetrics {
         [{ scan: 'stuck' }, seconds(this.#stuckScan?.read()?.ageMs)],
       ],
     );
-    // A counter would leap when a node applies its log again after a restart.
+    // A gauge, because a counter would jump when a node replays its log after a restart.
     this.#gauge(
       'per_second',
       'Transactions started, succeeded or failed per second, averaged over the last minute.',

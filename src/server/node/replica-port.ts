@@ -1,5 +1,5 @@
-// The replica of a node, as the server needs it: the seam between the composition of the server
-// (node.ts) and that of the engine.
+// The interface between a node's server (node.ts) and its replica: the Raft log, the state and the
+// transaction engine.
 
 import type { Fatal } from '../../base/ports.ts';
 import type { Recovery } from '../../engine/backup/index.ts';
@@ -19,7 +19,8 @@ import type { TimeSkipper } from './time-skipping/skipper.ts';
 
 export interface ProcessReplicaDeps extends CallSecrets {
   /**
-   * The engine runs on the skipper's clock. Signatures, tokens and certificates keep the real one.
+   * For time skipping in development: the engine runs on the skipper's clock. Signatures, tokens
+   * and certificates keep the real one.
    */
   readonly skipper?: TimeSkipper | undefined;
   readonly certificates: Certificates;
@@ -30,7 +31,10 @@ export interface ProcessReplicaDeps extends CallSecrets {
   /** Durations are observed here as they happen. */
   readonly metrics: Metrics;
   readonly egress: Egress;
-  /** The replica notifies the gate of the dispatch lease. */
+  /**
+   * Tells the I/O threads whether they may call services. The replica updates it when the leader's
+   * lease for such calls (the dispatch lease) changes.
+   */
   readonly gate: WriteGate;
   readonly ioThreads: IoThreads | undefined;
   readonly features: readonly Feature[];
@@ -38,7 +42,7 @@ export interface ProcessReplicaDeps extends CallSecrets {
   readonly fatal: Fatal;
   /** Called when this node is no longer a member, and should stop. */
   readonly removed: () => void;
-  /** Whether an earlier node of this process was removed. */
+  /** Whether this process has already run a node that was removed from the cluster. */
   readonly wasRemoved?: boolean | undefined;
 }
 
@@ -52,16 +56,18 @@ export interface Replica {
   /** Absent until the replica is open. */
   readonly engine?: LocalReplica;
   /**
-   * Locks the data directory, before anything opens or listens. Rejects if it cannot be this
-   * node's.
+   * Locks the data directory, before anything opens or listens. Rejects if this node must not use
+   * that directory.
    */
   claim(): Promise<void>;
   /**
-   * Opens the log and the state, and starts consensus and the peer port. An empty node first waits
-   * to be admitted. If this rejects, the process exits.
+   * Opens the log and the state, and starts consensus and the peer port. A node without data first
+   * waits to be admitted to the cluster. If this rejects, the process exits.
    */
   open(): Promise<Coordinator>;
-  /** Resolves when another node leads, this one did not, or after `timeoutMs`. */
+  /**
+   * Resolves when another node leads, at once if this one is not the leader, or after `timeoutMs`.
+   */
   handOverLeadership(timeoutMs: number): Promise<void>;
   /** Lets calls in flight end and be recorded, within `timeoutMs`; then closes everything. */
   stop(timeoutMs: number): Promise<void>;

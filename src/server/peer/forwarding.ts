@@ -1,8 +1,8 @@
 // Requests to another node and their replies: correlation, limits and outcomes.
 //
-// Invariants: each request ends exactly once, and later than the call that made it; `notSent` only
-// if its frame was never handed to a socket, else `lost` (docs/architecture.md §Consensus,
-// outcomes).
+// Invariants: `done` runs exactly once for each request, and never from inside `forward`. A request
+// without a reply is `notSent` only if its frame was never handed to a socket. Otherwise it is
+// `lost`, and may have taken effect (docs/architecture.md §Consensus, outcomes).
 
 import { Buffer } from 'node:buffer';
 import type { Cancel, Clock } from '../../base/ports.ts';
@@ -133,13 +133,14 @@ export class ForwardServer {
     this.#handler = handler;
   }
 
-  /** @throws {PeerError} `malformed`, or `unexpectedFrame` from a peer that ignores the bound. */
+  /** @throws {PeerError} `malformed`, or `unexpectedFrame` if the peer has too many in flight. */
   request(payload: Buffer): void {
     const { id, body } = splitId(payload);
     const handler = this.#handler();
     // Without a reply, the sender's timeout reports the request as lost.
     if (handler === undefined) return;
-    // The sender forgets a request at its timeout while this side may still work on it.
+    // Allows twice the sender's limit, because the sender forgets a request at its timeout while
+    // this side may still work on it.
     if (this.#inflight >= 2 * this.#limits.forwardInflightMax) {
       throw new PeerError('unexpectedFrame', 'too many forwarded requests without a reply');
     }

@@ -6,15 +6,18 @@ import { availableParallelism } from 'node:os';
 const CGROUPS = '/sys/fs/cgroup';
 
 /**
- * The node keeps two cores busy without I/O threads. Two threads move more data than the main
- * thread can process.
+ * The node keeps two cores busy even without I/O threads, so these start at three cores. More than
+ * two are useless: two already move more data than the main thread can process.
  */
 export function ioThreadsFor(cores: number): number {
   if (cores < 3) return 0;
   return cores < 4 ? 1 : 2;
 }
 
-/** Node 20 does not know of a container's CPU limit, and later versions not of its parents'. */
+/**
+ * Reads the cgroup CPU limits itself: Node 20 ignores a container's limit, and later versions
+ * ignore those of its parent cgroups.
+ */
 export function availableCores(read = textOf, cores = availableParallelism()): number {
   const limits = read('/proc/self/cgroup')
     .split('\n')
@@ -32,7 +35,9 @@ export function availableCores(read = textOf, cores = availableParallelism()): n
   return Math.min(cores, ...limits.map(coresOf));
 }
 
-/** A cgroup and its ancestors. In a container only the last may exist, as the root. */
+/**
+ * The paths of a cgroup and its ancestors. In a container only one may exist, mounted as the root.
+ */
 function ancestorsOf(path: string): readonly string[] {
   const names = path.split('/');
   return names.map((_name, at) => names.slice(0, at + 1).join('/'));

@@ -1,4 +1,5 @@
-// Finds a provider's route for a request, and reads its parameters and its body. Pure.
+// Routing for the test kit's fake provider (an external API, such as a payment provider's): finds a
+// request's route, and reads its parameters and its body. Pure.
 
 import { parse as parseForm } from 'qs';
 import type { SentRequest } from '../messages.ts';

@@ -1,17 +1,19 @@
-// Turns an operator's outcome of a step into the step's result.
+// Turns a resolution, the outcome that an operator has entered for a typed workflow's step, into
+// the step's result. A run is one execution of the workflow function by a worker, under a lease. It
+// records its progress in the workflow's journal with requests called checkpoints.
 //
 // Invariants
 //   RS1. While a run holds the lease, only its checkpoint appends the result, after the run's own.
 //        So the journal keeps the order in which the function saw them (checkpoint.ts CP3).
 //   RS2. The operator's outcome waits for an attempt that may be in flight, and no further one
-//        starts. If that attempt brings a result, the function has seen it, so it stands and the
-//        operator's is dropped.
+//        starts. If that attempt has a result, the function has seen it, so that result is kept and
+//        the operator's is dropped.
 
 import { type StepResolution, stepNameOf, type WorkflowEvent } from '../../transaction/index.ts';
 import { recordResult } from '../branch-progress.ts';
 import type { WorkflowDraft } from './draft.ts';
 
-/** Closes the step, with an attempt that names the operator. */
+/** Ends the step in branch row `row`, and records a synthetic attempt that names the operator. */
 export function resolveStep(
   draft: WorkflowDraft,
   row: number,
@@ -23,7 +25,7 @@ export function resolveStep(
   const result = {
     row,
     attempt: progress.attemptCount + 1,
-    // No leader has this term, so the result of no real call is taken for this one.
+    // No leader has term 0, so this attempt is never confused with that of a real call.
     term: 0,
     atMs: timeMs,
     durationMs: 0,
@@ -38,8 +40,8 @@ export function resolveStep(
 }
 
 /**
- * Returns whether it has appended any result. `events`: those of the checkpoint, or undefined for a
- * run that has just got the lease.
+ * Applies the pending resolutions, and returns whether it has appended any result. `events`: those
+ * of the checkpoint, or undefined for a run that has just acquired the lease.
  */
 export function applyResolutions(draft: WorkflowDraft, events?: readonly WorkflowEvent[]): boolean {
   let hasApplied = false;
@@ -57,7 +59,10 @@ export function applyResolutions(draft: WorkflowDraft, events?: readonly Workflo
   return hasApplied;
 }
 
-/** A run ends only when none of its attempts is running (client/durable/run.ts RU3). */
+/**
+ * `suspend` and `error` count too: they end the run, which happens only when none of its attempts
+ * is running (client/durable/run.ts RU3).
+ */
 function endsAttempt(event: WorkflowEvent, name: string): boolean {
   if (event.type === 'attempt') return event.name === name;
   return event.type === 'suspend' || event.type === 'error';

@@ -1,7 +1,7 @@
 // A byte-bounded cache of the log's tail, `[firstIndex, nextIndex)`. Older entries come from disk.
 //
 // Invariants: an entry that is not on disk is never removed, because it could not be read again. So
-// while much is being written, there can be more than the limit.
+// while much is being written, the cache can exceed its limit.
 
 import { assertThat } from '../assert.ts';
 import type { Entry, LogIndex } from '../types.ts';
@@ -81,7 +81,7 @@ export class Window {
     this.#bytes = 0;
   }
 
-  /** Drops payloads at and below `index`. */
+  /** Drops the entries at and below `index`. */
   dropTo(index: LogIndex): void {
     if (index >= this.nextIndex) {
       this.resetTo(index + 1);
@@ -112,7 +112,8 @@ export class Window {
 }
 
 // ------------------------------------------------------------------------------------------------
-// The size of an entry for all limits of the core: its content plus a fixed overhead.
+// The size of an entry, as all byte limits of the Raft core count it: its content plus a fixed
+// overhead.
 
 /** A generous estimate per entry, and per command in it. */
 const OVERHEAD_BYTES = 32;

@@ -64,7 +64,9 @@ const BRANCH_NAMES = [
 /** An invalid registerBranch body, for which dtm has a special response (docs/protocol.md §1.2). */
 export class UnreadableBodyError extends InvalidRequestError {}
 
-/** `cleansGids`: routes sanitize a gid, and JSON-RPC does not (docs/protocol.md §1.1, §2). */
+/**
+ * `cleansGids`: the HTTP routes sanitize a gid, and JSON-RPC does not (docs/protocol.md §1.1, §2).
+ */
 export class TransactionBodyReader {
   readonly #fields: BodyReader<(typeof NAMES)[number]>;
   readonly #branchFields: BodyReader<(typeof BRANCH_NAMES)[number]>;
@@ -80,7 +82,9 @@ export class TransactionBodyReader {
     this.#cleansGids = options.cleansGids;
   }
 
-  /** @throws InvalidRequestError */
+  /**
+   * Reads a request that only refers to a transaction, such as abort. @throws InvalidRequestError
+   */
   readNamed(text: string): TransactionRef {
     const fields = this.#fields.read(text);
     return this.#inputs.named({
@@ -110,7 +114,7 @@ export class TransactionBodyReader {
 
   /**
    * Unknown keys may have any value, because some clients send them (docs/protocol.md §10.6).
-   * @throws UnreadableBodyError when it is no flat map of texts; InvalidRequestError
+   * @throws UnreadableBodyError unless it is a flat map of strings; InvalidRequestError
    */
   readRegistration(text: string): RegistrationInput {
     const texts = this.#readFlatMap(text);

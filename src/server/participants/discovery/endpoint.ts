@@ -1,5 +1,7 @@
-// Load balancing: one address of a target with its health, and the choice of the address for the
-// next call. Pure: the time is passed in.
+// Load balancing: one address of a target service with its health, and the choice of the address
+// for the next call. Pure: the time is passed in.
+//
+// An unhealthy address is ejected for a while, and then probed with one call.
 //
 // Invariant: an ejected address is only ranked behind all others, so ejection never leaves a target
 // without addresses.
@@ -46,7 +48,7 @@ export class Endpoint {
   #probeAtMs = 0;
   readonly #pauseMs: number;
 
-  /** `pauseMs` is the duration of the first ejection. */
+  /** `pauseMs` is the duration of the first ejection. Later ones back off exponentially. */
   constructor(resolved: ResolvedAddress, protocol: string, pauseMs: number) {
     this.resolved = resolved;
     this.url = new URL(`${protocol}//${addressText({ host: resolved.name, port: resolved.port })}`);

@@ -1,5 +1,8 @@
-// How a branch is called over HTTP: what is sent, and what the response means. JSON-RPC has another
-// form (json-rpc-caller.ts). Pure.
+// The format of a branch call over HTTP: what is sent, and what the response means. JSON-RPC has
+// another format (json-rpc-caller.ts). Pure.
+//
+// In dtm's protocol, the reserved words FAILURE and ONGOING in a response body state a result. With
+// the setting `trustAnyPage`, a gateway's error or login page counts as the service's response.
 //
 // Source: docs/protocol.md §4.2, §4.4.
 
@@ -60,7 +63,7 @@ export const branchForm: HttpForm = {
 // ------------------------------------------------------------------------------------------------
 // Classifies an HTTP response (docs/protocol.md §4.4): first ONGOING in the body, then FAILURE,
 // then the status. Only 200 is a success. An error status may come from a gateway, so there the
-// words count only in the forms that services use.
+// words count only where a service would put them (gateway-pages.ts).
 
 export type OutcomeKind = 'success' | 'failure' | 'ongoing' | 'unknown';
 
@@ -92,8 +95,8 @@ const STATED_IN_OBJECT = /(?<!\\)"dtm_result"\s*:\s*"(FAILURE|ONGOING)"/;
 const LAST_WORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
 
 /**
- * For the compensation of a typed workflow; any 2xx comes as 200. Its client reads the response to
- * a step by the same table (src/client/durable/response.ts).
+ * Classifies the response to a typed workflow's compensation; any 2xx is passed in as 200. The
+ * client classifies the response to a step by the same rules (src/client/durable/response.ts).
  */
 function readStepResponse(status: number, body: string, trustAnyPage: boolean): OutcomeKind {
   const word = status === 200 || status === 409 ? statedIn(body) : wordInError(status, body);
@@ -102,7 +105,10 @@ function readStepResponse(status: number, body: string, trustAnyPage: boolean): 
   return status === 200 && (trustAnyPage || !isHtmlPage(body)) ? 'success' : 'unknown';
 }
 
-/** A word in the data of a success means nothing. It counts only in the forms that state a result. */
+/**
+ * The reserved word that the body states as its result: in `dtm_result`, or as the last word of
+ * plain text. Elsewhere it is ordinary data, and is ignored.
+ */
 function statedIn(body: string): string | undefined {
   if (!body.includes('FAILURE') && !body.includes('ONGOING')) return undefined;
   const json = objectIn(body);
@@ -122,7 +128,7 @@ function objectIn(body: string): Readonly<Record<string, unknown>> | undefined {
   }
 }
 
-/** Classifies a response by a client's rule (docs/protocol.md §13.3). */
+/** Classifies a response by the `outcome` rule that the client has set (docs/protocol.md §13.3). */
 export function readByRule(
   form: HttpForm,
   rule: OutcomeRule,
