@@ -1,5 +1,6 @@
-// Compresses and encrypts a backup on this machine, so that it is verified first and costs the node
-// nothing. src/engine/backup/packing.ts reads the result.
+// Compresses a backup with gzip and encrypts it with age. The CLI does this, so that it can verify
+// the plain backup first and the node is spared the work. engine/backup/packing.ts reads the
+// result.
 
 import { pipeline, Readable } from 'node:stream';
 import { createGzip } from 'node:zlib';

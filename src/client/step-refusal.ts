@@ -1,9 +1,11 @@
-// The refusal that made a saga roll back. Pure.
+// Finds the refusal (a service's 409 or FAILURE response) that made a saga roll back. Pure.
 
 import type { TransactionRecord } from './transaction-record.ts';
 
 export interface StepRefusal {
-  /** The name of the step, if it has one. Like `branchId` and `status`, it needs an HTTP client. */
+  /**
+   * The step's name, if any. Like `branchId` and `status`, it is set only if the client uses HTTP.
+   */
   readonly step: string | undefined;
   readonly branchId: string | undefined;
   readonly url: string;

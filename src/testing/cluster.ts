@@ -62,7 +62,9 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
     return this.network.calls;
   }
 
-  /** Resolves when the node leads, and takes requests without waiting for time. */
+  /**
+   * Resolves when the node is leader, and serves requests without virtual time having to advance.
+   */
   async ready(): Promise<void> {
     await this.skip(START_MS);
     await this.time.drive({

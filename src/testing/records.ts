@@ -59,7 +59,8 @@ export class Records {
     const { time, retentionMs, query } = this.#deps;
     const batch = this.#uncopied.splice(0);
     if (batch.length === 0) return;
-    // Otherwise a long skip would leap over the housekeeping that deletes them.
+    // Make virtual time stop when the retention ends, or a long skip would jump over the
+    // housekeeping that deletes these transactions.
     time.stopAfter(retentionMs, () => undefined);
     const copies = batch.map(
       (tracked) => (tracked.copy = time.work.outside(() => query(tracked.gid))),

@@ -1,4 +1,6 @@
-// assent backup save and assent quarantine: disaster recovery.
+// Disaster recovery: `assent backup` and `assent quarantine`. A restored cluster starts in
+// quarantine: it calls no service until an operator releases it. A transaction is "uncertain" if
+// the old cluster may have taken it further than the restored data shows.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import type { Cluster } from '../cluster.ts';
@@ -12,7 +14,10 @@ type Quarantine = ResponseOf<'GET /v1/quarantine'>;
 
 /** A node flushes its state to disk before it sends the first byte. */
 const BACKUP_IDLE_TIMEOUT_MS = 45_000;
-/** A release can take this long, because the node first marks every uncertain transaction. */
+/**
+ * Releasing the quarantine can take this long, because the node first marks every uncertain
+ * transaction.
+ */
 const RELEASE_TIMEOUT_MS = 600_000;
 const NOT_QUARANTINED = 'The cluster is not in quarantine.';
 
@@ -72,7 +77,7 @@ async function openPlainBackup(cluster: Cluster, reason: string | undefined) {
   try {
     return await cluster.open('/v1/backup', { reason, plain: true }, BACKUP_IDLE_TIMEOUT_MS);
   } catch (error) {
-    // A node before 0.12 does not know the field, and sends nothing but plain backups.
+    // A node before 0.12 rejects the field `plain`, and never compresses or encrypts a backup.
     if (!(error instanceof Failure && error.message.includes('plain'))) throw error;
     return cluster.open('/v1/backup', { reason }, BACKUP_IDLE_TIMEOUT_MS);
   }

@@ -17,7 +17,9 @@ async function topicsOf(cluster: Cluster): Promise<readonly DtmTopic[]> {
   return all;
 }
 
-/** Returns whether anything has changed. @throws also if dtm does not respond */
+/**
+ * Returns whether any topic has changed. @throws if dtm does not respond, even with nothing to copy
+ */
 export async function copyTopicsBack(
   cluster: Cluster,
   store: DtmStore,
@@ -38,7 +40,8 @@ export async function copyTopicsBack(
     const [old, fresh] = [urlsIn(present, topic), urlsIn(wanted, topic)];
     if (JSON.stringify(old) === JSON.stringify(fresh)) continue;
     hasChanged = true;
-    // Deleting the topic instead would make dtm's cache take the recreated one for an old version.
+    // Unsubscribes each URL instead of deleting the topic. A recreated topic's version starts over,
+    // so dtm's cache would ignore it as outdated.
     for (const url of old)
       await query('GET', `unsubscribe?${new URLSearchParams({ topic, url }).toString()}`);
     for (const one of wanted.find(({ name }) => name === topic)?.subscribers ?? []) {

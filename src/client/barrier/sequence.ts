@@ -1,12 +1,13 @@
-// Keeps the barrier calls of one request consistent with those of its repeats.
+// Keeps the barrier calls of one request consistent with those of its redeliveries.
 //
-// Calls are numbered in order, and a failed call leaves no row. So a handler that goes on after a
-// failure, to a retry or a fallback, could do the failed call too when the request is repeated.
-// Reusing the number would be wrong for the next item of a loop.
+// Calls are numbered in order, and a failed call leaves no row in the barrier table. So a handler
+// that goes on after a failure, to a retry or a fallback, could also execute the failed call when
+// the request is redelivered. Reusing the number would be wrong for the next item of a loop.
 //
 // Invariants
-//   BS1. A call starts only if no earlier failed call of its request can still take effect. A refusal
-//        is stored first. After any other error the request fails, and is repeated as a whole.
+//   BS1. A call starts only if no earlier failed call of its request can still take effect. A
+//        refusal (a FailureError) is stored first. After any other error the request fails, and is
+//        redelivered as a whole.
 
 import type { Branch } from '../branch.ts';
 import { FailureError, messageOf, UsageError } from '../errors.ts';
@@ -45,7 +46,8 @@ const storedRefusals = new WeakSet<object>();
 
 /** Every transaction of a barrier runs through this. */
 export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
-  // A message's local transaction is never redelivered, and its retry gets the same number.
+  // A two-phase message's local transaction needs no such checks: it is never redelivered, and its
+  // retry gets the same barrier number.
   if (branch.local !== undefined) {
     return branch.local.follow(
       () => call.transact(barrierRows(branch)),
@@ -75,7 +77,7 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
 export function checkFoundRow(branch: Branch, own: BarrierRow, reason: unknown): void {
   const { op, barrierId, branchId, gid } = own;
   if (reason === ACTION_REFUSED) {
-    // Otherwise what the action's next call did is never undone.
+    // Without a further barrier call, the work of the action's next call would never be undone.
     const problem = `the action went on to another barrier call after its call ${barrierId} was refused. The ${op} must make one barrier call for each, in the same order`;
     requireNextCall(branch, own, problem);
   }
@@ -84,7 +86,8 @@ export function checkFoundRow(branch: Branch, own: BarrierRow, reason: unknown):
     `barrier call ${barrierId} of the ${op} of branch ${branchId} of ${gid} was refused in an earlier request, which went on to another call`,
   );
   storedRefusals.add(error);
-  // Otherwise a handler that only catches its own subclass would refuse a request that has paid.
+  // The retry must go on to the next call too. Otherwise a handler that catches only its own
+  // FailureError subclass would refuse a request whose first delivery has taken effect.
   requireNextCall(branch, own, `${error.message}. Its repeat must too: catch FailureError itself`);
   throw error;
 }

@@ -17,8 +17,8 @@ export interface HttpRequest {
   /** Holds the TLS options. */
   readonly agent?: Agent | undefined;
   /**
-   * Uses node:http, as fetch costs several times as much. The older APIs keep fetch, because
-   * applications may configure it.
+   * Selects node:http, because fetch costs several times as much. The APIs other than typed
+   * workflows keep fetch, because applications may configure it.
    */
   readonly avoidsFetch?: boolean | undefined;
   /**
@@ -39,7 +39,10 @@ export interface HttpRequest {
 /** Above the coordinator's largest response. */
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 
-/** The cluster accepts folded headers, bare LF and long heads from a service (docs/protocol.md §4.4). */
+/**
+ * Parses a service's response as leniently as the cluster does: folded headers, bare LF and large
+ * header sections (docs/protocol.md §4.4).
+ */
 const LENIENT_PARSING = { insecureHTTPParser: true, maxHeaderSize: 10 * 1024 * 1024 };
 
 /**
@@ -175,7 +178,7 @@ function sendByNode({
           return;
         }
         const coding = `${response.headers['content-encoding'] ?? ''}${response.headers['transfer-encoding'] ?? ''}`;
-        // No compression was requested, and a compressed body may hide FAILURE.
+        // Rejects a compressed body: none was requested, and it could hide dtm's FAILURE result.
         if (isCompressed(coding))
           fail(new Error(`answered in a form that cannot be read: ${coding}`));
         const assentCode = response.headers['assent-code']?.toString();
@@ -198,7 +201,10 @@ function isCompressed(coding: string): boolean {
   return coding !== '' && coding.replaceAll(/chunked|identity|[\s,]/gi, '') !== '';
 }
 
-/** Next.js puts a cache into fetch, also for POSTs. `cache: 'no-store'` would add headers to a call. */
+/**
+ * Turns off the cache that Next.js adds to fetch, even for POSTs. `cache: 'no-store'` would add
+ * headers to the request.
+ */
 const NOT_CACHED = { next: { revalidate: 0 } };
 
 export async function sendOverNetwork(request: HttpRequest): Promise<HttpResponse> {
@@ -217,7 +223,7 @@ export async function sendOverNetwork(request: HttpRequest): Promise<HttpRespons
   });
   const bytes = Buffer.from(await response.arrayBuffer());
   const coding = response.headers.get('transfer-encoding') ?? '';
-  // fetch does not decompress such a body, and it may contain FAILURE.
+  // fetch does not decode a transfer coding, so the body could hide dtm's FAILURE result.
   if (response.status === 200 && isCompressed(coding)) {
     throw new Error(`answered 200 in a form that cannot be read: Transfer-Encoding: ${coding}`);
   }

@@ -1,10 +1,11 @@
-// Compares the steps that the function takes with the recorded ones, after a deploy or a bug. Each
-// function returns the difference in words, or undefined. Pure.
+// Detects nondeterminism: compares the steps that a workflow's function takes in a replay with the
+// rows of its journal, after a deploy or a bug. Each check returns the difference as an error
+// message, or undefined. Pure.
 //
-// A new step that comes before recorded ones may be inserted, which is safe. It may also be one of
-// them under a new name, which a barrier would take for new work. So it runs only if nothing
-// suggests that a recorded step is gone (see also lookahead.ts), and never in strict mode, which a
-// patch implies.
+// A new step that comes before recorded ones may be an insertion, which is safe. It may also be a
+// recorded step under a new name, which a barrier would treat as new work. So it runs only if
+// nothing suggests that a recorded step is gone (see also lookahead.ts), and never in strict mode,
+// which `flow.patched()` also turns on.
 
 import { messageOf } from '../errors.ts';
 import type { Workflow } from './definition.ts';
@@ -15,6 +16,10 @@ const REMEDY = 'Deploy the earlier code, or list the step in changedSteps';
 const COMPENSATION_REMEDY =
   'Its new compensation could undo something other than what was done, so changedSteps does not cover it. Deploy the step as it was with the compensation, or the changed step without it';
 
+/**
+ * A step's fingerprint is `kind:hash`, plus `:named` if the step's name was a literal in the
+ * function's source. `KEYED` follows the kind if the step has an idempotency key.
+ */
 function partsOf(fingerprint = ''): Readonly<Record<'kind' | 'hash' | 'named', string>> {
   const [kind = '', hash = '', named = ''] = fingerprint.split(':');
   return { kind: kind.replace(KEYED, ''), hash, named };
@@ -106,7 +111,10 @@ export function hasOtherContent({ begin }: Step, { data }: JournalRow): boolean 
   return 'fingerprint' in begin && partsOf(data).hash !== partsOf(begin.fingerprint).hash;
 }
 
-/** An item that has moved between two slices of a fan-out would run twice, or never. */
+/**
+ * The error for a fan-out whose items have changed: an item that has moved from one slice (a batch
+ * of items) to another would run twice, or never.
+ */
 export function shiftOfItems(changed: string, next: string): string {
   return `step ${changed} is on record with other items, so ${next} could repeat or miss some. changedSteps does not cover a fan-out until all its slices have started. Deploy the earlier code`;
 }
@@ -146,6 +154,7 @@ export function insertionOf(
   return `the new step ${name} comes before the recorded step ${next.name}${why}. Put it behind flow.patched(), or deploy the code that recorded ${next.name}`;
 }
 
+/** The error for a recorded step that the function skips. */
 export function skipOf({ name }: JournalRow, newName: string | undefined): string {
   const instead = newName === undefined ? '' : `, so the new step ${newName} may repeat its work`;
   return `step ${name} is on record, but the function skips it${instead}. Keep it behind flow.patched(), deploy the earlier code, or list the step in changedSteps`;
@@ -169,7 +178,7 @@ export function whyNotCompensable(
 ): string | undefined {
   if (step?.work?.compensate === undefined)
     return `the function does not reach the compensation of step ${name}`;
-  // Without its key, a repeat would do the work twice.
+  // Without its idempotency key, a retry would do the work twice.
   return idempotency !== undefined && step.begin.type === 'step' && !step.begin.keyed
     ? `step ${name} has begun with an idempotency key, and has none now`
     : undefined;

@@ -1,4 +1,6 @@
 // One run of a durable workflow: from taking the lease until the workflow ends or only waits.
+// It executes the steps, and reports to the cluster in checkpoints, which extend the workflow's
+// journal and renew the lease. A step is open from when it is recorded until it has a result.
 //
 // Invariants
 //   RU1. A step starts only when the cluster's last response shows it as open, and half of the
@@ -6,10 +8,11 @@
 //   RU2. The function gets no result while a checkpoint is in flight, so the cluster's timers and
 //        this run's results reach the journal in the order in which the function saw them.
 //   RU3. The run ends, suspends or fails the workflow only when none of its attempts is running.
-//   RU4. A checkpoint that the cluster rejects never costs the end of an attempt, or the step would
-//        be repeated. The function is replayed into smaller ones, until the culprit stands alone.
-//   RU5. It ends with its generation, even if a late copy of its first request has got it the lease
-//        of the next. Its function has the old input, and would continue as new a second time.
+//   RU4. An attempt's outcome survives a rejected checkpoint, or the step would be repeated. The
+//        function is replayed into smaller checkpoints, until the offending event is isolated.
+//   RU5. The run ends at continue-as-new, which starts the workflow's next generation, even if a
+//        late duplicate of its first request has got it that generation's lease. Its function has
+//        the old input, and would continue as new a second time.
 
 import type { Context } from '../context.ts';
 import { InvalidRequestError, NondeterminismError, UsageError } from '../errors.ts';
@@ -32,7 +35,7 @@ export interface RunDeps {
   readonly workflow: Workflow;
   readonly gid: string;
   readonly id: string;
-  /** A serverless run closes this long after its first attempt began (serverless.ts SL2). */
+  /** A serverless run starts no new attempt this long after its first one (serverless.ts SL2). */
   readonly sliceMs: number | undefined;
   readonly onError: (error: unknown) => void;
 }
@@ -44,7 +47,10 @@ const HEARTBEATS_PER_LEASE = 6;
 const ATTEMPTS_PER_LEASE = 4;
 /** How long a function may wait for something other than a step. */
 const BLOCKED_MS_MAX = 60_000;
-/** A long journal is expensive to replay. So after starting a child, the run polls for its end. */
+/**
+ * After starting a child workflow, a run with a long journal polls for the child's end instead of
+ * suspending, because a replay would be expensive.
+ */
 const CHILD_POLL = { rowsMin: 100, msMin: 20, forMsPerRow: 10 };
 /** A suspension lists at most this many retries, because the cluster needs only the earliest. */
 const RETRIES_LISTED_MAX = 5;
@@ -119,7 +125,7 @@ export class Run {
       while (this.#view?.run !== undefined && !this.#halted.signal.aborted)
         await this.#runIteration();
     } catch (error) {
-      // The lease expires, and the callback resumes the workflow.
+      // The lease will expire, and the cluster then calls a worker back to resume the workflow.
       if (!this.#halted.signal.aborted) this.#deps.onError(error);
     } finally {
       this.#abortAttempts();
@@ -134,7 +140,7 @@ export class Run {
     this.#notify();
   }
 
-  /** The cluster has accepted this signal, so the run need not ask for it. */
+  /** Delivers a signal that the cluster has accepted, so that the run need not fetch it. */
   signalled(name: string, data: string): void {
     if (this.#execution.acceptSignal(name, data)) this.#notify();
     else this.refresh();
@@ -177,7 +183,7 @@ export class Run {
     if (this.#halted.signal.aborted) return;
     const isStale = this.#now() - this.#sentMs > this.#leaseMs / 2;
     const timerMs = holdsTimers ? undefined : this.#view?.run?.timer_in_ms;
-    // A timer that is overdue goes before any step that would start now.
+    // An overdue timer must fire first, so checkpoint before starting any step.
     if (events.length > 0 || this.#mustCheckpoint || isStale || timerMs === 0)
       return this.#checkpoint(events, holdsTimers);
     await this.#startAttempts();
@@ -194,8 +200,8 @@ export class Run {
   }
 
   /**
-   * `holdsTimers` is true if the function may still take a signal, which no later timer must
-   * overtake.
+   * Collects the next checkpoint's events. `holdsTimers` is true if the function may still consume
+   * a pending signal, so the cluster must not fire a later timer yet.
    */
   async #nextBatch(): Promise<{
     readonly events: readonly WorkflowEvent[];
@@ -247,7 +253,11 @@ export class Run {
     this.#execution.end({ kind: 'failed', reason, isEarly: true });
   }
 
-  /** The cluster decides, as only it knows whether a key was sent. Its result comes with the response. */
+  /**
+   * Reports the optional steps that have used up their attempts. The cluster decides whether to
+   * give one up, as only it knows whether its idempotency key was sent. The response has the
+   * result.
+   */
   #giveUpOptionalSteps(batch: Batch): void {
     if (this.#view?.status !== 'prepared' || this.#execution.ending?.kind === 'broken') return;
     for (const step of this.#open.size === 0 ? [] : this.#execution.openSteps()) {
@@ -285,8 +295,9 @@ export class Run {
       if (steps.some(({ name }) => this.#isDue(name)) || this.#pollsFor(open)) return [];
       if (undo !== undefined && isImminent(undo)) return await this.#stopUnlessCompensable(undo);
     }
-    // Wait for open steps and compensations. The next run would lack a compensation's code, and a
-    // child workflow that has returned gets no callback.
+    // Do not end the workflow while steps or compensations are open. After continue-as-new the
+    // function would lack a compensation's code, and a child workflow that has returned gets no
+    // callback.
     const mustWait = open.some(hasEffect) || undo !== undefined;
     if (ending !== undefined && !mustWait)
       return this.#eventsOf(this.#execution.conclusion(ending));
@@ -318,14 +329,17 @@ export class Run {
       : undefined;
   }
 
-  /** The cluster declines the suspension while a compensation in code is due. */
+  /**
+   * The events that end this run while the workflow compensates. The cluster declines an unforced
+   * suspension while a compensation that the worker must run is due.
+   */
   async #lastEventsOfCompensation(hasEnded: boolean): Promise<readonly WorkflowEvent[]> {
     const due = this.#view?.run?.compensation;
     if (this.#isClosing) return [{ ...this.#suspension(), force: true }];
     if (due === undefined && this.#mayStillReachSteps()) return [];
     if (hasEnded || due === undefined || !isImminent(due)) {
-      // The check may advance the function, which no compensation in code must see, so force the
-      // suspension.
+      // `checkCompensations` may advance the function, and compensation code must not see that
+      // state. So force the suspension, which leaves any compensation to a new run.
       const force = this.#execution.mayLackCompensation() ? { force: true as const } : {};
       const error = await this.#execution.checkCompensations();
       return error === undefined
@@ -348,7 +362,8 @@ export class Run {
   }
 
   /**
-   * A replay waits only briefly for a promise that is not a step, because its lease is not renewed.
+   * Whether the function awaits a promise that is not a step, and may yet reach a step with an
+   * added compensation. Such a replay waits at most half a lease, because its lease is not renewed.
    */
   #mayStillReachSteps(): boolean {
     if (!this.#execution.awaitsNoStep() || !this.#execution.mayLackCompensation()) return false;
@@ -376,8 +391,8 @@ export class Run {
   }
 
   /**
-   * A rollback may have begun meanwhile. `unchecked` tells it that this run has not checked for
-   * added compensations.
+   * Builds a suspend event. A rollback may have begun meanwhile, so `unchecked` tells the cluster
+   * that this run has not checked for compensations that a deploy has added.
    */
   #suspension(retries: readonly string[] = []): WorkflowEvent & { readonly type: 'suspend' } {
     const unchecked = this.#execution.mayLackCompensation() ? { unchecked: true as const } : {};
@@ -391,8 +406,8 @@ export class Run {
   }
 
   /**
-   * Whether the step was due in the last response. A heartbeat is sent when a retry's time has
-   * come.
+   * Whether the step was due in the last response. No local clock is needed, because the run sends
+   * a heartbeat when a retry becomes due.
    */
   #isDue(name: string): boolean {
     return isImminent(this.#open.get(name));
@@ -482,7 +497,7 @@ export class Run {
 
   async #checkpoint(events: readonly WorkflowEvent[], holdsTimers: boolean): Promise<void> {
     try {
-      // If a run reports zero known rows, the cluster fires no timer ahead of a signal.
+      // Reporting zero known journal rows keeps the cluster from firing a timer ahead of a signal.
       this.#applyResponse(await this.#send(events, holdsTimers ? 0 : (this.#view?.run?.rows ?? 0)));
     } catch (error) {
       const isRejected =
@@ -517,7 +532,7 @@ export class Run {
     if (view.run !== undefined) await this.#replay();
   }
 
-  /** The result of a wait does not count, because a replay takes its signal again. */
+  /** A wait's result is not an attempt's end, because a replay consumes its signal again. */
   #isAttemptEnd(event: WorkflowEvent): event is AttemptEnd {
     if (event.type === 'result') return this.#open.has(event.name);
     return event.type === 'attempt' || event.type === 'compensated';
@@ -552,8 +567,9 @@ export class Run {
     this.#open = new Map(run.open.map((open) => [open.name, open]));
     this.#execution.merge(view);
     if (status !== 'aborting') return;
-    // A call is left to finish, so that it does not arrive after its compensation. So is code
-    // with a key, whose result the rollback needs.
+    // In a rollback, abort only code steps without an idempotency key. An HTTP call must finish, so
+    // that it does not arrive after its compensation. The rollback needs the result of a code step
+    // with a key.
     for (const { abort, isCode, isKeyed } of this.#running.values())
       if (isCode && !isKeyed) abort.abort(new Error('the workflow is being rolled back'));
   }
@@ -586,8 +602,8 @@ export class Run {
 }
 
 /**
- * Whether the step is due. A short wait for a limited target is not worth a suspension and a
- * callback.
+ * Whether the step is due, or queued only briefly for a rate or concurrency limit of its target
+ * service. Such a wait is not worth a suspension and a callback.
  */
 function isImminent(open: OpenStep | undefined): boolean {
   return (open?.retry_in_ms ?? 0) <= (open?.queued === true ? QUEUED_MS_MAX : 0);
@@ -599,8 +615,8 @@ function substituteFor(end: AttemptEnd, { message }: InvalidRequestError): reado
   // A cluster below version 13 rejects only the timestamp, so try again without it.
   const { now_ms: nowMs, ...untimed } = end;
   if (nowMs !== undefined) return [{ ...untimed, isUntimed: true }];
-  // Nodes before 0.15 accept no result at all beyond the limits. Then only an operator retries the
-  // step.
+  // Nodes before 0.15 accept no result at all once the workflow is over its size limits. Then
+  // record an attempt that only an operator retries.
   return [
     shortened(end, message) ?? {
       type: 'attempt',

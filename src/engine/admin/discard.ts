@@ -1,5 +1,6 @@
-// Removes the remains of a transaction that lacks records, as after restoring corrupt data. Its
-// index keys cannot be derived, so the receiving node has searched for them (queries/remains.ts).
+// Deletes the leftover keys of a transaction whose stored records are incomplete, as after
+// restoring corrupt data. Its index keys cannot be derived without the records, so the node that
+// received the request has scanned for them (queries/remains.ts).
 
 import { type AdminOutcome, refuse } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
@@ -18,7 +19,7 @@ import { adminCommand } from './command.ts';
 
 export interface Remains {
   readonly gid: string;
-  /** The transaction's index keys and parts. */
+  /** The transaction's index keys, and the keys of its chunks if it is a large one. */
   readonly keys: readonly Key[];
 }
 

@@ -1,4 +1,5 @@
-// The commands and their outcomes.
+// The commands that the leader executes on the replicated state, and their outcomes. All times are
+// cluster time: the timestamps of log entries, which replace the nodes' own clocks.
 
 import type { CopiedState, Key, MutableState } from '../state/index.ts';
 import type {
@@ -17,7 +18,9 @@ import type {
 } from '../transaction/index.ts';
 import type { Actor, Requester } from './admin.ts';
 
-/** The receiving node, its boot, and a counter. */
+/**
+ * Identifies a client operation: the receiving node, its boot id (restart count), and a counter.
+ */
 export interface OperationId {
   readonly nodeId: number;
   readonly bootId: number;
@@ -34,7 +37,10 @@ export interface AdminRequest {
   readonly reason: string;
 }
 
-/** Creates a durable workflow, with the first checkpoint of `run`. Requires cluster version 9. */
+/**
+ * Creates a durable workflow with its first checkpoint. `run` is the id of the worker's run that
+ * takes the lease. Requires cluster version 9.
+ */
 export interface StartWorkflow {
   readonly kind: 'startWorkflow';
   readonly transaction: TransactionInput;
@@ -43,7 +49,7 @@ export interface StartWorkflow {
   readonly events: Checkpoint['events'];
 }
 
-/** Requires cluster version 9. */
+/** Records a durable workflow's checkpoint or signal. Requires cluster version 9. */
 export interface ChangeWorkflow {
   readonly kind: 'changeWorkflow';
   readonly gid: string;
@@ -71,7 +77,10 @@ type BareRequest =
       readonly gid: string;
       readonly by: string;
       readonly reason: string;
-      /** If true, a repeated request gets dtm's response instead of the idempotent one (P6). */
+      /**
+       * If true, a repeated request gets dtm's response instead of the idempotent success
+       * (architecture.md P6).
+       */
       readonly strict?: boolean;
     }
   | RegisterRequest
@@ -91,7 +100,10 @@ type BareRequest =
     }
   | { readonly kind: 'unsubscribe'; readonly topic: string; readonly url: string }
   | { readonly kind: 'deleteTopic'; readonly topic: string }
-  /** Only ever sent in a restored cluster, so no node of version 0.3 or 0.4 receives it. */
+  /**
+   * Ends the post-restore quarantine, in which no service is called. Only ever sent in a restored
+   * cluster, so no node of version 0.3 or 0.4 receives it.
+   */
   | { readonly kind: 'releaseQuarantine' }
   /** Sets `next_cron_time` to now for each gid that exists. Others are not counted. */
   | {
@@ -102,7 +114,7 @@ type BareRequest =
     };
 
 export type Command =
-  /** Opens a node's operation session; ends its older ones. */
+  /** Opens a node's deduplication session (execution/sessions.ts), and ends its older ones. */
   | { readonly kind: 'openSession'; readonly nodeId: number; readonly bootId: number }
   | {
       readonly kind: 'operation';
@@ -114,7 +126,8 @@ export type Command =
   /**
    * The leader's own command, which records results of calls, with or without a decision. The
    * decision counts only while the transaction has the status `expectStatus`, and each result only
-   * while its row is open. After a forced stop, results are still recorded, but no decision (P3).
+   * while its branch row (one op of one branch) is unfinished. After a forced stop, results are
+   * still recorded, but no decision (architecture.md P3).
    */
   | {
       readonly kind: 'advance';
@@ -124,7 +137,9 @@ export type Command =
       readonly decision: Decision | undefined;
       /** Adds to `retryCount` (saga retry_limit). */
       readonly retries: number;
-      /** Requires cluster version 12. */
+      /**
+       * Which calls with an idempotency key may be sent, or were not. Requires cluster version 12.
+       */
       readonly keys?: KeyChanges;
     }
   /** Processing the transaction caused an error. It is not retried before `untilMs`. */
@@ -134,7 +149,10 @@ export type Command =
       readonly reason: string;
       readonly untilMs: number;
     }
-  /** A target refuses calls until `untilMs`. Moves only the due time, only in `expectStatus`. */
+  /**
+   * A target service takes no calls until `untilMs`. Changes only the transaction's due time, and
+   * only while its status is `expectStatus`.
+   */
   | {
       readonly kind: 'postpone';
       readonly gid: string;
@@ -155,7 +173,10 @@ export interface Comparison {
     readonly limit: number;
     readonly bytesMax: number;
   };
-  /** The node and boot whose checksum for the request at `index` was wrong. */
+  /**
+   * The node that must rebuild its state, because its checksum for the request at `index` was
+   * wrong.
+   */
   readonly rebuild:
     | { readonly nodeId: number; readonly bootId: number; readonly index: number }
     | undefined;
@@ -183,7 +204,7 @@ export interface AppliedOperation {
   readonly result: OperationResult;
 }
 
-/** A jump of cluster time (time-jumps.ts). */
+/** A jump of cluster time (execution/time-jumps.ts). */
 export interface TimeJump {
   /** Cluster time just after the jump. */
   readonly toMs: number;
@@ -192,11 +213,14 @@ export interface TimeJump {
   readonly outage?: { readonly sinceMs: number; readonly countsFromMs: number };
 }
 
-/** Whether the wall clocks confirm cluster time. */
+/** Whether the nodes' wall clocks agree with cluster time. */
 export interface ClockCheck {
   readonly isConfirmed: boolean;
   readonly wasAhead: boolean;
-  /** The end of a probation period that begins now (execution/time-jumps.ts). */
+  /**
+   * When an outage starts to count towards retention, if the clocks keep agreeing from now until
+   * then (execution/time-jumps.ts).
+   */
   readonly countsFromMs: number;
 }
 
@@ -216,15 +240,21 @@ export interface CommandEntry {
    * force.
    */
   readonly clusterVersion?: number | undefined;
-  /** The targets that have as many unfinished transactions as they may. Absent: none. */
+  /** The target services that are at their limit of unfinished transactions. Absent: none. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
   /** Present in a leader's first entry, on a change, and while cluster time is far ahead. */
   readonly clockCheck?: ClockCheck | undefined;
   /** To be recorded before the commands run. */
   readonly timeJump?: TimeJump | undefined;
-  /** A quarantine to begin before the commands run. */
+  /**
+   * Set if the cluster runs on copied, possibly stale data directories. It then enters the
+   * post-restore quarantine before the commands run.
+   */
   readonly copied?: CopiedState | undefined;
-  /** Clients' operations are refused. The node that sent one may not have known that yet. */
+  /**
+   * In quarantine, clients' operations are refused. The node that forwarded one may not have known
+   * of the quarantine yet.
+   */
   readonly isQuarantined?: boolean | undefined;
   readonly commands: readonly Command[];
 }

@@ -1,5 +1,6 @@
 // Client sessions for deduplication: an operation takes effect once, however often it is executed.
-// Tracks which boot of each node may send operations, and the results that it may still need.
+// The clients are the nodes, with one session for each process start (boot id). Tracks which
+// session of each node may send operations, and the results that it may still need.
 //
 // Invariants
 //   SN1. A command of a session that is not open is not executed.
@@ -9,8 +10,8 @@
 //   SN3. Every other operation is executed at most once. Its result is kept until SN2 makes it
 //       useless, and is not dropped for lack of time or space.
 //
-// The results of 16 operations share one key. With one key for all, every operation would rewrite
-// all open results. With one key for each, every operation would cost a write and a deletion.
+// The results of 16 operations (a chunk) share one storage key. With one key for all, every
+// operation would rewrite all open results. With one for each, it would cost a write and a delete.
 
 import { assertThat, defined } from '../../raft/index.ts';
 import type { OperationId } from '../commands/index.ts';
@@ -32,7 +33,7 @@ const CHUNK_VERSION = 1;
 const NO_RESULTS = new Uint8Array([CHUNK_VERSION]);
 /** Position in the chunk, then the length of the result in two bytes. */
 const RESULT_HEADER_BYTES = 3;
-/** A node never has more open operations than this. If it has, they are refused (P8). */
+/** A node never has more open operations than this. Any more are refused (architecture.md P8). */
 const OPEN_SEQS_MAX = 1 << 20;
 
 interface Session {
@@ -60,7 +61,8 @@ export class Sessions {
   readonly #open = new Map<number, Session | undefined>();
   readonly #chunks = new Map<Key, Chunk>();
   /**
-   * The chunk that was changed last. Building and hashing a key costs more than adding a result.
+   * Caches the chunk that was changed last, because building and hashing its key costs more than
+   * adding a result.
    */
   #last: Chunk | undefined;
   readonly #changed = new Set<number>();

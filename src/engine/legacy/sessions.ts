@@ -1,4 +1,5 @@
-// The operation sessions of 0.2. A retried operation can be in the log twice, and must run once.
+// The deduplication sessions of version 0.2, for replaying its log. A retried operation can be in
+// the log twice, and must run once.
 
 import { type Key, sessionKey, sessionResultsKey, unpackVersioned } from '../state/index.ts';
 import type { Operation } from './commands.ts';

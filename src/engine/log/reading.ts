@@ -1,4 +1,4 @@
-// Reads the segments, skipping corrupt ones whose entries are not needed. Writes nothing.
+// Reads the Raft log's segment files, skipping corrupt ones that are not needed. Writes nothing.
 //
 // Invariant: segments are skipped only if a compaction could have deleted them (segmented-log.ts
 // LG3), and everything after them is intact. So the node has lost nothing that it has acknowledged,
@@ -21,7 +21,7 @@ export interface ReadResult {
 interface ReadingContext {
   readonly seed: number;
   readonly tailBytesMax: number;
-  /** The active segment according to the slots. */
+  /** The active segment according to the log's metadata file (slots.ts). */
   readonly activeSegment: number;
 }
 
@@ -35,7 +35,10 @@ export async function readLog(found: Survey, context: ReadingContext): Promise<R
   return { found, replay, tail, verdict: await classifyLog(found, replay, seed) };
 }
 
-/** The longest intact log after the corruption. Undefined if the state needs more than that. */
+/**
+ * Reads the longest intact log after the corruption. Undefined if the state machine still needs
+ * entries from before it.
+ */
 export async function readAfterDamage(
   damaged: ReadResult,
   context: ReadingContext,
@@ -53,7 +56,8 @@ export async function readAfterDamage(
     const reading = await tryToRead({ ...found, path, unlinked, brokenAt: undefined }, context);
     if (reading?.replay !== undefined && reading.verdict.kind !== 'damage') {
       const { provenIndex, recovering } = reading.replay.state;
-      // A recovering node has no vote to keep, and its marks may refer to lost entries.
+      // A recovering node (one that may have lost acknowledged entries) has no vote to keep, and
+      // `provenIndex`, up to which its state is on disk, may refer to lost entries.
       return recovering === undefined && first.base.index <= provenIndex ? reading : undefined;
     }
     stoppedIn = reading?.replay?.stop.segment.sequence ?? first.sequence;
@@ -73,7 +77,10 @@ function newestChain(files: readonly SurveyedFile[], sequence: number): readonly
   return chain;
 }
 
-/** Undefined if a later record truncates the first segment's base: the log cannot start there. */
+/**
+ * Undefined if the log cannot start at this first segment, because a later record truncates the log
+ * to before it.
+ */
 async function tryToRead(found: Survey, context: ReadingContext): Promise<ReadResult | undefined> {
   try {
     return await readLog(found, context);

@@ -4,12 +4,13 @@
 // Invariants
 //   LS1. A request is checked only against a configuration that is committed, by a leader that a
 //       majority has just confirmed.
-//   LS2. The voters do not change while one that stays is recovering. It would be counted, but could
-//       not elect anybody.
-//   LS3. The cluster version rises only when every member has just reported that it supports the
-//       new one, or a majority has and the operator accepts that the others are unreachable.
-//   LS4. A leader that is to lose its vote hands over first if it can, so that its running calls are
-//       not repeated.
+//   LS2. The voters do not change while one that stays is recovering (it may have lost entries,
+//       and does not vote until it has caught up). It would count towards the quorum, but not vote.
+//   LS3. The cluster version, which enables new formats, rises only when every member has just
+//       reported that it supports the new one, or a majority has and the operator accepts that the
+//       others are unreachable.
+//   LS4. A leader that is to lose its vote transfers leadership first if it can, so that its calls
+//       to services in flight are not repeated.
 
 import {
   type Configuration,
@@ -58,8 +59,8 @@ interface StepContext {
 }
 
 /**
- * The readiness check may take this many election timeouts. Then the request must be retried, so
- * that nothing happens long after its timeout.
+ * The Raft core may wait this many election timeouts for members to catch up. Then the request must
+ * be retried, so that no change happens long after the request has timed out.
  */
 const CATCH_UP_TIMEOUTS = 3;
 
@@ -157,7 +158,8 @@ export class LeaderSteps {
       const members = await survey([...staying, ...roles.promote]);
       const recovering = members.find(({ state }) => state === 'recovering');
       if (recovering !== undefined) return unfinished(`node ${recovering.id} is recovering`);
-      // The core accepts no other change while it waits, so start only if the wait will be short.
+      // The Raft core accepts no other change while it waits for a learner to catch up, so start
+      // only if every learner to promote is already healthy.
       if (members.some(({ role, state }) => role === 'learner' && state !== 'well')) return waiting;
       const successor = leaving.includes(nodeId) ? members.find(canLead) : undefined;
       if (successor !== undefined && (await handOver(successor.id))) return AWAITING_ELECTION;
@@ -220,6 +222,7 @@ export class LeaderSteps {
   }
 }
 
+/** `older`: the node is connected, but its version is too old to report a status. */
 function canLead({ role, state }: MemberDescription): boolean {
   return role === 'voter' && (state === 'well' || state === 'older');
 }

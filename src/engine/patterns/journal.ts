@@ -1,15 +1,16 @@
-// Reads the rows of a durable workflow. Until it continues as new, they are only ever appended:
+// Reads a durable workflow's journal. Its rows are only ever appended, until continue-as-new starts
+// the next generation. A row's `wanted` flag means that it must be called. The rows, by op:
 //
-//   resume             row 0: the callback. Its attempts are the worker's errors since the last
-//                      progress. It is `wanted` while a rollback awaits a replay
-//   action             a step that the worker runs. Its payload is the fingerprint
+//   resume             row 0: the cluster's callback to a worker. Its attempts are the worker's
+//                      errors since the last progress. `wanted` while a rollback awaits a replay
+//   action             a step that the worker runs. Its payload is a fingerprint of the step
 //   compensate         a call that the cluster makes in a rollback. Just before its action, unless
 //                      a deploy added it
 //   rollback           likewise, but code that the worker runs
 //   sleep, wait        a timer, which ends `intervalMs` after its creation; a wait also ends by a
 //                      signal
 //   child              a step that is another workflow. Like a timer, it is ended by the cluster
-//   join               just before its child, and open until that has ended for good (children.ts)
+//   join               just before its child, and open until that has finally ended (children.ts)
 //   signal             as it arrived; failed if the worker rejected it
 //   result             the end of an action, a child or a timer. A replay delivers them in this order
 
@@ -32,7 +33,7 @@ export function isCompensation(op: BranchOp | undefined): boolean {
   return op === 'compensate' || op === 'rollback';
 }
 
-/** A step has an effect, which a commit point makes final. */
+/** Whether the row is a step with a side effect. A commit point makes that effect final. */
 export function isStep(op: BranchOp | undefined): boolean {
   return op === 'action' || op === 'child';
 }
@@ -84,7 +85,7 @@ interface PendingSignal {
   readonly row: number;
 }
 
-/** The signals that no wait has taken yet, the earliest first. */
+/** The signals that no wait has consumed yet, the earliest first. */
 export function pendingSignals({ definition, state }: Transaction): readonly PendingSignal[] {
   const signals = new Map<string, PendingSignal>();
   for (const [row, { op, branchId: name }] of definition.branches.entries()) {
@@ -96,7 +97,7 @@ export function pendingSignals({ definition, state }: Transaction): readonly Pen
   return [...signals.values()];
 }
 
-/** The signals that came after the end of a timer which the function has not received yet. */
+/** The signals that arrived after a timer expired whose expiry the function has not seen yet. */
 export function lateSignals(transaction: Transaction): readonly string[] {
   const endMs = openTimers(transaction)[0]?.endMs;
   if (endMs === undefined || endMs > transaction.state.updateTimeMs) return [];
@@ -118,15 +119,16 @@ export function committedSteps({ definition, state }: Transaction): readonly str
 }
 
 /**
- * Compensations run one at a time, the last step's first, and then the cleanups. Undefined: none is
- * left.
+ * Compensations run one at a time, the last step's first, and then the cleanups (compensations
+ * without a step). Undefined: none is left.
  */
 export function nextCompensation({ definition, state }: Transaction): number | undefined {
   const isDue = (row: number): boolean =>
     state.branches[row]?.wanted === true && state.branches[row].status === 'prepared';
   if (!state.branches.some((_, row) => isDue(row))) return undefined;
   const pairs = compensatedRows(definition);
-  // A cleanup may have been registered after a compensation that an earlier run has left.
+  // Row order is not enough: a cleanup may come after a compensation that an earlier generation has
+  // left.
   const isCleanup = (row: number): boolean => state.branches[row]?.details?.isCleanup === true;
   const next = pairs.findLast(([row]) => isDue(row) && !isCleanup(row));
   return (next ?? pairs.findLast(([row]) => isDue(row)))?.[0];
@@ -142,7 +144,8 @@ type Pair = readonly [compensation: number, step: number];
 
 /**
  * The row of each compensation or join and that of its step, in the order of the steps. A cleanup
- * and a row from an earlier run have no step: they are paired with themselves, and come first.
+ * and a row from an earlier generation have no step: they are paired with themselves, and come
+ * first.
  */
 export function compensatedRows({ branches }: TransactionDefinition): readonly Pair[] {
   const known = pairsOf.get(branches);
@@ -159,14 +162,14 @@ export function compensatedRows({ branches }: TransactionDefinition): readonly P
   }
   const standalone = Array.from(compensations.values(), (row): Pair => [row, row]);
   const pairs = standalone.length === 0 ? ofSteps : [...standalone, ...ofSteps];
-  // A draft appends to its rows.
+  // The row count detects a stale entry, because a WorkflowDraft appends to the same array.
   pairsOf.set(branches, { rowCount: branches.length, pairs });
   return pairs;
 }
 
 /**
- * The compensations that are due while the workflow goes on: of optional steps, or of an earlier
- * run.
+ * The compensations that are due without a rollback: of optional steps, or of an earlier
+ * generation.
  */
 export function standaloneCompensations(
   { definition, state }: Transaction,
@@ -185,8 +188,8 @@ export function isRunning({ status, lineage }: TransactionState): boolean {
 }
 
 /**
- * In a rollback, or `submitted`: the function has returned, and refused steps or children are still
- * open.
+ * Whether the workflow is rolling back, or is `submitted`: its function has returned, but refused
+ * steps still need compensating or children are still open.
  */
 export function isCompensating({ status }: TransactionState): boolean {
   return status === 'aborting' || status === 'submitted';
@@ -209,7 +212,10 @@ export function isWorkersTurn(transaction: Transaction): boolean {
   return definition.branches[nextCompensation(transaction) ?? -1]?.op === 'rollback';
 }
 
-/** The run that got the lease last, unless it has released it. The lease may have expired. */
+/**
+ * The id of the worker's run that got the lease last, unless it has released it. The lease may have
+ * expired.
+ */
 export function leaseHolder({ state: { lease } }: Transaction): string | undefined {
   return lease === undefined || lease.untilMs === 0 ? undefined : lease.run;
 }
@@ -221,11 +227,12 @@ export function isWorkerFailing({ state }: Transaction): boolean {
 }
 
 /**
- * A run that takes the lease counts as the callback's attempt, so the response to that callback is
- * not recorded, however late it comes. Otherwise its backoff would delay the next wake-up.
+ * Whether a call's result is outdated and must not be recorded: it is for an earlier generation, or
+ * it is an error for an idempotency key that an operator has replaced since.
  *
- * Nor does an error count that came for a key which an operator has replaced since, nor any result
- * for the row of an earlier run.
+ * So is the response to a callback after a worker has taken the lease, however late it comes,
+ * because taking the lease counts as that callback's attempt. Otherwise the response's backoff
+ * would delay the next wake-up.
  */
 export function isSuperseded(
   transaction: Transaction,

@@ -1,5 +1,8 @@
 // A pattern is a pure function from a transaction, the time and the leader's uncommitted results to
-// the next step. The scheduler performs the step, and the machine checks and records it.
+// the next step. The scheduler performs the step, and the state machine checks and records it.
+//
+// A row is the record of one op of one branch, as in dtm's branch table. It is identified by its
+// index in the transaction.
 
 import type {
   AbortRequest,
@@ -15,7 +18,7 @@ import type {
 } from '../transaction/index.ts';
 import type { CreationContext } from './new-transaction.ts';
 
-/** What the leader knows and the log does not contain yet. Rows are named by their positions. */
+/** What the leader knows and the log does not contain yet. */
 export interface UncommittedResults {
   /** This leader has driven the transaction in its own term since it was accepted. */
   readonly drivenSinceAccepted: boolean;
@@ -32,7 +35,9 @@ export interface UncommittedResults {
 export interface NextActions {
   /** Rows to call now. Those without a URL succeed without a call. */
   readonly call: readonly number[];
-  /** What to propose now. `results` are the held results that the command records. */
+  /**
+   * What to propose now. `results` are those of `UncommittedResults.held` that the command records.
+   */
   readonly record:
     | {
         readonly results: readonly BranchResult[];
@@ -40,7 +45,10 @@ export interface NextActions {
         readonly retries: number;
       }
     | undefined;
-  /** When to evaluate the transaction again at the latest, in cluster time. Undefined: no timer. */
+  /**
+   * When to evaluate the transaction again at the latest, in cluster time (the log's clock).
+   * Undefined: no timer.
+   */
   readonly waitUntilMs: number | undefined;
   /** What the transaction waits for: a short text for operators, without payloads. Built lazily. */
   readonly waitingFor: () => string;

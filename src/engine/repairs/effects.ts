@@ -1,5 +1,6 @@
-// Whether a call may already have taken effect. Then a barrier ignores a corrected payload, and a
-// compensation would undo something else than was done.
+// Whether a call may already have taken effect, so that an operator cannot safely correct its
+// payload: a barrier would skip the corrected call, and the compensation would not match what was
+// done. `row` is the index of a branch row (one op of one branch).
 
 import type { RepairContext } from '../commands/index.ts';
 import { errorKindOf, isUnreached } from '../descriptions/index.ts';
@@ -25,14 +26,14 @@ export function mayHaveTakenEffect(
   if (progress === undefined || isFromOldCluster(state, stored)) return true;
   if (progress.attemptCount === 0) return mayHaveStarted(stored, row, timeMs);
   const kept = [...progress.firstAttempts, ...progress.lastAttempts];
-  // With a retry limit, the next call comes before its planned time.
+  // With a `retryLimit`, a retry can start before `retryAtMs`.
   const isInBackoff =
     (progress.retryAtMs ?? 0) > timeMs && stored.definition.options.retryLimit === 0;
   const mayBeRunning = !isInBackoff && stored.state.parked === undefined;
   return mayBeRunning || kept.length < progress.attemptCount || !kept.every(hadNoEffect);
 }
 
-/** A call in flight is not on record. */
+/** Whether a row without recorded attempts may have been called: calls in flight are not logged. */
 function mayHaveStarted(stored: Transaction, row: number, timeMs: number): boolean {
   const { type, status } = stored.state;
   if (type !== 'saga' || status !== 'submitted') return !isDelayed(stored, timeMs);

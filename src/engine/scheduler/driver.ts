@@ -1,15 +1,16 @@
 // Drives transactions: asks the pattern for the next step, starts calls, proposes results and
-// decisions, and continues when they are applied.
+// decisions, and continues when they are applied. A run is a transaction that the leader has in
+// memory (run.ts), and a row is one op of one branch.
 //
 // Invariants
-//   DR1. Nothing follows from a decision before it is applied (P2). Until then, no new call of the
-//       transaction is started.
+//   DR1. Nothing follows from a decision before it is applied (architecture.md P2). Until then, no
+//       new call of the transaction is started.
 //   DR2. Each transaction has at most one command in progress. So its commands are applied in the
 //       order in which they were decided.
-//   DR3. A result is held until it is recorded, or until its row has ended and needs no result any
-//       more.
+//   DR3. A result is buffered in `run.held` until it is recorded, or until its row has ended and
+//       needs no result any more.
 //   DR4. If the work on a transaction throws an error, no other transaction is affected. This one
-//       is parked, and its pattern is not asked again until the parking is over.
+//       is parked (suspended for a while), and its pattern is not asked again until that is over.
 
 import { backoffMs } from '../../base/backoff.ts';
 import { asError } from '../../base/errors.ts';
@@ -45,8 +46,8 @@ import type { Capacity } from './target-slots.ts';
 import { WidePacer } from './wide-pacer.ts';
 
 /**
- * While cluster time is ahead of the wall clocks, they may be corrected at any moment. So a date is
- * rechecked with exponential backoff.
+ * Backoff for rechecking a message's `deliver_at` while cluster time (the log's clock) is ahead of
+ * the wall clocks, which may be corrected at any moment.
  */
 const DATE_RECHECK_MS_MIN = 1000;
 const DATE_RECHECK_MS_MAX = 10 * 60_000;
@@ -61,12 +62,12 @@ export interface DriverEvents {
   busy(run: Run, wakeMs: number | undefined): void;
   /** Nothing is in progress, so the run may leave memory until `wakeMs` or a command. */
   idle(run: Run, wakeMs: number | undefined): void;
-  /** How many transactions wait for a due time in memory, and whether that is the limit. */
+  /** How many transactions wait in memory for their due time, and whether no more fit. */
   waitingCount(): number;
   isCrowded(): boolean;
   /** Returns the free capacity for more transactions. */
   capacity(): Capacity;
-  /** A target that the transaction waits for may have capacity again. */
+  /** A target service that the transaction waits for may have capacity again. */
   wake(gid: string): void;
 }
 
@@ -153,7 +154,10 @@ export class Driver {
     }
   }
 
-  /** Continues and returns the runs applied at `index`. Their `transaction` must be current. */
+  /**
+   * Continues and returns the runs whose command was applied at `index`. Their `transaction` must
+   * be current.
+   */
   applied(index: number): readonly Run[] {
     this.#appliedIndex = index;
     const runs = this.#proposed.get(index) ?? [];
@@ -164,7 +168,7 @@ export class Driver {
     return runs;
   }
 
-  /** Holds a call's result from any node. A success or failure is never replaced. */
+  /** Buffers a call's result from any node. A success or failure is never replaced. */
   accept(run: Run, result: BranchResult): void {
     if (mayBeResponseToRetry(run.transaction, result, this.#term)) return;
     const before = run.held.get(result.row)?.outcome;
@@ -187,7 +191,8 @@ export class Driver {
     if (run.fault !== undefined) {
       wakeMs = this.#park(run, run.fault, nowMs);
     }
-    // Without the lease the run keeps its slot, or the whole backlog would be read one by one.
+    // A run that waits for the dispatch lease (the leader's right to call services) keeps its
+    // reservation at the throttle. Otherwise all queued transactions would be woken one by one.
     if (!run.waitsForLease) this.#throttle.evaluated(run.gid, run.heldBackAt, run.isDeferred);
     if (run.isIdle) {
       this.#postpone(run, wakeMs, nowMs);
@@ -228,7 +233,8 @@ export class Driver {
           this.#config.callsPerTransactionMax,
         )
       : undefined;
-    // Parked after its announcement, a call that cannot be made would count as possibly sent.
+    // Check the inputs before logging that a call with an idempotency key may be sent. If it threw
+    // afterwards, a call that was never made would count as possibly sent.
     for (const row of gate?.announced ?? NO_ROWS) checkInputs(run.transaction, row);
     const changesKeys = gate !== undefined && gate.announced.length + gate.unsent.length > 0;
     const record = actions.record ?? (changesKeys ? heldRecord(run) : undefined);
@@ -303,8 +309,8 @@ export class Driver {
   /** Returns when to try again, if not now. */
   #record(run: Run, record: RecordAction, nowMs: number, keys?: KeyChanges): number | undefined {
     // A new leader delays decisions that come only from a timeout, so that a submit which waited
-    // during the election comes first. That includes the sending of a message whose client gave no
-    // URL to ask.
+    // during the election comes first. That includes sending a timed-out message that has no
+    // check-back URL.
     const { branches } = run.transaction.definition;
     const hasNoCheckBack = ({ row }: BranchResult): boolean =>
       isOwnCall(branches[row]) && branches[row]?.url === '';
@@ -327,7 +333,10 @@ export class Driver {
     return this.#propose(run, withKeyChanges(command, keys), nowMs);
   }
 
-  /** When memory cannot hold all wake-up times, the log stores that of a blocked transaction. */
+  /**
+   * Moves a blocked transaction's due time in the replicated state, when no more wake-up times fit
+   * in memory.
+   */
   #postpone(run: Run, wakeMs: number | undefined, nowMs: number): void {
     if (run.heldBackAt !== undefined) return;
     const { status, dueMs } = run.transaction.state;

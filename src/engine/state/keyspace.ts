@@ -1,8 +1,8 @@
-// The keys of the replicated state, below the store's own (0x00).
+// The key layout of the replicated state. Keys that begin with 0x00 belong to the store itself.
 //
 // Invariants
-//   KS1. A gid is stored as its UTF-8 bytes. It is always the last part of a key, and the parts
-//       before it have a fixed width or a marked end. So no gid can be mistaken for another or hide
+//   KS1. A gid is stored as its UTF-8 bytes. It is always the last field of a key, and those
+//       before it have a fixed width or a terminator. So no gid can be mistaken for another or hide
 //       it, whatever bytes it has (docs/protocol.md §12.5).
 //   KS2. Keys are sorted by their bytes. So a time is written as 48 bits, highest byte first. Where
 //       the newest comes first, the complement of the time is written.
@@ -14,14 +14,14 @@
 //   0x03 status type ~createTime gid      listing: by status, type and creation time, newest first
 //   0x04 due gid                          unfinished ones by the time they must be looked at
 //   0x05 expiry gid                       finished ones by the end of their retention
-//   0x06 target 00 01 class gid           what is stuck on which target, by class of error
-//   0x07 node                             a node's operation session
+//   0x06 target 00 01 class gid           what is stuck on which target service, by error class
+//   0x07 node                             a node's session, which deduplicates its operations
 //   0x08 node boot chunk                  results of its operations, 16 sequences to a key
 //   0x09 topic                            its subscribers, by name
-//   0x0a part gid                         rows of a large transaction, 64 to a key
+//   0x0a part gid                         a large transaction's branch rows, in parts of 64
 //   0x0b part gid                         the progress of those rows
-//   0x0c part gid                         a payload that is stored apart
-//   0x0d                                  where a restored cluster comes from, and its quarantine
+//   0x0c part gid                         a payload that is stored out of line
+//   0x0d                                  a restored cluster's restore point and quarantine status
 //   0x0e catalog [00 name]                the names in a catalog, and its documents (collections.ts)
 //   0x0f journal [00 seq]                 the bounds of a journal, and its records (collections.ts)
 //   0x10 hook 00 (part | queue number)    a webhook's outbox: its statistics and events (outbox.ts)
@@ -29,7 +29,9 @@
 //   0x12                                  the time from which the search index is complete (terms.ts)
 //   0x13 term status ~createTime gid      the search index: by name or label, newest first
 //
-// A transaction leaves these keys when it ends, unless it changes afterwards.
+// A branch row is one op of one branch. Catalogs and journals are collections of JSON documents, by
+// name and by sequence number. When a transaction ends, it moves from these keys to the history
+// (immutable files of finished transactions), unless it changes afterwards.
 
 import {
   type Attempt,
@@ -78,9 +80,9 @@ export interface KeyRange {
 }
 
 /**
- * The keys from `from` on that are of the same kind, for a scan of all live keys that wraps around.
- * A range over several kinds would make the store sort all recent changes. The last kind includes
- * whatever follows it.
+ * The keys from `from` on that have the same first byte (kind), for a scan of all keys outside the
+ * history that wraps around. A range over several kinds would make the store sort all recent
+ * changes. The last range includes all kinds from `PAYLOAD` on.
  */
 export function restOfKind(from: Key): KeyRange {
   const gte = from < DEFINITION || from >= LIVE_END ? DEFINITION : from;
@@ -149,7 +151,7 @@ export function payloadKey(gid: string, part: number): Key {
   return PAYLOAD + u24(part) + gidBytes(gid);
 }
 
-/** All definitions and states: what is read of a transaction by its gid. */
+/** All definitions and states: the two records that a lookup by gid reads. */
 export function recordRange(): KeyRange {
   return { gte: DEFINITION, lt: LISTING };
 }
@@ -183,12 +185,12 @@ export function recordKeysOf(key: Key): readonly [Key, Key] | undefined {
   return [DEFINITION + gid, STATE + gid];
 }
 
-/** All index keys, and all parts of large transactions. */
+/** Where a transaction with missing records may have left keys: all indexes and all parts. */
 export function remainsRanges(): readonly KeyRange[] {
   return [LISTING, DUE, EXPIRY, STUCK, ROWS, PROGRESS, PAYLOAD, TERM].map(prefixRange);
 }
 
-/** The bytes of the gid in a key of `remainsRanges`. */
+/** The bytes of the gid in a key of `leftoverKeyRanges`. */
 export function nameInKey(key: Key): string {
   if (key.startsWith(STUCK)) return key.slice(key.indexOf('\x00\x01') + 3);
   if (key.startsWith(LISTING)) return nameInListing(key);
@@ -234,7 +236,9 @@ export function termPrefix(term: string, status: TransactionStatus): string {
   return TERM + term + String.fromCharCode(TRANSACTION_STATUSES.indexOf(status));
 }
 
-/** The sort key for merging listings: creation time, then gid. Also for a live key of a term. */
+/**
+ * The sort key for merging listings: creation time, then gid. Also for a search index key (0x13).
+ */
 export function listingOrder(key: Key): string {
   return key.slice(key.startsWith(TERM) ? TERM_TIME_AT : LISTING_TIME_AT);
 }
@@ -248,7 +252,10 @@ export function createTimeInListing(key: Key): number {
   return U48_MAX - readU48(key, LISTING_TIME_AT);
 }
 
-/** The listing prefix comes first. Undefined: there is none, so the transaction does not exist. */
+/**
+ * The status in a transaction's index prefixes, of which the listing prefix comes first. Undefined:
+ * there are none, so the transaction does not exist.
+ */
 export function statusOfIndexes(prefixes: readonly string[]): TransactionStatus | undefined {
   return prefixes.length === 0 ? undefined : TRANSACTION_STATUSES[prefixes[0]?.charCodeAt(1) ?? 0];
 }
@@ -355,7 +362,7 @@ export function sessionResultsKey(nodeId: number, bootId: number, chunk: number)
 
 // -------------------------------------------------------------------------------------- topics
 
-/** What is wrong with a topic's name, or undefined: the rules of gids. */
+/** What is wrong with a topic's name, or undefined. The rules are those for gids. */
 export function topicProblem(name: string): string | undefined {
   return nameProblem('topic', name);
 }
@@ -368,7 +375,7 @@ export function isTopicKey(key: Key): boolean {
   return key.startsWith(TOPIC);
 }
 
-/** All topics, by name; those after `after` in the order of bytes where it is given. */
+/** All topics by name, or those whose name sorts after `after` bytewise. */
 export function topicRange(after = ''): KeyRange {
   const { gte, lt } = prefixRange(TOPIC);
   return { gte: after === '' ? gte : `${topicKey(after)}\x00`, lt };
@@ -395,6 +402,7 @@ export function collectionOfKey(key: Key): string | undefined {
 
 // ------------------------------------------------------------------------------------ outboxes
 
+/** `head` has an outbox's metadata, and `report` its delivery report. */
 export function outboxKey(hookId: string, part: 'head' | 'report'): Key {
   return `${OUTBOX}${hookId}\x00${part}`;
 }
@@ -403,7 +411,7 @@ export function outboxEventKey(hookId: string, queue: number, number: number): K
   return `${OUTBOX}${hookId}\x00${String.fromCharCode(queue)}${u48(number)}`;
 }
 
-// --------------------------------------------------------------------------------------- parts
+// ------------------------------------------------------------------------------------ encoding
 
 function prefixRange(prefix: string): KeyRange {
   const last = prefix.length - 1;

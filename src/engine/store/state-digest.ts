@@ -41,6 +41,7 @@ export class StateDigest {
     this.#text(key);
   }
 
+  /** Replaces the index keys `prefix + name`: removes the prefixes `before`, and adds `after`. */
   move(name: string, before: readonly string[], after: readonly string[]): void {
     this.#word(MOVE);
     this.#text(name);

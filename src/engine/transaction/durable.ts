@@ -1,4 +1,7 @@
 // Requests on a durable workflow (docs/workflow-protocol.md). They travel to the leader as JSON.
+//
+// A run is one execution of the workflow's function by a worker, under a lease. It reports its
+// progress in checkpoints. A generation is the part of a workflow between two continue-as-news.
 
 import type { StackTrace } from './lineage.ts';
 import type { ProviderCall, TransactionInput } from './types.ts';
@@ -9,7 +12,7 @@ import type { ProviderCall, TransactionInput } from './types.ts';
  */
 export const ADDED_COMPENSATION_VERSION = 10;
 
-/** From this cluster version on, a workflow may have commit points. */
+/** From this cluster version on, a workflow may have commit points (the `commit` event). */
 export const COMMIT_POINT_VERSION = 12;
 
 /** From this cluster version on, a workflow may store `Lineage` and `RowDetails` (lineage.ts). */
@@ -28,7 +31,7 @@ export type ChildStart = Pick<TransactionInput, 'gid' | 'queryPrepared' | 'custo
 
 /** What a run reports in a checkpoint. `name` is a step's, and so its branch id. */
 export type WorkflowEvent =
-  /** Recorded before the step runs. Without a URL the step, or its compensation, is code. */
+  /** Recorded before the step runs. A step or compensation without a URL is code in the worker. */
   | {
       readonly type: 'step';
       readonly name: string;
@@ -39,14 +42,16 @@ export type WorkflowEvent =
       /** The step has an idempotency key. With its `body`, the cluster can repeat the call. */
       readonly provider?: ProviderCall | undefined;
       readonly body?: string | undefined;
-      /** The URL that its code calls, and so does its compensation in code. */
+      /** For a step in code: the URL of the service that it and its compensation call. */
       readonly service?: string | undefined;
     }
   /** A deploy has given a compensation to a step that was recorded without one. */
   | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }
   /** A cleanup has no step. A rollback runs it after all compensations. */
   | { readonly type: 'cleanup'; readonly name: string; readonly compensation: Compensation }
-  /** For a wait, 0 means no timeout. `untilMs` is a date, and replaces the duration. */
+  /**
+   * A `durationMs` of 0 gives a wait no timeout. `untilMs` is an absolute time, and replaces it.
+   */
   | {
       readonly type: 'sleep' | 'wait';
       readonly name: string;
@@ -67,7 +72,9 @@ export type WorkflowEvent =
       readonly name: string;
       readonly status: 'succeed' | 'failed';
       readonly data: string;
-      /** What `flow.now()` has returned after it. */
+      /**
+       * The time that `flow.now()` has returned after this result, so that a replay gets the same.
+       */
       readonly nowMs?: number;
     }
   /** What `flow.now()` has returned before the workflow was created. */
@@ -76,7 +83,7 @@ export type WorkflowEvent =
    * An optional step has used up its attempts. `data` is its result, if the cluster gives it up.
    */
   | { readonly type: 'exhausted'; readonly name: string; readonly data: string }
-  /** Commits all steps, and starts the next run with this input. */
+  /** Continue-as-new: commits all steps, and starts the next generation with this input. */
   | { readonly type: 'continue'; readonly input: string }
   /** An attempt of a step, or of its compensation in code, gave no result. */
   | {
@@ -105,9 +112,12 @@ export type WorkflowEvent =
   | {
       readonly type: 'suspend';
       readonly retries: readonly string[];
-      /** Also if a compensation in code is due, which another worker then runs. */
+      /** Suspends even if a compensation in code is due, which another worker then runs. */
       readonly force?: boolean;
-      /** The run has not seen whether a deploy has added a compensation, so it is no replay. */
+      /**
+       * The run has not checked whether a deploy has added a compensation, so it does not count as
+       * the replay that a rollback needs.
+       */
       readonly unchecked?: boolean;
     };
 
@@ -115,7 +125,7 @@ export interface Checkpoint {
   readonly run: string;
   /** Counts the checkpoints of a run. Checkpoint 0 requests the lease. */
   readonly seq: number;
-  /** The number of rows that the run has seen. */
+  /** The number of rows of the workflow's journal that the run has seen. */
   readonly known: number;
   readonly events: readonly WorkflowEvent[];
   /**
@@ -141,7 +151,10 @@ export interface Signal {
   readonly data: string;
   /** The workflow name that the sender expects. It must match. */
   readonly workflow?: string | undefined;
-  /** A run that takes the lease if the signal wakes the workflow. This saves the callback. */
+  /**
+   * The id of a run that takes the lease if the signal wakes the workflow. This saves the cluster's
+   * callback to a worker.
+   */
   readonly run?: string | undefined;
   readonly knowsGenerations?: true | undefined;
   /** The id of a repeatable signal, whose name ends in `#`. A retried request has the same id. */

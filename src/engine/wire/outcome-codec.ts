@@ -1,4 +1,5 @@
-// An entry's outcomes, part of the log format: operation results and the leader's checksum request.
+// Encodes the outcomes that a log entry carries: the results of its client operations, the
+// deduplication sessions that it opened, and the leader's request for a state checksum.
 
 import type { AppliedEntry, AppliedOperation, OperationId } from '../commands/index.ts';
 import { decodeResult, encodeResult } from '../execution/index.ts';

@@ -1,8 +1,8 @@
-// The leader task of the archive, or of scheduled backups. It restarts its loop when the settings
-// change.
+// The leader's background task that exports either the archive of finished transactions or
+// scheduled backups (its `use`). It restarts its loop when the settings change.
 //
-// Invariant: for each use, a node has one run at a time, also across terms. So a file system that
-// hangs holds at most two of its threads.
+// Invariant: for each use, a node runs one loop at a time, even across Raft terms. So a file system
+// that hangs blocks at most two of the node's threads.
 
 import type { Leader, LeaderTask, LocalReplica, RunningTask } from '../../engine/replica/index.ts';
 import type { ExportUse } from './commands.ts';
@@ -51,7 +51,9 @@ class ExportTask implements RunningTask {
     this.applied();
   }
 
-  /** Live settings change only by an applied entry. */
+  /**
+   * Called after each applied log entry, because only an entry can change the cluster's settings.
+   */
   applied(): void {
     const config = this.#deps.config();
     if (config === this.#config) return;

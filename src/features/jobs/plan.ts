@@ -1,4 +1,5 @@
-// What a job does to one transaction. Its preview and its steps share this, so they cannot diverge.
+// Plans what a job (an operator's bulk repair) does to one transaction. The job's preview and its
+// execution share this, so they cannot diverge.
 
 import type { JobAction, RepairContext } from '../../engine/commands/index.ts';
 import { planBulkRelease, planRepair, type ReleaseOptions } from '../../engine/repairs/index.ts';
@@ -6,7 +7,7 @@ import type { Transaction } from '../../engine/transaction/index.ts';
 
 export interface JobWork {
   readonly action: JobAction;
-  /** Only for the action `release`. */
+  /** Only for the action `release`, which resumes transactions that are on hold after a restore. */
   readonly release?: ReleaseOptions | undefined;
 }
 

@@ -1,4 +1,4 @@
-// The half of webhooks that runs in the engine, and so in the simulator.
+// The part of the webhook feature that runs in the engine, and so also in simulation tests.
 
 import type { MachineFeature } from '../../engine/machine/index.ts';
 import type { EngineFeature } from '../../engine/replica/index.ts';

@@ -196,7 +196,10 @@ async function confirmedConfiguration({ replica, deps }: Call): Promise<Configur
   return configuration;
 }
 
-/** A connected member's wrong address would go unnoticed until its connections break. */
+/**
+ * Checks that a running member responds at its new address. A wrong address would otherwise go
+ * unnoticed until its connections break.
+ */
 async function checkMove({ replica, deps }: Call, id: NodeId, at: HostPort): Promise<void> {
   const found = await opened(deps.cluster()).probe(at, id);
   if (found.kind === 'formatted' && found.isSought === true) return;
@@ -232,7 +235,7 @@ async function replaceRequest(
   throw new ApiError('CHANGE_REFUSED', message);
 }
 
-/** Probes the address for a waiting node, or the one that an earlier attempt added. */
+/** Probes the address for an empty node that waits to join, or the one an earlier attempt added. */
 async function addRequest(
   call: Call,
   at: HostPort,

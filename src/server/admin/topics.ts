@@ -88,7 +88,9 @@ async function change(
   };
 }
 
-/** An actor who sees only masked URLs can name a subscriber by one, if it is unique. */
+/**
+ * Finds the subscriber's URL. A caller who sees only redacted URLs may give one, if it is unique.
+ */
 function subscriberOf({ name, subscribers }: Topic, url: string, call: Call): string {
   if (subscribers.some((one) => one.url === url)) return url;
   const [only, another] = subscribers.filter((one) => urlFor(call, one.url) === url);

@@ -1,5 +1,6 @@
-// All known addresses on which members listen. The cluster records only the peer port; the rest
-// comes from the handshake, and defaults to this node's ports.
+// All known addresses on which members listen, so that the egress policy can refuse calls to the
+// cluster itself. The cluster records only the peer port; the rest comes from the peer handshake,
+// and defaults to this node's ports.
 
 import { hostname, networkInterfaces } from 'node:os';
 import { parseAddress } from '../../base/addresses.ts';
@@ -8,7 +9,7 @@ import type { Config } from '../config/index.ts';
 import type { Listeners, MemberAddresses } from '../network/members.ts';
 import type { MemberPorts } from './decision.ts';
 
-/** The addresses must fit into a hello. */
+/** The addresses must fit into the handshake's hello message. */
 const ANNOUNCED_HOSTS_MAX = 12;
 
 /** Leaves out loopback and link-local addresses, which mean something else on every machine. */
@@ -38,7 +39,7 @@ export function listenersOf({ httpPort, grpcPort, peerPort }: Config['listen']):
   };
 }
 
-/** `found`: the addresses of the names of members. */
+/** `found` has the resolved IP addresses of the members' host names. */
 export function clusterPorts(
   listen: Config['listen'],
   members: readonly MemberAddresses[],

@@ -1,6 +1,7 @@
-// Bounds a message's field count before decoding, in one pass without allocation or syntax check.
-// An empty field is two bytes, but hundreds as an object: millions would stall the node for
-// seconds.
+// Bounds a protobuf message's field count before decoding, in one pass without allocation or syntax
+// check. An empty field takes two bytes on the wire, but hundreds once decoded: millions would
+// stall the node for seconds.
+//
 // Source: the protocol buffers encoding, public specification.
 
 const VARINT = 0;

@@ -18,7 +18,9 @@ const CODE_BITS_MIN = 5;
 const CODE_BITS_MAX = 30;
 const PADDING_BITS_MAX = 7;
 
-/** A step holds the next node in its low byte, a symbol in the second, and these flags. */
+/**
+ * An entry of `STEPS` has the next node in its low byte, a symbol in the second, and these flags.
+ */
 const HAS_SYMBOL = 1 << 16;
 const IS_INVALID = 1 << 17;
 
@@ -46,7 +48,10 @@ function codeTree(): readonly number[] {
 
 const TREE = codeTree();
 
-/** At `16 * node + bits`. No code is so short that four bits could end two. */
+/**
+ * The transition table, indexed by `16 * node + nibble`. Codes have at least five bits, so a nibble
+ * completes at most one symbol.
+ */
 const STEPS = Uint32Array.from({ length: 8 * TREE.length }, (_, at) => {
   let node = at >> 4;
   let found = 0;
@@ -59,7 +64,7 @@ const STEPS = Uint32Array.from({ length: 8 * TREE.length }, (_, at) => {
   return found | node;
 });
 
-/** Where a string may end: after a symbol and a few bits that are all 1. */
+/** The tree nodes at which a string may end: after a symbol and up to seven padding bits of 1. */
 const LAST_NODES = [0];
 while (LAST_NODES.length <= PADDING_BITS_MAX) {
   LAST_NODES.push(TREE[2 * (LAST_NODES.at(-1) ?? 0) + 1] ?? 0);

@@ -32,6 +32,7 @@ export class LogLevels {
     return SEVERITY[level] >= SEVERITY[override?.level ?? this.configured];
   }
 
+  /** Whether an override traces this transaction: everything about it is logged. */
   follows(gid: string): boolean {
     return this.#hasOverrides() && this.#gids.has(gid);
   }

@@ -1,5 +1,6 @@
-// Caches the DNS lookups of peers for a second. Each lane of a missing peer is dialled about ten
-// times a second, and a name that is not found goes through the resolver's whole search list.
+// Caches the DNS lookups of peers for a second. Each of the connections to an unreachable peer is
+// dialled about ten times a second, and a name that is not found goes through the resolver's whole
+// search list.
 
 import type { LookupFunction } from 'node:net';
 

@@ -1,6 +1,7 @@
-// The replica of this process: the engine's parts on real disks, sockets and clocks.
+// The replica of this process: wires the engine to real disks, sockets and clocks.
 //
-// Owns: which port is served by what, and the status that health, metrics and operators read.
+// Owns: which implementation each of the engine's interfaces gets, and the status that health,
+// metrics and operators read.
 
 import { addressText } from '../../base/addresses.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
@@ -125,7 +126,8 @@ class ProcessReplica implements Replica {
     const clock = engineClock(this.#deps);
     const addresses = addressesOf(config);
     const callsMax = callsMaxOf(config, processLimits());
-    // A new leader's grace period would delay timeouts that a test's first time skip waits for.
+    // With time skipping (tests only), a new leader gets no grace period: it would delay the
+    // timeouts that the first skip waits for.
     const fixed = { callsMax, ...(skipper && { dueHorizonMs: SKIPPED_MS_MAX, timeoutGraceMs: 0 }) };
     const settings = { ...liveReplicaConfig(this.#deps.settings, fixed), addresses, version };
     if (this.#joining !== undefined) await this.#join(this.#joining);
@@ -241,7 +243,8 @@ class ProcessReplica implements Replica {
   #followMembers({ identity, raft }: LocalReplica, network: PeerNetwork): void {
     const { config, logger } = this.#deps;
     let lastView = raft.members.view();
-    // A node that has lost its log knows only the bootstrap configuration.
+    // Skip the check on a recovering node: having lost its log, it knows only the bootstrap
+    // configuration.
     if (identity.isIdAssigned !== true && !raft.leadership().recovering) {
       checkPeersSetting(config, identity, lastView, logger);
     }
@@ -371,7 +374,8 @@ function checkPeersSetting(
   { current }: MembersView,
   logger: Logger,
 ): void {
-  // An operator who adds a node to the setting would wrongly assume that the cluster has it.
+  // Refuse nodes in `cluster.peers` that the cluster never had. An operator who adds one there
+  // would wrongly assume that it is a member.
   const fits =
     clusterVersionOf(current) === 1
       ? matchesConfiguredNodes(config, current.voters)

@@ -1,9 +1,9 @@
 // Peer framing: `length u32 · type u8 · payload`, big-endian; length counts type and payload. After
-// a sealed handshake each frame follows `~length u32 · crc32 u32`. The length has its own check,
-// because a corrupt one would make the reader wait forever.
+// a sealed (challenge-response) handshake, each frame is preceded by `~length u32 · crc32 u32`. The
+// length has its own check, because a corrupt one would make the reader wait forever.
 //
-// Invariant: a length is checked before anything is kept for it, so that no peer can make this node
-// hold more than the bound of the connection.
+// Invariant: a frame's length is checked before its payload is buffered, so that no peer can make
+// this node buffer more than the connection's limit.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';

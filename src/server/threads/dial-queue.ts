@@ -1,9 +1,9 @@
-// Starts a thread's TLS connections, one for each event loop iteration. A handshake takes
-// milliseconds of CPU. Started together, they stall the thread for longer than a request may wait
-// in it, so each new connection would be closed again unused.
+// Starts a thread's TLS connections, one per event loop iteration. A handshake takes milliseconds
+// of CPU. Started together, they stall the thread for longer than a request may be queued there, so
+// each new connection would be closed again unused.
 //
-// Invariants: targets take turns. A call's timeout runs meanwhile, so one that has waited for long
-// is refused, which does not count as an attempt.
+// Invariants: target services take turns. A call's timeout keeps running in the queue, so a dial
+// that has waited over `WAIT_MS_MAX` is refused, which does not count as an attempt of the call.
 
 export const WAIT_MS_MAX = 500;
 

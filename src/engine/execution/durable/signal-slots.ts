@@ -1,13 +1,13 @@
-// Repeatable signals, and the signals of earlier runs. The nth wait for a repeatable name takes
-// slot n, such as `plan#3`. A signal goes to the first slot that is still free, and is then an
-// ordinary one (signal.ts).
+// Repeatable signals, which a workflow can receive many times, and the signals of its earlier runs
+// (before continue-as-new). The nth wait for a repeatable name takes slot n, such as `plan#3`. A
+// signal goes to the first slot that is still free, and is then an ordinary one (signal.ts).
 //
 // Invariants
 //   SS1. Slots are filled in the order of arrival, and none is filled whose wait has timed out.
-//   SS2. The repeat of a request fills no second slot, also after continue-as-new. That holds for
-//        the last `TAKEN_MAX` signals that earlier runs have taken.
-//   SS3. The queue of signals leaves enough capacity to consume it. Every run inherits it, so a
-//        journal that is full of signals would have no row for a wait, for good.
+//   SS2. A retried request fills no second slot, even after continue-as-new. That holds for the
+//        last `CONSUMED_SIGNALS_MAX` signals that earlier runs have consumed.
+//   SS3. Queued signals leave room in the workflow's journal for the waits that consume them. Every
+//        run inherits the queue, so a journal full of signals could never record a wait again.
 
 import { pendingSignals, REGISTERED_BYTES_MAX, timerEndMs } from '../../patterns/index.ts';
 import {
@@ -20,7 +20,7 @@ import {
 import type { WorkflowDraft } from './draft.ts';
 
 const TAKEN_MAX = 200;
-/** The share of a workflow's rows and bytes that queued signals may take. */
+/** The share of a workflow's journal rows and bytes that queued signals may use. */
 const QUEUE_SHARE = 0.25;
 const HASH_CHARS = 16;
 
@@ -38,8 +38,8 @@ export function hasSlots(draft: WorkflowDraft, name: string): boolean {
 }
 
 /**
- * The next free slot for a signal of this name (SS1). With `isRescue`, a wait takes the signal
- * until its timeout is on record (signal.ts).
+ * The next free slot for a signal of this name (SS1). `isRescue` is for a restored workflow: a wait
+ * that is past its timeout still accepts the signal, until the timeout is recorded (signal.ts).
  */
 export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): string {
   const prefix = name + SLOT_MARK;
@@ -72,7 +72,7 @@ export function excessOfQueue(
     : `a workflow queues at most ${countMax} repeatable signals, of ${bytesMax} bytes together; send it again when it has taken some`;
 }
 
-/** Returns why the wait that was just added could never get a signal. */
+/** Prepares the wait that was just added. Returns why it could never get a signal, or undefined. */
 export function prepareWait(draft: WorkflowDraft, wait: string): string | undefined {
   const name = repeatableNameOf(wait);
   if (name === undefined) {
@@ -102,7 +102,7 @@ export function hashOf(payload: Payload = new Uint8Array()): string {
   return (payload instanceof Uint8Array ? hashPayload(payload) : payload.hash).slice(0, HASH_CHARS);
 }
 
-/** The hash of the data with which an earlier run has taken this signal. */
+/** The hash of this signal's data if an earlier run has consumed it, or undefined. */
 export function takenDataOf(
   { definition }: Transaction,
   name: string,

@@ -40,7 +40,10 @@ export class Writes {
     return this.#durableHardState;
   }
 
-  /** Whether the record that ends `recovering` is durable. */
+  /**
+   * Whether the write is durable that ends this node's `recovering` state, in which it may have
+   * lost acknowledged entries and does not vote.
+   */
   get recovered(): boolean {
     return this.#recovered;
   }
@@ -78,7 +81,7 @@ export class Writes {
       write.coversIndex = Math.min(write.coversIndex, index - 1);
   }
 
-  /** A snapshot that covers everything up to `index` is durable and in force. */
+  /** A snapshot that covers everything up to `index` is durable and installed. */
   installed(index: LogIndex): void {
     this.#durableIndex = Math.max(this.#durableIndex, index);
   }

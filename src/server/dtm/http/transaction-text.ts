@@ -1,5 +1,5 @@
-// Responses that contain transactions. They are bounded in size, and say when they are truncated
-// (P8).
+// The JSON of dtm API responses that contain transactions. They are bounded in size, and say when
+// they are truncated (architecture.md P8). A row is one op of one branch, as in dtm's branch table.
 
 import type { TimeSlice } from '../../../base/time-slice.ts';
 import { positionAfter } from '../../../engine/state/index.ts';
@@ -12,7 +12,7 @@ import { maskedView } from './masked-view.ts';
 import { branchRows, branchView, transactionView, type ViewTimes } from './transaction-view.ts';
 
 /**
- * The limit for one transaction in a list. `query` shows the long values that are omitted there.
+ * The size limit for one transaction in a list. `query` shows the long values that a list omits.
  */
 export const LISTED_LENGTH_MAX = 64 * 1024;
 /** The space reserved for each row, without its payload. */
@@ -26,8 +26,8 @@ export function heldBytes({ definition, state }: Transaction): number {
 }
 
 /**
- * A query's memory: its text or its source, whichever is larger. Known in advance, so that no
- * costly text is built only to be refused.
+ * Estimates a query's memory: the response text or the transaction, whichever is larger. It needs
+ * no text, so that a costly one is not built only to be refused.
  */
 export function queryBytes(transaction: Transaction, lengthMax: number): number {
   const { payloads } = transaction.definition;
@@ -98,7 +98,10 @@ export async function queryText(
   return text;
 }
 
-/** `progresses` (never null, never cut short) and `transaction` (docs/protocol.md §1.4). */
+/**
+ * The response with a workflow's `progresses` (never null or truncated) and `transaction`
+ * (docs/protocol.md §1.4).
+ */
 export async function workflowText(
   transaction: Transaction,
   times: ViewTimes,
@@ -116,7 +119,7 @@ export async function workflowText(
   return text;
 }
 
-/** The response to `all` with a gid, whose one transaction may use the whole size limit. */
+/** The response to dtm's `/all` with a gid, whose one transaction may use the whole size limit. */
 export async function foundText(
   transaction: Transaction,
   position: string,

@@ -1,4 +1,6 @@
-// One target's addresses: their refresh and ejection (docs/operations/discovery.md).
+// The addresses of one target service: their refresh by DNS or service discovery, and the ejection
+// of failing ones (docs/operations/discovery.md).
+//
 // Invariants: only calls cause lookups, one at a time. If the egress policy forbids one of the
 // addresses, none is used.
 
@@ -37,7 +39,8 @@ interface EndpointsOwner {
 /** Stale-while-revalidate for this long, so that a busy target never waits for a lookup. */
 const OVERDUE_MS_MAX = 1_000;
 /**
- * DNS may rotate addresses. A missing one gets no calls, but stays connected for this many lookups.
+ * An address that lookups no longer return gets no calls, but stays connected for this many
+ * lookups, because DNS may rotate addresses.
  */
 const MISSED_MAX = 2;
 
@@ -119,7 +122,8 @@ export class Endpoints {
       this.#eject(endpoint, verdict);
       if (this.list.every(({ health }) => health === 'unreachable')) this.invalidate();
     } else if (endpoint.failed() || endpoint.health === 'unreachable') {
-      // If most fail, the cause is probably elsewhere, and the rest could not carry the load.
+      // Stop ejecting once half are failing: the cause is probably elsewhere, and the rest could
+      // not carry the load.
       const failing = this.list.filter((one) => one !== endpoint && one.health === 'failing');
       if (failing.length < this.list.length / 2) this.#eject(endpoint, 'failing');
       else endpoint.worked();
@@ -185,7 +189,8 @@ export class Endpoints {
       endpoint.missedCount = 0;
       return endpoint;
     });
-    // Credit earned under large weights would take very long to spend under small ones.
+    // Reset the weighted round-robin's credit when the weights change: credit earned under large
+    // weights would take very long to spend under small ones.
     const isReweighted = totalWeightOf(this.list) !== before;
     for (const [key, endpoint] of this.#known) {
       if (isReweighted) endpoint.credit = 0;

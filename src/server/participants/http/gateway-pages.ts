@@ -1,8 +1,9 @@
-// Tells a service's response from a gateway's page (docs/protocol.md §4.4, §12.44). Pure. The
-// client has the same rule for error statuses (src/client/branch-outcome.ts).
+// Distinguishes a service's own response from a gateway's error or login page (docs/protocol.md
+// §4.4, §12.44). Pure. The client has the same rule for error statuses
+// (src/client/branch-outcome.ts).
 
 const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"/s;
-/** dtm's libraries end the text of an error with the word. */
+/** dtm's libraries end an error's text with FAILURE or ONGOING. */
 const LAST_WORD = /(?:^|[\s:])(FAILURE|ONGOING)$/;
 const LAST_WORD_OF_MESSAGE =
   /^\{.*?"(?:message|error)"\s*:\s*"(?:(?:[^"\\]|\\.)*[ :])?(FAILURE|ONGOING)"/s;
