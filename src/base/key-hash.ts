@@ -1,4 +1,5 @@
-// A fast hash of keys for filters. History files store such filters, so it never changes.
+// A fast hash of keys, for Bloom filters. The files of finished transactions (engine/history) store
+// such filters, so the algorithm must never change.
 
 /**
  * Two independent 32-bit hashes of the last key passed to `take`. An instance is reused, so that
@@ -21,7 +22,7 @@ export class KeyHash {
   }
 }
 
-/** Lets every bit of `hash` change every other. */
+/** The finalizer of MurmurHash3: every input bit affects every output bit. */
 function avalanche(hash: number): number {
   let bits = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);

@@ -47,8 +47,8 @@ export class Cluster {
     this.endpoints = [...new Set(endpoints)];
     this.#order = this.endpoints;
     this.#options = options;
-    // Every request listens to the signal. A debug bundle sends more than ten at once, which would
-    // make Node 20 print a warning.
+    // Removes the listener limit. Every request listens to the signal, and collecting a debug
+    // bundle sends more than ten at once, which would make Node 20 print a warning.
     setMaxListeners(0, options.signal);
   }
 
@@ -106,7 +106,7 @@ export class Cluster {
     return all;
   }
 
-  /** Resolves to false if it was interrupted, which the next request reports. */
+  /** Sleeps. Resolves to false if it was interrupted, which the next request reports. */
   pause(ms: number): Promise<boolean> {
     return delay(ms, true, { signal: this.#options.signal }).catch(() => false);
   }
@@ -193,7 +193,8 @@ async function failureIn(
   >;
   if (typeof code === 'string' && typeof message === 'string')
     return refusalOf(statusCode, code, message, token !== undefined);
-  // A proxy also returns 503 if the node died during the request.
+  // A 5xx does not prove that the request had no effect: a proxy also returns 503 if the node died
+  // during the request.
   return new NoResponse(
     endpoint,
     `its ${statusCode} response is not from Assent`,
@@ -218,7 +219,7 @@ const UNREACHABLE = 'no node is reachable; ';
 const UNTRUSTED = 'a certificate was rejected; ';
 const MESSAGE_PREFIX = new RegExp(`^(${UNREACHABLE}|${UNTRUSTED})`);
 
-/** An error from one node says more than timeouts from the others. */
+/** Prefers a node's error response, which says more than the others being unreachable. */
 function summaryOf(failures: readonly Failure[]): Failure {
   const causes = failures.map(({ message }) => message.replace(MESSAGE_PREFIX, '')).join('; ');
   const [prefix, hint] = causes.includes(' certificate')

@@ -18,7 +18,10 @@ export interface Parameter<T> {
 export type Parameters = Readonly<Record<string, Parameter<unknown>>>;
 export type Values<P extends Parameters> = { readonly [K in keyof P]: ReturnType<P[K]['read']> };
 
-/** `parse` returns undefined for a word that is not `allowed`. */
+/**
+ * A parameter with one value. `parse` returns undefined for an invalid one, and `allowed` describes
+ * the valid ones in the error message.
+ */
 export function parsed<T>(
   placeholder: string,
   help: string,
@@ -36,7 +39,10 @@ export function parsed<T>(
   return { placeholder, help, read };
 }
 
-/** An empty value is usually an unset shell variable, and as a filter would match everything. */
+/**
+ * Rejects an empty value: it is usually an unset shell variable, and as a filter would match
+ * everything.
+ */
 export function text(placeholder: string, help: string): Parameter<string> {
   return parsed(placeholder, help, 'a non-empty string', (word) =>
     word === '' ? undefined : word,

@@ -13,7 +13,7 @@ export interface TransactionOptions {
   readonly name?: string;
   /** Assent only: up to 16 searchable labels. Everybody who may list transactions sees them. */
   readonly labels?: Readonly<Record<string, string>>;
-  /** Assent only: what the responses to the coordinator's calls over HTTP mean. */
+  /** Assent only: how the coordinator tells success from failure in a branch's HTTP response. */
   readonly outcome?: OutcomeRule;
   /** Wait until the transaction has finished, or each branch was tried once. */
   readonly waitResult?: boolean;
@@ -25,7 +25,10 @@ export interface TransactionOptions {
   readonly branchHeaders?: Readonly<Record<string, string>>;
   /** Saga only: roll back after this many retries. */
   readonly retryLimit?: number;
-  /** Assent only: after this many retries of one call, park the transaction for an operator. */
+  /**
+   * Assent only: after this many retries of one call, suspend the transaction until an operator
+   * retries it.
+   */
   readonly parkAfterRetries?: number;
   /**
    * Assent only: overrides `requestTimeoutSeconds` for some branches or ops, such as `{ '01': 30,
@@ -55,7 +58,7 @@ export interface TransactionRequest {
   readonly queryPrepared?: string;
   readonly rollbackReason?: string;
   readonly concurrent?: boolean;
-  /** Workflow only: the run's id, and in a submit its result. */
+  /** Workflow only: the id of the run that holds the lease, and in a submit the result. */
   readonly requestExtra?: Readonly<Record<string, string>>;
 }
 

@@ -2,7 +2,8 @@
 //
 // An endpoint is named by its method and path, such as `POST /v1/jobs/{id}/stop`. Its input is one
 // flat object: path parameters, plus the body of a POST or else the query. Times are Unix
-// milliseconds in cluster time, and missing values in a response are null.
+// milliseconds in cluster time (the timestamps of Raft log entries), and missing values in a
+// response are null.
 
 import { z } from 'zod';
 
@@ -25,7 +26,7 @@ export type Permission =
 export interface Endpoint {
   /**
    * The required permission. `credentials` accepts any valid ones. `nothing` admits every client,
-   * within the address lists and the rate limits.
+   * subject to the IP allow and deny lists and the rate limits.
    */
   readonly needs: Permission | 'credentials' | 'nothing';
   /** Whether the endpoint needs no credentials unless security.profile is strict. */

@@ -1,29 +1,34 @@
-// Virtual time. It advances only while no code of the application works (work.ts).
+// Virtual time. It advances only while no code of the application is running (work.ts).
+//
+// An "exact" timer is one whose precise delay matters, such as a sleep. A "stop" is a timer that
+// must fire on time for the test kit's own sake. All others are "lazy", such as request timeouts.
 //
 // Invariants
-//   VT1. Timers fire in the order of their due times, and the cluster comes to rest between two.
-//   VT2. An exact or short timer, a stop, and the scheduler's next due time, are never passed.
+//   VT1. Timers fire in the order of their due times, and the cluster becomes idle between two.
+//   VT2. Time never jumps past an exact or short timer, a stop, or the scheduler's next due time.
 //   VT3. A lazy timer may be late, as in a process that was paused, but only in proportion to the
-//        time for which nothing has happened. So three idle days take a few heartbeats.
+//        time for which nothing has happened. So skipping three idle days costs only a few Raft
+//        heartbeats.
 
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import type { Cancel } from '../base/ports.ts';
 import { durationText } from './durations.ts';
 import { Work } from './work.ts';
 
-/** A node needs less to open its session. The test's time begins after that, at 0. */
+/** Virtual time for the node's startup, which needs less. The test's time begins after it, at 0. */
 export const START_MS = 50;
 /**
- * While the application awaits nothing, lazy timers can end no request, so they may be this many
- * times later.
+ * While the application awaits nothing, no request can time out because of a lazy timer, so those
+ * may be this many times later.
  */
 const UNAWAITED_FACTOR = 100;
 /**
- * Timers up to this delay are never late. The engine polls for its lease with them, and each jump
- * in time ends that lease, so it would otherwise never make a call.
+ * Timers up to this delay are never late. The engine uses them to poll for its dispatch lease (the
+ * leader's right to call services). Each jump in time ends that lease, so it would otherwise never
+ * make a call.
  */
 const SHORT_MS_MAX = 20;
-/** When nothing is scheduled, lazy timers get this long to change that. */
+/** When no work is scheduled, lazy timers get this much virtual time to schedule some. */
 const IDLE_MS_MAX = 3_600_000;
 
 /** The error for a goal that skipping time cannot reach. */
@@ -45,12 +50,13 @@ export interface Goal {
   /** Time is not skipped past this point. */
   readonly untilMs: number;
   /**
-   * What can reach the goal. `time` needs nothing else. With `unknown`, untracked code may still
-   * reach it.
+   * What can reach the goal: `time` alone, or the `cluster`'s scheduled work. With `unknown`,
+   * untracked code may also reach it.
    */
   readonly needs: 'time' | 'cluster' | 'unknown';
 }
 
+/** A pending `drive` call. */
 interface Driver extends Goal {
   readonly end: (error?: Error) => void;
 }
@@ -58,7 +64,7 @@ interface Driver extends Goal {
 interface Timer {
   readonly atMs: number;
   readonly isExact: boolean;
-  /** No skip passes this timer, although nobody can wait for it. */
+  /** A skip in time never jumps past this timer, but unlike an exact one it is no pending work. */
   readonly isStop: boolean;
   readonly fire: () => void;
 }
@@ -257,7 +263,7 @@ export class VirtualTime {
     const limitMs = Math.min(...drivers.map(({ untilMs }) => untilMs));
     const lateMs = this.#awaitedCount > 0 ? idleMs : UNAWAITED_FACTOR * idleMs;
     const shortMs = this.#firstTimer(({ isStop }) => isStop)?.atMs ?? Number.POSITIVE_INFINITY;
-    // A due time that has come is left to the scheduler's own timer.
+    // If the due time has already come, advance only to the next timer: the scheduler has its own.
     const stopMs = dueMs > this.#nowMs ? dueMs : nextMs;
     this.#nowMs = Math.min(limitMs, stopMs, shortMs, nextMs + lateMs);
     if (this.#nowMs >= dueMs) this.noteEvent();

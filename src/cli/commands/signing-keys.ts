@@ -41,7 +41,7 @@ const ORIGIN = parsed(
     return isOrigin(word) ? word : undefined;
   },
 );
-/** A target in a service registry can contain commas, so the list is split only before a scheme. */
+/** A service registry's URL can contain commas, so the list is split only before a scheme. */
 const AUDIENCE = list(ORIGIN, /,(?=\s*\w+:\/\/)/);
 
 function fileOf(file: string | undefined, session: Session): string {

@@ -30,7 +30,7 @@ export interface BarrierStatements {
   readonly selectReason: string;
   /** Selects these columns of the row with the given key. */
   readonly select: (columns: string) => string;
-  /** Takes the key and then the result in PostgreSQL, and the result first in SQLite. */
+  /** Its parameters are the key and then the result in PostgreSQL, and the reverse in SQLite. */
   readonly storeResult: (literal?: string) => string;
 }
 
@@ -90,8 +90,9 @@ function varchar(length: number): string {
 }
 
 /**
- * dtm's Go client names the constraint `uniq_barrier` in its insert, and a schema can have only one of that
- * name. The first table gets it, or in dtm's schema the default table.
+ * dtm's Go client names the constraint `uniq_barrier` in its insert, and a schema can have only one
+ * of that name. In dtm's schema the default table gets the name, and in any other the first table
+ * that is created.
  */
 function postgresTable(name: string): string {
   const create = (constraint: string) =>

@@ -1,7 +1,8 @@
 // Decompresses a response body. No compression is requested, but some services compress anyway, and
 // many put other values into Content-Encoding, such as a character set.
 //
-// Invariant: bytes that may hide a refusal are never returned as they are.
+// Invariant: bytes that may still be compressed are never returned, because the caller would miss
+// a failure that the service reports in the body.
 
 import { isUtf8 } from 'node:buffer';
 import { promisify } from 'node:util';
@@ -23,7 +24,7 @@ const UNSUPPORTED_CODINGS = /zstd|compress|lz|snappy|xz|zip|zlib|brotli|sdch|^dc
 const CONTROL = /[\0-\x08\x0e-\x1f]/;
 
 /**
- * Returns undefined if the body is damaged, too large, or in an unknown compression. Never rejects.
+ * Returns undefined if the body is corrupt, too large, or in an unknown compression. Never rejects.
  */
 export async function decodedBody(
   coded: Uint8Array,

@@ -1,4 +1,4 @@
-// What a recorded result means for the promise of its step. Pure.
+// Decides how the promise of a workflow step settles, given the step's recorded result. Pure.
 
 import { type FailureError, UsageError } from '../errors.ts';
 import { isListedAsChanged } from './changes.ts';
@@ -18,17 +18,18 @@ import type { Step } from './steps.ts';
 import { safeValidate } from './validation.ts';
 import { fromJson } from './wire.ts';
 
-/** The data of a wait's result if the repeatable signal in its slot was invalid. It is stored. */
-export const REJECTED_DATA = '"rejected"';
 /**
- * The value of a wait whose repeatable signal was invalid. The flow then waits for the next signal.
+ * Stored as the result of a wait that consumed an invalid signal of a `repeatable` kind (one that
+ * can be sent many times).
  */
+export const REJECTED_DATA = '"rejected"';
+/** What such a wait resolves to internally. `waitFor` then waits for the next signal. */
 export const REJECTED = Symbol('rejected');
 
 export type Settlement =
   | { readonly value: unknown }
   | { readonly failure: FailureError }
-  /** An ending that the function cannot catch. */
+  /** Ends the workflow function in a way that it cannot catch. */
   | { readonly ending: Ending };
 
 /**
@@ -44,7 +45,8 @@ export function settlementOf(
     if (begin.type === 'wait') return { value: data === REJECTED_DATA ? REJECTED : undefined };
     if (begin.type !== 'child') return { failure: failureOfStep(name, data) };
     const failure = failureOfChild(data);
-    // A fallback would repeat the child's steps that remain in effect.
+    // The workflow may catch the failure only if the child left no effects, or is optional.
+    // Otherwise its fallback would repeat the child's steps that remain in effect.
     return failure.outcome === 'none' || isOptional === true
       ? { failure }
       : { ending: endingOfError(failure) };

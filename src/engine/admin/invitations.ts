@@ -1,5 +1,6 @@
-// Wakes the workflows whose turn has come at a limited target, up to its free capacity. The leader
-// proposes this whenever a queue can move (targets/permit-task.ts).
+// Wakes workflows that are queued for a target service's rate or concurrency limit, and reserves
+// capacity for each, as far as there is any. The leader proposes this command whenever a queue can
+// move (targets/permit-task.ts).
 
 import type { AdminOutcome } from '../commands/index.ts';
 import {
@@ -20,7 +21,7 @@ import { IncompleteTransactionError } from '../state/index.ts';
 import { isFinal, LONG_WORKFLOWS_VERSION, type Transaction } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
-/** The workflows that one command examines, for each target. */
+/** The most queue entries that one command examines for each target. */
 const EXAMINED_MAX = 64;
 
 export const inviteWorkflows = adminCommand({
@@ -45,7 +46,10 @@ export const inviteWorkflows = adminCommand({
   },
 });
 
-/** An entry is dropped if its workflow has ended, or no longer waits there. */
+/**
+ * Dequeues the first workflow and wakes it, unless it has ended or no longer waits in this queue.
+ * `invited` is the number of its steps for which capacity is reserved.
+ */
 function inviteFirst(context: AdminContext, permits: PermitLedger, queue: Queue): void {
   const { state, table, timeMs } = context;
   const { id, prefixes, first } = queue;
@@ -61,7 +65,8 @@ function inviteFirst(context: AdminContext, permits: PermitLedger, queue: Queue)
   const invited = Math.min(rows.length, share);
   const { sinceMs } = throttleOf(draft, row) ?? {};
   setThrottle(draft, row, { sinceMs, queue: id, invited }, timeMs);
-  // A failing worker keeps its backoff, and a live run finds its turn at its next checkpoint.
+  // Only a suspended workflow needs an immediate callback to its worker. A failing worker keeps its
+  // backoff, and a running workflow learns of its turn at its next checkpoint request.
   const isSuspended = leaseHolder(stored) === undefined && !isWorkerFailing(stored);
   if (isSuspended && stored.state.status === 'prepared') draft.planCallback(timeMs);
   table.save(stored, draft.transaction);

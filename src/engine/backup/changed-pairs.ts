@@ -1,4 +1,5 @@
-// Overlays changes on a state while it is read, without modifying the state.
+// Collects changes to the state's key-value pairs, and merges them into a sorted stream of those
+// pairs, without modifying the stored state.
 
 import { type Key, liveIndexes, type MutableState } from '../state/index.ts';
 import type { StatePair } from '../store/index.ts';

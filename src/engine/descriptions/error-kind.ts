@@ -6,7 +6,7 @@
 
 import type { Attempt } from '../transaction/index.ts';
 
-/** The method and the path with which most sentences begin. A path has no spaces. */
+/** The method and the path with which most descriptions begin. A path has no spaces. */
 const REQUEST = /^(?:(?:GET|POST|PUT|PATCH|DELETE) )?\S*\/\S* /;
 
 const KINDS: readonly (readonly [RegExp, string])[] = [
@@ -42,7 +42,7 @@ export function errorKindOf(attempt: Pick<Attempt, 'outcome' | 'detail'>): strin
 }
 
 function kindOfSentence(sentence: string): string {
-  // What follows a 200 is the participant's text, also where it reads like one of ours (EK1).
+  // Checked first: the participant's own text follows a 200, and could match `KINDS` (EK1).
   if (sentence.startsWith('answered 200')) return 'bad_answer';
   const known = KINDS.find(([pattern]) => pattern.test(sentence));
   if (known !== undefined) return known[1];

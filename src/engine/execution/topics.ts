@@ -1,12 +1,12 @@
 // Topics: named lists of subscribers, to which messages are sent (docs/protocol.md §6).
 //
 // Invariants
-//   TO1. A change counts from the next command on. No node keeps a copy of a topic that would have
-//       to be refreshed, and a topic that is created again is a new one (docs/protocol.md §12.10).
+//   TO1. A change applies from the next command on, because no node caches topics. A topic that is
+//        deleted and created again is a new one (docs/protocol.md §12.10).
 //   TO2. The version starts at 1 and grows with every subscribe and unsubscribe. The URLs of a
 //        topic differ from each other, and are kept in the order of their subscription.
 //   TO3. Names, URLs, remarks and the number of subscribers are limited, and so are all subscribers
-//       of one message together (P8).
+//        of one message together (architecture.md P8).
 
 import type { OperationRequest } from '../commands/index.ts';
 import { MSG_ROWS_MAX, OWN_CALL_ROW, topicOf } from '../patterns/index.ts';
@@ -40,7 +40,7 @@ type TopicRequest = Extract<
   { readonly kind: 'subscribe' | 'unsubscribe' | 'deleteTopic' }
 >;
 
-/** Topics while one entry is executed. */
+/** Reads and writes topics while one Raft log entry is executed. */
 export class TopicTable {
   readonly #state: MutableState;
   readonly #timeMs: number;
@@ -50,7 +50,7 @@ export class TopicTable {
     this.#timeMs = timeMs;
   }
 
-  /** No topic can be stored under a name that is not allowed. */
+  /** Returns undefined for an invalid name, because no topic can be stored under it. */
   load(name: string): Topic | undefined {
     if (topicProblem(name) !== undefined) return undefined;
     const bytes = this.#state.get(topicKey(name));
@@ -186,11 +186,13 @@ export function publishProblem(
     const urls = urlsOf(subscribers, step);
     if (urls.length === 0) return error('topic not found');
     const isTopic = topicOf(step) !== undefined;
-    // dtm would retry such a URL forever (docs/protocol.md §12.13). It may be meant for gRPC.
+    // Rejects a URL that HTTP cannot call, such as one meant for gRPC. dtm would retry it forever
+    // (docs/protocol.md §12.13).
     const invalid = byHttpOnly && isTopic ? urls.find((url) => !isCallableByHttp(url)) : undefined;
     if (invalid !== undefined)
       return error(`steps: the subscriber ${invalid} is not called by HTTP`);
-    // The request was checked only against its own URLs (docs/protocol.md §12.33).
+    // The gid must be valid gRPC metadata if a subscriber may use gRPC. Earlier validation saw only
+    // the request's own URLs (docs/protocol.md §12.33).
     if (isTopic && !byHttpOnly && !isMetadataText(input.gid) && !urls.every(isOnlyHttp)) {
       return error('gid: a subscriber is called by gRPC, which cannot send it');
     }
@@ -210,7 +212,10 @@ function urlsOf(subscribers: Subscribers, step: StepInput): readonly string[] {
   return name === undefined ? [step.action] : (subscribers.get(name) ?? []).map(({ url }) => url);
 }
 
-/** Who has subscribed the URL of each row that comes from a topic. Undefined: not known. */
+/**
+ * For each branch row (one call) that comes from a topic, the principal who subscribed its URL, if
+ * known. These rows follow the message's check-back, which is `OWN_CALL_ROW`.
+ */
 export function authorsOfRows(
   subscribers: Subscribers,
   { steps = [] }: TransactionInput,

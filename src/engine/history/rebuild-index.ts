@@ -1,5 +1,6 @@
-// Recomputes the index of a file from its blocks. The result is used only if it has the checksum
-// that the manifest records, so blocks of another file are never trusted.
+// Recomputes the corrupt index of a history file (an immutable file of finished transactions) from
+// its blocks. The result is used only if it has the checksum that the manifest records, so blocks
+// of another file are never trusted.
 
 import { Buffer } from 'node:buffer';
 import { KeyHash } from '../../base/key-hash.ts';
@@ -19,7 +20,7 @@ import { addToBloom } from './bloom.ts';
 import { HistoryDamage } from './errors.ts';
 import { type BlockStats, encodeIndex, type FileEntry, FileIndex } from './file-index.ts';
 
-/** @throws {HistoryDamage} if a block is damaged too; what reading throws. */
+/** @throws {HistoryDamage} if a block is corrupt too. I/O errors propagate. */
 export async function rebuildIndex(handle: FileHandle, entry: FileEntry): Promise<FileIndex> {
   const blocks: BlockStats[] = [];
   const gidKeys: Key[] = [];

@@ -1,4 +1,4 @@
-// Which new transactions 0.2 accepted.
+// The validation of new transactions as Assent 0.2 did it, for migrating its data directories.
 
 import { parseDelivery } from '../patterns/index.ts';
 import { gidProblem } from '../state/index.ts';
@@ -90,10 +90,10 @@ function ordersOf(value: unknown): SagaOrder['orders'] | undefined {
   return orders;
 }
 
-/** Whether the orders name only existing steps, and have no cycle. */
+/** Whether `orders` (each step's prerequisites) names only existing steps, and has no cycle. */
 function canRun({ concurrent, orders }: SagaOrder, stepCount: number): boolean {
   if ([...orders].flat(2).some((step) => step < 0 || step >= stepCount)) return false;
-  // A sequential saga has one possible order.
+  // A sequential saga runs its steps by index, so prerequisites must have lower ones.
   if (!concurrent)
     return [...orders].every(([step, before]) =>
       before.every((prerequisite) => prerequisite < step),

@@ -1,5 +1,6 @@
-// Salvages from intact batches after a corrupt position what stays true regardless of the loss:
-// HardState (which must never regress), flush marks, installed generations, and the index from
+// Reads the intact batches that follow a corrupt position in the write-ahead log, and salvages what
+// stays true regardless of the loss: Raft's term and vote (HardState, which must never regress),
+// how far the state was flushed (`FlushMark`), the newest installed snapshot, and the index from
 // which the lost part changed the log. Entries are not used, because there may be gaps between
 // them.
 

@@ -34,7 +34,7 @@ const LOOPBACK = /^(localhost|127[.][\d.]+|\[::1\]):/;
 
 const NONE: Step = { kind: 'none' };
 
-/** `configuration` is committed and not joint. */
+/** `configuration` must be committed, and not in joint consensus. */
 export function nextStep(
   request: MembershipRequest,
   configuration: Configuration,

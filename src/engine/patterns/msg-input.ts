@@ -18,7 +18,10 @@ export type DeliveryTime =
   | { readonly kind: 'delay'; readonly delayMs: number }
   | { readonly kind: 'at'; readonly timeMs: number };
 
-/** One row per subscriber or topicless step. The limit for requests that predate the setting. */
+/**
+ * The most calls (branch rows) of a message: one per subscriber, or per step without a topic. It is
+ * also the default for requests that predate the setting `transactions.rowsMax`.
+ */
 export const MSG_ROWS_MAX = 10_000;
 
 const AT_ONCE: DeliveryTime = { kind: 'atOnce' };
@@ -78,7 +81,9 @@ export function parseDelivery(customData: string): DeliveryTime | string {
     : 'deliver_at is no Unix time in milliseconds';
 }
 
-/** Cached: a definition is immutable, and needed in every evaluation. */
+/**
+ * Cached, because a definition is immutable and this is needed whenever the message is scheduled.
+ */
 const deliveries = new WeakMap<TransactionDefinition, DeliveryTime>();
 
 function deliveryOf(definition: TransactionDefinition): DeliveryTime {
@@ -104,7 +109,10 @@ export function deliverAtMs({ definition, state }: Transaction): number | undefi
   }
 }
 
-/** The remaining wall-clock wait for `deliver_at` while cluster time is `aheadMs` ahead, or 0. */
+/**
+ * How much longer `deliver_at` is away by the wall clock, if it has passed only in cluster time
+ * (the Raft log's clock, `nowMs`), which runs `aheadMs` ahead. Otherwise 0.
+ */
 export function earlyByMs(
   { definition, state }: Transaction,
   nowMs: number,

@@ -1,5 +1,6 @@
-// Client operations on a workflow: record the result of a step, start another run, or finish it
-// (docs/protocol.md §1.4, §5.10).
+// Client operations on a dtm-style workflow: record the result of a step, start another run (one
+// execution of the client's function), or finish it (docs/protocol.md §1.4, §5.10). Each op of a
+// step is stored as a branch row, and the op `business` records that the step has started.
 //
 // Invariants
 //   WR1. The first result of a step stands. To repeat it is a success. Another result for the same
@@ -7,9 +8,10 @@
 //        step, and roll back.
 //   WR2. The end is recorded once, when the client reports it, together with the result and the
 //        reason.
-//   WR3. A step whose start is recorded can record its end however full the workflow is. A start is
-//        always within the bounds, and admits at most four rows beyond them, each once (WR1): a
-//        short result, and without data its commit, its rollback and its in-doubt marker (P8).
+//   WR3. A step whose start is recorded can record its end even if the workflow has reached its row
+//        or byte limit. A start must fit those limits, and allows at most four rows beyond them,
+//        each once (WR1): a short result, and without data its commit, its rollback and its
+//        in-doubt marker. So the size stays bounded (architecture.md P8).
 
 import {
   type BranchOp,
@@ -45,12 +47,18 @@ const STEP_OPS = [
   'business',
 ] as const satisfies readonly BranchOp[];
 
-/** From this cluster version on, a started step can record its end beyond the bounds (WR3). */
+/** The cluster version that enables WR3: a started step can record its end beyond the limits. */
 const STEP_END_VERSION = 10;
-/** Ends the branch id of the `business` row that marks a step as refused on a retry. */
+/**
+ * The branch id suffix of an in-doubt marker: a `business` row which says that a step failed on a
+ * retry, so an earlier attempt may have taken effect.
+ */
 const IN_DOUBT_SUFFIX = '-doubted';
 
-/** Postpones the next callback from now. `progress` also resets its backoff. */
+/**
+ * Postpones the callback that would resume the workflow, after a sign of life from its client: a
+ * recorded step (`progress`), which also resets the backoff, or the start of a `run`.
+ */
 export function renewLease(
   transaction: Transaction,
   nowMs: number,
@@ -64,13 +72,13 @@ export function renewLease(
   const retryAtMs = sign === 'progress' ? leasedMs : Math.max(leasedMs, row.retryAtMs ?? 0);
   const draft = draftOf(state);
   draft.intervalMs = intervalMs;
-  // The workflow's expiry counts from here (workflow.ts WF1).
+  // A workflow without a callback URL expires, counting from `updateTimeMs` (workflow.ts WF1).
   if (definition.queryPrepared === '') draft.updateTimeMs = nowMs;
   draft.branches = state.branches.with(OWN_CALL_ROW, { ...row, intervalMs, retryAtMs });
   return { definition, state: draft };
 }
 
-/** A run begins, unless it fails to get the lease: the callback is postponed by one interval. */
+/** Begins a run, unless it fails to get the lease, and postpones the callback by one interval. */
 export function startWorkflow(
   stored: Transaction,
   run: string | undefined,
@@ -84,8 +92,8 @@ export function startWorkflow(
 }
 
 /**
- * Records a step (WR1), or renews or releases the lease. For an ended or unknown workflow, the
- * error cannot be mistaken for a failed step.
+ * Records a step (WR1), or renews or releases the lease. An ended or unknown workflow gets an error
+ * other than 409, so that the client cannot mistake it for a failed step.
  */
 export function registerStep(
   stored: Transaction,
@@ -175,9 +183,9 @@ function ended(state: TransactionState, end: WorkflowEnd, timeMs: number): Trans
 }
 
 /**
- * Whether a repeated end is the same (P6). An empty result is not compared. The reason of a failure
- * is not compared either, and the first one stands: dtm's Go client words it differently when a run
- * was resumed over gRPC (docs/protocol.md §10.5).
+ * Whether a repeated end is the same, and so succeeds (architecture.md P6). An empty result is not
+ * compared. The reason of a failure is not compared either, and the first one stands: dtm's Go
+ * client words it differently when a run was resumed over gRPC (docs/protocol.md §10.5).
  */
 function isSameEnd(state: TransactionState, end: WorkflowEnd): boolean {
   if (state.forced !== undefined || state.status !== end.status) return false;

@@ -1,11 +1,13 @@
-// Corrects the headers that are stored with a transaction, or with one of its steps.
+// Plans an operator's correction of the call headers that are stored with a transaction, or with
+// one of its steps.
 //
 // Invariants
-//   RH1. A correction changes one set of headers. Two steps may send different services different
-//       secrets under one name.
+//   RH1. A correction changes only the transaction's headers or one step's, because two steps may
+//        send different secrets to different services under the same header name.
 //   RH2. No message, summary or audit record has a header's value.
-//   RH3. Idempotency keys stay. A call under a new key could repeat one that has taken effect.
-//   RH4. What could repeat a call, or spread a step's secret, needs force (header-risks.ts).
+//   RH3. Idempotency keys never change: a call with a new key could repeat one that took effect.
+//   RH4. A correction that could repeat a call, or send a step's secret to other services, needs
+//        `force` (header-risks.ts).
 
 import {
   branchesText,
@@ -31,7 +33,7 @@ import { keyHeaderProblem, lowerNames, overridingIds, riskOf } from './header-ri
 type Headers = Readonly<Record<string, string>>;
 type Changes = HeaderCorrection['headers'];
 
-/** The same limits as for a new transaction (P8). */
+/** The same limits as for a new transaction (architecture.md P8). */
 const HEADERS_MAX = 64;
 const HEADER_BYTES_MAX = 8_192;
 const EXTENSIONS_LENGTH_MAX = 128 * 1024;
@@ -138,7 +140,10 @@ function editStepHeaders(
     : { definition: { ...definition, options: { ...options, extensions } }, state };
 }
 
-/** The action and the compensation of a workflow's step each have a copy. */
+/**
+ * Edits the branch rows of a workflow step that has an idempotency key. Its action and its
+ * compensation each have their own copy of the headers.
+ */
 function editKeyedRowHeaders(
   stored: Transaction,
   { branchId, op, headers: changes }: HeaderCorrection,

@@ -3,8 +3,8 @@
 // Invariants
 //   LT1. A task runs from the moment the no-op entry of this node's term is applied until the node
 //        stops leading. So it sees everything that earlier leaders committed.
-//   LT2. During a quarantine, only tasks with `runsInQuarantine` run. The others start at the
-//        release.
+//   LT2. During a post-restore quarantine (the cluster calls no service until an operator releases
+//        it), only tasks with `runsInQuarantine` run. The others start when it is released.
 //   LT3. Tasks start in the order of their list, and stop in the order in which they started.
 
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
@@ -18,12 +18,12 @@ export type LoggingPart = 'raft' | 'txn' | 'jobs' | 'alerts' | 'webhooks';
 export interface Leader {
   readonly term: Term;
   readonly clock: Clock;
-  /** Cluster time. */
+  /** Cluster time: the clock that timestamps Raft log entries. */
   readonly nowMs: () => number;
   readonly admin: Pick<Admin, 'state' | 'isAvailable' | 'propose'>;
   /** As `Admin.watch`, until the term ends. */
   readonly watch: (collection: { readonly name: string }, listener: () => void) => void;
-  /** For range reads. A snapshot replaces it, so it must not be kept. */
+  /** For range reads. Installing a Raft snapshot replaces the reader, so do not keep it. */
   readonly reader: () => StateReader;
   readonly loggerOf: (part: LoggingPart) => Logger;
   /** Ends the process. For an unreadable state, never for an error that every leader would hit. */
@@ -74,7 +74,7 @@ export class LeaderTasks {
     this.startWaiting();
   }
 
-  /** To be called when a quarantine is released. */
+  /** To be called when an operator releases the cluster from quarantine. */
   startWaiting(): void {
     const leader = this.#leader;
     if (leader === undefined) return;

@@ -7,11 +7,14 @@ export interface SchedulerStats {
   readonly term: number;
   readonly runningCount: number;
   readonly inflightCallCount: number;
+  /** Transactions whose calls wait for the dispatch lease (the leader's right to make calls). */
   readonly leaseWaitingCount: number;
   readonly loadingCount: number;
   readonly readyCount: number;
+  /** Unfinished transactions that a new leader is resuming (takeover.ts). */
   readonly resumingCount: number;
   readonly takingOver: boolean;
+  /** The size of the in-memory window of upcoming due times. It extends to `dueHorizonMs`. */
   readonly dueEntryCount: number;
   readonly dueHorizonMs: number;
   readonly memoryBytes: number;
@@ -27,16 +30,18 @@ export type Explanation =
       readonly kind: 'running';
       readonly waitingFor: string;
       readonly wakeAtMs: number | undefined;
+      /** Whether this node holds the dispatch lease. */
       readonly lease: boolean;
-      /** Rows with a call in flight or in its target's queue. */
+      /** Branch rows (one op of one branch) whose call is in flight or queued. */
       readonly inflight: readonly number[];
-      /** Rows whose results are not committed yet. */
+      /** Branch rows whose results are not yet committed to the Raft log. */
       readonly held: readonly number[];
-      /** Targets whose queue or circuit refused a call, and when they are tried again. */
+      /** Services whose queue or circuit breaker refused a call, and when to try them again. */
       readonly deferred: readonly { readonly target: string; readonly untilMs: number }[];
       readonly proposing: boolean;
     };
 
+/** A `Run` is a transaction that the leader is working on. */
 export function explainRun(run: Run, lease: boolean): Explanation {
   return {
     kind: 'running',

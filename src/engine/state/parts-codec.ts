@@ -1,6 +1,10 @@
-// A large transaction is stored in parts, so that a command rewrites only what it changes: one
-// record per 64 rows, one for their progress, and one per large payload. Its definition and state
-// have no rows and another version number. The state counts the parts, as every change rewrites it.
+// A large transaction is stored in several records, so that a command rewrites only what it
+// changes.
+//
+// The "parts" are one record per 64 branch rows (a row is one op of one branch), one for the
+// progress of those rows, and one per large payload. The two "heads" are the transaction's
+// definition and state without their rows, marked by their own format version. The counts of the
+// parts are in the state's head, because every change rewrites that anyway.
 
 import {
   type BranchDefinition,
@@ -53,7 +57,7 @@ export function variableBytesOf(definition: TransactionDefinition): number {
   return bytes;
 }
 
-/** The counts from which the records of a large transaction follow. */
+/** The counts that determine which records a large transaction has. */
 export interface Extent {
   readonly rows: number;
   readonly payloads: number;
@@ -63,7 +67,7 @@ export interface Extent {
   readonly revision: number;
 }
 
-/** Only corrections can make the payloads more than the rows. */
+/** The number of row records. Payloads can outnumber rows after an operator's corrections. */
 export function partCount({ rows, payloads }: Extent): number {
   return Math.ceil(Math.max(rows, payloads) / PART_ROWS);
 }
@@ -116,7 +120,7 @@ export function decodeStateHead(bytes: Uint8Array): StateHead {
 
 // ------------------------------------------------------------------------------- the parts
 
-/** Rows 64 × `part` and on, and the payloads of the same numbers. */
+/** Encodes the 64 rows from index 64 × `part` on, and the payloads with the same indexes. */
 export function encodeRowsPart(
   definition: TransactionDefinition,
   steps: readonly string[],
@@ -193,7 +197,7 @@ export function decodeProgressPart(bytes: Uint8Array, createTimeMs: number): Pro
   return { revision, branches: rows.map((row) => unpackProgress(row, createTimeMs)) };
 }
 
-/** How many rows, progress and payload records belong to this state. */
+/** The total number of row, progress and payload records, given the encoded state. */
 export function partCountOfState(bytes: Uint8Array): number {
   if (!isInParts(bytes)) return 0;
   const { extent } = decodeStateHead(bytes);

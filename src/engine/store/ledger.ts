@@ -1,12 +1,12 @@
 // The ledger is a list of recent flushes, stored in LevelDB and numbered without a gap. If LevelDB
-// silently loses a batch from the middle of its log (an unsynced file, a bit flip), the audit at
+// silently loses a batch from the middle of its log (an unsynced file, a bit flip), the check at
 // the next start finds the gap.
 //
 // Invariant
 //   LD1. Every batch that may still be in a log file of LevelDB has its entry in the ledger. There
-//        are at most two such files, because one is closed only when the table before it is
-//        written. Each holds at most one write buffer and one batch. Opening rewrites both into
-//        tables, so only batches since then count.
+//        are at most two such files, because LevelDB starts a new one only after the previous
+//        memtable is written to an SSTable. Each holds at most one write buffer and one batch.
+//        Opening the database rewrites both into SSTables, so only batches since then count.
 
 import type { StoreConfig } from './config.ts';
 import {
@@ -19,8 +19,8 @@ import {
 import type { KvOperation } from './ports.ts';
 
 /**
- * The least that a ledger entry and the meta value add to a batch: keys of 16 and 5 bytes, values
- * of 32 and 62.
+ * The minimum that a ledger entry and the `StateMeta` record add to a batch: keys of 16 and 5
+ * bytes, values of 32 and 62.
  */
 const BOOKKEEPING_BYTES = 115;
 /** The most ledger entries that one batch deletes. */
@@ -32,7 +32,7 @@ export class Ledger {
   readonly #lastAtOpen: number;
   /** `bytesTotal` after each batch since the open. */
   #totals: number[] = [];
-  /** How many of the oldest were forgotten from `#totals`. */
+  /** How many of the oldest elements were removed from `#totals`. */
   #trimmedCount = 0;
   #largestBatchBytes = 0;
   #last: number;
@@ -54,7 +54,7 @@ export class Ledger {
     return this.#last;
   }
 
-  /** What the next batch adds to the ledger, and the meta that goes with it. */
+  /** The ledger operations for the next batch, and the `StateMeta` to write with them. */
   next(
     applied: AppliedPosition,
     batchBytes: number,

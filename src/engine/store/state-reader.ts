@@ -1,5 +1,6 @@
-// Reads from outside the state machine. Overlays and LevelDB are captured in one event loop
-// iteration, so a read sees one applied index, however many pages it takes.
+// Reads the state from outside the state machine. The overlays (applied changes that are not yet
+// flushed) and a LevelDB snapshot are captured in one event loop iteration, so a read sees one
+// applied index, however many pages it takes.
 
 import type { Clock } from '../../base/ports.ts';
 import { assertThat } from '../../raft/index.ts';
@@ -35,7 +36,9 @@ const LARGE_VALUE_BYTES = 128 * 1024;
 
 export class LayeredReader implements StateReader {
   readonly #layers: StateLayers;
+  /** A reference-counted handle to LevelDB. */
   readonly #lease: KvLease;
+  /** Verifies and strips the checksum that "seals" each stored value. */
   readonly #sealed: SealedReader;
   readonly #lost: LostRecords;
   readonly #records: Pick<RecordFilter, 'mayHave'>;
@@ -83,7 +86,11 @@ export class LayeredReader implements StateReader {
     }
   }
 
-  /** Spares LevelDB two reads for each finished transaction that is read. */
+  /**
+   * Whether the record has moved from LevelDB (the live state) to the history (immutable files of
+   * finished transactions). This saves two LevelDB reads for each finished transaction that is
+   * read.
+   */
   #hasLeftLiveState(key: Key): boolean {
     if (!isRecordKey(key) || this.#records.mayHave(key)) return false;
     return this.#history.mayHave(historyKeyOfRecordKey(key));
@@ -103,7 +110,8 @@ export class LayeredReader implements StateReader {
     const sealed = await this.#throttleLarge(await kv.get(name));
     if (sealed === undefined) this.#lost.missed(key);
     if (this.#sealed.isCurrent(kv, key, sealed)) return sealed && this.#sealed.open([name, sealed]);
-    // Either it is stale, or it was written meanwhile. A synchronous read tells which.
+    // The value does not match the checksum of its newest version (shadow-sums.ts). Either the disk
+    // returned a stale one, or it was overwritten during the read. A synchronous read tells which.
     const known = this.#layers.lookup(key);
     return known === undefined ? this.#sealed.read(kv, key) : known.value;
   }
@@ -175,8 +183,10 @@ export async function readTransaction(
 }
 
 /**
- * For scans over many transactions, which must not fail because one of them lacks records. One that
- * waits for a repair is not left out: a list without it would imply that it never ran.
+ * For listings. Returns undefined for a transaction that lacks some of its records, so that it
+ * cannot fail the whole scan. But throws for a corrupt history record that awaits repair, because a
+ * list without that transaction would imply that it never ran.
+ *
  * @throws {HISTORY_DAMAGED}, and like `get`
  */
 export function readListed(

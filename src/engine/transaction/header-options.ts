@@ -10,7 +10,10 @@ const STEP_TIMEOUTS = 'Assent-Step-Timeouts';
 const STEP_TIMEOUT =
   /^([^\s=.]+(?:\.(?:action|compensate|confirm|cancel|commit|rollback))?)=([1-9]\d{0,5})$/;
 
-/** The beginning of the year 9999. Clients of dtm cannot read a later year as `next_cron_time`. */
+/**
+ * The `untilMs` of a transaction that is parked (suspended) until an operator retries it: the start
+ * of the year 9999. Clients of dtm cannot read a later year as `next_cron_time`.
+ */
 export const UNTIL_RETRIED_MS = 253_370_764_800_000;
 
 /**

@@ -1,8 +1,9 @@
-// Writes expired transactions into a file, and then has them deleted.
+// Writes expired transactions into a file, and then proposes their deletion. They come from the
+// history (immutable files of finished transactions) and from the live state (LevelDB).
 //
-// Invariant: a transaction is named for deletion only after its file is complete and durable. No
-// cursor is kept: what is still in the state goes into the next file, so a failure can cause
-// duplicates but no gap.
+// Invariant: a deletion is proposed only after the transaction's file is complete and durable. No
+// cursor is kept: what is still stored goes into the next file, so a failure can cause duplicates
+// but no gap.
 
 import { historyHorizonMs } from '../../engine/replica/index.ts';
 import { stateKey } from '../../engine/state/index.ts';
@@ -38,8 +39,8 @@ interface FileProgress extends Size {
 }
 
 /**
- * Resolves to the time until the next check. `needsProbe` is true if the destination is new to this
- * leader, or has failed.
+ * Resolves to the time until the next check. `needsProbe` asks for a test of the destination,
+ * because it is new to this leader or has failed.
  */
 export async function archiveIfDue(
   context: ExportContext,
@@ -58,7 +59,8 @@ export async function archiveIfDue(
   const name = `${stamp.slice(0, 10)}/${stamp}-${context.deps.io.randomName()}.ndjson.gz`;
   const progress: FileProgress = { max, archived: [], count: 0, length: 0 };
   await context.succeeded(await context.write(name, content(context, progress)), nowMs);
-  // The history goes first, because a live copy is deleted only after its record.
+  // Expire the history first. A transaction that is in both places cannot be deleted from the live
+  // state before that, or its older version in the history would reappear.
   const { historyUntilMs: untilMs } = progress;
   if (untilMs !== undefined) await context.propose(expireArchived, { untilMs });
   const length = Math.min(config.retention.purgeBatchMax, PURGE_LENGTH_MAX);
@@ -66,7 +68,8 @@ export async function archiveIfDue(
     const archived = progress.archived.slice(at, at + length);
     at += await context.propose(purgeArchived, { archived });
   }
-  // A damaged transaction stays due. Without the backoff of a failure, tiny files would pile up.
+  // Throw, so that the caller backs off. A damaged transaction stays due, and would otherwise cause
+  // an endless series of tiny files.
   if (progress.damage !== undefined && !isFull(progress)) throw progress.damage;
   return 0;
 }
@@ -102,7 +105,8 @@ async function* fromHistory({ deps }: ExportContext, progress: FileProgress): So
   const { store, raft } = deps.replica;
   const untilMs = await historyHorizonMs(store, raft.timeAheadMs());
   for await (const expired of readExpiredHistory(store.reader, untilMs)) {
-    // The deletion watermark is a time, so records with the same expiry must go into one file.
+    // Go on past a full file while the expiry is the same: the history is deleted up to a point in
+    // time, so all records with one expiry must go into one file.
     if (isFull(progress) && expired.expiresMs > (progress.historyUntilMs ?? 0)) return;
     progress.historyUntilMs = expired.expiresMs;
     // If the transaction is also in the live state, that copy is newer, and is archived instead.

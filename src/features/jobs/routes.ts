@@ -1,5 +1,6 @@
-// Starts, shows and stops jobs. The node that receives the request counts the transactions, and the
-// leader does the work.
+// Starts, shows and stops jobs. A job is an operator's bulk action on the transactions that match a
+// filter: retry, abort, force-stop, or release from the post-restore quarantine. The node that
+// receives the request counts the transactions, and the leader does the work.
 
 import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
@@ -104,8 +105,8 @@ async function start(
   await checkNamesAreKnown(rawFilter, call);
   if (action !== 'retry') await checkPathIsKnown(rawFilter, call);
   const filter = await withTargetName(rawFilter, call);
-  // An operator who names a path may expect transactions on other paths to be spared, and this is
-  // irreversible.
+  // Reject a target with a path. `target` matches a whole service, but the operator may expect
+  // transactions on other paths to be spared, and these actions are irreversible.
   if (action !== 'retry' && /[^:/]\/.|[?#]/.test(rawFilter.target ?? '')) {
     throw new ApiError(
       'BAD_REQUEST',
@@ -130,7 +131,8 @@ async function start(
     for (const name of action === 'retry' ? [] : [key, hash]) previews.set(name, preview);
     return { ...report, job: null, index: null };
   }
-  // A retry is harmless, and a repeated start returns the existing job.
+  // A job is limited to the transactions of its preview. That is not needed for a retry, which is
+  // harmless, nor for a repeated start, which returns the existing job.
   const isBound = action !== 'retry' && jobOf(call.replica.admin.state, id) === undefined;
   const seen = planHash === hash ? preview : previews.get(planHash ?? key);
   const members = isBound ? agreedMembers({ seen, preview, planHash, filter }, call) : undefined;
@@ -148,7 +150,10 @@ interface PreviewComparison {
   readonly filter: JobSpec['filter'];
 }
 
-/** @throws ApiError */
+/**
+ * The transactions that the operator saw in the preview, to which the job is limited. Undefined if
+ * they are too many to store, or the cluster version is too old. @throws ApiError
+ */
 function agreedMembers(
   { seen, preview, planHash, filter }: PreviewComparison,
   call: Call,
@@ -190,7 +195,10 @@ function checkFilter(filter: JobSpec['filter'], all: boolean): void {
   }
 }
 
-/** An older leader would ignore these fields, and change transactions that do not match. */
+/**
+ * Rejects a filter by name or labels until the cluster version supports it. An older leader would
+ * ignore these fields, and change transactions that do not match.
+ */
 async function checkNamesAreKnown({ name, labels }: JobSpec['filter'], call: Call): Promise<void> {
   if ((name ?? labels) === undefined) return;
   if (await call.read(() => call.replica.admin.isAtLeast(AUTHORING_VERSION))) return;

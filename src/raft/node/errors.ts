@@ -1,11 +1,11 @@
 // Expected failures of a Raft node, each with a code.
 
 export type RaftNodeErrorCode =
-  /** The node stops; nothing was done on behalf of the caller. */
+  /** The node is stopping; nothing was done on behalf of the caller. */
   | 'stopped'
   /** The read was not confirmed, or the index not applied here, in time. */
   | 'timeout'
-  /** Too many waits are open. */
+  /** Too many reads or waits for an index are pending, or no usable snapshot exists yet. */
   | 'overloaded'
   /** Another snapshot is being received or installed. */
   | 'snapshotBusy'

@@ -2,10 +2,11 @@
 //
 // Invariants
 //   AZ1. The decision needs only the connection and the headers. So a refused request takes no
-//       in-flight slot, and its body is not kept.
+//        concurrency slot, and its body is not kept.
 //   AZ2. For an anonymous client and for known credentials it is made synchronously, from memory.
-//       Only on /v1 may the owner of a loopback connection have to be looked up first.
-//   AZ3. No live setting can lock a local admin out of /v1, so that admin can always undo it.
+//        Only on /v1 may the OS user who owns a loopback connection have to be looked up first.
+//   AZ3. No runtime setting can lock a local admin (a trusted OS user on this host) out of /v1, so
+//        that admin can always undo it.
 
 import { networkOf } from '../../base/ip.ts';
 import { itemsOf } from '../../base/parse.ts';
@@ -109,8 +110,9 @@ export class Authorizer {
   }
 
   /**
-   * Routine anonymous requests, and changes without an audit record, go to the leader without an
-   * actor.
+   * Returns the engine that acts in the caller's name. Anonymous transaction writes, and anonymous
+   * changes beyond the audit log's rate limit, get the plain engine, which sends no actor to the
+   * leader.
    */
   engineFor({ rule, actor }: Permit, engine: Coordinator): Coordinator {
     if (actor.method === 'anonymous' && rule.needs === 'txn:write') return engine;
@@ -126,7 +128,7 @@ export class Authorizer {
     };
   }
 
-  /** Audits the response if it is a denial. Handlers and the leader deny, too. */
+  /** Audits the response if it is a denial, which can also come from a handler or the leader. */
   onResponse({ rule, actor }: Permit, code: string | undefined): void {
     if (code === 'FORBIDDEN' || code === 'UNAUTHENTICATED') {
       this.auditThrottle.audit(actor, { action: 'access.deny', subject: rule.name, code });
@@ -136,8 +138,8 @@ export class Authorizer {
   /** Whether the request that opened a stream of /v1 would still be accepted. */
   isStillAllowed(actor: Actor, arrival: Arrival): boolean {
     if (!this.identities.credentials.isValid(actor)) return false;
-    // A stream that a new address list excludes is ended, unless its socket's owner turns out to be
-    // trusted.
+    // A stream that a new IP allow or deny list excludes is ended, unless the OS user who owns its
+    // socket turns out to be a local admin.
     const lists = this.#lists();
     return this.#reachesV1(lists, arrival) || this.#locals.lookUp(arrival) !== undefined;
   }
@@ -156,7 +158,10 @@ export class Authorizer {
     return lists.admits(lists.clientOf(arrival)) || this.#locals.denialOf(arrival) === undefined;
   }
 
-  /** A local client is an admin, and is exempt from the address lists and the rates. */
+  /**
+   * Whether the decision depends on the OS user who owns the connection. A local admin needs no
+   * credentials, and is exempt from the IP allow and deny lists and the rate limits.
+   */
   #dependsOnOwner(rule: RouteRule, { headers }: Arrival, address: string): boolean {
     if (!this.#lists().admits(address)) return true;
     if (!this.identities.hasLocalAdmins) return false;
@@ -169,7 +174,7 @@ export class Authorizer {
     if (!(rule.isV1 ? this.#reachesV1(lists, arrival) : lists.admits(address))) {
       return forbidden(`the address ${address} is not served`);
     }
-    // dtm accepts an absolute URL instead of a path.
+    // dtm accepts an absolute URL instead of a path, so only /v1 and the strict profile refuse it.
     const isAbsoluteUrl = (rule.isV1 || this.#isStrict) && arrival.url?.startsWith('/') === false;
     if (isAbsoluteUrl || hasTwoHosts(arrival)) {
       return {
@@ -246,7 +251,10 @@ export class Authorizer {
     };
   }
 
-  /** A foreign page can get this far by DNS rebinding, or in an old browser. */
+  /**
+   * Needed despite the cross-site check in `#refusalOfSource`: a foreign page can pass that by DNS
+   * rebinding, or in an old browser.
+   */
   #refusalOfCsrf(rule: RouteRule, arrival: Arrival, actor: Actor): Refusal | undefined {
     if (!rule.isChange) return undefined;
     if (

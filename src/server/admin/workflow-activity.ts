@@ -1,4 +1,5 @@
-// What a durable workflow is doing. Its status is `prepared` from its start to its end. Pure.
+// What a typed ("durable") workflow is doing: running, sleeping or waiting. Its status does not
+// tell, because that is `prepared` in all three cases. Pure.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import {
@@ -43,7 +44,7 @@ function suspendedActivity(transaction: Transaction, nowMs: number): Activity {
     (endMs !== undefined && endMs <= nowMs) || (op === 'wait' && arrived.has(name));
   if (timers.some(isOver)) return RUNNING;
   if (hasChild) return { activity: 'waiting', waitingOn: 'child' };
-  // The timer that ends first, as in the explanation.
+  // Report the timer that ends first, as `assent txn explain` does.
   const [first] = timers;
   if (first === undefined) return RUNNING;
   return first.op === 'sleep'

@@ -68,8 +68,8 @@ export type ValueOf<S> = S extends { kind: 'integer' | 'fraction' }
 export type SettingValue = number | boolean | string | readonly PeerAddress[];
 
 /**
- * Marks a setting that can be changed cluster-wide at runtime. Its users must follow
- * `LiveSettings`.
+ * Marks a setting that can be changed cluster-wide at runtime. Code that uses it must read the
+ * current value from `LiveSettings`.
  */
 export function live<S extends Setting>(setting: S): S {
   return { ...setting, isLive: true };

@@ -1,8 +1,8 @@
-// HTTP that a node sends on its own behalf (OIDC, OTLP, S3, registries, webhooks), under the egress
-// policy, which guards against SSRF.
+// HTTP that a node sends on its own behalf (OIDC, OTLP, S3, service registries, webhooks), under
+// the egress policy, which guards against SSRF.
 //
-// Most of these requests are rare, and have a connection of their own. Spans and webhooks reuse
-// connections, so the policy is checked again before each of their requests.
+// Most of these requests are rare, and have a connection of their own. Trace exports and webhooks
+// reuse connections, so the policy is checked again before each of their requests.
 
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
@@ -167,7 +167,8 @@ export function guardedConnections(
       sockets.delete(socket);
       if (sockets.size === 0) open.delete(address);
     });
-    // Otherwise a few responses with endless headers would stall a leader until it is deposed.
+    // Limit the CPU time spent on reading this socket. Otherwise a few responses with endless
+    // headers would stall a leader until it is deposed.
     egress.reading.pace(socket, url.origin);
   };
   const lookup = egress.guard(egress.lookup, url.origin);

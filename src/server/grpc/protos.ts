@@ -1,5 +1,5 @@
-// The proto files as the gRPC library wants them. Field names stay as they are written; 64-bit
-// numbers become numbers, and what is too large for one is refused by its range later.
+// Loads proto files as service definitions for grpc-js. Field names keep their case. 64-bit
+// integers become JavaScript numbers, and later range checks reject those that are too large.
 
 import assert from 'node:assert';
 import { createRequire } from 'node:module';
@@ -16,13 +16,13 @@ export interface LoadedService {
   readonly all: PackageDefinition;
 }
 
-// The same distance from src/server/grpc and from dist/server/grpc.
+// This relative path works from both src/server/grpc and dist/server/grpc.
 const FOLDER = new URL('../../../proto/', import.meta.url);
 const OPTIONS = { keepCase: true, longs: Number, enums: String, defaults: true, oneofs: true };
 
 /**
- * The loader always builds descriptors, which take a tenth of a node's start. Only reflection needs
- * them.
+ * Imports proto-loader lazily. It always builds descriptors, which take a tenth of a node's startup
+ * time, and only reflection needs them.
  */
 function loader(): typeof Loader {
   return createRequire(import.meta.url)('@grpc/proto-loader') as typeof Loader;
@@ -89,7 +89,7 @@ interface MessageDescriptor {
 export const EMPTY_FILE = 'google/protobuf/empty.proto';
 const EMPTY_PACKAGE = 'google.protobuf';
 
-/** `name`: what the file of the definition's own package is called. */
+/** `name` is the file name to report for the definition's own package. */
 export function protoFiles(all: PackageDefinition, name: string): readonly ProtoFile[] {
   const codec = fileDescriptorCodec();
   const files = new Map<string, FileDescriptor>();
@@ -117,7 +117,7 @@ function descriptorsOf(definition: AnyDefinition): readonly Buffer[] {
   return isType(definition) ? definition.fileDescriptorProtos : [];
 }
 
-/** A service is a table of its methods, whatever their names. */
+/** Checks that `format` is a string, because a service can have a method of that name. */
 function isType(
   definition: AnyDefinition,
 ): definition is Exclude<AnyDefinition, ServiceDefinition> {

@@ -8,7 +8,7 @@ import { type DiscardLimits, Parameters } from './request-body.ts';
 import { type ApiResponse, errorResponse, replyResponse } from './response.ts';
 import type { ApiRequest, Route } from './route.ts';
 
-/** A complete request, with the load at the time of its arrival. */
+/** A fully received request, with its admission state (see `ApiRequest`). */
 export interface HttpRequest
   extends PermittedRequest,
     Pick<ApiRequest, 'ticket' | 'hold' | 'isCrowded'> {
@@ -17,7 +17,7 @@ export interface HttpRequest
   readonly body: Buffer | undefined;
 }
 
-/** To skip a body of this length costs less than a new connection. */
+/** A refused request's body is skipped up to this length, which costs less than reconnecting. */
 const SKIPPED_BYTES_MAX = 64 * 1_024;
 
 export function httpProtocol(
@@ -27,7 +27,8 @@ export function httpProtocol(
 ): Protocol<Exchange, HttpRequest, ApiResponse> {
   return {
     arrivalOf: (exchange) => exchange.request,
-    // The body of a client that has left would never end, and would keep its slot forever.
+    // The body of a client that has disconnected would never end, so the request would keep its
+    // concurrency slot forever.
     isAbandoned: ({ request }) => request.socket.destroyed || request.destroyed,
     refuse(exchange, refusal) {
       const { headers } = exchange.request;

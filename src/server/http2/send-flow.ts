@@ -1,6 +1,8 @@
-// Decides which stream of a connection sends its next DATA frame (RFC 9113 §5.2). They take turns,
-// so a long message does not hold up short ones.
-// Invariant: data stays with its stream, where it is accounted for, while the socket has a backlog.
+// Decides which stream of a connection sends its next DATA frame (RFC 9113 §5.2). Streams take
+// turns, so a long message does not hold up short ones.
+//
+// Invariant: while the socket has a backlog, unsent data stays in its stream's buffer, where it is
+// accounted for.
 
 import type { FrameWriter } from './frame-writer.ts';
 import { DEFAULT_WINDOW_BYTES, FRAME_BYTES_MAX } from './frames.ts';

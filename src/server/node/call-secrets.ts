@@ -1,4 +1,5 @@
-// Opens the files of what a node adds to its calls: the credentials of targets, and signing keys.
+// Opens the files with the secrets for a node's calls to services: each service's credentials, and
+// the keys that sign calls.
 
 import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system.ts';

@@ -1,4 +1,4 @@
-// What health, metrics and operators may read of the replica, from memory and at once.
+// The replica's status for health checks, metrics and operators, read synchronously from memory.
 
 import type { Clock } from '../../base/ports.ts';
 import type { AlertStats } from '../../engine/alerts/index.ts';

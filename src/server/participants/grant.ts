@@ -1,4 +1,5 @@
-// What the transports add to a call beyond its transaction's own: credentials and a signature.
+// What the transports add to a call to a service, besides the transaction's own headers:
+// credentials and a signature.
 
 import type { SignedCall } from '../../client/signature/token.ts';
 import type { BranchCall } from '../../engine/targets/index.ts';

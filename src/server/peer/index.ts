@@ -1,3 +1,5 @@
+// The network between the nodes of a cluster.
+
 export { type DialDeps, plainTcp, type SocketFactory } from './dialer.ts';
 export type { JoiningNode, SelfIdentity } from './handshake.ts';
 export { JoinListener, type Probe, probe } from './join-listener.ts';

@@ -1,11 +1,11 @@
-// The messages between the main thread and a socket thread. Each connection has a number: positive
-// if it is dialled, negative if it is accepted.
+// The messages between the main thread and a socket thread (a worker thread that does network I/O
+// and TLS). Each connection has an id: positive if it is dialled, negative if it is accepted.
 
 import type { AddressInfo } from 'node:net';
 import type { HttpProxy } from '../../base/addresses.ts';
 import type { Codec } from './channel.ts';
 
-/** Probes find a peer that has vanished, and keep the connection in the tables of firewalls. */
+/** Keep-alive probes detect a vanished peer, and stop firewalls from dropping the connection. */
 export const TCP_KEEP_ALIVE_MS = 60_000;
 
 export interface Address {
@@ -76,13 +76,16 @@ export type ToThread =
   | ({ readonly kind: 'listen' } & ListenOptions)
   | { readonly kind: 'stopListening' };
 
-/** What held when the main thread wrote a request, and must still hold when it is sent. */
+/**
+ * The conditions under which the main thread wrote a request. The socket thread checks that they
+ * still hold when it sends it.
+ */
 export interface RequestStart {
   /** The time of the write, by `sharedNowMs`. */
   readonly atMs: number;
   /** The bytes that the main thread had received on this connection. */
   readonly receivedBytes: number;
-  /** The write gate's version of the egress policy. */
+  /** The version of the egress policy that allowed the request (write-gate.ts). */
   readonly policyVersion: number;
 }
 
@@ -99,7 +102,7 @@ export type ConnectionMessage =
       readonly kind: 'read';
       readonly id: number;
       readonly bytes: Uint8Array;
-      /** Requests started when this arrived. It cannot be the response to a later one. */
+      /** How many requests had been sent when this arrived. It cannot respond to a later one. */
       readonly requestsSent: number;
     }
   /** The kernel has accepted all that was written. */
@@ -134,24 +137,27 @@ export function errorOf({ message, code }: SerializedError): Error {
 export interface ThreadData {
   /** The thread stores its kernel id here, or -1. */
   readonly taskId: Int32Array;
-  /** The rings of the two directions. */
+  /** The shared-memory ring buffers, one for each direction (channel.ts). */
   readonly toThread: SharedArrayBuffer;
   readonly fromThread: SharedArrayBuffer;
-  /** The write gate's memory, if there is a gate. */
+  /** Shared memory that says whether requests may still be sent (write-gate.ts), if needed. */
   readonly gate: SharedArrayBuffer | undefined;
   /** The trusted CAs in PEM. Defaults to those of Node. */
   readonly authorities: string | undefined;
-  /** A request that would be sent later than this after it was written is not sent. */
+  /** A request that has waited longer than this since the main thread wrote it is not sent. */
   readonly sendDelayMsMax: number;
-  /** While there are handshakes: when the thread last ran, in nanoseconds. Otherwise 0. */
+  /**
+   * A heartbeat for stall detection: when the thread last ran, in nanoseconds, or 0 while it has no
+   * TLS handshake in progress.
+   */
   readonly pulse: BigInt64Array;
-  /** Whether this is the shared thread, which serves the targets whose handshakes are quick. */
+  /** Whether this is the thread shared by all target services whose TLS handshakes are quick. */
   readonly isShared: boolean;
 }
 
 /** Reading a connection pauses when this many bytes are not consumed yet. */
 export const UNCONSUMED_BYTES_MAX = 64 * 1024;
-/** A writer that is this far ahead waits for a confirmation. */
+/** A writer with this many unconfirmed bytes waits for `written`. */
 export const LONG_WRITE_BYTES = 16 * 1024;
 /** A longer pause of the event loop counts as a stall. */
 export const STALL_MS = 100;

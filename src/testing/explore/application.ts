@@ -1,7 +1,8 @@
-// Lets the application crash, without the test having to start it again.
+// Simulates crashes of the application under test, and restarts it automatically.
 //
 // A crash ends the function or handler in which it happens. It also replaces every worker and
-// workflow engine by a new one with the same options, as a restart does. The test holds proxies.
+// workflow engine by a new one with the same options, as a restart does. The test holds proxies,
+// which always forward to the current ones.
 
 import type { DtmClient, Worker, WorkflowEngine } from '../../client/index.ts';
 import { isPromise } from '../../client/realms.ts';
@@ -16,9 +17,9 @@ type Method = (...args: unknown[]) => unknown;
 const NO_GID = 'The caller repeats `worker.start`. It gives no gid, so that is another workflow.';
 
 export class Application {
-  /** What the client reports in place of throwing it, such as the error that stops a run. */
+  /** The last error that the client reported without throwing, such as one that stops a run. */
   lastHiddenError: unknown;
-  /** Receives what a report must mention. */
+  /** Receives notes for the report of the failing fault sequence. */
   report: ((text: string) => void) | undefined;
   readonly #cluster: MemoryCluster;
   readonly #newClient: MemoryCluster['newClient'];
@@ -41,7 +42,8 @@ export class Application {
 
   crash({ deps, activity }: Sender): void {
     const { work } = this.#cluster.time;
-    // The crash of a background run does not kill the function that started it.
+    // Kill the calling code only if it used a plain client. The crash of a worker's background run
+    // does not kill the function that started it.
     if (deps !== this.#deps && activity !== undefined) work.kill(activity);
     this.#deps.crash();
     this.#deps = new VirtualProcess(this.#cluster);
@@ -56,14 +58,15 @@ export class Application {
     const options = { onHiddenError, ...args };
     const client = this.#newClient(options);
     const inProgram = (): DtmClient => this.#newClient(options, this.#deps);
-    // Skip the check of the callback, which would add a second transaction to every run.
+    // Skip the worker's self-test of its callback URL, which would add a second transaction to
+    // every test run.
     client.worker = (own) =>
       this.#worker(client, () => inProgram().worker({ ...own, verifyCallback: false }));
     client.workflows = (own) => this.#engine(() => inProgram().workflows(own));
     return client;
   }
 
-  /** A worker's handles belong to the application's user, so they outlive a crash. */
+  /** Workflow handles use the `outside` client, which never crashes, so they outlive the worker. */
   #worker(outside: DtmClient, make: () => Worker): Worker {
     return this.#restartingProxy(make, (current) => ({
       handle: (workflow, gid) => {

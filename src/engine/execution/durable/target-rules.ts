@@ -1,5 +1,7 @@
-// An operator's pauses and limits also hold the steps that workers run. The cluster cannot delay
-// those calls, so it decides at each checkpoint which rows it shows as due.
+// Applies an operator's pauses, rate limits and concurrency limits for a target service to the
+// workflow steps that workers run. A worker makes those calls itself, so the cluster cannot delay
+// them. Instead, its response to each checkpoint request shows only the permitted steps (branch
+// rows) as due.
 
 import { targetOfRow } from '../../descriptions/index.ts';
 import { leaseHolder } from '../../patterns/index.ts';
@@ -10,7 +12,7 @@ import { TARGETS, type TargetRecord, targetAsOf } from '../target-records.ts';
 import { rowsOfWorker } from './keyed.ts';
 import { withPausesApplied } from './pauses.ts';
 
-/** `run` is the run that has sent the request. */
+/** `run` is the id of the worker's execution of the workflow that sent the request. */
 export function withTargetRulesApplied(
   context: OperationContext,
   transaction: Transaction,
@@ -20,7 +22,7 @@ export function withTargetRulesApplied(
   const hasLimits = clusterVersion >= LONG_WORKFLOWS_VERSION;
   const holder = leaseHolder(transaction);
   const rulesApply = holder !== undefined && (hasLimits || transaction.state.status === 'prepared');
-  // A step that an operator has resolved does not start again.
+  // A step whose outcome an operator has recorded by hand does not start again.
   const runnable = (rulesApply ? rowsOfWorker(transaction) : []).filter(
     (row) => transaction.state.branches[row]?.details?.resolution === undefined,
   );
@@ -34,7 +36,10 @@ export function withTargetRulesApplied(
   return withPausesApplied(limited, ruled, context);
 }
 
-/** The rows of a fan-out share a target, whose record is read once. */
+/**
+ * The rows whose target has a record of rules. Consecutive rows with the same target, as in a
+ * fan-out, read it only once.
+ */
 function rowsWithRules(
   { state, timeMs }: OperationContext,
   transaction: Transaction,

@@ -1,5 +1,8 @@
-// A durable workflow as its client reads it (docs/workflow-protocol.md). Times are relative to its last
-// change, so that the client needs no synchronised clock.
+// A typed ("durable") workflow as its client reads it (docs/workflow-protocol.md). Times are
+// relative to its last change, so that the client needs no synchronised clock.
+//
+// The workflow's steps, results and compensations are stored as branch rows. The journal is the
+// list of them that a worker replays, and `known` is the number of rows that it has received.
 
 import { describeTransaction, lastError } from '../../../engine/descriptions/index.ts';
 import {
@@ -43,7 +46,7 @@ function committedView(transaction: Transaction): readonly string[] | undefined 
   return steps.length === 0 ? undefined : steps.map(stepNameOf);
 }
 
-/** A later run has its input as the payload of its callback. */
+/** After a continue-as-new, the input is stored as the payload of the callback's row. */
 function inputOf({ definition, state }: Transaction): string {
   if (state.lineage?.generation === undefined) return textOf(callbackOf(definition).payload);
   const payload = definition.payloads[definition.branches[OWN_CALL_ROW]?.payload ?? -1];
@@ -54,7 +57,10 @@ function startMsOf({ state }: Transaction): number {
   return state.lineage?.startMs ?? state.createTimeMs;
 }
 
-/** Cleanups of an earlier run are left out, so that this run registers them again. */
+/**
+ * The names of the `flow.onRollback` cleanups. Those from before a continue-as-new are left out, so
+ * that the current run registers them again.
+ */
 function cleanupsOf(
   { definition, state }: Transaction,
   known: number,
@@ -107,7 +113,7 @@ export function historyView(transaction: Transaction): View {
   };
 }
 
-/** The payloads that report the failure of a child. */
+/** The indexes of the payloads that report the failure of a child workflow. */
 function failedReports({ definition, state }: Transaction): ReadonlySet<number | undefined> {
   return new Set(
     state.branches.flatMap(({ details }, row) =>
@@ -132,7 +138,7 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
     return reports.has(at) ? withFailureView(data) : data;
   };
   const rows = definition.branches.slice(known);
-  // A compensation is recorded with its step or later.
+  // A compensation's row never precedes its step's, so searching the new rows is enough.
   const compensated = new Set(
     rows.flatMap(({ op, branchId }) => (isCompensation(op) ? [branchId] : [])),
   );
@@ -144,7 +150,8 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
       name: stepNameOf(name),
       status: progress?.status,
       data: dataOf(known + offset, at),
-      // Omitted for a committed step, so that no client adds a compensation to it.
+      // Omitted for a committed step (one that a commit point has made final), so that no client
+      // adds a compensation to it.
       has_compensation:
         op === 'action' && !progress?.isCommitted ? compensated.has(name) : undefined,
       committed: progress?.isCommitted,
@@ -153,7 +160,10 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
   });
 }
 
-/** Undefined: the log does not allow a call yet. The request is the one that a rollback repeats. */
+/**
+ * The step's idempotency key, and its request, which is the one that a rollback repeats. Undefined
+ * until the Raft log records that the key may be used.
+ */
 function keyView(transaction: Transaction, row: number): View | undefined {
   const key = workerKeyOf(transaction, row);
   if (key === undefined) return undefined;
@@ -172,8 +182,8 @@ function keyView(transaction: Transaction, row: number): View | undefined {
 }
 
 /**
- * Only the holder of the lease gets the journal, from the row `known` on. `includesTime`: its own clock
- * is behind, because a test has skipped time.
+ * Only the worker's run that holds the lease gets the journal, from the row `known` on.
+ * `includesTime` is set when the worker's clock is behind, because a test has skipped time.
  */
 export function runView(
   transaction: Transaction,
@@ -197,7 +207,8 @@ export function runView(
       name,
       branch_id: branchId === name ? undefined : branchId,
       attempts: attemptCount,
-      // The step's key comes with the next checkpoint.
+      // A step whose idempotency key is not usable yet waits 1 ms: the key comes in the response to
+      // the next checkpoint request.
       retry_in_ms: key && mayStart && idempotency === undefined ? 1 : waitMs,
       idempotency,
       queued,

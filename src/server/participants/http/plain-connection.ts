@@ -21,7 +21,7 @@ import { type ThreadConnections, ThreadStream } from './thread-connections.ts';
 /** Aborts the current request. Valid from `onRequestStart` until the request ends. */
 export interface RequestController {
   abort(reason: Error): void;
-  /** A part of the response has arrived and waits for its turn to be read. */
+  /** Part of the response has arrived, and waits for its turn in fair scheduling (`turns`). */
   readonly hasUnread?: boolean;
 }
 
@@ -52,9 +52,9 @@ export interface ConnectionDeps {
   readonly clock: Clock;
   readonly turns: FairTurns;
   readonly lookup: LookupFunction;
-  /** Undefined: the socket is on this thread. */
+  /** The worker threads that run sockets. Undefined: the socket is on this thread. */
   readonly threads: ThreadConnections | undefined;
-  /** The key for fair scheduling in `turns`. */
+  /** The target service (scheme, host and port), which is the key for fair scheduling. */
   readonly target: string;
   readonly hostname: string;
   readonly port: number;
@@ -78,7 +78,7 @@ export interface ConnectionDeps {
 const READ_BYTES = 16 * 1024;
 /** Shared by all connections: each read is consumed before the next one. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(READ_BYTES);
-/** Smaller requests are copied together, which costs less than to write them in parts. */
+/** Smaller requests are copied into one buffer, which costs less than several writes. */
 const COPIED_BYTES_MAX = 16 * 1024;
 /**
  * Matches a response other than 408, which some servers send when they close an idle connection.
@@ -108,7 +108,7 @@ export class PlainHttpConnection implements RequestController {
   #isWritten = false;
   #hasResponse = false;
   #lastGid: string | undefined;
-  /** The service has closed its side after the bytes in `#held`. */
+  /** The service has closed its side after the bytes in `#unread`. */
   #hasEnded = false;
 
   /** Connects in order to write this request. */
@@ -145,7 +145,7 @@ export class PlainHttpConnection implements RequestController {
       } else this.#connected();
     });
     this.#cancelConnectTimeout = clock.after(connectTimeoutMs, () => {
-      // After a stall the connection may be up already, so let the socket report first.
+      // After an event loop stall the connection may be up already, so let the socket report first.
       clock.defer(() => this.#connectTimedOut());
     });
     return socket;
@@ -251,7 +251,7 @@ export class PlainHttpConnection implements RequestController {
       return;
     }
     const chunks = body instanceof Uint8Array ? [body] : body;
-    // Corked, because a thread sends or refuses one write as a whole.
+    // Corked into one write, because a socket thread sends or refuses each write as a whole.
     if (head.length + bodyBytes > COPIED_BYTES_MAX) {
       socket.cork();
       socket.write(head, 'latin1');
@@ -296,7 +296,10 @@ export class PlainHttpConnection implements RequestController {
     this.#fail(error);
   }
 
-  /** Queued fairly, because a thousand calls may end at once when a service dies. */
+  /**
+   * Reports the error in this connection's turn, because a thousand calls may fail at once when a
+   * service dies.
+   */
   #fail(error: Error): void {
     if (this.#pendingError !== undefined) return;
     if (!this.#isBusy || this.#deps.turns.mayContinue(this.#worker)) this.close(error);
