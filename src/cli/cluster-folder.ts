@@ -1,4 +1,5 @@
-// The files by which a cluster's folder (docs/deployment.md) tells the CLI how to connect.
+// Reads the CLI's connection settings from a cluster directory: the folder of endpoints,
+// certificates and tokens that `assent init` writes (docs/deployment.md).
 
 import { Failure, messageOf, usageFailure } from './failure.ts';
 import { GLOBAL_OPTIONS, type Globals } from './parameters.ts';

@@ -7,18 +7,27 @@ import { type Duration, durationMs } from './duration.ts';
 import type { FieldRule, FieldValue, JsonPointer } from './outcome-rule.ts';
 
 export interface KeyOptions {
-  /** How long the provider keeps a key. Past that, an unknown outcome is not repeated. Default: 1 day. */
+  /**
+   * How long the provider (the called API) remembers an idempotency key. After that, a call whose
+   * outcome is unknown is not retried. Default: 1 day.
+   */
   readonly lifetime?: Duration;
 }
 
 export interface CallKeyOptions extends KeyOptions {
   /** Default: `Idempotency-Key`. */
   readonly header?: string;
-  /** A rollback queries this URL by GET, instead of repeating an action of unknown outcome. */
+  /**
+   * A rollback sends a GET to this URL to learn an action's unknown outcome, instead of retrying
+   * the action.
+   */
   readonly lookup?: {
-    /** `{idempotency_key}` stands for the action's key. A 2xx is its result, and a 404 means not done. */
+    /**
+     * `{idempotency_key}` is replaced with the action's key. A 2xx response is the action's result,
+     * and a 404 means that it had no effect.
+     */
     readonly url: string;
-    /** A 404 counts only this long after the rollback began. Default: 5 min. */
+    /** A 404 is trusted only once this long has passed since the rollback began. Default: 5 min. */
     readonly settleTime?: Duration;
   };
 }
@@ -31,8 +40,9 @@ export interface ProviderRequestOptions {
 }
 
 /**
- * A response that proves that nothing was done. The repeat of a success can also get 400, 403 or
- * 422, so as plain numbers they refuse only a first attempt. `{ status }` applies to every attempt.
+ * A response that proves that the provider rejected the call and did nothing. The retry of a
+ * successful call can also get 400, 403 or 422, so as plain numbers these count as a rejection only
+ * on the first attempt. `{ status }` applies to every attempt.
  */
 export type ProviderRefusal =
   | number
@@ -40,7 +50,7 @@ export type ProviderRefusal =
   | { readonly status: number; readonly path: JsonPointer; readonly values: readonly FieldValue[] }
   | { readonly status: number; readonly path: JsonPointer; readonly except: readonly FieldValue[] };
 
-/** For a provider that also reports a refusal with a 2xx. */
+/** Reads the outcome from a response field, for a provider that can reject a call with a 2xx. */
 export interface ProviderOutcome {
   readonly field: FieldRule;
 }
@@ -53,7 +63,7 @@ export interface IdempotencyOnWire {
 
 const CALL_FIELDS = { lifetime: true, header: true, lookup: true } as const;
 
-/** The cluster checks the values. @throws UsageError */
+/** Checks only the shape, because the cluster validates the values. @throws UsageError */
 export function idempotencyOnWire(
   options: 'key' | CallKeyOptions,
   kind: 'call' | 'code',

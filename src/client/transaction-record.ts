@@ -13,13 +13,16 @@ export interface TransactionRecord {
   readonly status: TransactionStatus;
   /** Empty if none was given, or if there was no rollback. */
   readonly rollbackReason: string;
-  /** What must happen next. This and the optional fields below are Assent only. */
+  /** What must happen next. dtm returns neither this nor the optional fields below. */
   readonly waitingFor?: string;
   /** The error of the branch that blocks the transaction, or that caused its rollback. */
   readonly lastError?: string;
   readonly name?: string;
   readonly labels?: Readonly<Record<string, string>>;
-  /** After a forced stop: the branches that may have taken effect and were not compensated. */
+  /**
+   * After an operator's forced stop: the branches that may have taken effect and were not
+   * compensated.
+   */
   readonly notUndone: readonly string[];
   /** In the order of their creation. */
   readonly branches: readonly BranchRecord[];
@@ -32,7 +35,7 @@ export interface BranchRecord {
   /** Undefined if it is empty, or too large for the response. */
   readonly payload?: Uint8Array;
   readonly status: 'prepared' | 'succeed' | 'failed';
-  /** A commit point has made this step of a typed workflow final. */
+  /** `flow.commit()` has made this step of a typed workflow final, so it is never compensated. */
   readonly committed?: true;
   /** How often the branch was called. */
   readonly attemptCount?: number;
@@ -103,7 +106,7 @@ function textField<Key extends string>(key: Key, value: unknown): { readonly [K 
   return typeof value === 'string' ? ({ [key]: value } as { readonly [K in Key]: string }) : {};
 }
 
-/** Non-empty also if a truncated response omitted the list. */
+/** Returns a placeholder if a truncated response omitted the list, so that it is not empty. */
 function notUndoneOf({ not_undone: branchIds, omitted }: JsonObject): readonly string[] {
   if (Array.isArray(branchIds)) return branchIds.map(textOf);
   const isOmitted = Array.isArray(omitted) && omitted.includes('not_undone');

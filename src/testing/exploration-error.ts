@@ -2,11 +2,15 @@ import { recognize } from '../client/errors.ts';
 import { isError } from '../client/realms.ts';
 import type { Failure, Finding } from './types.ts';
 
-/** The shortest sequence of failures that an application does not survive. */
+/**
+ * Thrown when fault injection breaks an application. It holds the shortest sequence of injected
+ * failures that does so.
+ */
 export class ExplorationError extends Error implements Finding {
   override readonly name: string = 'ExplorationError';
   readonly problem: Finding['problem'];
   readonly failures: readonly Failure[];
+  /** The timeline of the failing run, one line for each event. */
   readonly story: readonly string[];
   readonly seed: string;
 
@@ -19,6 +23,7 @@ export class ExplorationError extends Error implements Finding {
   }
 }
 
+// Makes `instanceof` also accept an error from another copy of this class.
 recognize(
   ExplorationError,
   (value) => isError(value) && value.name === 'ExplorationError' && 'story' in value,

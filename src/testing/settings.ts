@@ -1,4 +1,4 @@
-// The settings of a test cluster: a node's defaults, but for what only a real disk needs.
+// The settings of a test cluster: a node's defaults, except for those that only a real disk needs.
 
 import type { LookupFunction } from 'node:net';
 import type { Clock, Logger } from '../base/ports.ts';
@@ -39,7 +39,7 @@ export interface Settings {
   readonly egress: Egress;
 }
 
-/** An exploration starts thousands of clusters with the same settings. */
+/** Caches the last result: a fault-injection test starts thousands of clusters with it. */
 let last: { readonly key: string; readonly settings: Settings } | undefined;
 
 /** @throws ConfigError */
@@ -56,7 +56,7 @@ function load(overrides: NonNullable<ClusterOptions['settings']>): Settings {
   const replica = {
     ...usual,
     log: { ...usual.log, segmentBytes: SEGMENT_BYTES },
-    // So the scheduler knows every due time, and time can leap to the next one.
+    // The scheduler loads every due time into memory, so simulated time can skip to the next one.
     scheduler: { ...usual.scheduler, dueHorizonMs: 100 * YEAR_MS },
   };
   const egress = new Egress({

@@ -1,5 +1,7 @@
-// dtm's bolt file. It is never written: it is fenced by the name FILE.moving, and sealed by the name
-// FILE.moved, so a restarted dtm finds none of its transactions. Its mark is the file FILE.assent.
+// Reads dtm's BoltDB file for a migration. The file is never written, only renamed: to FILE.moving
+// before the import (`fence`), and to FILE.moved once the import is verified (`seal`). So a
+// restarted dtm finds none of its transactions. The marker that says which migration owns the store
+// is the separate file FILE.assent.
 
 import { spawnSync } from 'node:child_process';
 import {
@@ -101,7 +103,10 @@ export class BoltStore implements DtmStore {
     }
   }
 
-  /** Returns the fenced status that the other stores would hold at this stage. */
+  /**
+   * Maps an unfinished status to its `moving-…` or `moved-…` form, according to the file's current
+   * name. SQL and Redis stores write these forms into dtm's records (store.ts).
+   */
   #staged(status: string): string {
     return FENCES.find(({ open }) => open === status)?.[this.#stage] ?? status;
   }
@@ -125,7 +130,7 @@ export class BoltStore implements DtmStore {
         seen.add(gid);
         return head;
       });
-      // The router serves requests between the pages.
+      // Yields to the event loop between pages, so that the migration's proxy can serve requests.
       await new Promise(setImmediate);
       yield heads;
     }
@@ -213,8 +218,8 @@ function firstPage(pairs: Iterable<Pair>): readonly Pair[] {
 }
 
 /**
- * Reads a gid's rows by index. A prefix scan would stop early at the rows of another gid: those of
- * order10 sort among those of order1.
+ * Reads a gid's branch rows one by one, under the keys gid + 000, 001 and so on. A prefix scan
+ * would stop early at the rows of another gid: those of order10 sort among those of order1.
  */
 function rowsOf(view: BoltView, gid: string): readonly string[] {
   const rows: string[] = [];

@@ -1,4 +1,5 @@
-// Passes a buffered request on to one of several addresses, over HTTP/1.1 or HTTP/2.
+// The upstream side of the migration's proxy: forwards a buffered request to one of several
+// addresses, over HTTP/1.1 or HTTP/2.
 
 import * as http from 'node:http';
 import * as http2 from 'node:http2';
@@ -23,10 +24,10 @@ export interface Response extends Message {
 export const BODY_BYTES_MAX = 64 * 1_024 * 1_024;
 const IDLE_TIMEOUT_MS = 60_000;
 const CONNECT_MS_MAX = 2_000;
-/** Retries last longer than an election. */
+/** The total time for retries. It is longer than a leader election. */
 const RETRY_MS_MAX = 10_000;
 const RETRY_PAUSE_MS = 50;
-/** The keep-alive timeout is shorter than a node's. */
+/** How long an idle connection is kept. It is shorter than an Assent node's keep-alive timeout. */
 const IDLE_MS = 4_000;
 const GRPC_UNKNOWN_OUTCOME = '4';
 const GRPC_UNAVAILABLE = '14';
@@ -91,7 +92,7 @@ export class Upstream {
     return protocol === 'http' ? this.#http(origin, request) : this.#http2(origin, request);
   }
 
-  /** Fails over. @throws if the outcome is still unknown when the time is up */
+  /** Retries, failing over to the next address. @throws if the outcome remains unknown */
   async retrying(
     request: Request,
     protocol: 'http' | 'grpc',
@@ -149,7 +150,7 @@ export class Upstream {
     const open = this.#sessions.get(origin);
     if (open !== undefined && !open.closed && !open.destroyed) return open;
     const session = http2.connect(origin, this.#ca === undefined ? {} : { ca: this.#ca });
-    // The session's streams get the error.
+    // Ignored here, because the session's streams get the same error.
     session.on('error', () => undefined);
     const timer = setTimeout(
       () => session.destroy(new Error(`${origin} did not respond in time`)),

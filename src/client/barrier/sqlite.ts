@@ -1,6 +1,6 @@
-// The barrier on SQLite, with better-sqlite3 or a compatible driver such as libsql. There is one
-// synchronous connection, so the handler must be synchronous too, or other statements would join
-// its transaction.
+// The branch barrier (a deduplication table) on SQLite, with better-sqlite3 or a compatible driver
+// such as libsql. There is one synchronous connection, so the handler must be synchronous too, or
+// other statements would join its transaction.
 
 import type { Branch } from '../branch.ts';
 import { UsageError } from '../errors.ts';
@@ -69,8 +69,8 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
 
   /**
    * As `call`, but stores the result as JSON in the same transaction, and returns it to every
-   * repeat. An action that comes after its compensation throws a FailureError. An empty compensation
-   * returns undefined.
+   * retry. An action that arrives after its compensation throws a FailureError. A compensation
+   * whose action never ran returns undefined.
    */
   remember<T>(branch: Branch, business: (database: Database) => T): T {
     return this.#transact(branch, (why, { own }) => {
@@ -110,6 +110,10 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     this.#database.exec('BEGIN IMMEDIATE');
   }
 
+  /**
+   * Durably records that the handler rejected the call with a FailureError, so that its retries and
+   * compensation are skipped. Returns false if the call already has another outcome.
+   */
   #storeRefusal(own: BarrierRow): boolean {
     const [refused, ...undoing] = refusalRows(own);
     this.#begin();
@@ -123,6 +127,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     }
   }
 
+  /** `own` is this call's barrier row. For a compensation, `origin` is the row of its action. */
   #inTransaction<T>(branch: Branch, { origin, own }: BarrierRows, work: Work<T>): T {
     this.#begin();
     try {
@@ -141,7 +146,10 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     }
   }
 
-  /** If the handler has ended the transaction and begun another, the savepoint is gone. */
+  /**
+   * Whether the barrier's transaction is still open. It tests the savepoint, which is gone even if
+   * the handler has ended that transaction and begun another.
+   */
   #isStillOpen(): boolean {
     try {
       this.#database.exec(`RELEASE ${SAVEPOINT}`);
@@ -165,7 +173,8 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   }
 
   /**
-   * Serves a message's check-back. Throws a FailureError if the local transaction did not commit.
+   * Serves a check-back: the coordinator asks a two-phase message's sender whether its local
+   * transaction committed. Throws a FailureError if it did not.
    */
   queryPrepared(branch: Branch): void {
     const row = checkBackRow(branch);
@@ -184,7 +193,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   }
 }
 
-/** Some errors have ended the transaction already. */
+/** Rolls back only if a transaction is open, because some SQLite errors end it themselves. */
 function rollBack(database: SqliteDatabase): void {
   if (database.inTransaction) database.exec('ROLLBACK');
 }

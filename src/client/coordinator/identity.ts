@@ -14,11 +14,11 @@ export interface TlsOptions {
   readonly key?: string | Uint8Array;
 }
 
-/** A function is called for each request, so the token can be rotated. */
+/** A bearer token, or a function that is called for each request, so the token can be rotated. */
 export type Token = string | (() => string);
 
 type Headers = Readonly<Record<string, string>>;
-/** A function is called for each request, so it can propagate the current trace context. */
+/** Headers, or a function that is called for each request, such as to add the trace context. */
 export type HeaderSource = Headers | (() => Headers);
 
 /** @throws UsageError */

@@ -1,16 +1,24 @@
-// The commit points of one execution. A commit is no step and has no row: the journal only says
-// which steps are final. So a deploy can add, move or remove one, but see CM3. Pure.
+// The commit points of one execution of a workflow function. `flow.commit()` makes the steps that
+// have succeeded final, so that a rollback does not compensate them. A commit is not a step: the
+// journal (the workflow's recorded steps) only flags which steps are final. So a deploy can add,
+// move or remove a commit, but see CM3. Pure.
+//
+// A branch here is a parallel path through the function, as in `Promise.all`. A step is *taken*
+// when the function requests it, and *delivered* when the function receives its result.
 //
 // Invariants
-//   CM1. A commit is passed only while no call or code is pending, and no refusal is unhandled. So
-//        it never cuts into a parallel branch's run of calls.
-//   CM2. It is recorded before the steps and the failure that follow it.
-//   CM3. One that a deploy has added must not wait where the workflow went on without it. The
-//        results would reach the function in another order, and a race could end differently.
-//   CM4. Without `allBranches` it covers only the steps that have led to it. Another branch may be
-//        half done, because it sleeps or has failed, and nothing tells that from a join.
-//   CM5. Without `allBranches`, continue-as-new abandons no branch that is half done, and no wait for
-//        a repeatable signal, which may have lost a race and then swallows a signal now and then.
+//   CM1. A commit completes only while no call or code step is pending, and no step's rejection is
+//        unhandled. So it never lands in the middle of a parallel branch's sequence of calls.
+//   CM2. A commit is recorded before the steps and the failure that follow it.
+//   CM3. A commit that a deploy has added must not wait where the recorded execution went on
+//        without it. The results would reach the function in another order, and a race could end
+//        differently.
+//   CM4. Without `allBranches`, a commit covers only the steps that have led to it. Another branch
+//        may be half done, because it sleeps or has failed, and that cannot be distinguished from a
+//        branch that has completed and been awaited.
+//   CM5. Without `allBranches`, continue-as-new abandons no branch that is half done. Nor does it
+//        abandon a wait for a repeatable signal: such a wait may have lost a `Promise.race`, and
+//        then consumes signals that nobody sees.
 
 import { checkFields, checkObject, invalidOption } from '../arguments.ts';
 import { UsageError } from '../errors.ts';
@@ -38,7 +46,7 @@ export function allBranchesOf(options: CommitOptions, what: string): boolean {
   return allBranches;
 }
 
-/** The error for a branch that continue-as-new would abandon (CM5). */
+/** The error for a parallel branch that continue-as-new would abandon (CM5). */
 export function abandonedBranchError(name: string): UsageError {
   return new UsageError(
     `flow.continueAsNew() would cut off another branch before ${name}, and make its earlier steps final. ${JOIN_FIRST}`,
@@ -47,7 +55,10 @@ export function abandonedBranchError(name: string): UsageError {
 
 export class CommitPoints {
   readonly #waiting: Commit[] = [];
-  /** Maps each step to the step whose result made the function take it (execution.ts EX1). */
+  /**
+   * Maps each step to its cause: the last step whose result the workflow function had received when
+   * it requested this one. Results are delivered one at a time (execution.ts EX1).
+   */
   readonly #causes = new Map<string, string | undefined>();
   #lastDelivered: string | undefined;
   /** The steps whose success the function has seen since the last commit. */
@@ -79,7 +90,7 @@ export class CommitPoints {
     return commit.promise;
   }
 
-  /** The error for a commit beside a parallel branch, if there is one (CM4). */
+  /** The error for a commit that would also cover a parallel branch's step, if any (CM4). */
   parallelStep(): UsageError | undefined {
     for (const { allBranches, cause } of this.#waiting) {
       const others = new Set(allBranches ? [] : this.#succeeded);
@@ -95,7 +106,7 @@ export class CommitPoints {
     return undefined;
   }
 
-  /** Why the run must not end here, if it would abandon a branch (CM5). */
+  /** The error for a continue-as-new that would abandon a parallel branch, if any (CM5). */
   abandonedBranch(taken: Iterable<TakenStep>): UsageError | undefined {
     const waits = [...taken].filter(({ step, isDelivered }) => !isDelivered && !hasEffect(step));
     if (waits.length === 0) return undefined;
@@ -118,14 +129,14 @@ export class CommitPoints {
     return undefined;
   }
 
-  /** This step and those that have led to it. */
+  /** The step `last` and its chain of causes. */
   #stepsUpTo(last: string | undefined): readonly string[] {
     const names: string[] = [];
     for (let name = last; name !== undefined; name = this.#causes.get(name)) names.push(name);
     return names;
   }
 
-  /** Without `await`, a commit would also cover the steps after it. */
+  /** The error for a commit that is not awaited, if any. It would also cover later steps. */
   missingAwait(): UsageError | undefined {
     return this.#waiting.some(({ promise }) => !promise.isAwaited)
       ? new UsageError('flow.commit() must be awaited at once')
@@ -162,7 +173,8 @@ interface Replay {
 }
 
 /**
- * Why a commit that a deploy has added must not wait for the step `running`, or undefined (CM3).
+ * Detects a newly deployed commit that would wait for the step `running`, although the recorded
+ * execution went on without waiting (CM3). Returns the error message, or undefined.
  */
 export function delayByCommit(
   workflow: Workflow,
@@ -180,8 +192,8 @@ export function delayByCommit(
   const rows = [...recorded.values()];
   const at = rows.findIndex(isAhead);
   if (at < 0) return undefined;
-  // The function may be waiting for an inserted step. Strict mode runs only those in
-  // `changedSteps`.
+  // No error if the function may be waiting for a step that the deploy has inserted. Strict mode
+  // runs inserted steps only if they are listed in `changedSteps`.
   const isOld = (name: string, row: number): boolean =>
     row < at || (workflow.strict === true && !isListedAsChanged(workflow, name));
   const old = new Set(rows.flatMap(({ name }, row) => (isOld(name, row) ? [name] : [])));

@@ -1,11 +1,13 @@
-// The `service` option of `flow.step`. Pure.
+// Validates the `service` option of `flow.step`: the URL of the service that the step's code calls.
+// Pure.
 
 import { UsageError } from '../errors.ts';
 
 const ORIGIN_AND_PATH = /^https?:\/\/[^/?#@\s]+(?:\/[^?#\s]*)?$/;
 
 /**
- * The URL is stored and shown, so it must not hold a secret. The error does not quote it either.
+ * Rejects credentials, a query and a fragment: the URL is stored and displayed, so it must not hold
+ * a secret. For the same reason, the error does not quote it.
  */
 export function checkService(service: unknown): string | undefined {
   if (service === undefined) return undefined;

@@ -1,4 +1,7 @@
-// Describes what a transaction waits for and its last error, as dtm's routes show them (P4).
+// Describes what a transaction waits for and its last error, for the dtm-compatible API. A stuck
+// transaction must say why (architecture.md P4).
+//
+// A row is a branch row: one op of one branch, as in dtm's branch table.
 
 import {
   createPatterns,
@@ -23,12 +26,12 @@ interface TransactionDescription {
   readonly status: TransactionStatus;
   readonly waitingFor: string;
   readonly untilMs: number | undefined;
-  /** After a forced stop: branches that did something, or may have, and were not undone. */
+  /** After an operator's forced stop: branches that may have taken effect and were not undone. */
   readonly notUndone: readonly string[];
 }
 
 const PATTERNS = createPatterns();
-/** What is known from the state alone: no call in flight, no result held. */
+/** Plans from the replicated state alone: no call is in flight, and no result is uncommitted. */
 const COMMITTED_ONLY = {
   drivenSinceAccepted: true,
   started: new Set<number>(),
@@ -51,7 +54,10 @@ export function describeTransaction(
   };
 }
 
-/** Skips the pattern of a parked transaction, which might throw again. */
+/**
+ * What the transaction's pattern (saga, TCC and so on) would do next. Undefined if it is parked
+ * (suspended after an internal error), because the pattern might throw again.
+ */
 export function plannedActions(transaction: Transaction, nowMs: number): NextActions | undefined {
   const { type, parked } = transaction.state;
   return parked === undefined
@@ -79,7 +85,8 @@ export function notUndone({ definition, state }: Transaction): readonly string[]
       op === phases.backward && state.branches[row]?.status !== 'succeed' ? [branchId] : [],
     );
   }
-  // The step of a durable workflow is recorded just before it runs.
+  // A typed (durable) workflow records a step just before it runs, so any recorded one may have
+  // run.
   const ran = (progress: BranchProgress | undefined): boolean =>
     progress !== undefined &&
     (isDurable({ definition }) || progress.status !== 'prepared' || progress.attemptCount > 0);
@@ -104,7 +111,7 @@ export function notUndone({ definition, state }: Transaction): readonly string[]
 // The last error, for operators. Call errors are stored as sentences (participants/call-error.ts);
 // a participant's response is stored raw and described here.
 
-/** Undefined: the row was not called, or its last call succeeded. */
+/** Describes the error of the row's last call. Undefined: it was not called, or that succeeded. */
 export function rowError(branch: BranchDefinition, progress: BranchProgress): string | undefined {
   const last = lastAttempt(progress);
   switch (last?.outcome) {
@@ -112,7 +119,7 @@ export function rowError(branch: BranchDefinition, progress: BranchProgress): st
     case 'success':
       return undefined;
     case 'unknown':
-      // A transaction with many rows keeps only a few of these texts.
+      // The detail may be empty, because a transaction with many rows keeps it for only a few.
       return last.detail === '' ? 'the call gave no result' : last.detail;
     case 'ongoing':
       return withResponseText('it answered that it has not finished yet', last.detail);
@@ -129,13 +136,13 @@ export function rowError(branch: BranchDefinition, progress: BranchProgress): st
 export interface LastError {
   /** Names the branch, and describes its response. */
   readonly text: string;
-  /** The latest time of its next call; with `retry_limit` it may come earlier. */
+  /** The branch's next call is made by this time. With `retry_limit` it may come earlier. */
   readonly retryAtMs: number | undefined;
 }
 
 /**
- * The latest error of the blocking rows, or else of all open rows. Undefined if nothing went wrong,
- * or the rollback reason says it all.
+ * The latest error among the rows that block the transaction, or else among all unfinished rows.
+ * Undefined if nothing went wrong, or the rollback reason already explains it.
  */
 export function lastError({ definition, state }: Transaction): LastError | undefined {
   if (state.status === 'succeed') return undefined;
@@ -169,8 +176,7 @@ function withResponseText(text: string, response: string): string {
   return response === '' ? text : `${text}: ${response}`;
 }
 
-// Whether a row blocks its transaction: its calls have failed, and it must still succeed.
-
+/** Whether a row blocks its transaction: its calls have failed, and it must still succeed. */
 export function blocksTransaction(
   status: TransactionStatus,
   branch: BranchDefinition | undefined,
@@ -178,8 +184,9 @@ export function blocksTransaction(
 ): boolean {
   if (progress.status !== 'prepared' || progress.attemptCount === 0) return false;
   if (branch?.op === 'resume') return !isFinal(status) && lastAttempt(progress) !== undefined;
-  // A rollback needs only compensations and the outcomes of keyed actions. A check-back matters
-  // only until the submit.
+  // A rollback needs only compensations (`wanted`) and the outcomes of actions with an idempotency
+  // key. A check-back (asking a message's sender whether it committed) matters only until the
+  // submit.
   const isResolving = progress.key?.closedMs !== undefined && progress.key.sinceMs !== undefined;
   if (status === 'aborting' && !progress.wanted && !isResolving) return false;
   if (status !== 'prepared' && isOwnCall(branch)) return false;

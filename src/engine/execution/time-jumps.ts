@@ -1,10 +1,13 @@
-// Tracks jumps of cluster time, so that retention counts only elapsed time.
+// Tracks jumps of cluster time (the timestamp in log entries), so that the retention of finished
+// transactions counts only time that has really elapsed.
 //
-// A gid is new again after its retention, so a transaction that is deleted too early can run twice.
-// A jump therefore postpones the deletion of everything that ended before it. One exception: after
-// an outage of all nodes, only their clocks show how long it took. That time counts for what ended
-// before the outage, once the clocks have confirmed it for a probation period. While the clocks do
-// not confirm cluster time, an outage may be over already. So none counts for what ends then.
+// A gid can be reused after its retention, so a transaction that is deleted too early can run
+// twice. A jump therefore postpones the deletion of everything that ended before it.
+//
+// The exception is the jump after an outage of all nodes, whose length only their wall clocks show.
+// It counts towards the retention of transactions that ended before the outage, once the wall
+// clocks have agreed with cluster time for a probation period. It never counts for a transaction
+// that ended while they disagreed, because the outage may already have been over by then.
 //
 // Invariant: a jump is recorded by the first entry that has the new time, before its commands
 // (raft/core/cluster-time.ts).
@@ -12,7 +15,7 @@
 import type { ClockCheck, TimeJump } from '../commands/index.ts';
 import { Catalog, type MutableState, type ReadableState } from '../state/index.ts';
 
-/** Cluster time, and how far that is ahead of the clocks. */
+/** Cluster time, and how far it is ahead of the nodes' wall clocks. */
 export interface Now {
   readonly timeMs: number;
   readonly aheadMs?: number;
@@ -23,7 +26,10 @@ const UNCONFIRMED = new Catalog<{ readonly sinceMs: number }>('clock-unconfirmed
 const AHEAD = new Catalog<{ readonly untilMs: number }>('clock-ahead', 1);
 const AHEAD_PRECISION_MS = 1_000;
 const JUMPS_MAX = 64;
-/** Spares most entries a write while cluster time is ahead. */
+/**
+ * A probation is extended by at least this much, or not at all. Otherwise every log entry would
+ * write to the state while cluster time is ahead of the wall clocks.
+ */
 const RESTART_GAP_MS_MIN = 500;
 
 export function timeJumpsOf(state: ReadableState): readonly TimeJump[] {
@@ -40,7 +46,7 @@ export function recordTimeJump(state: MutableState, jump: TimeJump): void {
   const jumps = [...timeJumpsOf(state), outage === undefined ? jump : { ...jump, outage }];
   const [first, second, ...later] = jumps;
   const isFull = jumps.length > JUMPS_MAX && first !== undefined && second !== undefined;
-  // Merged, the two oldest keep transactions for longer, never for less.
+  // When the list is full, the two oldest jumps are merged. That can only delay deletions.
   const kept = isFull ? [{ toMs: second.toMs, byMs: first.byMs + second.byMs }, ...later] : jumps;
   CLOCK.put(state, 'jumps', kept);
 }
@@ -54,20 +60,20 @@ export function recordClockCheck(state: MutableState, timeMs: number, check: Clo
 }
 
 /**
- * The time until which a leader has seen cluster time ahead of the clocks (patterns/key-age.ts). 0:
- * never.
+ * The time until which a leader has seen cluster time ahead of the wall clocks, or 0 if never. It
+ * helps to bound the age of idempotency keys (patterns/key-age.ts).
  */
 export function aheadUntilMsOf(state: ReadableState): number {
   return AHEAD.get(state, 'time')?.untilMs ?? 0;
 }
 
-/** The time is rounded up, which spares most entries a write. */
+/** Records that cluster time is ahead. Rounds the time up, so most log entries need no write. */
 export function recordAhead(state: MutableState, timeMs: number): void {
   if (timeMs <= aheadUntilMsOf(state)) return;
   AHEAD.put(state, 'time', { untilMs: timeMs + AHEAD_PRECISION_MS });
 }
 
-/** Clocks that go back and forth have not confirmed an outage. */
+/** Restarts the probation of all outages, because unsteady wall clocks confirm nothing. */
 function restartProbation(state: MutableState, countsFromMs: number): void {
   const jumps = timeJumpsOf(state);
   const isDue = ({ outage }: TimeJump): boolean =>
@@ -90,6 +96,6 @@ export function retentionTimeMs(jumps: readonly TimeJump[], endedMs: number, now
     if (counts) outagesMs += byMs;
     else unconfirmedMs += byMs;
   }
-  // If the clocks have been set back since, the outages were shorter than they said.
+  // If the wall clocks have been set back since, they overstated the length of the outages.
   return now.timeMs - unconfirmedMs - Math.min(outagesMs, now.aheadMs ?? 0);
 }

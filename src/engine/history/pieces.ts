@@ -1,7 +1,8 @@
-// History files in a snapshot or a backup. They follow the pairs of the live state as pairs of
-// their own, so they are copied without being decoded.
+// Transfers history files (immutable files of finished transactions) in a snapshot or a backup.
+// Each file is split into pieces, which follow LevelDB's contents in the stream as key-value pairs
+// of their own. So the files are copied without being decoded.
 //
-//   key   = 0xfe · position of the file u32 · offset in the file u32
+//   key   = 0xfe · position of the file in the list u32 · offset in the file u32
 //   value = whole blocks. The last piece of a file is its index alone.
 
 import { Buffer } from 'node:buffer';
@@ -23,7 +24,10 @@ export function isPieceKey(key: Key): boolean {
   return key.charCodeAt(0) === PIECE && key.length === KEY_BYTES;
 }
 
-/** Each piece is verified, so that corruption does not spread. @throws {HistoryDamage} */
+/**
+ * Splits the files into pieces of about `runBytes`. Each piece is verified, so that corruption does
+ * not spread. @throws {HistoryDamage}
+ */
 export async function* piecesOf(
   files: readonly HistoryFile[],
   runBytes: number,
@@ -40,8 +44,8 @@ export async function* piecesOf(
 }
 
 /**
- * The uncompressed blocks of a piece, which include all indexes without records.
- * @throws {HistoryDamage}
+ * The uncompressed key-value blocks of a piece. They include every block of the secondary indexes
+ * that hold no transaction records. @throws {HistoryDamage}
  */
 export function indexBlocksOf(piece: Uint8Array): readonly Pairs[] {
   return splitBlocks(piece)
@@ -49,7 +53,7 @@ export function indexBlocksOf(piece: Uint8Array): readonly Pairs[] {
     .map((block) => new Pairs(block));
 }
 
-/** The key of the same piece, if its file has this position. */
+/** Returns the piece's key with its file position replaced by `position`. */
 export function pieceKeyAt(key: Key, position: number): Key {
   return pieceKey(position, Buffer.from(key, 'latin1').readUInt32BE(5));
 }
@@ -61,7 +65,10 @@ function pieceKey(position: number, offset: number): Key {
   return key.toString('latin1');
 }
 
-/** Writes the history of a snapshot: pieces, and single records from the tail of a log. */
+/**
+ * Writes the history files of a received snapshot. The input is pieces of files, and individual
+ * transaction records that are in no file yet, such as those replayed from the end of a Raft log.
+ */
 export class HistoryReceiver {
   readonly #folder: HistoryFolder;
   readonly #records: RecordWriter;
@@ -73,6 +80,7 @@ export class HistoryReceiver {
     this.#records = new RecordWriter(folder, nowMs, () => Promise.resolve());
   }
 
+  /** Whether a snapshot key that starts with this byte belongs to the history. */
   static takes(firstByte: number): boolean {
     return firstByte === PIECE || isHistoryKey(String.fromCharCode(firstByte));
   }
@@ -83,7 +91,9 @@ export class HistoryReceiver {
     await this.#records.add([[key, value]]);
   }
 
-  /** Resolves when all files are durable, and were read again. Throws like `add`. */
+  /**
+   * Resolves when all files are durable, and have been read back and verified. Throws like `add`.
+   */
   async finish(): Promise<readonly ManifestEntry[]> {
     if (this.#open !== undefined) throw new HistoryDamage('a history file lacks its index');
     await this.#records.finish();

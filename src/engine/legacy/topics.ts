@@ -1,4 +1,5 @@
-// Topic operations, and the subscribers of a message, as in 0.2.
+// Replays topic operations, and expands a message's topics into subscriber URLs, exactly as Assent
+// 0.2 did. Used only to migrate old data directories.
 
 import { topicOf } from '../patterns/index.ts';
 import { type Topic, topicProblem } from '../state/index.ts';
@@ -31,7 +32,7 @@ export function changeTopic(tables: Tables, request: TopicRequest): void {
   });
 }
 
-/** Returns undefined if 0.2 rejected the request. */
+/** Returns undefined if version 0.2 rejected the request. */
 function changedSubscribers(
   subscribers: Topic['subscribers'],
   request: Exclude<TopicRequest, { readonly kind: 'deleteTopic' }>,

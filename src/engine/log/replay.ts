@@ -1,7 +1,8 @@
-// Replays the log along its checksum chain, keeping the newest payloads.
+// Replays the write-ahead log, and caches the payloads of the newest entries. Segment
+// files hold batches of records, and each batch's checksum is chained to that of the one before.
 //
-// Invariants: the result is what was written up to some batch, without a gap. If a batch or a link
-// is not valid, reading stops there and reports the position.
+// Invariants: the result is what was written up to some batch, without a gap. At an invalid batch
+// or a break in the checksum chain, reading stops and reports the position.
 
 import { decodeEntry, type Entry } from '../../raft/index.ts';
 import { type BatchHeader, type PlacedRecord, parseBatchHeader, parseRecords } from './batch.ts';
@@ -12,7 +13,7 @@ import type { InstalledSnapshot, LogRecord } from './records.ts';
 import { SectorReader, type Segment } from './segment.ts';
 import type { SegmentHeader } from './segment-header.ts';
 
-/** The newest payloads of the log, up to a bound in bytes. */
+/** A cache of the newest entries' payloads, bounded in bytes. */
 export class TailWindow {
   readonly #bytesMax: number;
   #entries: { readonly index: number; readonly payload: Uint8Array }[] = [];
@@ -64,12 +65,12 @@ export class TailWindow {
   }
 }
 
-/** Where reading stopped before the end that the next segment announces, or at the very end. */
+/** Where reading a segment stopped: at its end, or earlier at an invalid batch. */
 export interface ReplayStop {
   readonly segment: Segment;
   readonly reader: SectorReader;
   readonly offset: number;
-  /** The header of the batch there, when that much is valid. */
+  /** The header of the batch at `offset`, if at least the header is valid. */
   readonly header: BatchHeader | undefined;
   /** The batch is valid by itself, but does not continue the checksum chain. */
   readonly chainBroken: boolean;
@@ -77,13 +78,17 @@ export interface ReplayStop {
 
 export interface Replay {
   readonly state: LogState;
+  /** The chained checksum at the point where reading stopped. */
   readonly chain: number;
   /** The segments read, the last one perhaps in part. */
   readonly segments: readonly Segment[];
   readonly stop: ReplayStop;
   /** Reading stopped before the last segment. */
   readonly beforeEnd: boolean;
-  /** The last header or batch that was read. Opening writes it again. */
+  /**
+   * The byte range of the last segment header or batch that was read. Opening the log rewrites and
+   * syncs it, so that it is durable.
+   */
   readonly lastExtent: { readonly offset: number; readonly bytes: number };
 }
 
@@ -121,13 +126,14 @@ export class Replayer {
     return { state, chain: this.#chain, segments: this.#segments, stop, beforeEnd, lastExtent };
   }
 
-  /** Whether reading stopped exactly where the header of `next` continues. */
+  /** Whether reading stopped exactly where the header of `next` says the previous segment ends. */
   #continues(stop: ReplayStop, next: SegmentHeader): boolean {
     const { previous, installed, base } = next;
     if (stop.offset !== previous?.endOffset || previous.chain !== this.#chain) return false;
     const { state } = this;
     if (base.index === state.lastIndex && base.term === state.lastTerm) return true;
-    // A segment that was begun after damage may start from a snapshot whose record is invalidated.
+    // A segment that was created after corruption may start from a snapshot whose install record is
+    // no longer valid. `generation` counts up with each installed snapshot.
     return installed?.meta.index === base.index && installed.generation > state.generation;
   }
 
@@ -181,6 +187,7 @@ export class Replayer {
 export interface ReadContext {
   readonly reader: SectorReader;
   readonly sequence: number;
+  /** The checksum seed of this data directory (identity.ts). */
   readonly seed: number;
 }
 

@@ -31,16 +31,22 @@ export interface MembersDeps {
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
   readonly facts: () => NodeDetails;
-  /** A node that runs on an unverified copy does not vote freely, so it counts as recovering. */
+  /**
+   * Whether the node runs on a copied data directory that is not yet verified (replica/copies.ts).
+   * Its voting is restricted, so it is reported as recovering.
+   */
   readonly isUnverifiedCopy?: () => boolean;
-  /** The addresses in the settings, which are used until the configuration has its own. */
+  /** The addresses in the settings, which are used until the Raft configuration has its own. */
   readonly addresses: ReadonlyMap<NodeId, string>;
   readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
 }
 
 /** A request is retried this many times per election timeout. */
 const RETRIES_PER_TIMEOUT = 20;
-/** Election timeouts for one step: confirm the leader, poll the members, maybe transfer. */
+/**
+ * The timeout of one step of a membership change, in election timeouts. A step confirms the leader,
+ * polls the members and may transfer leadership.
+ */
 const STEP_TIMEOUTS = 6;
 /** A member counts as behind if its applied index lags this node's by more than this. */
 const LAG_ENTRIES_MAX = 1_000;
@@ -76,7 +82,7 @@ export class Members {
     return confirmedConfiguration(this.#deps.raft, timeoutMs);
   }
 
-  /** Needs no quorum, because it matters most without one. It then shows this node's view. */
+  /** Describes the cluster. Without a quorum, when this matters most, it shows this node's view. */
   async describe(): Promise<ClusterDescription> {
     const { raft, electionTimeoutMs } = this.#deps;
     const configuration =
@@ -108,7 +114,8 @@ export class Members {
       if (nowMs >= untilMs || this.#isStopped) return outcome;
       if (outcome.kind === 'refused') {
         if (outcome.code !== 'CHANGE_UNSAFE') return outcome;
-        // A new leader has not had contact with all its followers yet, and considers them dead.
+        // Retries for one election timeout, because a new leader considers its followers dead until
+        // it has heard from them.
         unsafeSinceMs ??= nowMs;
         if (nowMs - unsafeSinceMs >= electionTimeoutMs) return outcome;
       } else {
@@ -123,7 +130,7 @@ export class Members {
     }
   }
 
-  /** One step on this node, if it leads and `isCurrent` holds. Nothing is retried. */
+  /** Runs one step of the change on this node, if it leads and `isCurrent` holds. No retries. */
   step(
     request: MembershipRequest,
     isCurrent: (configuration: Configuration) => boolean,
@@ -135,6 +142,7 @@ export class Members {
     const { raft, electionTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
     if (leaderId === undefined) return { kind: 'unfinished', message: 'no leader is known' };
+    // A leader whose version is too old to serve RPCs cannot take the request.
     if (this.#rpc.isOlder(leaderId)) {
       const isFulfilled =
         request.kind === 'lead'
@@ -166,7 +174,8 @@ export class Members {
   async survey(ids: readonly NodeId[]): Promise<readonly MemberDescription[]> {
     const { raft, addresses, electionTimeoutMs } = this.#deps;
     const { current } = raft.members.view();
-    // Read first, so that on a busy cluster an early response does not look behind.
+    // Read before the poll, so that on a busy cluster a member that responds early does not seem to
+    // lag.
     const ownIndex = raft.appliedIndex;
     const members = membersOf(current).filter(({ nodeId }) => ids.includes(nodeId));
     const reports = await Promise.all(
@@ -209,7 +218,7 @@ const FIELD_TYPES: Readonly<Record<MembershipRequest['kind'], Readonly<Record<st
   finalize: { clusterVersion: 'number' },
 };
 
-/** A newer node may send a request that this version does not support. */
+/** Validates an RPC, because a newer node may send a request that this version does not support. */
 function isMembershipRequest(request: unknown): request is MembershipRequest {
   const fields = (request ?? {}) as Readonly<Record<string, unknown>>;
   return Object.entries(FIELD_TYPES).some(

@@ -1,15 +1,19 @@
-// Steps with idempotency keys, in sagas, messages and durable workflows (docs/protocol.md §15).
-// Their provider has no barrier, so the order of calls must do its work.
+// Steps with idempotency keys, in sagas, messages and typed workflows (docs/protocol.md §15). They
+// call a provider, such as a payment API, that has no branch barrier. So the order of calls must
+// prevent what a barrier would: compensating an action that never ran, or that arrives later.
+//
+// A key here is an idempotency key, and a row is a branch row: one op of one branch.
 //
 // Invariants
-//   IK1. Before a call with a key is sent, the log says that it may be (`sinceMs`). So a row
-//        without that was provably never sent, and the lifetime of a key has a safe start.
-//   IK2. Resolve, then compensate. While an action's outcome is unknown, the turn of its
-//        compensation goes to the action: it is repeated under its key, or looked up.
-//   IK3. An action that was refused or never sent is not compensated.
+//   IK1. Before a call with a key is sent, the log records that it may be sent (`sinceMs`). So a
+//        row without `sinceMs` was provably never sent, and the lifetime of a key has a safe start.
+//   IK2. Resolve, then compensate. While an action's outcome is unknown, the action is called in
+//        place of its compensation: it is retried with the same key, or looked up.
+//   IK3. An action that was rejected or never sent is not compensated.
 //   IK4. No call is sent with a key that the provider may have forgotten (key-age.ts).
 //   IK5. Every call with one key has the same bytes.
-//   IK6. A status that a retry of a successful call can also get refuses only the first call.
+//   IK6. An HTTP status that the retry of a successful call can also get counts as a rejection only
+//        on the first call.
 
 import {
   actionRowOf,
@@ -39,6 +43,7 @@ export function newKey(call: ProviderCall): IdempotencyKey {
   return { call, generation: 0, sender: SENDER.anybody };
 }
 
+/** Resets the idempotency key to "never sent". */
 export function asUnsent(key: IdempotencyKey): IdempotencyKey {
   return {
     ...key,
@@ -49,14 +54,15 @@ export function asUnsent(key: IdempotencyKey): IdempotencyKey {
   };
 }
 
-/** The key that the transaction's next repair gives to the row. */
+/** The new idempotency key that the row gets from the transaction's next operator repair. */
 export function replacementKey(key: IdempotencyKey, { state }: Transaction): IdempotencyKey {
   const repairSeq = (state.repairs?.at(-1)?.seq ?? 0) + 1;
   return { ...asUnsent(key), generation: key.generation + 1, repairSeq };
 }
 
 /**
- * Marks the row's call as possibly sent, because its sender can no longer vouch that it was not.
+ * Marks the row's call as possibly sent by anybody. Used when the one leader or worker that was
+ * allowed to send it can no longer vouch that it did not.
  */
 export function withKeyInDoubt(progress: BranchProgress): BranchProgress {
   const { key } = progress;
@@ -65,7 +71,9 @@ export function withKeyInDoubt(progress: BranchProgress): BranchProgress {
   return { ...progress, key: { ...key, sender: SENDER.anybody } };
 }
 
-/** Whether a call of this row would only find out what became of it (IK2). */
+/**
+ * Whether the row is an action that is called during a rollback only to learn its outcome (IK2).
+ */
 export function isResolving({ definition, state }: Transaction, row: number): boolean {
   const progress = state.branches[row];
   return (
@@ -76,7 +84,10 @@ export function isResolving({ definition, state }: Transaction, row: number): bo
   );
 }
 
-/** IK2: the row that is called when `row` has its turn. */
+/**
+ * The row to call when `row` is due: for a compensation, its action while the outcome of that is
+ * unknown (IK2), and otherwise `row` itself.
+ */
 export function calledInsteadOf(transaction: Transaction, row: number): number {
   const { definition, state } = transaction;
   if (state.branches[row]?.key === undefined || !isCompensation(definition.branches[row]?.op))
@@ -85,6 +96,7 @@ export function calledInsteadOf(transaction: Transaction, row: number): number {
   return isResolving(transaction, action) ? action : row;
 }
 
+/** Replaces each planned compensation with its action, if that has an unknown outcome (IK2). */
 export function resolvingFirst(
   transaction: Transaction,
   { inflight, held }: UncommittedResults,
@@ -101,13 +113,13 @@ export function resolvingFirst(
   };
 }
 
-/** The key, if the log says that a worker may use it (IK1). */
+/** The idempotency key, if the log already allows a workflow's worker to send it (IK1). */
 export function workerKeyOf(transaction: Transaction, row: number): IdempotencyKey | undefined {
   const { key } = transaction.state.branches[row] ?? {};
   return key?.sinceMs === undefined || key.sender === SENDER.oldCluster ? undefined : key;
 }
 
-/** Why a row is not sent again (IK4). error-kind.ts matches its beginning. */
+/** The error text for a call that is not retried (IK4). error-kind.ts matches its prefix. */
 export function notRepeatedText(transaction: Transaction, row: number): string {
   const why =
     transaction.state.branches[row]?.key?.sender === SENDER.oldCluster
@@ -116,12 +128,15 @@ export function notRepeatedText(transaction: Transaction, row: number): string {
   return `outcome unknown, and not repeated: ${why}. Look up the key ${keyTextOf(transaction, row)} at the provider, and record what happened with "assent txn resolve"`;
 }
 
-/** A compensation that was closed without a call (IK3). */
+/** Whether the row is a compensation that was marked done without a call (IK3). */
 export function isSkipped({ key, status, attemptCount }: BranchProgress): boolean {
   return key?.isSkipped === true && status === 'succeed' && attemptCount === 0;
 }
 
-/** The rows of a saga or message get their keys at the submit, which can still change options. */
+/**
+ * Gives the rows of a saga or message their idempotency keys. That waits for the submit, which can
+ * still change the steps' options.
+ */
 export function withKeysOfSteps(transaction: Transaction): Transaction {
   const { definition, state } = transaction;
   const steps = definition.options.extensions?.steps;
@@ -138,7 +153,10 @@ export function withKeysOfSteps(transaction: Transaction): Transaction {
   return { definition, state: { ...state, branches } };
 }
 
-/** Brings each keyed compensation in line with its action (IK2, IK3), after any change. */
+/**
+ * Skips, reopens or schedules each compensation with an idempotency key, according to the state of
+ * its action (IK2, IK3). Call it after any change.
+ */
 export function withCompensationsAligned(transaction: Transaction, timeMs: number): Transaction {
   const { definition, state } = transaction;
   const branches = [...state.branches];
@@ -155,7 +173,8 @@ export function withCompensationsAligned(transaction: Transaction, timeMs: numbe
     if (undo.status !== 'prepared' || state.status !== 'aborting') branches[row] = undo;
     else if (mustSkip) branches[row] = skipped(undo, timeMs);
     else {
-      // A run learns of the rollback only with its next checkpoint, and may call until then.
+      // A workflow's worker learns of the rollback only with its next checkpoint request, so it may
+      // still send the action until its lease expires.
       branches[at] = withKeyClosed(action, Math.max(timeMs, leasedUntilMs(transaction)));
       branches[row] = withRetryTimeOfAction(undo, branches[at]);
     }
@@ -170,7 +189,9 @@ function skipped(undo: BranchProgress, timeMs: number): BranchProgress {
   return { ...undo, ...times, status: 'succeed', key };
 }
 
-/** A restore, or a late result, has shown that its action may have run after all. */
+/**
+ * Reopens a skipped compensation: a restore or a late result shows that its action may have run.
+ */
 function reopened(undo: BranchProgress, timeMs: number): BranchProgress {
   const open = withoutRollback(undo);
   return { ...open, status: 'prepared', updateTimeMs: timeMs, finishTimeMs: undefined };
@@ -183,7 +204,8 @@ export function withoutRollback(progress: BranchProgress): BranchProgress {
 }
 
 /**
- * The rollback has begun. That ends the action's backoff, unless its provider requested the delay.
+ * Records that the rollback has begun: from `closedMs` on, the action is called only to learn its
+ * outcome. That ends its backoff, unless the provider requested the delay with Retry-After.
  */
 function withKeyClosed(action: BranchProgress, closedMs: number): BranchProgress {
   const { key, status } = action;
@@ -192,7 +214,10 @@ function withKeyClosed(action: BranchProgress, closedMs: number): BranchProgress
   return { ...action, retryAtMs, key: { ...key, closedMs } };
 }
 
-/** Copies an open action's retry time to its compensation, because patterns plan by that row. */
+/**
+ * Marks the compensation as needed, and copies the retry time of an unfinished action to it,
+ * because a rollback is scheduled by its compensation rows.
+ */
 function withRetryTimeOfAction(undo: BranchProgress, action: BranchProgress): BranchProgress {
   const ownRetryAtMs = undo.attemptCount === 0 && !awaitsPermit(undo) ? undefined : undo.retryAtMs;
   const retryAtMs = action.status === 'prepared' ? action.retryAtMs : ownRetryAtMs;

@@ -1,12 +1,13 @@
-// The lease of a workflow: which run of its client may take steps. A run that names no id, as those
-// of dtm's clients, neither holds a lease nor is stopped by one.
+// The lease of a workflow decides which run may execute steps. A run is one execution of the
+// workflow function in a client, which gives it an id. A run without an id, as in dtm's clients,
+// neither holds a lease nor is stopped by one.
 //
 // Invariants
 //   WL1. A run gets the lease only when the last one was released or has expired.
 //   WL2. Only the run that got the lease last can record a step, renew the lease or end the
-//       workflow. An expired lease that nobody has taken over is still its own.
-//   WL3. Nobody can renew a lease while there is no leader. So before a lease of an earlier term is
-//       taken over, its holder gets one more period.
+//        workflow. It keeps these rights after the lease expires, until another run takes over.
+//   WL3. Nobody can renew a lease while there is no leader. So before a lease from an earlier Raft
+//        term is taken over, it is extended once more for its holder.
 
 import {
   draftOf,
@@ -20,9 +21,10 @@ import {
 /** Long enough for a client to fail over to another node, short enough to resume a dead run. */
 const LEASE_MS_MIN = 5_000;
 const LEASE_MS_MAX = 15_000;
+/** Within those bounds, a lease lasts this many of the workflow's retry intervals. */
 const INTERVALS_PER_LEASE = 1.5;
 
-/** Clients match this text (docs/protocol.md §5.10). */
+/** The error message for a run without the lease. Clients match it (docs/protocol.md §5.10). */
 const NOT_HELD = 'this run does not hold the lease of the workflow';
 
 export function leaseMsOf({ baseIntervalMs }: TransactionDefinition): number {
@@ -30,7 +32,7 @@ export function leaseMsOf({ baseIntervalMs }: TransactionDefinition): number {
   return Math.min(LEASE_MS_MAX, Math.max(LEASE_MS_MIN, wantedMs));
 }
 
-/** 0: no run holds it. */
+/** When the lease expires, or 0 if no run holds it. */
 export function leasedUntilMs({ state }: Transaction): number {
   return state.lease?.untilMs ?? 0;
 }
@@ -53,7 +55,10 @@ export function acquireLease(
   );
 }
 
-/** The error for a fenced run (WL2). Not a 409, which a client would take for a failed step. */
+/**
+ * Returns an error if `run` does not hold the lease (WL2). It is not a 409, which a client would
+ * take for a failed step.
+ */
 export function fence(
   { state }: Transaction,
   run: string | undefined,
@@ -70,7 +75,10 @@ export function extendLease(stored: Transaction, timeMs: number): Transaction {
   return withLease(stored, { run: lease.run, untilMs, term: lease.term });
 }
 
-/** An empty lease stays, so that a client can tell a free lease from a server that grants none. */
+/**
+ * Stores an empty lease instead of deleting it, so that a client can tell a free lease from a
+ * server that grants none.
+ */
 export function releaseLease(stored: Transaction): Transaction {
   return withLease(stored, { run: '', untilMs: 0, term: 0 });
 }

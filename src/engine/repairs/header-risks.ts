@@ -1,5 +1,7 @@
-// What a correction of headers can break (headers.ts RH3, headers.ts RH4). No text has a header's
-// value.
+// Checks whether an operator's edit of a transaction's stored HTTP headers could execute a call
+// twice or leak a secret (headers.ts RH3 and RH4). No message includes a header's value.
+//
+// A row is a branch row: one op of one branch.
 
 import { branchesText, type HeaderCorrection, type RepairContext } from '../commands/index.ts';
 import {
@@ -11,14 +13,14 @@ import {
 } from '../transaction/index.ts';
 import { mayHaveTakenEffect } from './effects.ts';
 
-/** Before steps had keys, applications stored one as a header. */
+/** Matches headers in which applications stored an idempotency key before steps supported one. */
 const MANUAL_KEY_HEADER = /idempoten|^paypal-request-id$/;
 
 export function lowerNames(headers: object): ReadonlySet<string> {
   return new Set(Object.keys(headers).map((name) => name.toLowerCase()));
 }
 
-/** The steps that have a header of their own under one of these names. */
+/** The branch ids of the steps that have a header of their own under one of these names. */
 export function overridingIds(
   { definition, state }: Transaction,
   names: ReadonlySet<string>,
@@ -31,7 +33,10 @@ export function overridingIds(
   return [...new Set(overriding.map(({ branchId }) => branchId))];
 }
 
-/** A stored header of that name would never be sent, which the operator must not believe. */
+/**
+ * Rejects an edit of the header that carries a step's idempotency key. The stored value would never
+ * be sent, and the operator must not believe that it is.
+ */
 export function keyHeaderProblem(stored: Transaction, edited: Transaction): string | undefined {
   for (const [row, { branchId }] of stored.definition.branches.entries()) {
     const call = providerCallOf(stored, row);
@@ -45,7 +50,7 @@ export function keyHeaderProblem(stored: Transaction, edited: Transaction): stri
   return undefined;
 }
 
-/** Why the correction needs force, or undefined. */
+/** Why the edit needs the `force` option, or undefined. */
 export function riskOf(
   stored: Transaction,
   edited: Transaction,
@@ -78,7 +83,10 @@ function mayBeRepeated(
   );
 }
 
-/** A forgotten branchId would send the secret of one step to the services of all others. */
+/**
+ * Detects an edit that adds a step's own header to the whole transaction. If the operator has only
+ * forgotten `branchId`, that would send one step's secret to the services of all others.
+ */
 function riskOfLeakingSecret(
   stored: Transaction,
   { branchId, headers }: HeaderCorrection,
@@ -95,7 +103,10 @@ function riskOfLeakingSecret(
     : `a header of that name belongs to ${branchesText(owners)}, and not to the transaction. Name the branch, or use force to send it with all other calls`;
 }
 
-/** A prepared message has no keys yet. */
+/**
+ * The row's settings for calls with an idempotency key. Falls back to the step's options, because a
+ * prepared message has no idempotency keys yet.
+ */
 function providerCallOf({ definition, state }: Transaction, row: number): ProviderCall | undefined {
   const isAction = definition.branches[row]?.op === 'action';
   const planned = isAction ? stepOptionsOf(definition, row)?.provider : undefined;

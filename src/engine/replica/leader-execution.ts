@@ -1,4 +1,5 @@
-// The leader executes commands, appends their effects, and remembers them until they are applied.
+// The leader executes commands, appends their effects (the resulting state changes) to the Raft
+// log, and remembers them until they are applied.
 //
 // Invariants
 //   LE1. Nothing is executed before the first entry of the node's own term is applied. Only then
@@ -34,7 +35,10 @@ export interface LeaderExecutionLimits {
   readonly sliceMsMax: number;
   /** Execution pauses while this many bytes of this leader's effects are unapplied. */
   readonly unappliedBytesMax: number;
-  /** How long the clocks must confirm an outage's length before it counts for retention. */
+  /**
+   * How long the nodes' wall clocks must confirm the length of a full-cluster outage before it
+   * counts towards retention (execution/time-jumps.ts).
+   */
   readonly outageProbationMs?: number | undefined;
 }
 
@@ -52,15 +56,19 @@ export class LeaderExecution implements EntryBuilder<Command> {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #limits: LeaderExecutionLimits;
   readonly #read: (key: Key) => Uint8Array | undefined;
+  /** The target services that are at their limit of unfinished transactions. */
   readonly #fullTargets: (() => ReadonlySet<string> | undefined) | undefined;
   /** A hook for tests. */
   readonly #executed: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
   readonly #isQuarantined: (() => boolean) | undefined;
   readonly #clusterVersion: (() => number) | undefined;
   #term: Term | undefined;
-  /** A quarantine that the next entry begins. */
+  /**
+   * Set if the next entry must begin a quarantine, in which the cluster calls no service, because a
+   * quorum runs on copied data directories (copies.ts).
+   */
   #copied: CopiedState | undefined;
-  /** Whether the clocks confirmed cluster time at this leader's last entry. */
+  /** Whether the nodes' wall clocks agreed with cluster time at this leader's last entry. */
   #isTimeConfirmed: boolean | undefined;
   #view: LeaderView;
   /** The entries that are executed and not applied yet, in log order. */
@@ -187,7 +195,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     return first;
   }
 
-  /** The entry that `find` gave has been applied. */
+  /** Drops the entry that `find` returned, once it has been applied. */
   forget({ applied, bytes }: ExecutedEntry): void {
     this.#unapplied.shift();
     this.#unappliedBytes -= bytes;
@@ -207,8 +215,9 @@ export class LeaderExecution implements EntryBuilder<Command> {
 //        state.
 //   LV2. Nothing is left of changes that were rolled back (`savepoint`).
 //
-// The changes are kept in two generations, and a whole one is dropped when it has been applied.
-// That is cheaper than deleting each key, and lets the maps die young (base/slot-map.ts).
+// The changes are kept in two maps, newer and older, and a whole map is dropped when it has been
+// applied. That is cheaper than deleting each key, and lets the young-generation garbage collector
+// free the maps (base/slot-map.ts).
 
 type KeyChange = Extract<Change, { readonly key: Key }>;
 
@@ -265,7 +274,8 @@ class LeaderView implements MutableState {
     try {
       return this.#applied(key);
     } catch (error) {
-      // The machine would blame one command, but this is a failure of the node.
+      // Remembers the error for `end` to rethrow. The state machine would blame the current
+      // command, but a failed read is a failure of the node.
       if (!(error instanceof IncompleteTransactionError)) this.#readFailure ??= { error };
       throw error;
     }

@@ -1,21 +1,24 @@
-// A bounded in-memory window over the due index, about a minute long, with one timer.
+// The scheduler's timer queue: a bounded in-memory window, about a minute long, over the due index
+// (the stored index of unfinished transactions by due time). It uses one timer. A refill reads the
+// next page of the index. A transaction is *driven* while the scheduler has it loaded and works on
+// it.
 //
 // Invariants
-//   DU1. No unfinished transaction is forgotten. It is in memory, or has an entry here, or the
-//       refill finds it, which reads the due index from `horizon` on. So an entry may be left out
-//       only if the refill will find it in time: its due time in the index is at or after the
-//       horizon, outside the range that is being read now, at or after the time of the next read,
-//       and at or before the wake-up time.
-//   DU2. When there are too many entries, the latest are dropped. The horizon then moves back to the
-//       earliest due time among them, so that the refill finds them again. This takes longer the
-//       more entries there are, so a tenth of them is dropped at once. The index is read again when
-//       the first transaction that is not here is due, whether it was dropped or had not been read
-//       yet.
-//   DU3. Transactions that are being driven have entries of their own, which are never dropped,
-//       because nothing else would wake them. There are only as many as may be driven at once.
-//   DU4. Transactions that a target holds back also have entries of their own, and the throttle
-//       limits their number. They take no capacity from the others, and a refill skips them
-//       although they are overdue.
+//   DU1. No unfinished transaction is forgotten. It is loaded, or has an entry here, or a refill
+//        finds it by reading the due index from `horizonMs` on. So an entry may be left out only if
+//        the refill will find it in time: its due time in the index is at or after the horizon,
+//        outside the range that is being read now, at or after the time of the next read, and at or
+//        before the wake-up time.
+//   DU2. When there are too many entries, the latest are dropped. The horizon then moves back to
+//        the earliest due time among them, so that the refill finds them again. An eviction takes
+//        longer the more entries there are, so a tenth of them is dropped at once. The index is
+//        read again when the first transaction that is not here is due, whether it was dropped or
+//        had not been read yet.
+//   DU3. Transactions that are being driven have a separate heap, whose entries are never dropped,
+//        because nothing else would wake them. There are only as many as may be driven at once.
+//   DU4. Transactions that are held back, because their target service cannot take a call now, also
+//        have a separate heap, and the scheduler's throttle limits their number. They take no
+//        capacity from the others, and a refill skips them although they are overdue.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { SchedulerConfig } from './config.ts';
@@ -23,7 +26,8 @@ import { DueHeap, type HeapEntry } from './due-heap.ts';
 import type { DueEntry, Page } from './ports.ts';
 
 /**
- * Cluster time may run a little faster than the local clock, so a sleep is never longer than this.
+ * Cluster time (the timestamp in log entries) may run a little faster than the local clock, so the
+ * timer is never set for longer than this.
  */
 const SLEEP_MS_MAX = 1000;
 /** After entries were dropped, at least this long passes before the index is read again. */
@@ -56,7 +60,7 @@ export class DueWindow {
   readonly #heldBack = new DueHeap();
   #open = false;
   #hasRefilled = false;
-  /** All transactions that are due before this are in memory. */
+  /** The horizon: all transactions that are due before this time are in memory. */
   #horizonMs = 0;
   #cursor: string | undefined;
   /** The upper end of the read in progress. */
@@ -116,7 +120,7 @@ export class DueWindow {
     return this.#get(gid)?.atMs;
   }
 
-  /** Starts empty. The caller itself goes through everything that is due before `horizonMs`. */
+  /** Starts empty. The caller itself must process everything that is due before `horizonMs`. */
   open(horizonMs: number): void {
     this.close();
     this.#open = true;
@@ -146,7 +150,10 @@ export class DueWindow {
     }
   }
 
-  /** A transaction leaves memory. Without `atMs`, it waits only for a command. */
+  /**
+   * Schedules a transaction that is no longer being driven. `atMs` is its wake-up time, and `dueMs`
+   * its time in the due index. Without `atMs`, only a command wakes it.
+   */
   sleep(gid: string, atMs: number | undefined, dueMs: number | undefined): void {
     this.#driven.delete(gid);
     this.#heldBack.delete(gid);
@@ -163,8 +170,8 @@ export class DueWindow {
   }
 
   /**
-   * A transaction leaves memory, and its target will wake it. `atMs` is its timeout, or the time of
-   * another call.
+   * Tracks a transaction that is unloaded until its target service can take its call (DU4). `atMs`
+   * is its timeout, or the time of another of its calls.
    */
   holdBack(gid: string, atMs = Number.POSITIVE_INFINITY): void {
     this.forget(gid);
@@ -210,7 +217,7 @@ export class DueWindow {
       }
     }
     if (firstAtMs !== Number.POSITIVE_INFINITY) {
-      // A time that is set already stays, or many drops could put it off forever.
+      // An earlier reread time is kept, or repeated evictions could postpone the read forever.
       const soonestMs = this.#deps.nowMs() + REREAD_MS_MIN;
       const nextMs = Math.max(soonestMs, Math.min(firstAtMs, this.#horizonMs));
       this.#rereadAtMs = Math.min(nextMs, this.#rereadAtMs ?? nextMs);

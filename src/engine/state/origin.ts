@@ -1,8 +1,11 @@
-// The origin of a restored or recovered cluster. The old cluster may have continued past this
-// state, so services may have had calls of which there is no record.
+// The restore point of a cluster that was restored from a backup or recovered from a surviving
+// node: the position in the old cluster's log at which its data ends. The old cluster may have
+// continued past that point, so services may have had calls of which there is no record. The new
+// cluster therefore starts in quarantine: it calls no service until an operator releases it.
 //
 // Invariant: a quarantine begins only when a cluster is bootstrapped, or with the first entry of a
-// leader (replica/copies.ts). So it never has to stop work that is in progress.
+// leader whose quorum runs on copied data directories (replica/copies.ts). So it never has to stop
+// work that is in progress.
 
 import type { Decision, OperationResult, Transaction } from '../transaction/index.ts';
 import { packVersioned, unpackVersioned } from './format.ts';
@@ -12,19 +15,26 @@ import type { MutableState } from './types.ts';
 /** From this cluster version on, every node notices a quarantine that begins while it runs. */
 export const COPIES_VERSION = 10;
 
+/** Identifies the old cluster's state that this cluster started from. */
 export interface CopiedState {
   /** The id of the old cluster. */
   readonly clusterId: string;
-  /** The last entry of the old cluster that is known here, and its cluster time. */
+  /** The index and timestamp of the old cluster's last log entry that is known here. */
   readonly index: number;
   readonly timeMs: number;
 }
 
 export interface Origin extends CopiedState {
   readonly isQuarantined: boolean;
-  /** In the quarantine after a recovery: gids whose last changes may be uncommitted. */
+  /**
+   * In the quarantine after a recovery from a surviving node: the gids whose last changes the old
+   * cluster may not have committed.
+   */
   readonly uncommitted?: readonly string[] | 'all' | undefined;
-  /** In a quarantine that copied directories alone have caused: the origin before it, if any. */
+  /**
+   * Set if the quarantine's only cause is copied data directories: the previous restore point, or
+   * null if there was none.
+   */
   readonly beforeCopy?: CopiedState | null | undefined;
 }
 
@@ -60,7 +70,7 @@ export function decodeOrigin(bytes: Uint8Array): Origin {
   return { ...origin, beforeCopy };
 }
 
-/** Undefined: the cluster began empty. */
+/** Returns undefined if the cluster began empty, and so has no restore point. */
 export function originOf(state: Pick<MutableState, 'get'>): Origin | undefined {
   const bytes = state.get(ORIGIN_KEY);
   return bytes === undefined ? undefined : decodeOrigin(bytes);
@@ -74,6 +84,7 @@ export function isFromOldCluster(
   return origin !== undefined && transaction.state.createTimeMs <= origin.timeMs;
 }
 
+/** Begins a quarantine because a quorum runs on copied data directories. */
 export function quarantineCopy(state: MutableState, copied: CopiedState): void {
   const old = originOf(state);
   const beforeCopy = old?.isQuarantined === true ? old.beforeCopy : (old ?? null);
@@ -81,7 +92,10 @@ export function quarantineCopy(state: MutableState, copied: CopiedState): void {
   state.put(ORIGIN_KEY, encodeOrigin(origin));
 }
 
-/** Ends the quarantine as if it had never begun. False: copies are not its only cause. */
+/**
+ * Ends a quarantine caused by copied data directories, as if it had never begun. Returns false if
+ * they are not its only cause.
+ */
 export function revokeCopyQuarantine(state: MutableState): boolean {
   const before = originOf(state)?.beforeCopy;
   if (before === undefined) return false;
@@ -107,9 +121,9 @@ export function releaseQuarantine(state: MutableState): OperationResult {
 }
 
 /**
- * Makes a restored saga's rollback compensate all steps. A former leader is at most two steps ahead
- * of the record (patterns/saga-compensation.ts SA3), but the old cluster may have run them all. The
- * barriers skip the needless compensations.
+ * Makes a restored saga's rollback compensate all steps. After a failover, the former leader was at
+ * most two steps ahead of the log (patterns/saga-compensation.ts SA3), but after a restore the old
+ * cluster may have run them all. The services' branch barriers skip needless compensations.
  */
 export function withLostActions(
   state: Pick<MutableState, 'get'>,

@@ -1,6 +1,9 @@
-// The store's own keys, under the prefix 0x00: format version, `meta` (the last flush), ledger,
-// configuration, scrub position and the statistics of history files. The machine's keys start with
-// 0x01 to 0xfe. All values are sealed (see `seal`).
+// The keys and encodings of the store's own records in LevelDB, under the prefix 0x00: the format
+// version, `meta` (the last flush), the ledger (a numbered list of recent flushes, ledger.ts), the
+// Raft configuration, the position of the scrub (the background corruption check), and statistics
+// of the history (immutable files of finished transactions).
+//
+// The state machine's keys start with 0x01 to 0xfe. All values are sealed: they end in a checksum.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
@@ -11,10 +14,13 @@ import { StoreError } from './errors.ts';
 import type { KvOperation } from './ports.ts';
 
 export const STATE_FORMAT = 1;
-/** The meta value ends with a manifest. Only cluster version 6 has a history. */
+/**
+ * The format in which the meta value ends with a manifest: the list of history files. The history
+ * exists from cluster version 6 on.
+ */
 const HISTORY_FORMAT = 2;
 
-/** Bounds of the machine's keys: `KEYS_FROM ≤ key < KEYS_TO`. */
+/** Bounds of the state machine's keys: `KEYS_FROM ≤ key < KEYS_TO`. */
 export const KEYS_FROM: Key = '\x01';
 export const KEYS_TO: Key = '\xff';
 
@@ -36,16 +42,17 @@ export interface AppliedPosition {
   readonly index: number;
   readonly term: number;
   readonly timeMs: number;
+  /** A running hash of all applied changes, by which nodes detect divergence. */
   readonly digest: bigint;
 }
 
 /** Written by every flush, in the same batch as the mutations (flusher.ts FL1). */
 export interface StateMeta extends AppliedPosition {
-  /** Number of the last flush; 0 = none yet. */
+  /** The sequence number of the last flush; 0 = none yet. */
   readonly ledger: number;
   /** The oldest entry that the ledger still holds; `ledger + 1` when it is empty. */
   readonly ledgerFirst: number;
-  /** Bytes of all batches ever written to this generation. */
+  /** Bytes of all batches ever written to this LevelDB directory. */
   readonly bytesTotal: number;
   readonly history: Manifest;
 }
@@ -81,7 +88,10 @@ export function sealedPut(key: Uint8Array, value: Uint8Array): KvOperation {
 }
 
 const META_BYTES = 2 + 7 * 8;
-/** The manifest: the watermark u48, and for each file its number u48 and three u32. */
+/**
+ * The manifest's layout: the watermark u48 (the time up to which the history has expired), and for
+ * each file its number u48 and three u32.
+ */
 const WATERMARK_BYTES = 6;
 const FILE_BYTES = 6 + 3 * 4;
 
@@ -153,7 +163,10 @@ function encodeFileStats({ files }: Manifest): Uint8Array {
   return bytes.subarray(0, at);
 }
 
-/** After a rollback to an older version the value is outdated, so each row names its file. */
+/**
+ * Adds the stored statistics to the manifest's files. They are matched by file number and checksum,
+ * because an older version does not update them, so they can be stale after a downgrade.
+ */
 export function withFileStats(manifest: Manifest, sealed: Uint8Array | undefined): Manifest {
   const bytes = Buffer.from((sealed && unseal(HISTORY_STATS_KEY, sealed)) ?? []);
   const rows = new Map<string, ManifestEntry['stats']>();
@@ -259,7 +272,8 @@ export function unseal(key: Uint8Array, sealed: Uint8Array): Uint8Array | undefi
 }
 
 // ------------------------------------------------------------------------------------------------
-// The configuration at an applied index, as JSON: it is seldom written, and can be read by people.
+// The Raft configuration at an applied index, as JSON: it is seldom written, and people can read
+// it.
 
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return Buffer.from(JSON.stringify(configuration));

@@ -1,12 +1,13 @@
-// The layers of the state: the active overlay, the frozen one being flushed, and below them LevelDB
-// and the history files.
+// The layers of the state, as in an LSM tree. An overlay is a memtable of applied changes that are
+// not flushed yet. The active overlay takes writes, and the frozen one is being flushed. Below them
+// are LevelDB and the history (immutable files of finished transactions).
 //
 // Invariants
 //   LY1. What `#cache` contains is what LevelDB has, except for keys in the frozen overlay. Only
 //        synchronous reads and flushes write to it, so nothing in it is older than what was written
 //        since.
-//   LY2. Memory is counted in whole entries of the log, because a value may be a view of an entry
-//        and keeps all of it in memory.
+//   LY2. Memory is counted in whole Raft log entries, because a value may be a view into an entry's
+//        buffer, and then keeps all of it in memory.
 
 import { copyIfSmallView } from '../../base/bytes.ts';
 import { assertThat } from '../../raft/index.ts';
@@ -23,7 +24,7 @@ export type InMemoryValue = Pick<OverlayEntry, 'value'>;
 const SHARED_BLOCK_BYTES = 16 * 1024;
 
 export class StateLayers {
-  /** The history's watermark as of the applied index. */
+  /** The time up to which the history has expired, as of the applied index. */
   watermarkMs = 0;
   readonly #records: Pick<RecordFilter, 'add' | 'delete'>;
   readonly #cache: ReadCache;
@@ -64,7 +65,7 @@ export class StateLayers {
     return value && { value };
   }
 
-  /** A record of the history that is not flushed, even if it has expired. */
+  /** A finished transaction's history record that is not flushed yet, even if it has expired. */
   record(key: Key): Uint8Array | undefined {
     return this.#active.records.get(key) ?? this.#frozen?.records.get(key);
   }
@@ -73,7 +74,7 @@ export class StateLayers {
     this.#active.addRecord(key, record);
   }
 
-  /** The index pairs in `range` of the unflushed history records, in no order. */
+  /** The secondary index entries in `range` of the unflushed history records, in no order. */
   indexPairs(range: KeyRange): readonly Pair[] {
     return [this.#active, this.#frozen].flatMap((overlay) =>
       indexPairsOf(overlay?.records ?? [], range),
@@ -105,11 +106,12 @@ export class StateLayers {
     else if (before !== undefined) this.#active.remove(key, before);
   }
 
+  /** Moves the index keys of `name` from the prefixes `before` to the prefixes `after`. */
   move(name: string, before: readonly string[], after: readonly string[]): void {
     this.#active.move(name, before, after);
   }
 
-  /** The active overlay becomes the frozen one. */
+  /** Starts a flush: the active overlay becomes the frozen one. */
   freeze(): Overlay {
     assertThat(this.#frozen === undefined, 'one flush runs at a time');
     const frozen = this.#active;
@@ -142,23 +144,28 @@ export class StateLayers {
     this.#entryBytes = 0;
   }
 
+  /** Ends a flush: drops the frozen overlay. */
   thaw(): void {
     this.#frozen = undefined;
   }
 
-  /** Images of `range` in the overlays, newest first. They do not change with later changes. */
+  /** Immutable snapshots of `range` in the overlays, newest first. */
   images(range: KeyRange): readonly SortedMap<OverlayEntry>[] {
     const overlays = this.#frozen === undefined ? [this.#active] : [this.#active, this.#frozen];
     return overlays.filter((overlay) => overlay.size > 0).map((overlay) => overlay.image(range));
   }
 
+  /** Whether the layers below the active overlay are known to lack the key. */
   #isAbsentBelow(key: Key): boolean {
     const entry = this.#frozen?.get(key);
     return entry !== undefined && entry.value === undefined;
   }
 }
 
-/** Values that were made together are also flushed together, so they may go on sharing a block. */
+/**
+ * Copies a value out of a log entry's buffer. A value in a small shared block is not copied,
+ * because values that were encoded together are also flushed together.
+ */
 function detachFromEntry(value: Uint8Array): Uint8Array {
   return value.buffer.byteLength <= SHARED_BLOCK_BYTES ? value : copyIfSmallView(value);
 }

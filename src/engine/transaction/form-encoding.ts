@@ -6,7 +6,7 @@ const LONE_SURROGATE = /[\ud800-\udfff]/gu;
 
 export const FORM_TYPE = 'application/x-www-form-urlencoded';
 
-/** Numbers become strings with the same digits, which a double could round. */
+/** Parses JSON with its numbers as strings, because a double could round their digits. */
 export function parseKeepingDigits(json: string): unknown {
   return JSON.parse(
     json.replace(STRING_OR_NUMBER, (text) => (text.startsWith('"') ? text : `"${text}"`)),
@@ -17,7 +17,7 @@ export function percentEncoded(text: string): string {
   return encodeURIComponent(text.replace(LONE_SURROGATE, '\ufffd'));
 }
 
-/** Null is an empty value. An empty object or array has no field. */
+/** Encodes the JSON as a form. Null is an empty value. An empty object or array has no field. */
 export function formOf(json: string): string {
   const fields: string[] = [];
   const add = (name: string, value: unknown): void => {

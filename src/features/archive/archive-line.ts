@@ -1,7 +1,8 @@
-// A transaction as one line of the archive (docs/operations/archive.md). Files are kept for years,
-// so fields are only ever added.
+// Encodes a finished transaction as one JSON line of the archive (docs/operations/archive.md).
+// Files are kept for years, so fields are only ever added. `rows` are the branch rows, one for each
+// op of each branch.
 //
-// Credentials are left out where they can be distinguished from data: in the values of headers, and
+// Credentials are redacted where they can be distinguished from data: in the values of headers, and
 // before the host of a URL.
 
 import { isUtf8 } from 'node:buffer';
@@ -12,7 +13,7 @@ const FORMAT = 1;
 const HIDDEN = '[redacted]';
 const CHUNK_LENGTH = 64 * 1_024;
 
-/** Takes the setting `archive.keptHeaders`. */
+/** Turns the setting `archive.keptHeaders` into a test for the headers that are not redacted. */
 export function headerRule(keptHeaders: string): (name: string) => boolean {
   const kept = new Set(keptHeaders.toLowerCase().split(/[\s,]+/));
   return (name) => kept.has('*') || kept.has(name.toLowerCase());
@@ -120,12 +121,12 @@ function payloadOf(bytes: Uint8Array) {
   return { encoding, data };
 }
 
-/** In a text that is a single URL, a password can also have spaces and quotes. */
+/** Redacts a text that is a single URL. There, a password can also contain spaces and quotes. */
 function redactUrl(url: string): string {
   return redactUrlsIn(url.replace(/^([a-z][\w+.-]*:[/\\]+)(?![/\\])[^/?#]*@/i, `$1${HIDDEN}@`));
 }
 
-/** Reasons and responses can quote a URL, too. */
+/** Redacts the credentials of URLs in free text, such as rollback reasons and responses. */
 function redactUrlsIn(text: string): string {
   return text.includes('@') ? text.replace(/:\/\/[^/?#\s"]*@/g, `://${HIDDEN}@`) : text;
 }

@@ -1,5 +1,5 @@
-// Registries as a node uses them: to be found by clients, and to find the services that their URLs
-// name (docs/operations/registries.md).
+// A node's use of service registries such as Consul: it registers itself so that clients find it,
+// and looks up the services that branch URLs name (docs/operations/registries.md).
 //
 // The rest of this folder is loaded lazily.
 
@@ -22,6 +22,7 @@ export class Discovery implements Directory {
     this.#deps = deps;
   }
 
+  /** Whether the target service's address is a service discovery URL. */
   lists(target: string): boolean {
     return parseServiceUrl(target) !== undefined;
   }
@@ -32,8 +33,8 @@ export class Discovery implements Directory {
   }
 
   /**
-   * From now on the node is listed while it is ready, if its settings ask for that. This does not
-   * wait for the registry.
+   * Keeps the node registered while it is ready, if its settings ask for that. Does not wait for
+   * the registry to respond.
    */
   async register(isReady: () => boolean): Promise<void> {
     const own = ownRegistryOf(this.#config);
@@ -45,7 +46,7 @@ export class Discovery implements Directory {
     this.#registration.start();
   }
 
-  /** Services are still found afterwards, for the calls that a stopping node makes. */
+  /** Deregisters the node. Lookups keep working, for the calls that a stopping node makes. */
   async withdraw(): Promise<void> {
     this.#hasWithdrawn = true;
     await this.#registration?.stop();

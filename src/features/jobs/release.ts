@@ -1,4 +1,6 @@
-// Validates a request for a bulk release, and words the warning for its operator.
+// Validates a request for a bulk release, and builds the warning for its operator. After a restore
+// from a backup, a transaction that the old cluster may have taken further waits until an operator
+// releases it. A bulk job releases the workflows that were asleep (engine/repairs/sleepers.ts).
 
 import { type JobAction, permissionDenial } from '../../engine/commands/index.ts';
 import type { TransactionFilter } from '../../engine/descriptions/index.ts';
@@ -26,7 +28,7 @@ export async function checkRelease(
     isUpgraded: call.replica.admin.isAtLeast(LONG_WORKFLOWS_VERSION),
     origin: originOf(state),
   }));
-  // An older leader would release every match, asleep or not.
+  // A leader of an older version would release every matching transaction, asleep or not.
   if (!isUpgraded)
     throw new ApiError(
       'NOT_POSSIBLE',
@@ -47,14 +49,14 @@ export async function checkRelease(
 }
 
 /**
- * Narrows the filter to restored transactions, because those created in this cluster need no
- * release. A job stops at the newest that was counted.
+ * Narrows the filter to transactions from before the restore point, because those created in this
+ * cluster need no release. The running job stops at the newest one that its preview counted.
  */
 export function inheritedOf(filter: TransactionFilter, { timeMs }: Origin): TransactionFilter {
   return { ...filter, createdToMs: Math.min(filter.createdToMs ?? timeMs, Math.floor(timeMs)) };
 }
 
-/** No record shows what clients have sent to the old cluster after the backup. */
+/** Warns that requests which the old cluster received after the backup are lost without a trace. */
 export function releaseWarning(origin: Origin): string {
   return `Cancellations, signals and repairs after ${timeOf(origin)} are lost: repeat them first, or those workflows go on without them.`;
 }

@@ -36,11 +36,15 @@ export class AuditThrottle {
     this.#deps = deps;
   }
 
-  /** The record is not awaited, so that a node without a quorum still responds. */
+  /**
+   * Audits the event unless it is over a rate limit. The write is not awaited, so that a node
+   * without a quorum still responds.
+   */
   audit(actor: Actor, { action, subject, code }: AccessEvent): void {
     const nowMs = this.#deps.nowMs();
     const { method, name, address } = actor;
     const hasNoRole = actor.roles.length === 0;
+    // Denials of clients without any role are limited separately, as the kind `stranger`.
     const kind = hasNoRole && action === 'access.deny' ? 'stranger' : action;
     const client = `${kind} ${hasNoRole ? networkOf(address) : `${method} ${name}`}`;
     const isNew = this.#repeats.take(`${client} ${address} ${code ?? ''} ${subject}`, nowMs) === 0;
@@ -65,7 +69,10 @@ export class AuditThrottle {
       });
   }
 
-  /** Every payload read on /v1 is audited, so it is rate-limited. Returns the wait, or 0. */
+  /**
+   * Rate-limits payload reads on the /v1 admin API, because each one is audited. Returns the
+   * milliseconds to wait, or 0 if the read is allowed.
+   */
   takePayloadRead(): number {
     return this.#payloadReads.take('', this.#deps.nowMs());
   }

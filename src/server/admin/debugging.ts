@@ -7,7 +7,10 @@ import { withAudit } from './audited.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import type { DebuggingName } from './debugging-handlers.ts';
 
-/** The responses are large, and share their connections with the requests of clients. */
+/**
+ * The concurrency limit of each endpoint. The responses are large, and share the connections
+ * between nodes with forwarded client requests.
+ */
 const REQUESTS_MAX = 4;
 const RESPONSE_TIMEOUT_MS = 5_000;
 

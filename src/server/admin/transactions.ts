@@ -1,4 +1,4 @@
-// Lists transactions, shows one, and explains it.
+// The admin API's handlers that list, count, show and explain transactions.
 
 import { awaitedRows, targetOfRow } from '../../engine/descriptions/index.ts';
 import {
@@ -20,7 +20,8 @@ export function transactionHandlers() {
   const lists = new ConcurrencyLimit({ atOnceMax: 2, waitingMax: 64 });
   const counts = new ConcurrencyLimit({ atOnceMax: 2, waitingMax: 16 });
   const details = new ConcurrencyLimit({ atOnceMax: 4, waitingMax: 256 });
-  // The quorum is consulted first, so that requests waiting for it do not block the queue.
+  // `call.read` has a quorum confirm the read. That comes before the queue, so that requests that
+  // wait for the quorum do not block it.
   const enqueue = <T>(queue: ConcurrencyLimit, call: Call, work: () => Promise<T>): Promise<T> =>
     call.read(() => queue.serve(call.request, work));
   return {

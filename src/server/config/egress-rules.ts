@@ -7,13 +7,13 @@ import { type Address, addressOf, isIn, plainHost, type Range } from './egress-h
 export interface Rule {
   /** The rule as it was written. */
   readonly text: string;
-  /** A range, or one of `*`, `*.shop.example` and `shop.example`. */
+  /** An IP range, or a name pattern: `*`, `*.shop.example` or `shop.example`. */
   readonly host: Range | string;
   readonly portMin: number;
   readonly portMax: number;
 }
 
-/** The lists are bounded, because every new host is matched against all rules (P8). */
+/** The lists are bounded, because every new host is matched against all rules. */
 const RULES_MAX = 256;
 const PORT_MAX = 65_535;
 const WITH_PORTS = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5})(?:-(\d{1,5}))?)?$/;
@@ -33,7 +33,7 @@ function rangeOf(text: string): Range | undefined {
 
 function patternOf(text: string): string | undefined {
   if (text === '*') return text;
-  // An address in an odd notation would look like a name, and never match.
+  // Rejects an IP address in an unusual notation, which would pass as a name and never match.
   if (!NAME.test(text) || isIP(plainHost(text)) !== 0) return undefined;
   return text.toLowerCase().replace(/\.$/, '');
 }
@@ -59,14 +59,15 @@ export function egressProblems(
 ): readonly string[] {
   return LISTS.flatMap((key) => {
     const texts = itemsOf(lists[key]);
-    // A script with unset variables must not switch a list off.
+    // Rejects a value such as ",", so that a script with unset variables cannot disable a list.
     if (texts.length === 0 && lists[key] !== '') {
       return [`egress.${key} must be empty or have entries, not only commas and spaces`];
     }
     if (texts.length > RULES_MAX) {
       return [`egress.${key} must have at most ${RULES_MAX} entries, not ${texts.length}`];
     }
-    // The owner of a DNS name could point it at the metadata service.
+    // `dangerousAllow` takes only IP ranges: the owner of a DNS name could point it at the cloud's
+    // metadata service.
     const takesNames = key !== 'dangerousAllow';
     const wrong = texts.find((text) => {
       const rule = ruleOf(text);

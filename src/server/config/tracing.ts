@@ -154,13 +154,14 @@ function collectorOf(variables: Variables, { assignments }: Findings): Environme
   const endpoint = variables.ofExporter('endpoint', 'ENDPOINT', undefined, withPath);
   const explicit = (key: Key) => assignments.findLast(({ path }) => path === `tracing.${key}`);
   const explicitEndpoint = explicit('endpoint');
-  // The headers hold credentials for the platform's collector, which no other collector may see.
+  // Ignores the variables if our settings name another collector. Their headers hold credentials
+  // for the platform's collector, which no other collector may see.
   if (explicitEndpoint && endpoint && originOf(explicitEndpoint.value) !== originOf(endpoint.value))
     return {};
   const named = ['TRACES_PROTOCOL', 'PROTOCOL']
     .map((end) => `OTEL_EXPORTER_OTLP_${end}`)
     .find((name) => variables.text(name) !== '');
-  // The endpoint is then the port for gRPC, where HTTP would fail for ever.
+  // With the protocol grpc, the endpoint is a gRPC port, where our HTTP exports would always fail.
   if (named && explicit('protocol') === undefined && lower(variables.text(named)) === 'grpc') {
     variables.warn(named, 'is grpc, which is not supported, so its collector is not used');
     return {};

@@ -36,7 +36,7 @@ import { readTrustedCas } from './trusted-cas.ts';
 export interface EgressDeps {
   readonly settings: LiveSettings;
   readonly lookup: LookupFunction;
-  /** Loopback names in URLs mean the host of the container, as they do for the callers. */
+  /** Whether loopback names in URLs mean the container's host, as they do in branch calls. */
   readonly dockerHost: boolean;
   /** Whether the cluster version is below this one, so that an older node may still lead. */
   readonly awaitsUpgrade?: (version: number) => boolean;
@@ -56,17 +56,18 @@ export interface Explanation {
 type Violation = Step | null;
 
 const PING_PATH = '/api/ping';
-/** Further addresses of a name are not used, so they need no check (P8). */
+/** Only this many addresses of a name are checked and used, which bounds the work. */
 const ADDRESSES_MAX = 16;
 const CACHED_MAX = 2_048;
 /**
- * Longer keys are not cached. No URL is longer, but a step that names a topic can fill a request.
+ * Longer cache keys are not stored. No valid URL is longer, but a step's topic name can be as long
+ * as a whole request.
  */
 const CACHED_LENGTH_MAX = 4_096;
-/** Machines and the names of members can get other addresses. */
+/** How often the addresses of this machine and of the cluster's members are looked up again. */
 const REFRESH_MS = 30_000;
 const WARN_EVERY_MS = 1_000;
-/** URL parsers disagree about the host of such a URL. */
+/** Matches a backslash or whitespace in the authority. URL parsers disagree about such a host. */
 const AMBIGUOUS_HOST = /^https?:\/\/[^/?#]*[\\\s]/i;
 const SERVICE_CREDENTIALS =
   /^\w+:\/\/[^/?]*@|^(?:consul|nacos):[^?]*\?(?:[^/]*&)?(?:token|password)=/i;
@@ -76,12 +77,16 @@ const NO_CREDENTIALS = wrongForm(
 
 export class Egress implements EgressPolicy {
   /**
-   * The lookup without policy checks. All callers share it, as its limits protect the thread pool.
+   * The DNS lookup without policy checks. All outgoing clients share it, because its concurrency
+   * limits protect libuv's thread pool.
    */
   readonly lookup: LookupFunction;
   /** Service discovery for branch calls. */
   readonly services: Required<ResolverDeps>;
-  /** The node's own requests share this time budget for reading responses (guarded-http.ts). */
+  /**
+   * Paces the reading of responses to the node's own HTTP requests, which share one time budget
+   * (guarded-http.ts).
+   */
   readonly reading: PacedReading;
   /** The CAs of outgoing TLS, as PEM. Undefined: Node's defaults. */
   readonly authorities: string | undefined;
@@ -94,7 +99,7 @@ export class Egress implements EgressPolicy {
   /** Caches by URL and by destination. URLs repeat often, and different ones often share a host. */
   readonly #byText = new Map<string, Violation>();
   readonly #byDestination = new Map<string, Violation>();
-  /** The address with which a URL has last passed. Callers keep their parsed URLs. */
+  /** The address with which each URL object last passed. The HTTP and gRPC clients reuse these. */
   #allowedAddresses = new WeakMap<URL, string>();
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -113,7 +118,10 @@ export class Egress implements EgressPolicy {
     deps.settings.follow(() => this.#renew());
   }
 
-  /** Why a client's URL is refused, without a DNS lookup. The text follows the field's name. */
+  /**
+   * Why a client's URL is refused, without a DNS lookup. The result is appended to the field's name
+   * in an error message.
+   */
   refusalOfText(text: string): string | undefined {
     let violation = this.#byText.get(text);
     if (violation === undefined) {
@@ -124,7 +132,10 @@ export class Egress implements EgressPolicy {
     return refusal === undefined ? this.refusalUntilUpgrade(text) : `is ${refusal}`;
   }
 
-  /** An older leader could not call such a URL, and would misname its target. */
+  /**
+   * Refuses newer URL forms while an older node may lead, which could not call such a URL and would
+   * misname its target service.
+   */
   refusalUntilUpgrade(text: string): string | undefined {
     if (isHttpUrl(text) || !(text.startsWith('_') || text.includes('://'))) return undefined;
     const isOlderForm = isReadBy012(text);
@@ -139,8 +150,8 @@ export class Egress implements EgressPolicy {
   }
 
   /**
-   * Refuses a Host header while an older node may lead, which would not send it. The text follows
-   * the header's name.
+   * Refuses a Host header while an older node may lead, which would not send it. The result is
+   * appended to the header's name in an error message.
    */
   refusalOfHost(): string | undefined {
     return this.#deps.awaitsUpgrade?.(IMPORT_VERSION) === true
@@ -158,18 +169,19 @@ export class Egress implements EgressPolicy {
   refusal(url: URL, address = ''): string | undefined {
     const passed = this.#allowedAddresses.get(url);
     if (passed === address || (passed !== undefined && address === '')) return undefined;
-    // Such a URL has no host. The registry and each instance are checked when they are dialled.
+    // A service discovery URL has no host. The registry and each instance are checked when dialled.
     if (address === '' && url.protocol === DISCOVERY_PROTOCOL) return undefined;
     const violation = this.#violationOf(url, address);
     if (violation === null) this.#allowedAddresses.set(url, address);
-    // An audited call is checked again with its address, and is counted then.
+    // In audit mode, a violation is counted later, when the call is checked with its address.
     return address === '' && violation?.result === 'audited'
       ? undefined
       : this.#report(violation, 'call');
   }
 
   refusalToDial(origin: URL, address: string): string | undefined {
-    // The connection may be for a ping. Each request on it is checked with its own path.
+    // Checks as if for /api/ping, the only path allowed on the cluster's own ports, because the
+    // connection may be for that. Each request on it is checked with its own path.
     const violation = this.#violationOf(new URL(PING_PATH, origin), address);
     return violation?.result === 'denied' ? this.#report(violation, 'call') : undefined;
   }
@@ -191,7 +203,7 @@ export class Egress implements EgressPolicy {
     };
   }
 
-  /** Runs the checks of a registration and of a call, without counting them in metrics. */
+  /** Runs the checks that a URL gets when submitted and when called, without counting metrics. */
   async explain(text: string): Promise<Explanation> {
     const hosts = this.#hostsOf(text);
     if (hosts === undefined) {
@@ -239,7 +251,7 @@ export class Egress implements EgressPolicy {
     return { addresses, steps: [form, lookup, ...each] };
   }
 
-  /** The caller must call `close` when done. */
+  /** Tracks the members' addresses, to protect the cluster's own ports. Call `close` when done. */
   followMembers(members: readonly MemberAddresses[]): void {
     if (JSON.stringify(members) === JSON.stringify(this.#members)) return;
     this.#members = members;
@@ -314,8 +326,8 @@ export class Egress implements EgressPolicy {
   }
 
   /**
-   * For a service URL, returns what is dialled first: its registry, its sidecar or its list of
-   * addresses. Returns a failed step if the URL is invalid.
+   * For a service discovery URL, returns what is dialled first: its registry, its sidecar or its
+   * list of addresses. Returns a failed check if the URL is invalid, and undefined for other URLs.
    */
   #hostsOf(text: string): URL[] | Step | undefined {
     const url = parseServiceUrl(withoutPlainScheme(text));
@@ -332,7 +344,7 @@ export class Egress implements EgressPolicy {
     return urls.map((one) => new URL(one));
   }
 
-  /** Parses the URL as the callers will. Returns it, or why it is invalid. */
+  /** Parses the URL as the HTTP and gRPC clients will. Returns it, or why it is invalid. */
   #urlOf(text: string): URL | string {
     const { dockerHost } = this.#deps;
     const parsed = (isHttpUrl(text) ? parseCallUrl : parseGrpcUrl)(text, dockerHost);
@@ -380,12 +392,12 @@ export class Egress implements EgressPolicy {
   }
 }
 
-/** The target's name, as the callers spell it. */
+/** The name of the URL's target service, as the HTTP and gRPC clients spell it. */
 function targetOf(url: URL): string {
   return url.protocol === 'grpc:' ? url.host : url.origin;
 }
 
-/** `address`: empty if there is none but the host of the URL. */
+/** `address` is the resolved IP address, or empty if only the URL's host is known. */
 function destinationOf(url: URL, address: string): Destination {
   const service = address === '' ? srvServiceOf(targetOf(url)) : undefined;
   const hasAnyPort = service !== undefined;

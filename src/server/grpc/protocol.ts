@@ -1,4 +1,4 @@
-// gRPC's part of the request pipeline.
+// Adapts gRPC calls to the request pipeline that all protocols share (listener/pipeline.ts).
 
 import type { Logger } from '../../base/ports.ts';
 import type { Headers } from '../http2/index.ts';
@@ -12,7 +12,7 @@ import { sendStatus } from './status.ts';
 import type { TransferHost } from './transfer.ts';
 import type { CallStream } from './transport.ts';
 
-/** A call is authorized by its headers, before its message is read. */
+/** A call before its message is read. It is authorized by these headers alone. */
 export interface CallHead extends Arrival {
   readonly headers: Headers;
   readonly stream: CallStream;
@@ -29,7 +29,7 @@ export interface GrpcRequest extends PermittedRequest {
 export function grpcProtocol(logger: Logger): Protocol<CallHead, GrpcRequest, Reply<object>> {
   return {
     arrivalOf: (head) => head,
-    // A closed stream is skipped later, and its refusal still counts.
+    // Never drops a call here: a closed stream is skipped later, and a denial must still count.
     isAbandoned: () => false,
     refuse({ connection, stream }, { code, message, retryAfterMs }) {
       connection.cutShort();

@@ -1,10 +1,11 @@
-// Hands a connection's bytes to Node's HTTP parser, and escapes raw UTF-8 in request lines on the
-// way. curl sends a URL as it was typed, dtm reads it, and Node would refuse it.
+// Feeds a connection's bytes to Node's HTTP parser, and percent-encodes raw UTF-8 in request lines
+// on the way. curl sends a URL as it was typed and dtm accepts it, but Node would reject it.
 //
-// To know where a request line begins, the bytes are fed in pieces that end wherever a head or a
-// body can end. Only Node's parser decides whether it did.
+// To know where a request line begins, the bytes are fed in pieces that end wherever a request's
+// headers or body can end. Only Node's parser decides whether they did.
 //
-// Invariant: no byte is changed while Node's parser is in a body, so framing never depends on this file.
+// Invariant: no byte is changed while Node's parser is in a body, so framing never depends on this
+// file.
 
 import assert from 'node:assert';
 import { IncomingMessage } from 'node:http';
@@ -14,15 +15,18 @@ const LF = 0x0a;
 const CR = 0x0d;
 const NOT_ASCII = /[\x80-\xff]/g;
 /**
- * Bounds the guesses at where a chunked body ends, since it may consist of empty lines. The rest of
- * such a read is fed in one piece.
+ * A chunked body may end at any empty line, so each one ends a piece, as a guess. This bounds the
+ * guesses per read, since a body may consist of empty lines. The rest is fed in one piece.
  */
 const GUESSES_PER_READ_MAX = 64;
 
 /** The last request that the parser has created while it was fed the current piece. */
 let begun: IncomingMessage | undefined;
 
-/** For the server's option `IncomingMessage`. Its `request` event omits those that Node answers itself. */
+/**
+ * The class for the HTTP server's `IncomingMessage` option, which reveals each request that the
+ * parser creates. The server's `request` event omits those that Node responds to itself.
+ */
 export class FedMessage extends IncomingMessage {
   constructor(socket: Socket) {
     super(socket);
@@ -41,8 +45,9 @@ type Phase = 'between' | 'requestLine' | 'headers' | 'body' | 'failed';
 export type Feed = (bytes: Buffer) => number;
 
 /**
- * Takes the place of Node's listener for `data`. To be called when Node has set the connection up,
- * and before it is read. The caller then listens, and Node stops reading behind the stream's back.
+ * Removes Node's own `data` listener from the socket, and returns a function that feeds it. Call
+ * this after Node has set the connection up, and before it is read. The caller then listens for
+ * `data`, which makes Node's parser stop reading directly from the socket's handle.
  */
 export function takeParser(socket: Socket): Feed {
   const [parse] = socket.listeners('data') as ((bytes: Buffer) => void)[];
@@ -71,7 +76,8 @@ class ParserFeed {
   read(bytes: Buffer): number {
     const socket = this.#socket;
     let guessCount = 0;
-    // After a CONNECT, Node frees the parser and destroys the socket, which still emits what it holds.
+    // Stops once the socket is destroyed. After a CONNECT, Node frees the parser and destroys the
+    // socket, which still emits its buffered bytes.
     for (let at = 0; at < bytes.length && !socket.destroyed; ) {
       // Node pauses a client that does not read its responses, and must get no byte meanwhile.
       if (at > 0 && socket.isPaused()) {
@@ -91,8 +97,8 @@ class ParserFeed {
   }
 
   /**
-   * Returns the end of the empty lines. They are fed separately, because they may end a head that
-   * began unnoticed, in a piece that was fed after the guesses ran out.
+   * Feeds the empty lines before a request line, and returns their end. They are fed separately,
+   * because they may end headers that began unnoticed, in a piece fed after the guesses ran out.
    */
   #feedEmptyLines(bytes: Buffer, start: number): number {
     let at = start;
@@ -103,7 +109,7 @@ class ParserFeed {
     return at;
   }
 
-  /** Returns the end of the piece. */
+  /** Feeds the request line and headers. Returns the offset at which the fed piece ends. */
   #feedHead(bytes: Buffer, start: number): number {
     let at = start;
     let isAscii = true;
@@ -125,7 +131,7 @@ class ParserFeed {
     return end;
   }
 
-  /** Returns the end of the piece. A chunked body ends with an empty line. */
+  /** Feeds body bytes, and returns the offset where they end. An empty line ends a chunked body. */
   #feedBody(bytes: Buffer, start: number, mayGuess: boolean): number {
     const remaining = this.#remainingBytes;
     let end = bytes.length;

@@ -1,4 +1,5 @@
-// Counts the streams of a connection that were reset, as a leaky bucket with nghttp2's rate.
+// Counts the streams of an HTTP/2 connection that were reset, to detect a flood of resets. It is a
+// leaky bucket with nghttp2's rate.
 
 import type { Clock } from '../../base/ports.ts';
 

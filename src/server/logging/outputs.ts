@@ -1,7 +1,8 @@
-// Opens the log outputs so that none can block the node (P8).
+// Opens the log outputs so that none can block the node.
 //
-// Pipes, sockets and terminals get non-blocking writes. Files have none, so a thread writes them,
-// unless they share a file system with the data: if that hangs, the node stalls anyway.
+// Pipes, sockets and terminals get non-blocking writes. Regular files have no such mode, so a
+// thread writes them, unless they share a file system with the data directory: if that hangs, the
+// node stalls anyway.
 
 import {
   constants,

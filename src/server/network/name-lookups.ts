@@ -1,16 +1,16 @@
 // Resolves service names for HTTP and gRPC, with one lookup per name at a time and bounded
 // concurrency.
 //
-// Node resolves names on half of libuv's thread pool, and a name whose DNS server is silent holds a
-// thread for ten seconds. One service could otherwise take all of them, and block lookups for other
-// services and for the cluster's nodes.
+// Node resolves names on half of libuv's thread pool, and a name whose DNS server is silent (does
+// not respond) holds a thread for ten seconds. One service could otherwise take all of them, and
+// block lookups for other services and for the cluster's nodes.
 //
 // So a name that failed last time is first probed by a query that needs no thread. The probe only
 // shows whether its server responds. The result still comes from the thread, which also reads the
 // hosts file.
 //
-// Invariant: names whose server is silent leave slots for all others, and names that were not found
-// last time leave a slot for those that were. So unresolvable services do not delay the rest.
+// Invariant: names whose server is silent never take all concurrency slots, and names that were not
+// found last time leave a slot for those that were. So unresolvable services do not delay the rest.
 
 import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
@@ -20,7 +20,10 @@ type Done = Parameters<LookupFunction>[2];
 /** Whether a DNS server responds for a name, whatever its response is. */
 export type DnsProbe = (name: string, done: (hasResponded: boolean) => void) => void;
 
-/** Whether a name's server is silent, responds, or even resolved it last time. */
+/**
+ * `silent`: the name's DNS server does not respond. `answered`: it responds. `found`: the last
+ * lookup resolved the name.
+ */
 type NameStatus = 'silent' | 'answered' | 'found';
 
 /** A name with a pending lookup. */
@@ -40,14 +43,14 @@ interface Lookup {
 
 /** Half of the eight lookup threads that Node has with the recommended `UV_THREADPOOL_SIZE=16`. */
 const LOOKUPS_MAX = 4;
-/** The limit for names that were not found last time. */
+/** The concurrency limit for lookups of names that were not found last time. */
 const NOT_FOUND_MAX = 3;
 const SILENT_MAX = 2;
 /** Each probe has a socket. */
 const PROBES_MAX = 256;
-/** A lookup that fails sooner blocks nothing, so it does not count against the name. */
+/** A lookup that fails sooner blocks nothing, so it does not change the name's status. */
 const SLOW_MS = 1_000;
-/** After this time the callers have timed out. A later call probes again. */
+/** A queued lookup is dropped after this long, when its callers have timed out anyway. */
 const WAIT_MS_MAX = 5_000;
 /** The size of the cache of name statuses. */
 const NAMES_MAX = 10_000;
@@ -64,7 +67,7 @@ export class NameLookups {
   /** Lookups that have not started. */
   #queue: Lookup[] = [];
   readonly #running: Record<NameStatus, number> = { silent: 0, answered: 0, found: 0 };
-  /** The names that need no probe. Nor does localhost, which is in the hosts file. */
+  /** The names whose status is known, so they need no probe. Nor does localhost (hosts file). */
   readonly #statuses = new Map<string, NameStatus>();
 
   constructor(
@@ -162,7 +165,7 @@ export class NameLookups {
       const error = Object.assign(new Error(`getaddrinfo EAI_AGAIN ${pending.name}`), {
         code: 'EAI_AGAIN',
       });
-      // The callback may request the next name.
+      // Deferred, because a callback may start another lookup.
       process.nextTick(() => {
         for (const one of pending.callbacks) one(error, '');
       });
@@ -174,7 +177,7 @@ export class NameLookups {
   #failedSlowly(name: string, status: NameStatus): void {
     // The server's outage may be temporary, so probe it next time.
     if (status === 'found') this.#statuses.delete(name);
-    // The probe did not reveal how slow the lookup is, and would not next time.
+    // The probe succeeded but the lookup was slow, so a later probe would mislead too.
     else if (status === 'answered') this.#remember(name, 'silent');
   }
 

@@ -26,10 +26,10 @@ const STARTING_POLL_MS = 50;
 const STARTED_POLL_MS = 1_000;
 const NOTIFY_MS_MAX = 10_000;
 const CATCHING_UP = 'catching up';
-/** A node that fails one of these while it has a leader is making progress. */
+/** A node that has a leader and fails one of these health checks is still catching up. */
 const PROGRESS_CHECKS: ReadonlySet<string> = new Set(['applied_lag', 'log_whole']);
 
-/** Node cannot write to a datagram socket in the file system, so systemd's own program does. */
+/** Runs `systemd-notify`, because Node cannot write to a Unix datagram socket. */
 export function systemdNotify(isStarted: boolean, status: string): Promise<unknown> {
   const args = [...(isStarted ? ['--ready'] : []), `--status=${status.replace(/\p{Cc}/gu, ' ')}`];
   return promisify(execFile)('systemd-notify', args, { timeout: NOTIFY_MS_MAX });

@@ -1,4 +1,5 @@
-// Fair scheduling of long work: a few milliseconds per event loop iteration, round-robin by target.
+// Fair scheduling of long work: a few milliseconds per event loop iteration, round-robin by target
+// service.
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
@@ -25,7 +26,7 @@ export class FairTurns {
     this.#clock = clock;
   }
 
-  /** Call this before each piece of work. A worker that must wait is called back in its turn. */
+  /** Call this before each piece of work. A task that must wait is called back in its turn. */
   mayContinue(worker: Worker): boolean {
     if (this.#chosen === worker) {
       this.#chosen = undefined;
@@ -92,7 +93,7 @@ export class FairTurns {
 // milliseconds for 64 KiB.
 
 const FIRST_PIECES_BYTES = 1024;
-/** Headers within undici's limit have ended after this many bytes, however short each one is. */
+/** After this many bytes, even the shortest headers have ended or exceeded undici's limit. */
 const HEADERS_BYTES_MAX = 64 * 1024;
 const PIECE_BYTES = 16 * 1024;
 
@@ -103,7 +104,7 @@ export class PacedReading {
     this.#turns = new FairTurns(clock);
   }
 
-  /** From now on, a read of the socket without a size returns no more than its turn allows. */
+  /** Patches `socket.read`: without a size, it returns one piece, and only in the socket's turn. */
   pace(socket: Socket, target: string): void {
     const read = socket.read.bind(socket);
     const reader: Worker = {

@@ -1,8 +1,10 @@
-// A connection that a peer opened: accepts the handshake, and passes frames to their lane.
+// A connection that another node opened: accepts the handshake, and passes frames to the handler
+// for its lane. Each lane (control, append, forward, snapshot) has connections of its own.
 //
 // Invariants: until the handshake is done, the other side may send only small frames, within a
-// deadline. A refusal says why, and names no id unless the other side has proved a secret.
-// A message counts only if its sender, addressee and boot id match the handshake.
+// deadline. A refusal says why, but reveals no id unless the other side has proved that it knows
+// the cluster's secret. A Raft message is accepted only if its sender, addressee and boot id (the
+// sender's count of starts) match the handshake.
 
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
@@ -35,9 +37,9 @@ export interface InboundDeps {
 }
 
 /**
- * Factors for each lane's keepalive interval. If a process dies with a ping unread, its kernel
- * resets that connection, which is no proof of its death (peer.ts). With different intervals, the
- * lanes are hardly ever pinged all at once.
+ * Factors for each lane's keepalive interval, so that the lanes are hardly ever pinged all at once.
+ * If a process dies with a ping unread, its kernel resets that connection. Only a graceful close
+ * helps to prove its death (peer.ts), because a firewall can send a reset too.
  */
 const KEEPALIVE_FACTORS = { control: 1, append: 0.83, forward: 0.71, snapshot: 1 } as const;
 
@@ -82,7 +84,7 @@ export class InboundConnection {
         this.#end(cause);
       }
     });
-    // The close that follows an error is what counts.
+    // Errors are ignored, because the `close` event that follows handles them.
     socket.on('error', () => undefined);
     socket.on('close', () => {
       if (this.#link === undefined) this.#end(undefined);
@@ -131,6 +133,7 @@ export class InboundConnection {
     this.#cancelHandshakeTimeout();
     this.#socket.removeAllListeners('data');
     this.#socket.write(handshake.response(FRAME.welcome, this.#deps.welcome()));
+    // A sealed handshake is an encrypted one that proves the cluster's secret (sealing.ts).
     if (handshake.isSealed) this.#parser.expectChecksums();
     this.#open(validated.value);
     this.#deps.accepted(this, validated.value);

@@ -1,7 +1,7 @@
 // The threads that take the system calls of plaintext HTTP off the main thread. They only move
-// bytes: parsing, limits and every decision stay where they are without them.
+// bytes: parsing, limits and every decision stay on the main thread.
 //
-// Invariant: a thread that exits or is stuck is fatal. The listening port goes with it, and a
+// Invariant: a thread that exits or is stuck is fatal. The listening port is lost with it, and a
 // leader without a port would look healthy to its peers.
 
 import type { AddressInfo, Socket } from 'node:net';
@@ -27,7 +27,10 @@ export class IoThreads {
   #dialCount = 0;
   #listener: Listener | undefined;
 
-  /** The first of `count` serves the clients, and the others the services. One alone does both. */
+  /**
+   * Of `count` threads, the first handles connections from clients, and the others connections to
+   * services. A single thread handles both.
+   */
   constructor(count: number, options: ThreadOptions, fatal: (cause: Error) => void) {
     const died = (cause: Error): void => {
       fatal(cause);
@@ -119,7 +122,7 @@ export class IoThreads {
     const { id, ends } = message;
     const socket = new AcceptedSocket(this.#clientThread, id, ends, listener.sendTimeoutMs);
     this.#clientThread.add(id, socket);
-    // Nobody listens to its errors until it is handed on.
+    // Prevents an unhandled `error` event: the socket has no listener until it is handed on.
     socket.on('error', () => undefined);
     if (listener.isStopping) socket.destroy();
     else listener.accepted(socket as unknown as Socket);

@@ -1,16 +1,17 @@
-// Keeps the stack trace of each row's last exception.
+// Keeps the stack trace of the last exception in each branch row (a step or its compensation) of a
+// typed workflow.
 //
 // Invariants
-//   TC1. A workflow keeps whole traces for few rows, those that have thrown first and are still
-//        open. The others keep only where they were thrown, so a wide fan-out that fails stays
-//        small (P8).
+//   TC1. A workflow keeps full traces for only a few rows: those that threw first and are still
+//        unfinished. The others keep only the location of the throw, so the state of a wide fan-out
+//        that fails stays small.
 
 import type { StackTrace } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
 const FULL_TRACES_MAX = 16;
 
-/** Stores the trace of the attempt that was just recorded on the row. */
+/** Stores the stack trace of the attempt that was just recorded on the row. */
 export function recordTrace(
   draft: WorkflowDraft,
   row: number,
@@ -25,7 +26,7 @@ export function recordTrace(
   });
 }
 
-/** Whether the row may keep a full stack trace (TC1). May evict that of a row that has ended. */
+/** Whether the row may keep a full stack trace (TC1). May evict the trace of a finished row. */
 function hasCapacity(draft: WorkflowDraft, row: number): boolean {
   const others = draft.state.branches.flatMap(({ details }, at) =>
     at !== row && details?.exception?.stack !== undefined ? [at] : [],

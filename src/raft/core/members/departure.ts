@@ -1,8 +1,9 @@
-// What a node does when it is demoted or removed (thesis §4.2.2).
+// What a node does when it is demoted or removed (Ongaro's Raft thesis, §4.2.2).
 //
 // Invariants
-//   X1. A leader without a vote leads until this configuration is committed. Then it transfers
-//       leadership, and steps down after an election timeout even if nobody has taken over.
+//   X1. A leader that is no longer a voter leads until the configuration that says so is committed.
+//       Then it transfers leadership, and steps down after an election timeout even if nobody has
+//       taken over.
 //   X2. A node reports its removal only when that is committed, because until then the others may
 //       need it. It reports it once per boot, and not while it leads.
 
@@ -13,7 +14,7 @@ import type { LeaderState } from '../leader-state.ts';
 import { isVoter, wasRemoved } from '../membership.ts';
 import type { CoreState } from '../state.ts';
 
-/** Called after every event. */
+/** Advances this node's demotion or removal, if there is one. Called after every Raft event. */
 export function continueDeparture(state: CoreState): void {
   if (isVoter(state.configuration, state.nodeId)) return;
   if (state.leader !== undefined) resign(state, state.leader);
@@ -27,7 +28,7 @@ function resign(state: CoreState, leader: LeaderState): void {
   if (state.commitIndex < state.configurations.currentIndex) return;
   if (leader.resignsAtMs === undefined) {
     leader.resignsAtMs = state.nowMs + state.config.electionTimeoutMs;
-    // The others learn of the commit while there is a leader to tell them.
+    // Sends heartbeats now, so that followers learn of the commit while there is still a leader.
     broadcastRound(state, leader);
     if (state.transfer === undefined) startTransfer(state, leader, undefined);
   } else if (state.nowMs >= leader.resignsAtMs) {

@@ -1,5 +1,6 @@
-// When a run may start an open row (docs/workflow-protocol.md). The response is read after the request
-// was executed, and by then another command may have made the row's retry time pass.
+// Tells a typed workflow's worker when it may start an unfinished step (docs/workflow-protocol.md).
+// The retry time alone does not decide that: the response is built after the request was executed,
+// and by then another command may have moved the workflow's time past the retry time.
 
 import {
   awaitsPermit,
@@ -7,12 +8,16 @@ import {
   lacksPermit,
 } from '../../../engine/transaction/index.ts';
 
-/** The wait for a step that an operator has resolved. The run's next checkpoint ends the step. */
+/**
+ * The wait for a step whose outcome an operator has set. The worker's next checkpoint request ends
+ * the step.
+ */
 const RESOLVED_MS = 1_000;
 
 /**
- * How long the worker must wait, and whether the step is queued for a permit (permits/admission.ts
- * PA1, durable/resolutions.ts RS2).
+ * How long the worker must wait, and whether the step is queued for a permit. A step at a target
+ * service with a rate or concurrency limit starts only with a permit (permits/admission.ts PA1). A
+ * step whose outcome an operator has set starts no further attempt (durable/resolutions.ts RS2).
  */
 export function turnView(
   progress: BranchProgress | undefined,

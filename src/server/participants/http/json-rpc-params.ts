@@ -11,12 +11,15 @@ const OPENING_BRACE = 0x7b;
 const CLOSING_BRACE = 0x7d;
 const encoder = new TextEncoder();
 
-/** The object of the params without its closing brace; undefined: the payload is not JSON. */
+/** The params object without its closing brace, or undefined if the payload is not JSON. */
 type ParamsPrefix = Uint8Array | undefined;
 
 const openings = new WeakMap<Uint8Array, { readonly opening: ParamsPrefix }>();
 
-/** The text of the params in parts; undefined: the payload is not JSON. */
+/**
+ * Returns the params as two parts to concatenate: the payload's members, and our ids. Undefined if
+ * the payload is not JSON.
+ */
 export function jsonRpcParams(call: BranchCall): readonly [Uint8Array, string] | undefined {
   const { gid, type, branchId, op, payload } = call;
   const opening = paramsPrefixOf(payload);
