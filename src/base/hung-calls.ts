@@ -1,7 +1,7 @@
 // File system calls that may hang, as on a network mount. Such a call cannot be cancelled: it holds
 // a thread of Node's pool, which a normal exit waits for.
 
-/** The log and the store need the rest of the pool's 16 threads. */
+/** The Raft log and the state store need the rest of the pool's 16 threads. */
 const HUNG_MAX = 4;
 /** At exit, a call that has run this long counts as hung. */
 const EXIT_HUNG_AFTER_MS = 1_000;
@@ -34,7 +34,9 @@ export function withHangTimeout<T>(
   });
 }
 
-/** With a call that hangs, only SIGKILL ends the process. Supervisors restart it then. */
+/**
+ * Exits, by SIGKILL if a call hangs: nothing else ends the process then. Supervisors restart it.
+ */
 export function exitProcess(code: number): never {
   const nowMs = performance.now();
   if ([...running].some(({ sinceMs, isHung }) => isHung || nowMs - sinceMs >= EXIT_HUNG_AFTER_MS)) {

@@ -94,7 +94,7 @@ function withoutResponses(stuck: ResponseOf<'GET /v1/stuck'>): ResponseOf<'GET /
   };
 }
 
-/** Some receivers have a secret in the path, and bundles get shared. */
+/** Drops the path of each webhook URL, because it may hold a secret, and bundles get shared. */
 function withoutPaths({ webhooks }: ResponseOf<'GET /v1/webhooks'>) {
   return { webhooks: webhooks.map((hook) => ({ ...hook, url: hook.url.split('/', 3).join('/') })) };
 }

@@ -1,5 +1,5 @@
-// Turns each kind of service into one function from a request to its response. Only a loopback URL
-// opens a socket.
+// Adapts each kind of service under test (a Fetch handler, an app, a server or a URL) to one
+// function from a request to its response. Only a loopback URL opens a socket.
 
 import { createServer, type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { type Duplex, duplexPair } from 'node:stream';

@@ -55,8 +55,9 @@ function showRepaired(
 }
 
 /**
- * Binds the repair to its preview. With --yes no preview is requested: it would replace an earlier
- * --dry-run, to which the node binds the request.
+ * Previews the repair, asks for confirmation, and sends it with the preview's `planHash`, so that
+ * it is refused if the transaction has changed. With --yes no preview is requested: the node checks
+ * the request against the user's last --dry-run, which a new preview would replace.
  */
 async function withConfirmation(
   session: Session,
@@ -101,7 +102,7 @@ function showStarted(
   ];
 }
 
-/** A node returns the existing job for a known id, which would look as if the preview had run. */
+/** Fails if the id is in use: the node would return that job, as if the preview had started it. */
 async function requireUnusedJobId(id: string, { cluster }: Session): Promise<void> {
   const { jobs } = await cluster.call('GET /v1/jobs', {});
   const job = jobs.find((one) => one.id === id);
@@ -269,7 +270,7 @@ const edit = command({
 function headersIn(lines: string): [string, string][] {
   return lines.split('\n').flatMap((line, at): [string, string][] => {
     if (line.trim() === '') return [];
-    // A bare secret such as `sk_live_1:` must not pass for a name, which is audited.
+    // Requires a value: otherwise a secret such as `sk_live_1:` would be audited as a header name.
     const [, name, value] = /^([\w!#$%&'*+.^`|~-]+)\s*:\s*(\S.*)$/s.exec(line.trim()) ?? [];
     if (name === undefined || value === undefined)
       throw usageFailure(`header line ${at + 1} must be like "Name: value", in UTF-8`);

@@ -1,4 +1,4 @@
-// Reads a bbolt file, also while dtm writes to it.
+// Reads a bbolt file (dtm's embedded database), even while dtm writes to it.
 //
 // A commit never overwrites the pages of the one before it. So a read is consistent if the newest
 // commit is the same afterwards, and is otherwise repeated.
@@ -120,7 +120,7 @@ export class BoltFile {
     const [found] = this.#walk(this.#page(this.#meta.root), name, 0);
     if (found?.[0].equals(name) !== true) return;
     const root = Number(found[1].readBigUInt64LE(0));
-    // A small bucket has its page in the value.
+    // A small bucket is inline: its page is stored in the value.
     yield* this.#walk(
       root === 0 ? found[1].subarray(BUCKET_HEADER_BYTES) : this.#page(root),
       from,

@@ -1,7 +1,8 @@
 // Sends records from dtm's store to the cluster.
 //
-// Invariant: an unfinished transaction is imported only while it is fenced. Otherwise dtm and Assent
-// could decide it in different ways.
+// Invariant: an unfinished transaction is imported only while it is fenced: its status in dtm's
+// store is changed to one that dtm ignores (store.ts). Otherwise dtm and Assent could decide it in
+// different ways.
 
 import type { Cluster } from '../cluster.ts';
 import { Failure, usageFailure } from '../failure.ts';
@@ -67,13 +68,13 @@ export class Transfer {
         await this.#cluster.call('POST /v1/migration/transactions', input, { effect: 'repeatable' })
       ).problems;
     } catch (error) {
-      // A single record that is refused is larger than api.bodyBytesMax.
+      // If a batch of one record is refused, that record is larger than api.bodyBytesMax.
       if (!(error instanceof Failure) || error.exit !== 'usage' || records.length > 1) throw error;
       return [{ gid: first.gid, problem: error.message }];
     }
   }
 
-  /** `keepOthers`: subscribers that only Assent has stay. Returns how many topics dtm has. */
+  /** Returns how many topics dtm has. `keepOthers` keeps the subscribers that only Assent has. */
   async sendTopics(how: {
     readonly keepOthers: boolean;
     readonly dryRun: boolean;

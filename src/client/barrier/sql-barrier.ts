@@ -1,5 +1,6 @@
-// The barrier on a SQL database with an asynchronous driver. Its rows and the handler's changes
-// commit atomically.
+// The branch barrier (a deduplication table) on a SQL database with an asynchronous driver. Its
+// rows and the handler's changes commit atomically. A call inserts its `own` row and, if it is a
+// compensation, the `origin` row of the op that it undoes (rules.ts).
 
 import type { Branch } from '../branch.ts';
 import { CommitUnknownError } from '../errors.ts';
@@ -22,12 +23,15 @@ export interface SqlSession<Connection> extends ResultRows<Connection> {
   begin(): Promise<void>;
   /** Whether the row was inserted. Blocks while an open transaction holds the same row. */
   insert(row: BarrierRow): Promise<boolean>;
+  /** The stored row's `reason` column: the op that inserted it, or a marker of a refusal. */
   readReason(row: BarrierRow): Promise<unknown>;
   /**
    * Call it after an insert found a duplicate. Throws if the ids are equal only by the collation.
    */
   checkDuplicate?(row: BarrierRow): Promise<void>;
-  /** Marks the transaction before a handler runs, so that `isStillOpen` detects a new one. */
+  /**
+   * Tags the transaction before a handler runs, so that `isStillOpen` can tell it from a new one.
+   */
   mark?(): Promise<void>;
   /** Whether the transaction of `begin` has not ended. Call it only once. */
   isStillOpen(): Promise<boolean>;
@@ -94,7 +98,8 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
 }
 
 /**
- * Inserts the row if it is absent, and returns its reason. After an error the session is broken.
+ * Inserts the row if it is absent, and returns the stored row's `reason` column. After an error the
+ * session must not be reused.
  */
 export async function insertIfAbsent<Connection>(
   session: SqlSession<Connection>,

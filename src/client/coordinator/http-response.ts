@@ -23,12 +23,13 @@ export interface HttpResponse {
   readonly raw?: RawParts | undefined;
 }
 
+/** What a caller needs to interpret a body that was read as raw bytes. */
 export interface RawParts {
   /** The content codings, then the transfer codings that are still to be undone. */
   readonly coding: string;
   readonly location: string | undefined;
   readonly retryAfter: string | undefined;
-  /** The body was too long, and is missing. */
+  /** The body exceeded `rawBytesMax`, and was dropped. */
   readonly isCut: boolean;
   /** Secrets that must be redacted from the decoded body. */
   readonly secrets?: readonly string[];
@@ -94,7 +95,10 @@ function messageOf(
   return `${request} answered ${status}${what}`;
 }
 
-/** With an Assent code nothing was done. Without one, the response may be a proxy's. */
+/**
+ * Whether a retryable request may have taken effect. Undefined: the status is not retryable. One of
+ * `NO_EFFECT_CODES` proves that nothing was done. Without one, the response may be a proxy's.
+ */
 function retryableOutcome(status: number, code: unknown): Outcome | undefined {
   switch (status) {
     case 429:
@@ -110,7 +114,10 @@ function retryableOutcome(status: number, code: unknown): Outcome | undefined {
   }
 }
 
-/** Returns the body of a success, and throws for any other response. */
+/**
+ * Returns the body of a success, and throws for any other response. `earlier` says whether earlier
+ * attempts of this request may have taken effect.
+ */
 export function successText(response: HttpResponse, request: string, earlier: Outcome): string {
   const { status, text } = response;
   // dtm's clients treat a 200 that contains FAILURE as an error (docs/protocol.md §1.2).

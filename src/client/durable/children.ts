@@ -1,8 +1,9 @@
-// Child workflows, and the fan-out that is made of them. Pure.
+// Child workflows, and fan-out, which runs one child for each item of a list. Pure.
 //
-// A journal is too small for 100,000 children. So a fan-out cuts its items into slices, and runs a
-// built-in workflow for one slice after the other, whose children are the items. Names, gids and
-// the cuts are stored, so the way to make them never changes.
+// A workflow's journal (its recorded steps) is too small for 100,000 children. So a fan-out splits
+// its items into slices, and runs a built-in workflow for one slice after the other, whose children
+// are the items. Step names, gids and slice boundaries are stored, so their derivation must never
+// change.
 
 import { createHash } from 'node:crypto';
 import { checkFields, checkObject, type FieldsOf, invalidOption } from '../arguments.ts';
@@ -33,6 +34,7 @@ const CONCURRENCY_MAX = 200;
  * grows with the number of rows.
  */
 const SLICE_ITEMS = { min: CONCURRENCY_MAX, max: 500 };
+/** Slices grow beyond their minimum size to stay within this count. */
 const SLICES_WANTED_MAX = 500;
 const SLICE_CHARS_MAX = 128 * 1024;
 /** An internal option, which only the workflow of a slice passes. */
@@ -41,6 +43,7 @@ const SLICE_CONCURRENCY = Symbol('concurrency');
 export interface Parent {
   readonly workflow: Workflow;
   readonly gid: string;
+  /** The number of the parent's run, from 1. Continue-as-new increments it. */
   readonly generation: number;
 }
 
@@ -75,8 +78,8 @@ export function childStep(
 }
 
 /**
- * The gid is unique: no step name contains `~`, and an earlier run's record ends in a number, as in
- * `~2`.
+ * The gid is unique: no step name contains `~`, and the gids under which a workflow's runs before
+ * continue-as-new are kept end in a number, as in `~2`.
  */
 function gidOfChild({ gid, generation }: Parent, name: string): string {
   const whole = `${gid}~${generation === 1 ? '' : `${generation}.`}${name}`;
@@ -120,7 +123,10 @@ export function slicesOf(
   return slices;
 }
 
-/** `slice.items` are JSON texts. A deploy may change the concurrency, so the fingerprint lacks it. */
+/**
+ * `slice.items` are JSON texts. The step's fingerprint, which a replay must match, omits the
+ * concurrency, because a deploy may change that.
+ */
 export function sliceStep(parent: Parent, name: string, slice: Slice): Step {
   const { items, ...rest } = slice;
   const list = `[${items.join()}]`;

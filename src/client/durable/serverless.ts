@@ -1,11 +1,15 @@
-// Hosts that freeze or end a process once it has responded, and limit the time of a request.
+// Support for workers on serverless hosts, which freeze or end a process once it has responded, and
+// limit the time of a request. A run is one execution of a workflow's code, until it suspends.
 //
 // Invariants
 //   SL1. A serverless worker runs a workflow only while a caller awaits that run. So a start or a
-//        signal takes no lease, and a callback gets its response when the run has ended.
-//   SL2. A run begins attempts for `SLICE_MS` from its first. Then it suspends, and the cluster calls
-//        back at once. So each request makes progress, and lasts one attempt longer at most.
-//   SL3. The cluster waits for that response, because a host may stop a request whose caller has left.
+//        signal takes no lease (the right to run the workflow), and the cluster's callback gets its
+//        response when the run has ended.
+//   SL2. A run starts step attempts only within `SLICE_MS` of its first. Then it suspends, and the
+//        cluster calls back at once. So each request makes progress, and exceeds `SLICE_MS` by at
+//        most one attempt.
+//   SL3. The cluster waits for the callback's response, because a host may stop a request whose
+//        caller has disconnected.
 
 import { invalidOption } from '../arguments.ts';
 

@@ -1,7 +1,7 @@
 // What the adapters for frameworks share: finding a route, reading the body, and serving it.
 //
-// Invariant: a callback is served whatever has become of its body, because the coordinator has the
-// workflow's input too.
+// Invariant: a callback (the coordinator's request to run a workflow) is served even if its body is
+// lost or already parsed, because the workflow's input can also be read from the coordinator.
 
 import { checkFields, checkObject, invalidOption } from '../arguments.ts';
 import type { QuerySource } from '../branch.ts';
@@ -120,7 +120,7 @@ export class Router {
     return METHODS.includes(method ?? '') ? this.routes.get(withoutEndSlash(path)) : undefined;
   }
 
-  /** Discards what is over the limit: breaking off would close the connection before the response. */
+  /** Drains an oversized body, because aborting would close the connection before the response. */
   async read(stream: AsyncIterable<Uint8Array | string>): Promise<Body> {
     const chunks: Uint8Array[] = [];
     let length = 0;

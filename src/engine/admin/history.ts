@@ -1,4 +1,7 @@
-// The commands of the history: its watermark, and the migration of what ended before it began.
+// The admin commands of the history (immutable files of finished transactions). They raise its
+// watermark, the time up to which its records have expired. They also migrate into it the finished
+// transactions that are still in the live state (LevelDB): those that ended before the history
+// began, and large ones (execution/deferred-history.ts).
 
 import { type AdminOutcome, HISTORY_VERSION, LARGE_HISTORY_VERSION } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
@@ -21,8 +24,8 @@ interface Migration {
   /** The last key of the expiry index that was examined. Null: all were. */
   readonly after: string | null;
   /**
-   * The cluster version for which the migration was restarted. Absent: it has skipped large
-   * transactions.
+   * The cluster version for which the migration was restarted. Absent: it was never restarted, and
+   * has skipped large transactions.
    */
   readonly version?: number | undefined;
 }
@@ -38,7 +41,8 @@ export function migrationVersionOf(state: ReadableState): number | undefined {
 }
 
 /**
- * The proposer has checked the expiring records against time jumps (replica/history-horizon.ts).
+ * Trusts `untilMs`: the proposer has checked that no clock jump postpones the expiry of the records
+ * up to it (replica/history-horizon.ts).
  */
 export function raiseWatermark({ state, timeMs }: AdminContext, untilMs: number): void {
   const watermarkMs = Math.floor(Math.min(untilMs, timeMs));
@@ -63,8 +67,9 @@ export const expireHistory = adminCommand({
 });
 
 /**
- * The cursor from which the migration restarts. It is no earlier than necessary, because live
- * copies stay in the expiry index and would be read again.
+ * The cursor from which the migration restarts. It is no earlier than necessary, because
+ * transactions that were copied back from the history to the live state stay in the expiry index,
+ * and would be read again.
  */
 function restartCursorOf(state: ReadableState): string | null {
   if (migrationVersionOf(state) === undefined) return '';
@@ -74,7 +79,7 @@ function restartCursorOf(state: ReadableState): string | null {
   return cursor !== null && cursor < first ? cursor : first;
 }
 
-/** Goes back for the large transactions that have ended before this command. */
+/** Rewinds the migration, to pick up the large transactions that have ended before this command. */
 export const restartHistoryMigration = adminCommand({
   name: 'restartHistoryMigration',
   needs: 'cluster:admin',
@@ -94,7 +99,10 @@ interface MigrationBatch extends Pick<Migration, 'version'> {
   readonly candidates: readonly Candidate[];
 }
 
-/** Without candidates it ends the migration. It stops early at the read budget. */
+/**
+ * Migrates one batch, or as much as a command's read budget allows. An empty batch ends the
+ * migration.
+ */
 export const migrateHistory = adminCommand({
   name: 'migrateHistory',
   needs: 'cluster:admin',
@@ -107,7 +115,7 @@ export const migrateHistory = adminCommand({
       try {
         table.migrate(gid);
       } catch (error) {
-        // The transaction stays live, which is safe, and must not hold up the others.
+        // The transaction stays in the live state, which is safe, and must not block the others.
         if (!(error instanceof IncompleteTransactionError)) throw error;
       }
       after = key;

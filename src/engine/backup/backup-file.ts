@@ -33,12 +33,17 @@ const FRAME_BYTES = 128 * 1024;
 /** Exceeds the largest record of a state. Nothing is allocated for a longer frame. */
 const FRAME_BYTES_MAX = RECORD_BYTES_MAX + FRAME_BYTES;
 /**
- * The limit of ids, indexes and times in a header. It leaves a restored cluster room to count on.
+ * The limit of ids, indexes and times in a header. It leaves a restored cluster room to increment
+ * them.
  */
 const HEADER_NUMBER_MAX = 2 ** 47;
 
 export interface Header extends Pick<Source, 'clusterId' | 'nodeId' | 'meta'> {
-  /** Present in an incremental backup (incremental.ts). */
+  /**
+   * Present in an incremental backup (incremental.ts). Its `parts` are separate files, each with
+   * one history file (immutable finished transactions). The history has expired up to
+   * `watermarkMs`.
+   */
   readonly increment?: { readonly watermarkMs: number; readonly parts: readonly string[] };
   /** The file's own name, if it is a part of incremental backups. */
   readonly part?: string;
@@ -47,7 +52,7 @@ export interface Header extends Pick<Source, 'clusterId' | 'nodeId' | 'meta'> {
 /** One backup file, without the parts that it names. */
 export interface BackupFile extends Header, Source {}
 
-/** Parts are numbered from here, after the history files in the backup itself. */
+/** History files from parts are numbered from here, after those in the backup itself. */
 const FIRST_PART_POSITION = 2 ** 31;
 
 function hashOf(before: Uint8Array, lengthAndContent: Uint8Array): Buffer {
@@ -114,7 +119,7 @@ export async function openBackup(
   );
   return {
     ...backup,
-    // Not an error: after a disaster, the unfinished transactions must be restorable without it.
+    // A missing part is no error: unfinished transactions must be restorable without it.
     problems: partNames
       .filter((name) => !present.has(name))
       .map(
@@ -129,6 +134,7 @@ export async function openBackup(
   };
 }
 
+/** Yields the history file in a part, in chunks (pieces), renumbered as the file at `position`. */
 async function* piecesOfPart(
   files: Files,
   folder: string,
@@ -198,7 +204,9 @@ export async function readBackup(
   }
 }
 
-/** The hashes are not signatures, so they do not prove that a node wrote the header. */
+/**
+ * Validates the header: the hashes are not signatures, so they do not prove that a node wrote it.
+ */
 function headerOf(file: ReadableFile, { content }: Frame): Header {
   let header: unknown;
   try {

@@ -1,5 +1,6 @@
 // Which calls a transaction waits for, and whether it is stuck. Derived from committed state alone,
-// so all nodes agree and commands can use it.
+// so all nodes agree and commands can use it. A row is a branch row (one op of one branch), and a
+// target is the service that it calls.
 
 import { isDurable, needsWorker } from '../patterns/index.ts';
 import {
@@ -16,7 +17,10 @@ import { blocksTransaction, plannedActions } from './describe.ts';
 import { errorKindOf } from './error-kind.ts';
 
 export interface Blocker {
-  /** Undefined, and the target is empty: the transaction was parked although no call had failed. */
+  /**
+   * Undefined, with an empty `target`: the transaction was parked (suspended) although no call had
+   * failed.
+   */
   readonly row: number | undefined;
   readonly target: string;
   readonly path: string;
@@ -29,7 +33,7 @@ export interface Blocker {
   readonly thrownAt?: string | undefined;
 }
 
-/** Whether calls to a path of a target are known to be held back. */
+/** Whether calls to a path of a target are known to be held back by a pause, outage or limit. */
 export type IsHeld = (target: string, path: string) => boolean;
 
 /** The time that a result may take to be recorded, beyond the timeout of its call. */
@@ -45,7 +49,10 @@ export function awaitedRows(transaction: Transaction, nowMs: number): readonly n
   return [...rows].filter((row) => definition.branches[row]?.url !== '');
 }
 
-/** Only a pause or a limit plans a step that has had no attempt (durable/target-rules.ts). */
+/**
+ * The workflow steps that a target's pause or limit delays. Nothing else sets a retry time on a
+ * step without attempts (execution/durable/target-rules.ts).
+ */
 function pausedSteps(transaction: Transaction): readonly number[] {
   const { status, branches } = transaction.state;
   if (!isDurable(transaction)) return [];
@@ -65,14 +72,18 @@ export function isFailing(transaction: Transaction, row: number): boolean {
   if (progress === undefined) return false;
   if (branch?.op === 'resume' && !needsWorker(transaction)) return false;
   if (branch?.op !== 'callback') return blocksTransaction(state.status, branch, progress);
-  // No response ends a workflow. What counts is a step recorded since the callback.
+  // No response to its callback ends a dtm workflow, so the callback counts as failing unless a
+  // step has been recorded since.
   const last = lastAttempt(progress);
   if (last === undefined) return false;
   const endMs = last.atMs + (last.outcome === 'success' ? 0 : last.durationMs);
   return (state.branches.at(-1)?.createTimeMs ?? 0) <= endMs;
 }
 
-/** The cluster does not make this call, so limits and the circuit breaker do not hold it back. */
+/**
+ * Whether a workflow's worker makes this call. The cluster does not, so its rate and concurrency
+ * limits and its circuit breaker do not hold the call back.
+ */
 export function isRunByWorker(transaction: Transaction, row: number | undefined): boolean {
   const op = transaction.definition.branches[row ?? -1]?.op;
   if ((op !== 'action' && op !== 'rollback') || !isDurable(transaction)) return false;
@@ -130,7 +141,7 @@ export function blockersOf(
   return affected.map((blocker) => ({ ...blocker, errorKind: 'parked', nextTryMs }));
 }
 
-/** The earliest time at which one of its calls counts as not made. */
+/** The earliest time at which one of the transaction's calls counts as overdue. */
 export function overdueAtMs({ definition, state }: Transaction): number {
   const { timeoutsMs } = headerOptionsOf(definition.options.branchHeaders);
   const longestMs = timeoutsMs === undefined ? 0 : Math.max(...timeoutsMs.values());

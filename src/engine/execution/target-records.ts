@@ -1,4 +1,5 @@
-// The replicated record of a target: its pause, limits and availability.
+// The replicated record of a target service: an operator's pause, its rate and concurrency limits,
+// and its availability.
 //
 // Invariants
 //   TR2. A pause ends at its time without a command. Every reader passes a record through
@@ -14,17 +15,20 @@ export interface TargetPause {
   readonly untilMs: number | null;
 }
 
-/** Null: there is no such limit, or the setting applies. */
+/** Null: there is no such limit, or the configured default applies. */
 export interface TargetLimits {
   readonly callsPerSecond: number | null;
   readonly concurrency: number | null;
+  /** The calls per second at which the backlog drains after a pause or an outage. */
   readonly releasePerSecond: number | null;
 }
 
 export interface CallRules {
   readonly pause: TargetPause | null;
   readonly limits: TargetLimits;
-  /** When calls last resumed after a pause or an outage. Older waiting work is its backlog. */
+  /**
+   * When calls last resumed after a pause or an outage. Calls waiting since before are the backlog.
+   */
   readonly backMs: number;
 }
 
@@ -35,7 +39,7 @@ export interface PathRules extends CallRules {
 
 export interface TargetRecord extends CallRules {
   readonly target: string;
-  /** When the target's circuit opened. Null while it is closed. */
+  /** When the target's circuit breaker opened. Null while it is closed. */
   readonly downSinceMs: number | null;
   /** An operator has changed the record, so it is kept longer than automatic records. */
   readonly wasDirected: boolean;

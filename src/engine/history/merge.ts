@@ -1,6 +1,6 @@
-// Merges small history files into large ones, so that a lookup checks few filters. Files follow
-// each other in time, so most blocks are copied as they are. Only the gids and the terms are
-// really merged.
+// Merges small history files (immutable files of finished transactions) into large ones, so that a
+// lookup checks few Bloom filters. Files follow each other in time, so most blocks are copied as
+// they are. Only the indexes by gid and by search term interleave, and are merged key by key.
 
 import { HISTORY_INDEXES, isKeyByGid } from '../state/index.ts';
 import type { HistoryConfig } from './config.ts';
@@ -10,7 +10,7 @@ import { type Cursor, Cursors } from './scan.ts';
 
 export interface Merge {
   readonly inputs: readonly HistoryFile[];
-  /** Records that have expired by this watermark are dropped, so it must be durable. */
+  /** Records that have expired by this time are dropped, so the value must be durable already. */
   readonly watermarkMs: number;
   /** Awaited after each write. Throws to abandon the merge. */
   readonly pause: () => Promise<void>;
@@ -32,7 +32,7 @@ export async function mergeInto(
     if (stored === undefined) await cursor.fetch();
     else if (cursor.isDecoded) {
       const value = cursor.take();
-      // A repair can put a record into a second file.
+      // Skips duplicates: the repair of a damaged file can put a record into a second file.
       if (head !== writer.lastKey) writer.add(head, value);
     } else if (
       head !== writer.lastKey &&
@@ -47,7 +47,10 @@ export async function mergeInto(
   }
 }
 
-/** Tiny blocks are joined, so that they compress. */
+/**
+ * Whether the block can be copied undecoded: it must end before `secondHead`, the lowest next key
+ * of the other files. Tiny blocks are not copied but joined, so that they compress.
+ */
 function canCopy(
   { file, block }: Cursor,
   bytes: number,

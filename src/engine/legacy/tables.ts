@@ -1,4 +1,5 @@
-// The transactions and topics that the replay reads and changes, held in memory.
+// The transactions and topics, held in memory, that are read and changed while the log of version
+// 0.1 or 0.2 is replayed for an upgrade (replay.ts).
 
 import { createPatterns } from '../patterns/index.ts';
 import {
@@ -38,8 +39,8 @@ export class Tables {
   }
 
   /**
-   * Saves the transaction. No command depends on the due time, so the current version's pattern
-   * computes it, for the current scheduler.
+   * Saves the transaction. No replayed command depends on its due time, so by default that is
+   * computed by the current version's rules, which the current scheduler expects.
    */
   save(transaction: Transaction, dueMs?: number): void {
     const { gid, type } = transaction.definition;

@@ -1,4 +1,4 @@
-// The log's record types and their binary format.
+// The record types of the write-ahead log, and their binary format.
 //
 // Invariants: a kind or a format that is not known stops the node; it is never skipped.
 
@@ -29,6 +29,7 @@ export interface FlushMark {
 
 export interface InstalledSnapshot {
   readonly meta: SnapshotMeta;
+  /** The number of the state directory into which the snapshot was installed. */
   readonly generation: number;
 }
 
@@ -48,10 +49,13 @@ export type LogRecord =
   | { readonly kind: 'hardState'; readonly hardState: HardState }
   /** Entries at and above `from` are invalidated. Nothing is overwritten. */
   | { readonly kind: 'truncate'; readonly from: LogIndex }
-  /** Proves that everything before it is complete. */
+  /**
+   * Written after the last write, to prove that the records before it are complete, and not torn.
+   */
   | { readonly kind: 'mark' }
   | { readonly kind: 'flushMark'; readonly mark: FlushMark }
   | ({ readonly kind: 'installed' } & InstalledSnapshot)
+  /** The node may have lost acknowledged entries, and does not vote until `recovered`. */
   | { readonly kind: 'recovering'; readonly info: RecoveringInfo }
   | { readonly kind: 'recovered' };
 

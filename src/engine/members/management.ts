@@ -1,5 +1,6 @@
-// Managed membership on any node: what is declared, how far the cluster has come, and whether this
-// node should take clients. On the leader, it runs the reconciler while something is declared.
+// Managed membership: the operator declares the addresses of the voters, and the cluster converges
+// to them. On any node, this reports the declaration, the changes still pending, and whether the
+// node should take clients. On the leader, it runs the reconciler while a declaration exists.
 
 import type { Cancel } from '../../base/ports.ts';
 import { type Configuration, highestId, membersOf } from '../../raft/index.ts';
@@ -37,8 +38,8 @@ export class Management {
 
   /**
    * Calls `listener` now, and whenever the standby state may have changed. A learner of a managed
-   * cluster is about to be removed or promoted. As a ready pod, it would let a drain evict one
-   * voter too many.
+   * cluster is on standby: it is about to be removed or promoted. If it counted as a ready pod, a
+   * Kubernetes drain could evict one voter too many.
    */
   watchStandby(listener: (isStandby: boolean) => void): void {
     const { admin, raft, identity } = this.#deps;
@@ -50,7 +51,10 @@ export class Management {
     raft.members.onView(notify);
   }
 
-  /** The differences from `configuration`, with the leader's reasons, and its unreachable voters. */
+  /**
+   * How `configuration` differs from the declaration. If the leader responds, this includes its
+   * reasons, and the voters that it cannot reach.
+   */
   async pending(
     { addresses, generation }: Declaration,
     configuration: Configuration,

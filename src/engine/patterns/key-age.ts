@@ -1,19 +1,20 @@
-// Whether a provider may have forgotten an idempotency key (keyed-steps.ts IK4,
-// docs/protocol.md §15.3).
+// Whether a provider (an external API, such as for payments) may have forgotten an idempotency key.
+// No call is then sent with that key (keyed-steps.ts IK4, docs/protocol.md §15.3).
 //
-// Cluster time can understate a key's age in three ways. It runs slow while it is slewed, which
-// `keyExpiresMs` allows for. It lags after an outage, until it has caught up with the wall clocks.
-// And it never catches up if they have been set back, because a new leader has only them to measure
-// how long the cluster was down.
+// Cluster time (the timestamps in the log) can understate a key's age in three ways. It runs slow
+// while it is slewed, which `keyExpiresMs` allows for. It lags after an outage, until it has caught
+// up with the wall clocks. And it never catches up if they have been set back, because a new leader
+// has only them to measure how long the cluster was down.
 
 import { type IdempotencyKey, keyExpiresMs } from '../transaction/index.ts';
 
-/** Leaders do not record clocks that are set back by this much (raft/core/cluster-time.ts). */
+/** Leaders do not record a wall-clock step back of up to this much (raft/core/cluster-time.ts). */
 const SMALL_STEP_BACK_MS = 2_000;
 
 /** The leader's clock readings. */
 export interface ClockReadings {
   readonly term: number;
+  /** Cluster time. */
   readonly nowMs: number;
   /** The latest time that its own wall clock or those of the voters show. */
   readonly wallMs: number;
@@ -29,7 +30,10 @@ export function unnoticedAgeMs(key: IdempotencyKey, term: number): number {
   return key.term === term ? 0 : SMALL_STEP_BACK_MS;
 }
 
-/** `isFirstCall`: nobody can have sent it yet. A fast wall clock would renew such a key forever. */
+/**
+ * `isFirstCall`: nobody can have sent the key yet. Only cluster time counts then, because a fast
+ * wall clock would have such a key renewed forever.
+ */
 export function mayBeForgotten(
   key: IdempotencyKey,
   at: ClockReadings,

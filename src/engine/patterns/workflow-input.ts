@@ -51,7 +51,7 @@ export function callbackOf(definition: TransactionDefinition): WorkflowCallback 
   return callback;
 }
 
-/** The body of the callback; undefined: the text is none that a workflow may have. */
+/** The body of the callback, or undefined if `customData` is invalid. */
 export function workflowDataOf(customData: string): Uint8Array | undefined {
   const start = parseWorkflowStart(customData);
   return typeof start === 'string' ? undefined : bytesOfBase64(start.data);

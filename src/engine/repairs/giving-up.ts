@@ -2,12 +2,13 @@
 //
 // Invariants
 //   GU1. An abort of a saga compensates every step that any leader may have started, or may start
-//       until the abort is applied. A command cannot know of calls. But every scheduler acts on a
-//       state that is not ahead of the one on which the command is executed, and goes at most two
-//       steps beyond it (patterns/saga-compensation.ts SA3).
-//   GU2. A TCC, an XA transaction or a message that was submitted is never rolled back (P3).
-//   GU3. A job aborts nothing whose outcome may have been decided elsewhere. That takes an operator
-//       who has looked at it.
+//       until the abort is applied. The abort command cannot see calls in flight. But every leader
+//       acts on a state that is not ahead of the one on which the command is executed, and goes at
+//       most two steps beyond it (patterns/saga-compensation.ts SA3).
+//   GU2. A TCC, an XA transaction or a message that was submitted is never rolled back, because
+//       decisions are final (architecture.md P3).
+//   GU3. A job (a bulk repair) aborts nothing whose outcome may have been decided elsewhere. That
+//       takes an operator who has looked at the transaction.
 
 import {
   attributionText,
@@ -81,7 +82,7 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
   return { kind: 'planned', after, summary, warnings, compensated, notUndone: left };
 }
 
-/** Undefined: the pattern does not allow an abort (GU2). */
+/** The transaction after an abort. Undefined: its pattern does not allow one (GU2). */
 function aborted(stored: Transaction, context: RepairContext): Transaction | undefined {
   const { gid, type, status } = stored.state;
   const { state, timeMs } = context;
@@ -113,6 +114,7 @@ function riskOf(stored: Transaction, { state }: RepairContext): string | undefin
     : undefined;
 }
 
+/** The branch rows (ops of branches) that are flagged `wanted`: the rollback must call them. */
 function wantedRows({ definition, state }: Transaction) {
   return definition.branches.filter((_, row) => state.branches[row]?.wanted);
 }
@@ -132,7 +134,10 @@ export function planForceStop(stored: Transaction, context: RepairContext): Plan
   return { kind: 'planned', after, summary, warnings, notUndone: left };
 }
 
-/** Calls that are not on record count too. For a message, any receiver may have got one. */
+/**
+ * The branches that a force stop leaves without compensation, including those whose calls may have
+ * been sent but are not recorded. For a message, any receiver may have been called.
+ */
 function leftBehind(stored: Transaction, context: RepairContext): readonly string[] {
   const { type, status } = stored.state;
   if (type === 'msg' && status === 'submitted') {

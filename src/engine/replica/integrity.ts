@@ -1,7 +1,9 @@
 // Wires up the checks by which a replica detects that its own data is corrupt or stale.
 //
-// A damaged history file is repaired in place. Any other failed check writes a marker file to the
-// data directory, and restarts the node (marks.ts).
+// A damaged history file (an immutable file of finished transactions) is repaired in place. Any
+// other failed check writes a marker file to the data directory, and restarts the node (marks.ts).
+//
+// A "copy" is a data directory that may be a stale copy of the node's real one (copies.ts).
 
 import { asError } from '../../base/errors.ts';
 import type { Fatal } from '../../base/ports.ts';

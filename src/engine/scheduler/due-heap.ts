@@ -2,9 +2,9 @@
 
 export interface HeapEntry {
   readonly gid: string;
-  /** The due time. */
+  /** When the scheduler wakes the transaction. The heap is ordered by this. */
   readonly atMs: number;
-  /** The due time in the index, or undefined if the index has no such entry. */
+  /** The time in the stored due index (due-window.ts), or undefined if that has no such entry. */
   readonly dueMs: number | undefined;
 }
 

@@ -1,6 +1,7 @@
-// Pages through transactions, newest first, by merging the (status, type) ranges of the live
-// listing and of the history's. The cursor (creation time, gid) is immutable, so a transaction is
-// seen exactly once, unless its status enters or leaves the filter.
+// Pages through transactions, newest first. It merges the (status, type) ranges of two listing
+// indexes: that of the live state (LevelDB), and that of the history (immutable files of finished
+// transactions). The cursor (creation time, gid) is immutable, so a transaction is seen exactly
+// once, unless its status enters or leaves the filter.
 
 import {
   isFinal,
@@ -42,7 +43,7 @@ export function listRanges(query: ListQuery): readonly KeyRange[] | undefined {
   return rangesOf(query, 'listing', (status) => types.map((type) => listingPrefix(status, type)));
 }
 
-/** As `listRanges`, for the search index, which has no types. */
+/** As `listRanges`, for a search term (a hashed name or label). The search index has no types. */
 export function termRanges(
   term: string,
   query: Omit<ListQuery, 'type'>,
@@ -93,12 +94,15 @@ export interface ListEntry {
   readonly position: string;
 }
 
-/** The first `limit` of keys from several ranges. A live copy has the position of its record. */
+/**
+ * The first `limit` entries for keys from several ranges. A transaction that is both live and in
+ * the history has the same sort key in both, and appears once.
+ */
 function listingEntries(keys: readonly Key[], limit: number): readonly ListEntry[] {
   return [...new Set(keys.map(listingOrder))].sort().slice(0, limit).map(listEntryOf);
 }
 
-/** `order`: a creation time and a gid, as in a key. */
+/** `sortKey`: a creation time and a gid, encoded as in an index key. */
 export function listEntryOf(order: string): ListEntry {
   return { gid: gidOfListingOrder(order), position: toOpaque(order) };
 }

@@ -1,5 +1,5 @@
-// A reference-counted key-value store: reads and snapshots may outlive their generation, and
-// LevelDB must stay open for them.
+// A reference-counted key-value store. Reads and snapshots may still run when their generation (one
+// directory with the node's state) is replaced, and LevelDB must stay open for them.
 
 import { StoreError } from './errors.ts';
 import type { OrderedKv } from './ports.ts';

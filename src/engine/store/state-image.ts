@@ -1,5 +1,6 @@
-// A whole state as a stream of key-value pairs, for backups and offline tools. It uses the snapshot
-// code, and so has all its checks.
+// A node's whole state as a stream of key-value pairs (an image), for backups and offline tools. It
+// uses the snapshot code, and so has all its checks. A generation is one directory with the state:
+// LevelDB, and the history files, which hold the finished transactions.
 
 import { type Salvage, salvageDamaged } from '../history/index.ts';
 import type { StaleState } from './audit.ts';
@@ -21,7 +22,10 @@ import {
 
 export interface StoredImage extends StateImage {
   readonly kind: 'image';
-  /** Reads all history files. `pairs` leaves the damaged ones out from then on. */
+  /**
+   * Reads all history files, and yields what can be salvaged from the damaged ones, which `pairs`
+   * then omits. Records have expired up to `watermarkMs`.
+   */
   salvageHistory(watermarkMs: number): AsyncIterable<Salvage> | Iterable<Salvage>;
   close(): Promise<void>;
 }
@@ -89,7 +93,10 @@ async function* sealedPairs(image: StateImage): AsyncGenerator<KvPair, void> {
   }
 }
 
-/** A generation that cannot be opened for another reason is not in use. @throws {STATE_LOCKED} */
+/**
+ * Throws if the generation is locked. Other errors on opening it are ignored: they mean that it is
+ * not in use. @throws {STATE_LOCKED}
+ */
 export async function requireUnlocked(opener: KvOpener, path: string): Promise<void> {
   try {
     await (await opener.open(path)).close();

@@ -35,7 +35,7 @@ export function nameOfTransaction(definition: TransactionDefinition): string | u
     : definition.options.extensions?.name;
 }
 
-/** Keys match in any case, as in Go. dtm does not bound a workflow's name, so it is cut. */
+/** JSON keys match in any case, as in Go. The name is truncated, because dtm does not bound it. */
 export function workflowNameIn(customData: string): string | undefined {
   const [, name] =
     Object.entries(objectIn(customData)).findLast(
@@ -45,7 +45,7 @@ export function workflowNameIn(customData: string): string | undefined {
   return name.slice(0, NAME_LENGTH_MAX).replace(/[\ud800-\udbff]$/, '');
 }
 
-/** An imported workflow that has ended can have any text. */
+/** Tolerates invalid JSON: a finished workflow that was imported from dtm can have any text. */
 function objectIn(json: string): Readonly<Record<string, unknown>> {
   try {
     return Object(JSON.parse(json)) as Readonly<Record<string, unknown>>;
@@ -59,8 +59,8 @@ export function labelsOf({ options }: TransactionDefinition): Headers {
 }
 
 /**
- * The row's step, counted from 0. A branch id counts the steps from 01, and that of a topic's
- * subscriber is like `01-02`.
+ * The step of a branch row (one op of one branch), counted from 0. A branch id counts the steps
+ * from 01, and that of a topic's subscriber is like `01-02`.
  */
 function stepNumberOf({ branches }: TransactionDefinition, row: number): number {
   return Number.parseInt(branches[row]?.branchId ?? '', 10) - 1;
@@ -74,7 +74,10 @@ export function stepOptionsOf(
   return definition.options.extensions?.steps?.[stepNumberOf(definition, row)];
 }
 
-/** Undefined: dtm's rule, by which a check-back and a callback are always read. */
+/**
+ * The custom rule that maps a response to success or failure. Undefined: dtm's rule applies, as it
+ * always does to a message's check-back and to a workflow's callback.
+ */
 export function outcomeRuleOf(
   definition: TransactionDefinition,
   row: number,
@@ -96,6 +99,7 @@ export function sentHeadersOf(definition: TransactionDefinition, row: number): H
   return Object.fromEntries([...kept, ...Object.entries(stepHeaders)]);
 }
 
+/** The size of the values kept from a step's response for later calls. */
 export function valuesLength(values: StepValues | undefined): number {
   return values === undefined ? 0 : Object.entries(values).flat().join('').length;
 }

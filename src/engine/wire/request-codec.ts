@@ -1,4 +1,5 @@
-// The wire format of the requests on durable workflows, as part of a command (command-codec.ts).
+// The wire format of the requests on durable (typed) workflows, as part of a command
+// (command-codec.ts).
 
 import type { ChangeWorkflow, StartWorkflow } from '../commands/index.ts';
 import {
@@ -45,6 +46,7 @@ export function unpackDurable(
   };
 }
 
+/** Estimates the encoded size of the request. */
 export function sizeOfDurable(request: DurableRequest): number {
   if (request.kind === 'startWorkflow')
     return (request.transaction.customData ?? '').length + sizeOfEvents(request.events);

@@ -1,4 +1,5 @@
-// Consul, through the HTTP API of one agent, as go-zero and kratos use it.
+// Service discovery with Consul, through the HTTP API of one agent, as the Go frameworks go-zero
+// and kratos use it. A `member` is one of the configured addresses of Consul.
 
 import { readFile } from 'node:fs/promises';
 import { addressText } from '../../base/addresses.ts';

@@ -1,5 +1,5 @@
-// Counts what a job would change, by planning the repair of each transaction that matches. Any node
-// can do that.
+// Previews a job (an operator's bulk repair): counts what it would change, by planning the repair
+// of each transaction that matches. Any node can do that.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
 import type { RepairContext } from '../../engine/commands/index.ts';
@@ -23,7 +23,7 @@ export interface JobPreview {
   notUndoneCount: number;
   /** A hash of the gids, and of which of them have a warning. */
   hash: string;
-  /** The members are undefined if there are more than a job can keep. */
+  /** The fingerprints of the matching gids. Undefined if there are more than a job can store. */
   members: JobMembers | undefined;
   readonly samples: (Pick<TransactionState, 'gid' | 'type' | 'status'> & {
     readonly summary: string;

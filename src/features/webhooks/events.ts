@@ -10,8 +10,9 @@ import type { StatusEvent, Webhook } from './outbox.ts';
 const TIMEOUT_MS = 15_000;
 
 /**
- * A transaction enters each status at most once. A counter would not do: a restored cluster would
- * give the numbers of the old one to other events, and receivers would take these for repetitions.
+ * The id is unique, because a transaction enters each status at most once. A counter would not do:
+ * a restored cluster would reuse the old cluster's numbers, and receivers would drop those events
+ * as duplicates.
  */
 export function eventIdOf({ gid, createdMs, status }: StatusEvent): string {
   return `evt_${hash('sha256', `${createdMs} ${status} ${gid}`).slice(0, 32)}`;
@@ -39,8 +40,8 @@ function posterOf(
   try {
     return new SignedPoster({ url, timeoutMs: TIMEOUT_MS, connectionsMax: inflightMax }, egress);
   } catch {
-    // Versions of Node.js disagree about hosts such as xn--a. An error would end every leader, and
-    // nobody could remove the hook.
+    // Fails each delivery instead of throwing. Versions of Node.js disagree about hosts such as
+    // xn--a, and an exception would crash every leader, so that nobody could remove the webhook.
     return {
       post: (_message, done) =>
         process.nextTick(done, 'this version of Node.js cannot use the URL'),

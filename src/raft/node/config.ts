@@ -1,4 +1,4 @@
-// The limits of the node's queues, batches, caches and waits. The core has its own.
+// The limits of the Raft node's queues, batches, caches and waits. The Raft core has its own.
 
 import type { RaftConfig } from '../core/index.ts';
 
@@ -8,28 +8,33 @@ export interface RaftNodeConfig extends RaftConfig {
   readonly entryCommandsMax: number;
   /** A larger command is a programming error: bodies are bounded where they arrive. */
   readonly commandBytesMax: number;
-  /** Bytes of commands waiting to be appended, in each of the two priorities. */
+  /** Bytes of commands waiting to be appended, for new and for running transactions each. */
   readonly queueBytesMax: number;
   /** New transactions are refused after waiting this long to be appended. */
   readonly admissionWaitMsMax: number;
-  /** New transactions of at least this size are appended one commit at a time. */
+  /** Of the new transactions of at least this size, only one is uncommitted at a time. */
   readonly largeCommandBytesMin: number;
-  /** Entries are made for this long at a time, so that heartbeats are served in between. */
+  /** The time slice for building entries, so that heartbeats are served in between. */
   readonly appendSliceMsMax: number;
   /** The part of `uncommittedBytesMax` that is reserved for commands of running transactions. */
   readonly progressReserveBytes: number;
-  /** Bytes of entries merged into one write of the log; one effect is always allowed. */
+  /**
+   * Bytes of entries merged into one write of the log; one batch from the core is always allowed.
+   */
   readonly persistBytesMax: number;
   /** Bytes and count of entries handed to the state machine at once; one is always allowed. */
   readonly applyBytesMax: number;
   readonly applyEntriesMax: number;
-  /** The applier lets I/O be served after working for this long. */
+  /** The applier yields to the event loop after working for this long. */
   readonly applySliceMsMax: number;
   /** The limit of pending reads and waits for an index. Beyond it, new ones are refused. */
   readonly waitersMax: number;
   /** An unconfirmed read is retried after this long, until its caller's timeout. */
   readonly readRetryMs: number;
-  /** Log kept for a snapshot's receiver, plus a share of the snapshot's size (log-pin.ts LP1). */
+  /**
+   * Bytes of log kept from compaction so that a snapshot's receiver can catch up. A share of the
+   * snapshot's size is added to it (log-pin.ts LP1).
+   */
   readonly pinBytesMax: number;
   readonly snapshotSendsMax: number;
   /** A transfer is aborted if the snapshot, or the catch-up after it, stalls this long. */

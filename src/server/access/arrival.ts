@@ -1,10 +1,10 @@
-// What is known of a request before its body is read, and what that says about its origin.
+// Checks on an `Arrival`, a request whose body is not yet read, that tell where it comes from.
 //
 // A browser is a confused deputy: it sends its cookies and certificate, from its address, on behalf
 // of any page. A cross-site page can make it send requests (CSRF), which `Origin` and
 // `Sec-Fetch-Site` reveal. It can also read the responses by DNS rebinding, which `Host` reveals. A
 // proxy likewise lends its address to any client, and so does a node (SSRF), because any client can
-// name a route as a saga step.
+// give one of the node's own URLs as a saga step.
 
 import { isIP } from 'node:net';
 import { TLSSocket } from 'node:tls';

@@ -1,4 +1,5 @@
-// Handles the debugging requests that a member, possibly this node, fans out (debugging.ts).
+// Handles, on each node, the debugging requests that one cluster member fans out to all, itself
+// included (debugging.ts).
 
 import {
   type CheckedInputOf,
@@ -41,7 +42,7 @@ export function handleDebugging(replica: LocalReplica, deps: ReportDeps): void {
   on('GET /v1/log/levels', () => levels.describe());
   on('POST /v1/log/levels', (input, actor) => {
     const to = input.modules.map(({ module, level }) => `${module}=${level}`).join() || 'debug';
-    // Without a quorum, this line is the only record, so it is written at any log level.
+    // Without a quorum nothing is audited, so this line is written at any log level.
     logger.write(
       'node',
       'info',

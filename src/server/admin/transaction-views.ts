@@ -1,9 +1,9 @@
-// A transaction as /v1 shows it.
+// A transaction as the admin API (/v1) shows it. A row is a branch row: one op of one branch.
 //
 // Invariants
-//   TV1. What clients and participants wrote appears only in a detail, and only as `Visibility`
-//       allows. That is payloads, headers, custom data, responses, stack traces, reasons, and
-//       the query and the user of a URL.
+//   TV1. What clients and participants wrote appears only in the detail view, and only as
+//       `Visibility` allows. That is payloads, headers, custom data, responses, stack traces,
+//       reasons, and the query and the user of a URL.
 
 import { isUtf8 } from 'node:buffer';
 import type { ResponseOf } from '../../contract/index.ts';
@@ -63,7 +63,7 @@ const HIDDEN = '[redacted]';
 export function summaryView(transaction: Transaction, queryContext: QueryContext): Summary {
   const { definition, state } = transaction;
   const { gid, type, status } = state;
-  // A durable workflow is counted by its steps.
+  // For a durable (typed) workflow, only the rows that are steps are counted.
   const branches = isDurable(transaction)
     ? state.branches.filter((_, row) => isStep(transaction, row))
     : state.branches;
@@ -94,6 +94,7 @@ function isStep(transaction: Transaction, row: number): boolean {
     : op !== 'result' && op !== 'signal' && op !== 'join';
 }
 
+/** Why the transaction is stuck. `hold`: its target, or a post-restore quarantine, delays calls. */
 function blockerView(
   transaction: Transaction,
   { nowMs, isHeld, holdOf }: QueryContext,
@@ -221,7 +222,7 @@ function rowsView(
     if (branch === undefined || progress === undefined) return { rows, nextRow: null };
     if (length >= ROWS_LENGTH_MAX) return { rows, nextRow: row };
     const { after, compensates = null } = orderOf(row);
-    // The worker keeps the payload of its call. The row has only a fingerprint.
+    // For a step that a worker runs, the row stores only a fingerprint of the payload.
     const payload = isRunByWorker(transaction, row)
       ? undefined
       : definition.payloads[branch.payload ?? -1];

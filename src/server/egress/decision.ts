@@ -1,7 +1,8 @@
-// Decides whether a node may call a destination. Pure. A name is checked alone, which refuses only
-// what no DNS response could allow, and then with each of its addresses.
-// Invariant: no setting opens the ports of the cluster, and the audit mode opens no dangerous
-// address.
+// Decides whether a node may call a destination. Pure. A host name is checked before its lookup,
+// which refuses only what no DNS response could allow, and then with each of its addresses.
+//
+// Invariant: no setting allows calls to the cluster's own ports. The audit mode, which reports
+// violations instead of refusing them, allows no dangerous address, such as a metadata service.
 
 import { addressText } from '../../base/addresses.ts';
 import {
@@ -13,7 +14,7 @@ import {
 } from '../config/egress-hosts.ts';
 import { findRule, hasAllPorts, hasPort, type Rule } from '../config/egress-rules.ts';
 
-/** The ports of one member. */
+/** The ports of one member of the cluster. */
 export interface MemberPorts {
   /** The member's names and addresses, normalized by `plainHost`. */
   readonly hosts: ReadonlySet<string>;
@@ -43,6 +44,7 @@ export interface Destination {
   readonly hasAnyPort?: boolean;
 }
 
+/** The result of one check, as operators see it. */
 export interface Step {
   readonly check: 'form' | 'lookup' | keyof typeof CHECKS;
   readonly subject: string;
@@ -90,7 +92,10 @@ const deny: Check = (policy, destination, equivalents) => {
     : [false, `matches ${rule.text} in egress.deny`];
 };
 
-/** `*`, 0.0.0.0/0 and names that merely resolve to loopback do not allow it. */
+/**
+ * Whether the rule names loopback explicitly. `*`, 0.0.0.0/0 and names that merely resolve to
+ * loopback do not.
+ */
 function namesLoopback({ host }: Rule): boolean {
   return typeof host === 'string' ? isLoopbackName(host) : host[0].range() === 'loopback';
 }

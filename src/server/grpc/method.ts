@@ -10,8 +10,12 @@ import type { InvalidStatus } from './status.ts';
 export interface Method<Message = never> {
   readonly name: string;
   readonly priority: Priority;
-  /** The method's calls may wait for a transaction. Its handler then updates their ticket. */
+  /**
+   * The method's calls may wait for a transaction to finish. Its handler then declares, through the
+   * call's `Ticket` (its admission slot), whether the call works or waits.
+   */
   readonly mayWait?: boolean;
+  /** The gRPC status that dtm returns if this request is invalid. */
   readonly invalid: (message: Message) => InvalidStatus;
   /** Resolves to the message of the response. */
   readonly handle: (

@@ -1,4 +1,4 @@
-// Keeps expensive requests, such as lists, from taking the event loop.
+// Keeps expensive requests, such as listings, from monopolizing the event loop.
 
 import { systemClock } from '../../base/system.ts';
 import { REQUEST_PACE, TimeSlice } from '../../base/time-slice.ts';
@@ -11,8 +11,8 @@ export function requestSlice(): TimeSlice {
 }
 
 /**
- * A concurrency limit that refuses only if its queue is long (P8). Waiting is free, while refused
- * clients retry at once, and a thousand refusals cost as much as a list.
+ * A concurrency limit that refuses only if its queue is full (architecture.md P8). Waiting is free,
+ * while refused clients retry at once, and a thousand refusals cost as much as a listing.
  */
 export class ConcurrencyLimit {
   readonly #limits: { readonly atOnceMax: number; readonly waitingMax: number };

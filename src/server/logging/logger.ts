@@ -1,6 +1,6 @@
 // A node's logger: JSON lines, on stderr by default. Field names are a closed set, and others are
-// dropped and named, so no client body, payload or header is logged. Messages are constants and
-// values are bounded JSON, so no gid can forge a line.
+// dropped and listed in `droppedFields`, so no client body, payload or header is logged. Messages
+// are constants and values are bounded JSON, so no gid can forge a line.
 
 import { type DestinationStream, pino } from 'pino';
 import type { Logger } from '../../base/ports.ts';
@@ -85,6 +85,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'version',
   'voters',
   'warning',
+  // An operator's request to change the cluster.
   'wish',
   'wrongNodeId',
   'zone',

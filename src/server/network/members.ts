@@ -1,8 +1,9 @@
-// The addresses and ports of the cluster's members. `peer` learns them, and `egress` blocks them.
+// The addresses and ports of the cluster's members. The peer handshake exchanges them, and the
+// egress policy blocks service calls to them.
 
 import type { HostPort } from '../../base/addresses.ts';
 
-/** Where a node listens, so that no peer calls it as a service. Unknown to version 0.5. */
+/** Where a node listens, so that no peer calls it as a service. Version 0.5 does not send this. */
 export interface Listeners {
   /** The IP addresses of the node's machine. */
   readonly hosts: readonly string[];

@@ -80,7 +80,7 @@ export async function runNode(loaded: LoadedConfig, skipsTime = false): Promise<
   };
   const afterRemoval = (): void => {
     if (config.cluster.manage) {
-      // An exit would only start a crash loop in a pod.
+      // Waits to be added again, because an exit would only start a crash loop in a pod.
       logger.warn({}, 'this node was removed from the cluster');
       node = newNode(true);
       node.start().catch((error: unknown) => fatal(asError(error), {}));

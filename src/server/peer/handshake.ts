@@ -1,4 +1,6 @@
-// The peer handshake: the first message in each direction identifies its sender.
+// The peer handshake: the first message in each direction (hello, welcome) identifies its sender.
+// A birth id is the random id that a data directory gets when it is formatted, and a boot id counts
+// the node's starts.
 //
 // Invariants: nothing is read from or written to a connection before both sides have agreed on
 // cluster, node ids, birth ids and protocol version. Otherwise a node that lost its data, or
@@ -17,6 +19,7 @@ const MAGIC = 0x41534e54;
 const PROTOCOL_VERSION = 2;
 const PREFIX_BYTES = 6;
 
+/** Two nodes have one connection per lane, so heartbeats do not wait behind large messages. */
 export const LANES = ['control', 'append', 'forward', 'snapshot'] as const;
 export type Lane = (typeof LANES)[number];
 
@@ -28,8 +31,8 @@ export interface SelfIdentity {
   /** The highest cluster version that the node supports. Nothing newer is sent to it. Absent: 1. */
   readonly clusterVersionMax?: number;
   /**
-   * The node's address. With `origin`, the checksum of its cluster's initial members, it is for
-   * peers that do not know the node yet (roster.ts).
+   * The node's address. This and `origin`, the checksum of its cluster's initial members, are sent
+   * for peers that do not know the node yet (roster.ts).
    */
   readonly address?: string | undefined;
   readonly origin?: number | undefined;
@@ -108,7 +111,8 @@ export function encodeWelcome(self: SelfIdentity): Buffer {
 }
 
 /**
- * The first frame of a sealed handshake. Version 0.8 ignores the nonce, and responds to any hello.
+ * The first frame of a handshake that a shared secret authenticates (sealing.ts). Version 0.8
+ * ignores the nonce, and responds to any hello.
  */
 export function encodeOpening(nonce: string, hello: Buffer | undefined): Buffer {
   return encodeIdentified({ ...(hello && parseObject(hello.subarray(PREFIX_BYTES))), nonce });
@@ -271,7 +275,8 @@ function validateSender(
 }
 
 /**
- * Either side may find a boot id outdated. The message, the same in all versions, names the node.
+ * Whether the peer has seen a newer boot id of this node. Either side can raise `olderBoot`, so
+ * this reads the message, which names the outdated node in the same words in all versions.
  */
 export function reportsNewerOwnBoot({ code, message }: Refusal, peer: NodeId): boolean {
   return code === 'olderBoot' && !message.includes(` of node ${peer} `);

@@ -1,10 +1,10 @@
-// Records a signal for a durable workflow.
+// Records a signal for a durable (typed) workflow.
 //
 // Invariants
-//   SG1. A name takes one signal, and so does the id of a repeatable one. A repeat with the same
-//        data is a success, also after the end.
-//   SG2. A signal that can no longer be delivered is refused, so its sender never takes a timeout
-//        for an approval.
+//   SG1. A workflow accepts one signal per name, or one per id if the signal is repeatable. A retry
+//        with the same data succeeds, even after the workflow has ended.
+//   SG2. A signal that can no longer be delivered is refused, so its sender never believes that an
+//        approval arrived when the wait had timed out.
 
 import {
   isRunning,
@@ -39,8 +39,8 @@ import {
 const encoder = new TextEncoder();
 
 /**
- * `isRescue`: the workflow comes from restored data, and the old cluster may have got the signal in
- * time.
+ * `isRescue`: an operator sends the signal to a workflow that was restored from a backup. The old
+ * cluster may have received it in time, so it is accepted until the timeout is recorded.
  */
 export function recordSignal(
   stored: Transaction,
@@ -79,14 +79,21 @@ export function recordSignal(
   return { result: success(after), after };
 }
 
-/** The hash of the signal's data, if an earlier run has taken it. `name` is that of its row. */
+/**
+ * The hash of the signal's data, if a run before continue-as-new has consumed it. `name` is that of
+ * the signal's journal row.
+ */
 function takenEarlier(stored: Transaction, name: string, { id }: Signal): string | undefined {
   const repeatable = repeatableNameOf(name);
   if (repeatable === undefined) return takenDataOf(stored, name);
   return id === undefined ? undefined : takenDataOf(stored, repeatable, id);
 }
 
-/** A live run finds the signal at its next checkpoint, and a failing worker keeps its backoff. */
+/**
+ * Wakes the workflow: schedules a callback to a worker, and grants the lease to the sender's run,
+ * if it names one. A run that holds the lease already finds the signal at its next checkpoint, and
+ * a failing worker keeps its backoff.
+ */
 function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Transaction {
   const { at } = draft;
   const wakes = leaseHolder(stored) === undefined;
@@ -96,7 +103,8 @@ function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Trans
 }
 
 /**
- * The name of the signal's row. A retry gets that of the first request, unless that was rejected.
+ * The name of the signal's journal row. For a repeatable signal, that is a numbered slot such as
+ * `plan#3` (signal-slots.ts). A retry gets the slot of the first request, unless that was rejected.
  */
 function slotOf(
   draft: WorkflowDraft,

@@ -1,4 +1,4 @@
-// Drives a membership change on the leader, step by step (thesis §4.2.1, §4.3).
+// Drives a membership change on the leader, step by step (Ongaro's thesis §4.2.1, §4.3).
 //
 // To replace node 3 by node 4, it appends a configuration in which 4 is a learner, waits until 4
 // has caught up, appends the joint configuration of {1, 2, 3} and {1, 2, 4}, and then that of {1,
@@ -12,11 +12,14 @@
 //   M3. The voters change only when the new ones, and enough of the others, have passed a readiness
 //       check. So commits do not wait for a node that is far behind, or that was dead when the
 //       change was requested.
-//   M4. The dispatch lease outlasts a change. The new voters can elect on their own only when a
-//       majority of them has the joint entry. That was sent after every round that the old voters
-//       alone have confirmed, so these nodes stick to the leader for longer than its lease. From
-//       the readiness check, a majority of them knows which transfers are over (transfer.ts T2).
+//   M4. The dispatch lease (the leader's right to call services) stays valid across a change. The
+//       new voters can elect on their own only when a majority of them has the joint entry. That
+//       was sent after every heartbeat round that the old voters alone have confirmed, so these
+//       nodes refuse other candidates for longer than the lease lasts. From the readiness check, a
+//       majority of them knows which leadership transfers are over (transfer.ts T2).
 //   M5. Every accepted change ends with exactly one `changeEnded`.
+//
+// The tolerance is how many more voters can fail before the quorum is lost.
 
 import { broadcastRound } from '../heartbeat.ts';
 import { advanceCommit, appendOwn, nextTimeMs } from '../leader.ts';
@@ -146,14 +149,14 @@ function changeRoles(state: CoreState, leader: LeaderState, change: PendingChang
 
 /**
  * Returns whether enough nodes are ready (M3). A node is ready if, within an election timeout, it
- * acknowledges a new round, may vote, and has all that was committed when the round was sent. After
- * that time the check starts again.
+ * acknowledges a new heartbeat round, may vote, and has all that was committed when the round was
+ * sent. After that time the check starts again.
  */
 function checkReadiness(state: CoreState, leader: LeaderState, change: PendingChange): boolean {
   if (change.readinessCheck === undefined || state.nowMs >= change.readinessCheck.untilMs) {
     broadcastRound(state, leader);
-    // A failed transfer also takes an election timeout, so no readiness check from before it counts
-    // afterwards (M4).
+    // A failed leadership transfer also takes an election timeout, so no readiness check from
+    // before it counts afterwards (M4).
     const untilMs = state.nowMs + state.config.electionTimeoutMs;
     change.readinessCheck = { round: state.round, index: state.commitIndex, untilMs };
   }

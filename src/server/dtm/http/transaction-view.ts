@@ -40,7 +40,9 @@ function putLong(view: View, key: string, text: string): void {
   if (text !== '') view[key] = LongValue.text(text);
 }
 
-/** The option block: as text in `options`, and flattened beside it. */
+/**
+ * Writes the transaction's options. dtm shows them twice: as JSON in `options`, and at top level.
+ */
 function putOptions(view: View, { definition, state }: Transaction): void {
   const { options } = definition;
   if (options.waitResult) view['wait_result'] = true;
@@ -75,7 +77,7 @@ function stepsView({ definition }: Transaction): readonly View[] {
 }
 
 function payloadsValue(payloads: readonly Payload[]): LongValue {
-  // In a list, separately stored payloads are so long that they were not even read.
+  // A listing does not load payloads that are stored out of line, so those count as too long.
   const wasRead = payloads.every((payload) => payload instanceof Uint8Array);
   let lengthMin = wasRead ? 0 : Number.POSITIVE_INFINITY;
   // Three bytes of UTF-8 decode to at least one code unit.
@@ -146,7 +148,7 @@ export interface BranchRow {
   readonly progress: BranchProgress;
 }
 
-/** The rows that clients see, in the order of creation. */
+/** The branch rows (one for each op of a branch) that clients see, in the order of creation. */
 export function branchRows({ definition, state }: Transaction): readonly BranchRow[] {
   return definition.branches.flatMap((branch, row) => {
     const progress = state.branches[row];

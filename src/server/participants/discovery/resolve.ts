@@ -1,4 +1,5 @@
-// Resolves a target once to its addresses and ports.
+// Resolves a target service once to its addresses and ports, through DNS or a `Directory` (a source
+// of service discovery).
 //
 // Invariant: NXDOMAIN removes a host's addresses, because they may belong to another service by
 // now. After any other lookup error, the host keeps its last known addresses.
@@ -25,13 +26,16 @@ export interface Resolution {
   readonly error: Error | undefined;
 }
 
-/** Bounds the instances of a target, and the addresses of each (P8). */
+/** Bounds the instances of a target, and the addresses of each (architecture.md P8). */
 export const RESOLVED_ADDRESSES_MAX = 64;
 
 /** From a range for documentation (RFC 5737), so no address in an allowlist matches it. */
 const UNKNOWN_ADDRESS = '192.0.2.0';
 
-/** For names that may resolve only at a proxy. Their addresses are checked, and never dialled. */
+/**
+ * A lookup that yields `UNKNOWN_ADDRESS` instead of failing, for names that may resolve only at a
+ * proxy. The egress policy checks their addresses, but they are never dialled.
+ */
 export function resolvedOrUnknown(lookup: LookupFunction): LookupFunction {
   return (name, options, done) =>
     lookup(name, { ...options, all: true }, (error, found) => {
@@ -68,7 +72,8 @@ export async function resolveTarget(
     const listed = await directoryOf(deps, target)?.find(target);
     const instances = listed ?? [instanceOf(target)];
     const protocol = protocolOf(target);
-    // Like Node's `connect`. A policy for an IPv4-only machine would forbid the other addresses.
+    // Like Node's `connect`, skips address families that this machine lacks. An egress policy
+    // written for an IPv4-only machine would forbid the IPv6 addresses.
     const hints = protocol === 'http:' ? ADDRCONFIG : 0;
     const lookup: LookupFunction = (name, options, done) =>
       deps.lookup(name, { ...options, hints }, done);
@@ -99,8 +104,9 @@ export async function resolveTarget(
 }
 
 /**
- * The second address family is a fallback, as in other HTTP clients. So it may have gone unnoticed
- * that another process listens there, or that the service rejects this machine's other address.
+ * Makes the second address family a mere fallback, as other HTTP clients do. With them, nobody
+ * would have noticed if another process listens there, or if the service rejects this machine's
+ * address of that family.
  */
 function byFamily(resolvedAddresses: readonly ResolvedAddress[]): readonly ResolvedAddress[] {
   const family = isIP(resolvedAddresses[0]?.address ?? '');

@@ -1,5 +1,5 @@
-// Calls branches by JSON-RPC. It uses the connections and the limits of HTTP, because a target is
-// the same service, whatever is spoken there.
+// Calls branches by JSON-RPC. It shares the HTTP caller's connections and its rate and concurrency
+// limits, because a target (scheme, host and port) is one service, whatever the protocol.
 
 import { isObject, jsonOrUndefined } from '../../../base/parse.ts';
 import type { Random } from '../../../base/ports.ts';
@@ -54,7 +54,9 @@ function newId(random: Random): string {
 const FAILURE_CODE = -32901;
 const ONGOING_CODE = -32902;
 const NOT_JSON = 'the payload of a JSON-RPC call is not JSON';
-/** A longer body is sent in parts, so that calls with the same payload share its bytes. */
+/**
+ * A longer body is sent as several buffers, so that calls with the same payload share its bytes.
+ */
 const WHOLE_BYTES_MAX = 16 * 1024;
 
 /** `newId` makes the id of each request. */
