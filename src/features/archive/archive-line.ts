@@ -6,7 +6,11 @@
 // before the host of a URL.
 
 import { isUtf8 } from 'node:buffer';
-import { nameOfTransaction, type Transaction } from '../../engine/transaction/index.ts';
+import {
+  nameOfTransaction,
+  type ProviderCall,
+  type Transaction,
+} from '../../engine/transaction/index.ts';
 import type { ExpiredTransaction } from './expired.ts';
 
 const FORMAT = 1;
@@ -75,15 +79,21 @@ function summaryOf({ definition, state }: Transaction, keepsHeader: (header: str
     forced: state.forced,
     repairs: state.repairs ?? [],
     steps: definition.steps.map(({ action, compensate }, at) => {
-      const { headers, ...options } = extensions?.steps?.[at] ?? {};
+      const { headers, provider, ...options } = extensions?.steps?.[at] ?? {};
       return {
         action: redactUrl(action),
         compensate: redactUrl(compensate),
         headers: headers && masked(headers),
+        provider: provider && redactLookup(provider),
         ...options,
       };
     }),
   };
+}
+
+function redactLookup(provider: ProviderCall): ProviderCall {
+  const { lookup } = provider;
+  return { ...provider, lookup: lookup && { ...lookup, url: redactUrl(lookup.url) } };
 }
 
 function rowOf({ definition, state }: Transaction, row: number) {

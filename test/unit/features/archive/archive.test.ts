@@ -1,6 +1,6 @@
 // No transaction can keep the others out of the archive.
 
-import { buffer } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import type { AdminCommand } from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
@@ -20,11 +20,13 @@ import {
   stateKey,
 } from '../../../../src/engine/state/keyspace.ts';
 import { archiveIfDue } from '../../../../src/features/archive/archive.ts';
+import { archiveLine } from '../../../../src/features/archive/archive-line.ts';
 import type { ExportContext } from '../../../../src/features/archive/context.ts';
 import { ARCHIVE_MACHINE } from '../../../../src/features/archive/engine.ts';
 import { systemIo } from '../../../../src/features/archive/io.ts';
 import { LiveSettings } from '../../../../src/server/config/index.ts';
 import { DAY_MS, DEFAULTS, Replica, result, sagaInput } from '../../engine/machine/fixtures.ts';
+import { keyedInput } from '../../engine/machine/keyed-fixtures.ts';
 import { configWith, testEgress } from '../../server/fakes.ts';
 import { type ArchiveLine, linesOf } from './helpers.ts';
 
@@ -125,6 +127,16 @@ it("a line has the name, the labels and the options of steps, but not a step's c
       steps: [{ name: 'charge', headers: { Authorization: '[redacted]' } }],
     },
   ]);
+});
+
+it("a password is taken out of the URL of a step's lookup", async () => {
+  const replica = new Replica();
+  const provider = { lookup: { url: 'http://u:canary@bank/find', settleMs: 1_000 } };
+  replica.submit(keyedInput([{ provider }]));
+  const expired = { transaction: replica.get('g'), payload: () => Promise.reject(new Error()) };
+  const line = await text(archiveLine(expired, () => false));
+  expect(line).toContain('{"url":"http://[redacted]@bank/find","settleMs":1000}');
+  expect(line).not.toContain('canary');
 });
 
 it('the history is archived before its watermark rises, a changed transaction in its newest version', async () => {
