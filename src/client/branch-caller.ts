@@ -1,5 +1,5 @@
-// Branch calls that the initiator makes itself: TCC tries, XA actions, workflow steps, and the
-// check-back of a message whose local commit has an unknown outcome.
+// Branch calls that the initiating application makes itself: TCC tries, XA actions, workflow steps,
+// and the check-back, which asks whether a message's local transaction has committed.
 //
 // Source: docs/protocol.md §10.4 (parameters), §3.4 (metadata), §4.1 (which protocol).
 
@@ -34,7 +34,8 @@ export interface BranchCall {
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly signal?: AbortSignal | undefined;
   /**
-   * Workflow steps are judged by status alone, other calls also by FAILURE or ONGOING in the body.
+   * What decides the outcome: the HTTP status alone, for workflow steps, or by default also the
+   * words FAILURE and ONGOING in the body.
    */
   readonly reading?: 'status' | 'status-and-text';
 }
@@ -132,7 +133,10 @@ export class BranchCaller {
   readonly #sendSigned = (request: HttpRequest): Promise<HttpResponse> =>
     sendHttp(this.#signed(request), this.#deps.transport);
 
-  /** Another origin could redirect the call to any service, so nothing after it is signed. */
+  /**
+   * Signs the request, unless a redirect has led to another origin or path. Otherwise a service
+   * could redirect a signed call to any other service.
+   */
   #signed(request: HttpRequest): HttpRequest {
     const { branch, method, body = '' } = request;
     if (this.#sign === undefined || branch === undefined || request.hasLeftOrigin === true)

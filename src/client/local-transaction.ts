@@ -1,13 +1,15 @@
-// Tracks the local transaction of a message through the barrier calls on its branch.
+// Tracks the outcome of a two-phase message's local database transaction, by observing the branch
+// barrier calls that wrap it.
 //
-// Invariant: the call that decides the message has the first barrier id, which a check-back reads.
+// Invariant: the barrier call whose commit decides the message has the first barrier id. That is
+// the id that a check-back (the query whether the sender has committed) looks up.
 
 import { FailureError } from './errors.ts';
 import { isPromise } from './realms.ts';
 
 /**
- * `unseen`: no barrier of this library was called. `refused`: its handler threw a FailureError, and
- * it was rolled back. `unknown`: only a check-back can tell.
+ * `unseen`: no barrier of this library was called. `refused`: the barrier's handler threw a
+ * FailureError, and was rolled back. `unknown`: only a check-back can tell.
  */
 export type LocalState = 'unseen' | 'open' | 'committed' | 'refused' | 'unknown';
 
@@ -22,7 +24,7 @@ export class LocalTransaction {
   }
 
   /**
-   * Whether the branch had further transactions, whose effects remain whatever becomes of the
+   * Whether the branch ran further local transactions, whose effects remain whatever becomes of the
    * message.
    */
   get hasOtherCalls(): boolean {
@@ -30,8 +32,8 @@ export class LocalTransaction {
   }
 
   /**
-   * Returns true once for the call that decides the message, and again for its retry after a
-   * failure.
+   * Whether the current barrier call gets the first barrier id. True once for the call that decides
+   * the message, and again for its retry after a failure.
    */
   takeFirstId(): boolean {
     const isFirst = this.#isFirstCall;
@@ -40,8 +42,8 @@ export class LocalTransaction {
   }
 
   /**
-   * After a refusal: whether another call with the same gid has committed. If none has, the barrier
-   * now keeps any from committing, so the message may be aborted.
+   * In the state `refused`: whether another call with the same gid has committed. If none has, the
+   * barrier now keeps any from committing, so the message may be aborted.
    */
   async hasOtherCommitted(): Promise<boolean> {
     try {

@@ -1,4 +1,4 @@
-// The public types of `assent/testing`. They name nothing of the server.
+// The public types of `assent/testing`. They refer to no type of the server.
 
 import type { Duration } from '../client/duration.ts';
 import type { ClientOptions, DtmClient, TransactionRecord } from '../client/index.ts';
@@ -38,7 +38,7 @@ export interface ClusterOptions<Client = DtmClient> {
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
   /** For an application that imports `assent-client`. Default: `assent/client`. */
   readonly library?: ClientLibrary<Client>;
-  /** The real time for which a handler or a step may hold up a skip. Default: '20s'. */
+  /** How long, in real time, a handler or a step may block time skipping. Default: '20s'. */
   readonly patience?: Duration;
 }
 
@@ -77,7 +77,7 @@ export interface ProviderRequest {
   readonly params: Readonly<Record<string, string>>;
   readonly query: Readonly<Record<string, string>>;
   readonly headers: Headers;
-  /** The fields of a JSON object or of a form. A form has only texts, and `a[b]=c` is nested. */
+  /** The fields of a JSON object or of a form. A form has only strings, and `a[b]=c` is nested. */
   readonly body: Readonly<Record<string, unknown>>;
   /** The body as it was sent. */
   readonly text: string;
@@ -90,8 +90,8 @@ export type ProviderRoute = (request: ProviderRequest) => unknown;
 
 export interface ProviderOptions {
   /**
-   * The routes, such as `'POST /charges/{id}/refund'`. A route runs once for a key, and always
-   * without one.
+   * The routes, such as `'POST /charges/{id}/refund'`. A route runs once per idempotency key, and
+   * every time for requests without one.
    */
   readonly routes: Readonly<Record<string, ProviderRoute>>;
   /** Default: 'Idempotency-Key'. */
@@ -101,7 +101,8 @@ export interface ProviderOptions {
   /** If false, the route runs again after a status of 400 or more. Default: true. */
   readonly storesErrors?: boolean;
   /**
-   * If false, another request with a known key gets the stored response, not 422. Default: true.
+   * If false, a different request with a known key gets the stored response, not 422. Default:
+   * true.
    */
   readonly comparesRequests?: boolean;
   /** The status with which `explore` declines an action. Default: 402. */
@@ -117,7 +118,10 @@ export interface Provider {
   readonly calls: readonly ServiceCall[];
   /** For a provider's SDK in a step. It reaches only the test's services. */
   readonly fetch: (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
-  /** For a lookup route: the response under this key at any age, 409 while it runs, or 404. */
+  /**
+   * For a lookup route: the response stored under this idempotency key, even an expired one. 409
+   * while its request runs, or 404.
+   */
   lookup(key: string): Response;
 }
 
@@ -127,13 +131,15 @@ export interface TestCluster<Client = DtmClient> {
   readonly calls: readonly ServiceCall[];
   /** Another client, as a second process would have. */
   newClient(options?: TestClientOptions): Client;
-  /** Gives calls under this origin or URL to the service. The result takes it down again. */
+  /** Routes calls under this origin or URL to the service. Returns a function that removes it. */
   serve(url: string, service: Service): () => void;
-  /** Serves a provider there: a service with idempotency keys and no barrier. */
+  /** Serves a fake provider at the URL: a service with idempotency keys and no branch barrier. */
   provider(url: string, options: ProviderOptions): Provider;
   /** The date in the cluster. */
   now(): Date;
-  /** Lets the time pass, with all that is due in it. `skip(0)` waits until everything is idle. */
+  /**
+   * Advances virtual time, and runs all that falls due. `skip(0)` waits until everything is idle.
+   */
   skip(duration: Duration): Promise<void>;
   /**
    * Skips time whenever everything is idle, until the promise settles. Time also stands still
@@ -141,7 +147,8 @@ export interface TestCluster<Client = DtmClient> {
    */
   run<T>(what: PromiseLike<T> | (() => PromiseLike<T>), options?: RunOptions): Promise<T>;
   /**
-   * Skips time until the transaction has succeeded or failed. It also works after the retention.
+   * Skips time until the transaction has succeeded or failed. It also works after the retention
+   * period has deleted the transaction.
    */
   ended(gid: string, options?: RunOptions): Promise<TransactionRecord>;
   /** For a slow handler or step: waits for virtual time, without skipping any. */
@@ -154,7 +161,7 @@ export interface TestCluster<Client = DtmClient> {
 }
 
 export type FailureKind =
-  /** The service does its work, but the caller gets no response. Most callers then repeat the call. */
+  /** The service does its work, but the caller gets no response. Most callers then retry. */
   | 'lost-response'
   /** The call does not arrive. */
   | 'lost-request'
@@ -162,19 +169,19 @@ export type FailureKind =
   | 'refusal'
   /** The caller gives up, and the call arrives when the transaction has ended. */
   | 'late'
-  /** The caller gives up, and the call arrives together with its repeat or its compensation. */
+  /** The caller gives up, and the call arrives together with its retry or its compensation. */
   | 'concurrent'
-  /** A late call arrives before the end. */
+  /** A `late` call arrives before the transaction has ended. */
   | 'arrival'
   /** Parallel calls arrive in another order. */
   | 'overtaken'
   /** Every attempt fails, for an hour or 20 attempts. */
   | 'outage'
-  /** The caller gives up while a provider works, so a repeat meets 409. */
+  /** The caller gives up while a provider still works, so a retry gets 409. */
   | 'slow'
   /** A provider does its work, but its gateway responds with 502. */
   | 'server-error'
-  /** A provider's response is lost, and nothing runs until it has forgotten the key. */
+  /** A provider's response is lost, and nothing runs until its idempotency key has expired. */
   | 'key-expiry'
   | 'leader-crash'
   | 'program-crash'
@@ -208,7 +215,7 @@ export interface Outcome<Value = unknown> {
 
 export interface Scenario<State, Value = unknown, Client = DtmClient>
   extends Omit<ClusterOptions<Client>, 'services'> {
-  /** Makes fresh state for each run, and gives the services to `cluster.serve`. */
+  /** Makes fresh state for each run, and registers the services with `cluster.serve`. */
   readonly setup: (cluster: TestCluster<Client>) => State | PromiseLike<State>;
   /** Starts the transaction, and sends its signals. It need not wait for the end. */
   readonly transaction: (cluster: TestCluster<Client>, state: State) => PromiseLike<Value>;
@@ -223,9 +230,9 @@ export interface Scenario<State, Value = unknown, Client = DtmClient>
   readonly runsMax?: number;
   /** Must return a boolean. False leaves a failure out, such as the refusal of a step that never refuses. */
   readonly allow?: (failure: Failure) => boolean;
-  /** A search in which no transaction ever succeeds throws. False is for a test of a rollback. */
+  /** By default, `explore` throws if no transaction ever succeeds. Set false to test a rollback. */
   readonly mustSucceed?: boolean;
-  /** Runs only the sequence that a report has named. */
+  /** Runs only the failure sequence with this seed, taken from a report. */
   readonly seed?: string;
   /** A transaction must end in this virtual time. Default: '90d'. */
   readonly within?: Duration;
@@ -238,7 +245,10 @@ export interface OutcomeCounts {
   /** At least one transaction has succeeded. */
   readonly succeeded: number;
   readonly rolledBack: number;
-  /** No transaction has begun, the run was given up, or it needs an operator because a key has expired. */
+  /**
+   * No transaction has begun, the run was given up, or it needs an operator because an idempotency
+   * key has expired.
+   */
   readonly other: number;
 }
 
@@ -255,7 +265,10 @@ export interface Exploration {
 }
 
 export interface Finding {
-  /** `error`: `transaction` threw something other than an outcome of the client. `secret`: one is stored. */
+  /**
+   * `error`: `transaction` threw something other than one of the client's outcome errors. `secret`:
+   * a transaction has stored one of `secrets`.
+   */
   readonly problem: 'invariant' | 'never-ends' | 'error' | 'secret';
   readonly failures: readonly Failure[];
   /** The timeline of the run, one line for each event. */

@@ -6,7 +6,7 @@ import { integer, orElse } from '../parameters.ts';
 import { counted, durationText, operand, pathOption, shellWord } from '../text.ts';
 import { columnIfUsed, type View } from '../view.ts';
 
-/** An older node sends no names. */
+/** The names of a group's transactions. A node of an older version does not send them. */
 function namesOf({ names = [] }: { readonly names?: readonly string[] }): string {
   return names.join(', ');
 }

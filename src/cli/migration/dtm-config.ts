@@ -27,7 +27,7 @@ export interface StoreSettings {
 export interface DtmConfig {
   readonly store: StoreSettings;
   readonly settings: InputOf<'POST /v1/migration/transactions'>['settings'];
-  /** How long dtm may take to see a change of a topic. */
+  /** How long dtm may take to notice a change of a message topic's subscribers. */
   readonly topicDelayMs: number;
 }
 
@@ -106,7 +106,7 @@ function fileOf(path: string | undefined): (key: string) => string {
     prettyErrors: false,
   });
   const [error] = document.errors;
-  // The error's message could quote the password.
+  // Reports only the error's code, because its message could quote the password.
   if (error !== undefined) throw fileFailure(path, `it is not valid YAML (${error.code})`);
   let all: unknown;
   try {

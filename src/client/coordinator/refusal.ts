@@ -1,11 +1,11 @@
-// Interprets the rejection of a prepare, submit or abort. Pure.
+// Interprets the coordinator's rejection of a prepare, submit or abort. Pure.
 //
-// dtm rejects the retry of a decided transaction (docs/protocol.md §12.41), and a waiting submit
-// that did not succeed in its first attempt (§5.4). In both cases the transaction may still
-// succeed, or already have.
+// dtm rejects the retry of a decided transaction (docs/protocol.md §12.41), and a submit with
+// `wait_result` that did not succeed in its first attempt (§5.4). In both cases the transaction may
+// still succeed, or already have.
 //
-// Invariant: a rejection counts as a success only if the record shows the same transaction in the
-// requested state. The gid may belong to another one.
+// Invariant: a rejection counts as a success only if the coordinator's record shows the same
+// transaction in the requested state, because the gid may belong to another transaction.
 
 import { combineOutcomes, GidTakenError, type Outcome, RefusedError } from '../errors.ts';
 import {
@@ -26,13 +26,16 @@ export interface RecordComparison {
 }
 
 /**
- * Anchored, so that a participant's text cannot match. A force-stopped transaction is `failed`, but
- * was not compensated.
+ * Rejections after which the transaction may have effects. That includes a force-stopped one, which
+ * is `failed` but was not compensated. Anchored, so that a participant's text cannot match.
  */
 const OUTCOME_UNKNOWN =
   /^current status '(succeed|submitted)', cannot |^current status 'failed', cannot \w+\. force stopped by /;
 
-/** The outcome without a record. An earlier request with the same gid may have taken effect. */
+/**
+ * The outcome when the coordinator's record is not available: `none` if nothing was done, `unknown`
+ * if an earlier request with the same gid may have taken effect. `waits`: `wait_result` was set.
+ */
 export function refusedOutcome(message: string, waits: boolean): Outcome {
   return waits || OUTCOME_UNKNOWN.test(message) ? 'unknown' : 'none';
 }
@@ -41,8 +44,9 @@ export function refusedOutcome(message: string, waits: boolean): Outcome {
 const ALREADY_EXISTS = /^current status '(succeed|submitted)', cannot /;
 
 /**
- * Whether another call used the gid, with any content. A prepare alone cannot get past `prepared`,
- * and a saga starts with its submit. `earlier` is the outcome of this call's previous attempts.
+ * Whether the rejection proves that another call has used the gid, with any content. It does for a
+ * prepare, which alone cannot get past `prepared`. It does for a saga, which starts with its
+ * submit, if `earlier`, the outcome of this call's previous attempts, is `none`.
  */
 export function isOfEarlierCall(
   change: Change,

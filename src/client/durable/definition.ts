@@ -21,7 +21,7 @@ import type { JsonPointer } from '../outcome-rule.ts';
 import type { Payload } from '../payload.ts';
 import { type InputOf, isSchema, type OutputOf, type Schema, type Serialized } from '../schema.ts';
 
-/** The retries of attempts that end without a result. A refusal is never retried. */
+/** How attempts that end without a result are retried. A refusal (a business failure) never is. */
 export interface RetryPolicy {
   /**
    * After this many attempts the workflow is rolled back, unless the step is `optional`. Default:
@@ -36,15 +36,20 @@ export interface RetryPolicy {
   readonly maxInterval?: Duration;
 }
 
-/** All but `url` and `payload` need a step with `idempotency`, whose encoding is the default. */
+/**
+ * Fields other than `url` and `payload` need a step with `idempotency`. The encoding defaults to
+ * the step's.
+ */
 export interface CompensationCall extends ProviderRequestOptions {
-  /** `{name}` stands for the input of that name, which is then no field of the payload. */
+  /** `{name}` is replaced by that entry of `inputs`, which is then not added to the payload. */
   readonly url: string;
   /** Default: the step's. */
   readonly payload?: Payload;
   /** Fields that are added to the payload, from the action's response: `{ charge: '/id' }`. */
   readonly inputs?: Readonly<Record<string, JsonPointer>>;
-  /** The compensation is repeated until the field has a value of `success`. */
+  /**
+   * The compensation is retried until this field of its response has a value listed in `success`.
+   */
   readonly outcome?: ProviderOutcome;
 }
 
@@ -53,24 +58,31 @@ export interface CallStep extends ProviderRequestOptions {
   /** Sent as JSON, unless `encoding` says otherwise. That needs `idempotency`. */
   readonly payload?: Payload;
   /**
-   * For a service with idempotency keys and no barrier. The action and its compensation each get a
-   * key, and a rollback finds out the action's outcome before it compensates.
+   * For a service with idempotency keys and no branch barrier. The action and its compensation each
+   * get a key, and a rollback finds out the action's outcome before it compensates.
    */
   readonly idempotency?: 'key' | CallKeyOptions;
   /** With `idempotency`, the headers are stored, and also sent with the compensation. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Statuses that refuse the step, besides 409. With `idempotency`, only these do, and they can name errors. */
+  /**
+   * HTTP statuses that refuse the step, besides 409. With `idempotency`, only these do, and an
+   * entry can also name the provider's errors.
+   */
   readonly refusedBy?: readonly ProviderRefusal[];
   /** With `idempotency`: a field of the response decides what a 2xx means. */
   readonly outcome?: ProviderOutcome;
   /**
-   * Lets an HTML page, or any response after a redirect, decide the step. It may be a login page.
+   * Accepts an HTML page, or any response after a redirect, as the step's outcome. Off by default,
+   * because such a response may be a login page.
    */
   readonly trustAnyPage?: boolean;
   /** Sent by the cluster in a rollback. */
   readonly compensate?: CompensationCall;
   readonly retry?: RetryPolicy;
-  /** When `retry.maxAttempts` are used up, it throws a `StepExhaustedError`, and is compensated alone. */
+  /**
+   * When `retry.maxAttempts` are used up, the step throws a `StepExhaustedError` that you can
+   * catch, and only this step is compensated.
+   */
   readonly optional?: boolean;
   /** The timeout of one attempt. Default: the client's `branchTimeoutMs`. */
   readonly timeout?: Duration;
@@ -79,7 +91,7 @@ export interface CallStep extends ProviderRequestOptions {
 export interface StepContext {
   /** The attempt's number, from 1. Attempts that a crash interrupted or prevented count too. */
   readonly attempt: number;
-  /** Fires at the timeout, on a cancellation, and when the run has lost its lease. */
+  /** Fires at the timeout, on a cancellation, and when this worker loses the workflow's lease. */
   readonly signal: AbortSignal;
   /** For a step with `idempotency`: the same in every attempt. Its compensation has another. */
   readonly idempotencyKey?: string;
@@ -87,24 +99,29 @@ export interface StepContext {
 
 export interface StepOptions<Result> {
   /**
-   * A call that the cluster makes, or code. The result is undefined if the step has none, although
-   * it may have taken effect.
+   * A call that the cluster makes, or a function. Its `result` is undefined if none was recorded,
+   * although the step may have taken effect.
    */
   readonly compensate?:
     | { readonly url: string; readonly payload?: Payload }
     | ((branch: Branch, result: Result | undefined, context: StepContext) => unknown);
   /**
-   * The code passes `context.idempotencyKey` to a provider. A rollback runs it again until it has a
-   * result, and compensates only a success. The compensation must be code too.
+   * For code that passes `context.idempotencyKey` to a provider, such as a payment API. A rollback
+   * reruns the step until it has a result, and compensates only a success. The compensation must be
+   * a function too.
    */
   readonly idempotency?: 'key' | KeyOptions;
   /**
-   * The URL that the code calls, such as `https://api.stripe.com`. That target is blamed for its
-   * errors, and its pauses and limits hold the step and its compensation in code.
+   * The URL that the code calls, such as `https://api.stripe.com`. The step's errors are attributed
+   * to that service. Its pauses and its rate and concurrency limits also delay the step, and a
+   * compensation that is a function.
    */
   readonly service?: string;
   readonly retry?: RetryPolicy;
-  /** When `retry.maxAttempts` are used up, it throws a `StepExhaustedError`, and is compensated alone. */
+  /**
+   * When `retry.maxAttempts` are used up, the step throws a `StepExhaustedError` that you can
+   * catch, and only this step is compensated.
+   */
   readonly optional?: boolean;
   /** The timeout of one attempt. Default: 5 min. */
   readonly timeout?: Duration;
@@ -112,7 +129,7 @@ export interface StepOptions<Result> {
 
 export type Signals = Readonly<Record<string, Schema>>;
 
-/** Declares a signal that can arrive many times. Each `waitFor` takes the next one, in their order. */
+/** Declares a signal that can arrive many times. Each `waitFor` consumes the next, in order. */
 export function repeatable<Data extends Schema>(
   schema: Data,
 ): Schema<InputOf<Data>, OutputOf<Data>> {
@@ -157,7 +174,7 @@ export type Cleanup =
   | ((branch: Branch, context: StepContext) => unknown);
 
 export interface CommitOptions {
-  /** Required if steps have run in parallel since the last commit. Join their branches first. */
+  /** Required if steps have run in parallel since the last commit. Await them all first. */
   readonly allBranches?: boolean;
 }
 
@@ -204,11 +221,15 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown> {
     options?: FanOutOptions,
   ): Promise<Result[]>;
   /**
-   * Commits all steps, and starts the function again with an empty journal. The gid and the signals stay.
-   * `allBranches`: other branches, such as a listener for signals, go on until they only wait, and end there.
+   * Commits all steps, and restarts the function with an empty step history. The gid and the
+   * signals are kept. With `allBranches`, parallel code paths, such as a listener for signals, run
+   * until they sleep or wait, and end there.
    */
   continueAsNew(input: Input, options?: { readonly allBranches?: boolean }): Promise<never>;
-  /** Registers a step that runs at the end of a rollback, also past commit points and in later runs. */
+  /**
+   * Registers a cleanup step that runs at the end of a rollback. It outlasts `commit` and
+   * `continueAsNew`, but one that is a function must be registered again after `continueAsNew`.
+   */
   onRollback(name: string, cleanup: Cleanup): void;
   /**
    * Makes the steps that have succeeded final, so that a rollback compensates only later ones. It
@@ -216,9 +237,9 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown> {
    */
   commit(options?: CommitOptions): Promise<void>;
   /**
-   * False in a workflow that had passed this point before a deploy added the call, and otherwise
-   * true. An id has one value for the whole workflow, so in a loop add the iteration to it. It makes
-   * the workflow `strict`.
+   * Versions a code change, like Temporal's `patched`. False in a workflow that had passed this
+   * point before a deploy added the call, and otherwise true. An id has one value for the whole
+   * workflow, so in a loop add the iteration to it. It makes the workflow `strict`.
    */
   patched(id: string): boolean;
   /** Resolves with the signal's data, or with undefined after the timeout, which may be a date. */
@@ -239,13 +260,22 @@ interface Settings {
    * Default: none.
    */
   readonly timeout?: Duration;
-  /** The first backoff of callbacks and of the cluster's compensations, in whole seconds. */
+  /**
+   * The initial backoff, in whole seconds, of the cluster's callbacks to workers and of the
+   * compensations that it sends.
+   */
   readonly retryInterval?: Duration;
   /** Sent with every call, compensation and callback. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Steps that a deploy has changed, removed or inserted on purpose. They do not stop older workflows. */
+  /**
+   * Steps that a deploy has changed, removed or inserted on purpose. A replay of an older workflow
+   * does not stop at them as nondeterministic.
+   */
   readonly changedSteps?: readonly string[];
-  /** A step that is inserted before recorded ones stops the workflow, instead of running late. */
+  /**
+   * A replay that meets a new step before recorded ones stops the workflow, instead of running that
+   * step late.
+   */
   readonly strict?: boolean;
 }
 

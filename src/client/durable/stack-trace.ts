@@ -1,6 +1,6 @@
-// The stack trace of an exception, as it is recorded with an attempt.
+// The stack trace of an exception, as it is recorded with a step's attempt.
 //
-// It has only frames. The message, which may hold a user's data, is recorded apart and just once.
+// It has only frames. The message, which may hold a user's data, is recorded separately, and once.
 
 export interface TraceFields {
   readonly stack?: string;
@@ -15,7 +15,7 @@ const HAS_POSITION = /:\d+:\d+\)?$/;
 const RUNTIME_FRAME = /(?:^|[ (])node:/;
 const DEPENDENCY_FRAME = /[\\/]node_modules[\\/]/;
 
-/** The client's folder in its source tree, or else its bundle. */
+/** The path of this library: its source folder, or else its bundle. */
 const CLIENT_LOCATION = /^(?:.*? \()?(.*?)(?:durable[\\/]stack-trace\.[jt]s)?:\d+:\d+\)?$/.exec(
   framesOf(new Error('here'))[0] ?? '',
 )?.[1];
@@ -33,7 +33,7 @@ export function traceOf(error: unknown): TraceFields {
   if (lines.length === 0) return {};
   const stack = lines.slice(0, FRAMES_MAX).join('\n');
   if (thrownAt === undefined) return { stack };
-  // Otherwise one location would have two names, depending on whether it had awaited anything.
+  // Strips `async`, or one location would have two names, depending on whether it had awaited.
   return { stack, thrown_at: shortened(thrownAt.replace(/^async /, '')) };
 }
 

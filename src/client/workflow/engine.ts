@@ -1,5 +1,6 @@
-// The workflow registry: workflows are registered by name at startup, executed by the application,
-// and resumed by the coordinator's callback.
+// The registry of dtm-style (untyped) workflows. They are registered by name at startup, executed
+// by the application, and resumed by the coordinator's callback. A run is one execution of a
+// workflow's function.
 //
 // Source: docs/protocol.md §10.5, §5.10, §3.5 (the callback over gRPC).
 
@@ -50,7 +51,10 @@ export interface WorkflowEngineOptions {
 }
 
 export interface WorkflowOptions {
-  /** Default: false, as dtm's Go client. */
+  /**
+   * Whether a rollback also compensates the step that failed. Default: false, as in dtm's Go
+   * client.
+   */
   readonly compensateFailedBranch?: boolean;
   readonly transaction?: TransactionOptions;
 }
@@ -110,7 +114,7 @@ export class WorkflowEngine {
     let hasWaited = false;
     for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
       const result = await this.#runIfFree(name, gid, bytes, options).catch((error: unknown) => {
-        // A poll that fails has done nothing, but the other run goes on.
+        // The other run may have effects, so a failed poll reports its outcome as unknown.
         throw hasWaited && !(error instanceof FailureError) ? afterEffect(error) : error;
       });
       if (result !== undefined) return result;
@@ -129,11 +133,11 @@ export class WorkflowEngine {
    */
   async verify(): Promise<void> {
     const { coordinator, onHiddenError } = this.#context;
-    // The coordinator's gid has the prefix that the credentials may require.
+    // The gid comes from the coordinator, so that it has any prefix that the credentials require.
     const gid = await coordinator.newGid();
     const probe = this.#request(PROBE.name, gid, PROBE.data, PROBE.options);
     const problem = await callbackProblem(this.#context, probe).finally(() =>
-      // Otherwise a wrong URL would be called for ever.
+      // Finishes the probe workflow. Otherwise a wrong URL would be called for ever.
       this.#runIfFree(PROBE.name, gid, PROBE.data, {}).catch((error: unknown) => {
         onHiddenError(error, `ending ${gid}, which checked the callback`);
       }),
@@ -199,7 +203,8 @@ export class WorkflowEngine {
     if (!(coordinator instanceof HttpCoordinator)) {
       throw new UsageError('with a gRPC client, the callback needs the unparsed body');
     }
-    // A prepareWorkflow would create what it does not find. A query may hide the input.
+    // Queries first, because prepareWorkflow would create a missing workflow. The input still comes
+    // from prepareWorkflow, because a query may redact it.
     if ((await coordinator.query(gid))?.transactionType !== 'workflow') {
       throw new UsageError(`the coordinator has no workflow ${gid}`);
     }
@@ -315,7 +320,10 @@ export class WorkflowEngine {
     return await this.#submit(request, 'succeed', { reason: '', result }, run);
   }
 
-  /** An error that is not the client's may come from work that has nothing to do with the steps. */
+  /**
+   * Throws if a step failed without being awaited. Other unhandled rejections are only reported,
+   * because they may come from work that has nothing to do with the steps.
+   */
   #checkAwaited(promises: PromiseScope, gid: string): void {
     for (const error of promises.unhandled()) {
       const message = `the function returned although a part of it had failed: ${messageOf(error)}`;

@@ -1,9 +1,10 @@
-// When the leader may move to the preferred zone (engine/members/leader-preference.ts). It is
-// replicated, because every move changes who decides on the next.
+// Rate-limits leadership transfers ("moves") to the preferred zone
+// (engine/members/leader-preference.ts). Its state is replicated, because each move changes the
+// node that decides on the next.
 //
 // Invariants
-//   LM1. Two moves to one zone are separated by a pause, which doubles while further moves are
-//        needed. So whatever drives leadership out of the zone again, it cannot flap.
+//   LM1. Two moves to one zone are separated by a cooldown (`pause`), which doubles while further
+//        moves are needed. So whatever drives leadership out of the zone again, it cannot flap.
 //   LM2. A leader that an operator has chosen is not moved for `HOLD_MS`.
 
 import { type AdminOutcome, ROUTES_VERSION, refuse } from '../commands/index.ts';
@@ -15,7 +16,7 @@ const MINUTE_MS = 60_000;
 const HOLD_MS = 10 * MINUTE_MS;
 const PAUSE_MS_MIN = MINUTE_MS;
 const PAUSE_MS_MAX = 60 * MINUTE_MS;
-/** If no move is needed for this long after a pause, the pause is reset to its minimum. */
+/** If no move is needed for this long after a cooldown ends, it is reset to its minimum. */
 const PAUSE_RESET_MS = 10 * MINUTE_MS;
 
 interface LeaderMoves {

@@ -2,14 +2,15 @@
 //
 // Invariants
 //   BD1. The new cluster has another id, so that no node of the old one can take part in it.
-//   BD2. Its log begins after the state. So every node that joins gets a snapshot, and with it the
-//        quarantine.
-//   BD3. Index, term and cluster time continue from those of the state, because transactions
-//        remember terms and times.
-//   BD4. The sessions of the old nodes are left out. A new node with the same id counts its starts
-//       from 1 again, and would be refused, or be given the results of another node's operations.
+//   BD2. Its log begins after the restored state's index. So every node that joins gets a snapshot,
+//        and with it the post-restore quarantine (no service is called until an operator says so).
+//   BD3. Index, term and log timestamps continue from those of the restored state, because
+//        transactions store terms and times.
+//   BD4. The old nodes' sessions, which deduplicate their operations, are left out. A new node with
+//        the same id counts its boots from 1 again, and would be refused, or be given the results
+//        of another node's operations.
 //   BD5. After a crash at any moment, the directory is complete or no node starts on it, and the
-//       command can be repeated.
+//        command can be repeated.
 
 import { Buffer } from 'node:buffer';
 import type { SnapshotMeta } from '../../raft/index.ts';
@@ -36,8 +37,9 @@ import type { Survivor } from './survivor.ts';
 import { BackupError, type DataDeps, type Source } from './types.ts';
 
 /**
- * This file lists the uncertain gids for the operator: one per line, as a JSON string, because a
- * gid may contain any character.
+ * This file lists, for the operator, the gids whose last changes the old cluster may not have
+ * committed (survivor.ts). Each is a JSON string on its own line, because a gid may contain any
+ * character.
  */
 export const UNCERTAIN_NAME = 'uncertain-gids';
 const FIRST_GENERATION = 1;
@@ -148,7 +150,7 @@ async function* firstPairs(source: Source, newOrigin: Origin): AsyncGenerator<St
       origin = undefined;
     }
     if (key !== ORIGIN_KEY) yield [key, value];
-    // A cluster that never left its quarantine keeps the origin that it began with.
+    // If the source cluster was still in quarantine, its restore point is kept.
     else if (decodeOrigin(value).isQuarantined)
       origin = encodeOrigin({ ...decodeOrigin(value), beforeCopy: undefined });
   }
@@ -156,8 +158,9 @@ async function* firstPairs(source: Source, newOrigin: Origin): AsyncGenerator<St
 }
 
 /**
- * Deletes the data of a node, and returns how many files and folders that were. The identity goes
- * first and the slots go last: in between, the directory can be neither opened nor formatted (BD5).
+ * Deletes the data of a node, and returns the number of files and folders deleted. The identity
+ * file goes first, and the `slots` file (term and vote) last. In between, the directory can be
+ * neither opened nor formatted (BD5).
  * @throws {STATE_LOCKED}
  */
 export async function resetDirectory(deps: DataDeps, directory: string): Promise<number> {
@@ -166,7 +169,8 @@ export async function resetDirectory(deps: DataDeps, directory: string): Promise
   for (const name of names) {
     if (STATE_NAME.test(name)) await requireUnlocked(opener, `${directory}/${name}`);
   }
-  // With its marker, an interrupted reset would pass for an interrupted formatting.
+  // The formatting marker goes first, or an interrupted reset would look like an interrupted
+  // format.
   const first = [FORMATTING_NAME, IDENTITY_NAME];
   const others = names.filter((name) => !first.includes(name) && name !== SLOTS_NAME);
   for (const name of [...first, ...others, SLOTS_NAME].filter((fileName) =>

@@ -1,4 +1,4 @@
-// The filter by which operators select transactions, for lists and for jobs.
+// The filter by which operators select transactions, for lists and for jobs (bulk repairs).
 
 import {
   hasPrefix,
@@ -19,14 +19,18 @@ export interface TransactionFilter {
   readonly name?: string | undefined;
   /** Each is `key=value`, or `key` for any value. */
   readonly labels?: readonly string[] | undefined;
-  /** A target for which an unfinished transaction waits, or which a finished one has called. */
+  /**
+   * A target service that an unfinished transaction waits for, or that a finished one has called.
+   */
   readonly target?: string | undefined;
   /** The path of that call has this prefix. Only with `target`. */
   readonly path?: string | undefined;
   /** The transaction is stuck with this kind of error, and on `target` if that is given. */
   readonly errorKind?: string | undefined;
   readonly stuck?: boolean | undefined;
-  /** One of the transaction's rows was called at least this often. */
+  /**
+   * One of the transaction's branch rows (one op of one branch) has at least this many attempts.
+   */
   readonly attemptsMin?: number | undefined;
   /** Both bounds of the creation time are inclusive. */
   readonly createdFromMs?: number | undefined;
@@ -77,7 +81,7 @@ function matchesNames(
 
 function matchesState(filter: TransactionFilter, { state }: Transaction): boolean {
   const { statuses, type = state.type, gidPrefix = '', attemptsMin = 0 } = filter;
-  // The index has whole milliseconds.
+  // Rounded down, to agree with the creation time index, which has whole milliseconds.
   const createdMs = Math.floor(state.createTimeMs);
   return (
     statuses?.includes(state.status) !== false &&
@@ -89,7 +93,10 @@ function matchesState(filter: TransactionFilter, { state }: Transaction): boolea
   );
 }
 
-/** A search of unfinished transactions goes by creation time, and skips finished ones for free. */
+/**
+ * Narrows a filter to unfinished statuses. Such a search is ordered by creation time, and skips
+ * finished transactions at no cost.
+ */
 export function unfinishedOf(filter: TransactionFilter): TransactionFilter {
   const { statuses = ['prepared', 'submitted', 'aborting'] } = filter;
   return { ...filter, statuses: statuses.filter((status) => !isFinal(status)) };

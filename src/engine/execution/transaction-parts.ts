@@ -1,13 +1,17 @@
 // Reads large transactions from their parts, and writes back only the parts that changed.
 //
+// A part is a record with a chunk of branch rows (a row is one op of one branch), their progress,
+// or one large payload. The two heads are the definition and the state without their rows
+// (state/parts-codec.ts).
+//
 // Invariants
 //   TP1. A command writes the two heads, and those parts whose rows or payloads it has changed. So
-//       its cost does not grow with what earlier commands brought.
+//        its cost does not grow with what earlier commands added.
 //   TP2. A row counts as changed when it is another object than before. So code that makes a new
-//       version of a transaction must reuse the objects of all rows that it does not change.
-//   TP3. Decoded parts are cached. One is used only while the state still returns the same byte
-//       array (the same object) that belongs to it. So the cache saves time and never changes a
-//       result (P3).
+//        version of a transaction must reuse the objects of all rows that it does not change.
+//   TP3. Decoded parts are cached. One is used only while the state still returns the byte array
+//        (the same object) that it was decoded from. So the cache saves time and never changes a
+//        result, and all nodes compute the same state (architecture.md P3).
 
 import {
   decodeDefinitionHead,
@@ -49,8 +53,9 @@ import type { ReadBudget } from './read-budget.ts';
 const CACHE_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * Revisions of a live copy of a history record begin here. A reader that still has the heads from
- * before the transaction ended must not take the copy's parts for theirs.
+ * The base revision of a finished transaction that is written back from the history (immutable
+ * files) to the live state, because it has changed. It is high, so that a reader that still has the
+ * heads from before the transaction ended rejects the new parts as too new.
  */
 const COPY_REVISION = 2 ** 30;
 
@@ -97,7 +102,7 @@ export class TransactionParts {
   readonly #state: MutableState;
   readonly #partsCache: PartsCache;
   readonly #budget: ReadBudget;
-  /** The extents of the transactions that were loaded or saved in this entry. */
+  /** The part counts and revisions of the transactions loaded or saved by this log entry. */
   readonly #extents = new Map<string, Extent>();
 
   constructor(state: MutableState, cached: PartsCache, budget: ReadBudget) {
@@ -157,7 +162,7 @@ export class TransactionParts {
     return { definition, state: head.stateWith(definition, []) };
   }
 
-  /** Loads the payloads that are stored apart. Undefined: one is missing. */
+  /** Loads the payloads that are stored out of line. Returns undefined if one is missing. */
   withPayloads(definition: TransactionDefinition): TransactionDefinition | undefined {
     const payloads: Uint8Array[] = [];
     for (const payload of definition.payloads) {
@@ -237,7 +242,7 @@ export class TransactionParts {
     return known?.bytes === bytes ? known : { bytes, value: decode(bytes) };
   }
 
-  /** Gives each new larger payload a record of its own. */
+  /** Stores each new payload above `INLINE_BYTES_MAX` out of line, in a record of its own. */
   #storeLargePayloads(
     definition: TransactionDefinition,
     known: Extent | undefined,

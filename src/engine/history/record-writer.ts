@@ -1,10 +1,11 @@
-// Writes any number of single records into new history files, with a bounded number in memory.
+// Writes any number of records into new history files (immutable files of finished transactions),
+// with a bounded number in memory.
 
 import type { HistoryFolder } from './folder.ts';
 import type { HistoryFile } from './history-file.ts';
 import type { Pair } from './records.ts';
 
-/** Buffered records are written when they reach this multiple of `runBytes`. */
+/** Buffered records are written when they reach this multiple of `runBytes`, the I/O chunk size. */
 const BUFFERED_RUNS_MAX = 64;
 
 export class RecordWriter {

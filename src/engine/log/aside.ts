@@ -1,6 +1,7 @@
-// Sets aside segment files that were removed from the log, since they may be the last copy. All
-// that the first corruption cut off is kept until the node has recovered. Only a few files are kept
-// from later corruption, and only a few in total after recovery.
+// Renames segment files that corruption has cut off from the write-ahead log, instead of deleting
+// them, since they may be the last copy. All files cut off by the first corruption are kept until
+// the node has recovered its entries. Only a few are kept from later corruption, and only a few in
+// total after recovery.
 
 import { DAMAGED_SUFFIX, segmentName, segmentSequence } from './layout.ts';
 import type { WriterContext } from './log-writer.ts';

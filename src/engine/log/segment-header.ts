@@ -1,12 +1,12 @@
-// The segment header. It repeats all that is needed to start reading the log there, so that older
-// segments can be deleted and corrupt ones invalidated.
+// The header of a write-ahead log segment. It repeats all that is needed to start reading the log
+// there, so that older segments can be deleted and corrupt ones invalidated.
 //
-// crc u32 over the rest of the extent · magic u32 · format u16 · zero u16 · sectors u32 · segment
-// u64 · body bytes u32 · zero u32 · body (JSON; metadata as base64 of its own codec) · padding
+// crc u32 over the rest of the header · magic u32 · format u16 · zero u16 · sectors u32 · segment
+// u64 · body bytes u32 · zero u32 · body (JSON; snapshot metadata is binary, in base64) · padding
 //
-// Invariants: before the first batch after a header is written, the header is on disk and the slots
-// name its segment. So there is nothing after a torn header. The first batch continues the checksum
-// of the header.
+// Invariants: before a segment's first batch of records is written, its header is on disk, and the
+// `slots` file (slots.ts) names the segment. So there is nothing after a torn header. Checksums are
+// chained: that of the first batch continues that of the header.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
@@ -42,6 +42,7 @@ import {
 export interface PreviousSegment {
   readonly sequence: number;
   readonly endOffset: number;
+  /** The chained checksum at `endOffset`. */
   readonly chain: number;
 }
 
@@ -50,9 +51,12 @@ export interface SegmentHeader {
   readonly hardState: HardState;
   /** Last index, term and time before this segment, and the configuration in effect there. */
   readonly base: SnapshotMeta;
+  /** The number of the current state directory, `state-<generation>`. */
   readonly generation: number;
+  /** How far the state is flushed to disk. */
   readonly flushMark: FlushMark | undefined;
   readonly installed: InstalledSnapshot | undefined;
+  /** Set while the node recovers from corruption that may have lost entries. */
   readonly recovering: RecoveringInfo | undefined;
   readonly previous: PreviousSegment | undefined;
 }
@@ -116,7 +120,9 @@ export function encodeSegmentHeader(header: SegmentHeader, identity: Identity): 
 
 export interface ParsedSegmentHeader {
   readonly header: SegmentHeader;
+  /** The header's size on disk, with its padding. */
   readonly extentBytes: number;
+  /** The header's checksum, which the first batch continues. */
   readonly chain: number;
 }
 

@@ -1,4 +1,5 @@
-// Plans how the leader brings the members in line with the declared addresses. Pure.
+// Plans how the leader reconciles the Raft members with the declaration: the list of addresses at
+// which the operator wants a voter. An empty node is one without data, which waits to join. Pure.
 //
 // Invariants
 //   ML1. A member at a declared address is removed only for an empty node at that address. Being
@@ -9,8 +10,8 @@
 //        members are healthy.
 //   ML5. A learner gets a vote only after it has been healthy for a while.
 //   ML6. An address is given to a new node at most once in `replaceIntervalMs`.
-//   ML7. A live member loses its vote some time before it is removed. It is not ready meanwhile, so
-//        its clients leave while it can still serve them.
+//   ML7. A live member loses its vote some time before it is removed. It reports not ready
+//        meanwhile, so its clients leave while it can still serve them.
 
 import {
   type Configuration,
@@ -47,7 +48,7 @@ export interface MemberView {
   readonly state: MemberDescription['state'];
   /** How long this leader has seen the member in this state. */
   readonly stateMs: number;
-  /** How long the member has had its role under this declaration. */
+  /** How long the member has been a voter, or a learner, under the current declaration. */
   readonly roleMs: number;
 }
 
@@ -56,7 +57,7 @@ export interface PlanContext {
   readonly configuration: Configuration;
   readonly declaration: Declaration;
   readonly leaderId: NodeId;
-  /** Cluster time. */
+  /** Cluster time: the clock of the Raft log's timestamps. */
   readonly nowMs: number;
   readonly timing: PlanTiming;
   readonly viewOf: (id: NodeId) => MemberView;
@@ -70,7 +71,9 @@ export interface PlannedStep {
   /** The action's name in the audit log. */
   readonly action: string;
   readonly request: MembershipRequest;
-  /** The birth id of the empty node that replaces a member. */
+  /**
+   * The birth id (the random id of its data directory) of the empty node that replaces a member.
+   */
   readonly replacedBy?: string;
 }
 
@@ -103,7 +106,7 @@ export function plan(context: PlanContext): readonly PlanItem[] {
   ];
 }
 
-/** Returns undefined if the address has a voter that responds. */
+/** Plans for one declared address. Returns undefined if it has a voter that responds. */
 function planSlot(
   context: PlanContext,
   slot: AddressSlot,
@@ -221,7 +224,8 @@ function demotionBlocker(
   slots: readonly AddressSlot[],
 ): string | undefined {
   const isHealthy = (one: NodeId): boolean => viewOf(one).state === 'well';
-  // A mistyped address is unreachable, or resolves to this very member.
+  // A healthy voter waits until every declared address has a voter, in case one is mistyped. Such
+  // an address is unreachable, or resolves to this very member.
   const isAwaited = isHealthy(id) && !slots.every((slot) => hasVoter(slot, voters));
   if (voters.length <= slots.length || isAwaited) return 'until every declared address has a voter';
   const declaredTolerance = Math.floor((slots.length - 1) / 2);

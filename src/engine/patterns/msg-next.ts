@@ -1,5 +1,8 @@
-// What a message does next (docs/protocol.md §5.8; invariants in msg.ts). Rows are called in order,
-// with at most one uncommitted success before them, or all at once with `concurrent`.
+// What a two-phase message does next (docs/protocol.md §5.8; invariants in msg.ts).
+//
+// Its first branch row (`OWN_CALL_ROW`) is the check-back, which asks the sender whether it has
+// committed. Each later row is one action. Actions are called in order, with at most one
+// uncommitted success before them, or all at once with `concurrent`.
 
 import {
   actionFailedReason,
@@ -17,7 +20,10 @@ import type { NextActions, UncommittedResults } from './types.ts';
 interface MsgView {
   readonly transaction: Transaction;
   readonly pending: UncommittedResults;
-  /** Held results whose rows are open, by row. */
+  /**
+   * Held results: those that the leader has in memory and the log lacks, for unfinished rows.
+   * Sorted by row.
+   */
   readonly held: readonly BranchResult[];
 }
 
@@ -46,7 +52,8 @@ export function nextMsg(
 }
 
 /**
- * When the check-back is due, unless the client decides first: after the timeout, then as planned.
+ * When the check-back is due, unless the client decides first: after the timeout, and then at its
+ * retry time.
  */
 export function checkBackAtMs({ definition, state }: Transaction): number {
   const { timeoutMs, gid } = definition;
@@ -55,7 +62,10 @@ export function checkBackAtMs({ definition, state }: Transaction): number {
   return Math.max(state.createTimeMs + timeoutMs, retryAtMs ?? 0);
 }
 
-/** The check-back decides. Without one, the change counts as committed (docs/protocol.md §5.8). */
+/**
+ * The check-back's result decides. Without a check-back URL, the sender's local transaction counts
+ * as committed (docs/protocol.md §5.8).
+ */
 function nextPrepared(view: MsgView, nowMs: number): NextActions {
   const { transaction, pending } = view;
   const checkBack = effectiveStatus(view, OWN_CALL_ROW);
@@ -100,9 +110,10 @@ function nextSubmitted(view: MsgView, nowMs: number): NextActions {
 }
 
 /**
- * The rows whose turn it is. If the client set `concurrent`, these are all open ones. Otherwise it
- * is the first open one. If it has no URL, it needs no call, and the rows after it follow up to the
- * first one that has a URL. `blocked`: they wait until the successes before them are committed.
+ * The unfinished rows to call next. If the client set `concurrent`, these are all of them.
+ * Otherwise it is the first. If that has no URL, it needs no call, and the rows after it follow up
+ * to the first one that has a URL. `blocked`: they wait until the successes before them are
+ * committed.
  */
 function openRows(view: MsgView): { readonly open: readonly number[]; readonly blocked: boolean } {
   const { transaction, pending } = view;

@@ -7,9 +7,9 @@
 //        a callback and no timeout ends it. The exception is one without a callback URL: nobody can
 //        resume it, so it is stopped when its client has been silent for `preparedExpiryMs`.
 //   WF2. A callback comes one interval after the last sign of life: the creation, the start of a
-//       run, or a recorded step. So a run that makes progress is left alone, whereas dtm calls
-//       while it runs (docs/protocol.md §12.8). Nor does one come while a run holds the lease
-//       (workflow-lease.ts).
+//        run (one execution by the client), or a recorded step. So a run that makes progress is
+//        left alone, whereas dtm calls while it runs (docs/protocol.md §12.8). Nor does a callback
+//        come while a run holds the workflow's lease (workflow-lease.ts).
 //   WF3. If no progress follows a callback, the backoff doubles, up to a cap and with jitter.
 //        (After an "ongoing" response it stays the same.) Progress sets it back to the base
 //        interval.
@@ -35,7 +35,8 @@ export function createWorkflowPattern(): Pattern {
     create: createWorkflow,
     next: (transaction, nowMs, pending) =>
       (isDurable(transaction) ? DURABLE.next : nextWorkflow)(transaction, nowMs, pending),
-    // The cluster calls an action only to resolve it (keyed-steps.ts IK2).
+    // The cluster calls an action only to learn the outcome of a step with an idempotency key
+    // (keyed-steps.ts IK2). A failure is then that step's final result.
     failureEndsRow: (op) => op === 'action',
     checkDecision(transaction, decision, timeMs) {
       if (isDurable(transaction)) return DURABLE.checkDecision(transaction, decision, timeMs);
@@ -83,6 +84,7 @@ function nextWorkflow(
   nowMs: number,
   pending: UncommittedResults,
 ): NextActions {
+  // Callback results that the leader has in memory and the log lacks.
   const held = heldResults(transaction, pending);
   const results = recordedResults(held);
   const record = held.length === 0 ? undefined : { results, decision: undefined, retries: 0 };

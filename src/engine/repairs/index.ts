@@ -1,4 +1,4 @@
-// Plans an operator's repair of a transaction. Nothing here writes.
+// Plans a repair: an operator's manual change to one transaction. Nothing here writes.
 
 export { changedNames } from './headers.ts';
 export {

@@ -1,5 +1,5 @@
-// Lists what a range of log entries changed, by name. Every node has the same entries, so any node
-// can serve this.
+// Lists the transactions and collections that a range of log entries changed. Every node has the
+// same entries, so any node can serve this.
 
 import type { Entry } from '../../raft/index.ts';
 import {
@@ -20,7 +20,7 @@ interface LogChanges {
     readonly gid: string;
     readonly status: TransactionStatus | null;
   }[];
-  /** The catalogs and journals, and `topics` and `members`. */
+  /** The names of the changed document collections (catalogs, journals), `topics` and `members`. */
   readonly collections: readonly string[];
 }
 

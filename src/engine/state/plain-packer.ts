@@ -13,7 +13,10 @@ const buffer = new ArrayBuffer(PACKED_BYTES_MAX + HEAD_BYTES_MAX);
 const bytes = new Uint8Array(buffer);
 const view = new DataView(buffer);
 
-/** A view that is valid until the next call. Undefined: the fields are not plain, or too long. */
+/**
+ * Returns a view that is valid until the next call, or undefined if the fields have an unsupported
+ * type or are too long.
+ */
 export function packPlain(version: number, fields: readonly unknown[]): Uint8Array | undefined {
   bytes[0] = version;
   const end = writeArray(fields, 1);
@@ -73,7 +76,7 @@ function writeBytes(value: Uint8Array, from: number): number {
   return at + length;
 }
 
-/** `type` is the type byte for a length of one byte. The type for two bytes follows it. */
+/** `type` is the msgpack type byte for a one-byte length. `type + 1` is that for two bytes. */
 function writeLength(type: number, length: number, from: number): number {
   return length < 0x100 ? write8(length, write8(type, from)) : write16(type + 1, length, from);
 }

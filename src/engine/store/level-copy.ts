@@ -18,7 +18,7 @@ import { join, resolve } from 'node:path';
 export const TABLE_NAME = /^\d+[.](ldb|sst)$/;
 export const LOG_NAME = /^\d+[.]log$/;
 const COPIED_NAME = /^(CURRENT|MANIFEST-\d+|\d+[.]log)$/;
-/** Only the first attempt has many files to link, so the later ones rarely meet a compaction. */
+/** Only the first attempt has many files to link, so later ones rarely race with a compaction. */
 const CHECKPOINT_ATTEMPTS_MAX = 100;
 
 /** Fills the empty directory `scratch`. Tables are symlinked, so it needs little space. */
@@ -45,7 +45,8 @@ export async function linkCheckpoint(original: string, checkpoint: string): Prom
       names.map((name) => copyOrLink(original, checkpoint, name)),
     );
     for (const result of results) if (result.status === 'rejected') ifAbsent(0)(result.reason);
-    // LevelDB deletes a file only after a manifest edit, so without one nothing is missing.
+    // Retries if the manifest has grown. LevelDB deletes a file only after a manifest edit, so
+    // without one nothing is missing.
     if ((await stat(manifestPath)).size !== manifest.length) continue;
     await writeFile(join(checkpoint, current.trim()), manifest);
     await writeFile(join(checkpoint, 'CURRENT'), current);

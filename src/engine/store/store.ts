@@ -1,8 +1,10 @@
 // A node's state store: opens, receives, installs and deletes the `state-<generation>` directories.
-// The log's last `Installed` record names the current one.
+// A generation is one copy of the state: a LevelDB, and the history (immutable files of finished
+// transactions). Installing a snapshot starts a new one. The write-ahead log's last `Installed`
+// record names the current one.
 //
 // Invariants
-//   ST1. A generation is used only if it has passed the audit on opening.
+//   ST1. A generation is used only if it has passed the integrity audit on opening (audit.ts).
 //   ST2. The directory of the current generation is deleted only after another one was installed.
 //        The caller writes the `Installed` record to disk first, so the generation that the log
 //        names always exists.
@@ -49,14 +51,15 @@ export interface StoreDeps {
   durableIndex(): number;
   /** True while the disk has no space for a flush: flushes wait. */
   spaceLow(): boolean;
-  /** Puts a flush mark into the log; resolves when it is durable. */
+  /** Records in the log how far the state is flushed. Resolves when that mark is durable. */
   recordFlushMark(mark: FlushMark): Promise<void>;
   /** Called on each corrupt read, with an empty key for a corrupt file. A rebuild must follow. */
   onDamage(key: Key, generation: number): void;
-  /** Absent if there are no peers. */
+  /** Fetches records from a peer, to repair a history file. Absent if there are no peers. */
   readonly fetchHistory?: FetchHistory;
   /**
-   * A transaction lacks a record here, and perhaps on every node. Called in the middle of a read.
+   * Reports that one of a transaction's records is missing here, and perhaps on every node. Called
+   * in the middle of a read.
    */
   onLostRecord?(record: LostRecord): void;
 }
@@ -71,13 +74,15 @@ export interface StoreLocation {
 }
 
 export interface OpenExpectation {
-  /** The last flush mark in the log (of whatever generation). */
+  /** The log's last record of a completed flush, of whatever generation. */
   readonly lastMark: FlushMark | undefined;
-  /** The log holds entries above `index` only. Its configuration is that of an empty state. */
+  /** The log holds only entries above `index`. `configuration` applies if the state is empty. */
   readonly logBase: Pick<SnapshotMeta, 'index' | 'configuration'>;
-  /** Starts with an empty state after `stale`, to be filled from the log or a snapshot. */
+  /**
+   * After a `stale` result: starts with an empty state, to be filled from the log or a snapshot.
+   */
   readonly rebuild?: boolean;
-  /** Reads the whole live state, and is `stale` if any of it is damaged. */
+  /** Reads all of LevelDB's data. The result is `stale` if any of it is damaged. */
   readonly verify?: boolean;
 }
 
@@ -171,7 +176,9 @@ export class Store {
     return this.#current.historyDamage.map(({ reason }) => reason);
   }
 
-  /** If true, any gid may have been in the lost file, so this node cannot tell that one is new. */
+  /**
+   * If true, this node cannot tell that a gid is new, because it may have been in the lost file.
+   */
   get hasLostHistoryFile(): boolean {
     return this.#current.historyDamage.some(({ file }) => file === undefined);
   }
@@ -182,13 +189,17 @@ export class Store {
   }
 
   /**
-   * For a peer's repair: the first records in a range of keys by expiry, as of the applied index.
+   * For a peer that repairs a history file: the first page of records in a range of the expiry
+   * index, as of the applied index.
    */
   historyRecords(range: KeyRange): Promise<RecordPage> {
     return this.#current.historyRecords(range);
   }
 
-  /** Frees the space of what was deleted in whole kinds of keys, once per generation and tag. */
+  /**
+   * Compacts a range of key prefixes, to free the space of deleted keys. Does nothing if this
+   * generation's last compaction had the same tag.
+   */
   compactOnce(range: KeyRange, tag: string): Promise<void> {
     return this.#current.compactOnce(range, tag);
   }
@@ -315,7 +326,7 @@ export function generationPath(directory: string, generation: number): string {
 
 async function deleteOthers(location: StoreLocation, directories: Directories): Promise<void> {
   const names = await directories.list(location.directory);
-  // Without the current one, another may be the last copy.
+  // If the current generation is missing, deletes nothing: another may be the last copy.
   if (!names.includes(`state-${location.generation}`)) return;
   let isChanged = false;
   for (const name of names) {
@@ -337,7 +348,7 @@ interface OpenedState {
   readonly scrubPosition: IntactState['scrubPosition'];
 }
 
-/** Opens and audits; closes again what is stale. */
+/** Opens and audits a generation, and closes it again if it is stale. */
 export async function openAndAudit(
   location: StoreLocation,
   expected: OpenExpectation,
@@ -398,8 +409,8 @@ async function openDirectory(
 ): Promise<OrderedKv | StaleState> {
   const path = generationPath(directory, generation);
   const isNew = !(await directories.list(directory)).includes(`state-${generation}`);
-  // A new, empty directory would pass for the current generation, and the next start would delete
-  // the others.
+  // A missing state that the log cannot rebuild is not created. The empty directory would pass for
+  // the current generation, and the next start would delete the others.
   if (isNew && logBase.index > 0 && rebuild !== true)
     return { kind: 'stale', reason: 'behindLog', detail: 'it is missing', appliedIndex: 0 };
   try {

@@ -1,7 +1,10 @@
 // Takes a scheduled backup when it is due, and deletes old ones.
 //
-// Invariant: a file is deleted only if it has a name that a schedule gives, and `backup.keep` newer
-// ones were read back.
+// An incremental backup refers to parts: separate files of finished transactions, which backups
+// share. Its watermark is the time up to which finished transactions had expired.
+//
+// Invariant: a backup is deleted only if it has the name of a scheduled one, and `backup.keep`
+// newer ones were read back and verified.
 
 import { addAbortListener } from 'node:events';
 import { itemsOf } from '../../base/parse.ts';
@@ -13,7 +16,10 @@ import { DestinationError, type StoredFile, stampOf } from './destination.ts';
 import { readBack, watermarkOfBackup } from './read-back.ts';
 import { backupDueMs } from './status.ts';
 
-/** An encrypted incremental backup has its watermark in its name, where later leaders can read it. */
+/**
+ * The name of an encrypted incremental backup includes its watermark, because later leaders cannot
+ * decrypt the file.
+ */
 const NAME =
   /^(\d{4}-\d\d-\d\dT\d\d)-(\d\d)-(\d\d\.\d{3}Z)(?:\.(\d{1,15}))?\.backup(?:\.gz)?(?:\.age)?$/;
 
@@ -35,7 +41,8 @@ export async function backUpIfDue(context: ExportContext, needsProbe: boolean): 
   // A leader may have died after it completed its file, and before it recorded that.
   const present = await context.destination.list();
   const unrecorded = present.find(({ name }) => name === begun && NAME.test(name));
-  // Without its key the file cannot be verified, so it must never justify deleting an older one.
+  // An encrypted file whose key this leader lacks is discarded. It cannot be verified, so it must
+  // never justify deleting an older one.
   const isUnverifiable =
     unrecorded !== undefined && isEncrypted(unrecorded) && !context.fileKeys.has(unrecorded.name);
   if (isUnverifiable) await discard(context, unrecorded);
@@ -63,8 +70,9 @@ function isEncrypted({ name }: StoredFile): boolean {
 
 function packingOf({ deps: { config, replica } }: ExportContext): Packing {
   const { compression, recipients } = config.backup;
-  // A leader of an older version would overlook compressed backups, and delete their parts.
-  // Encryption needs no such check: only a finalized cluster accepts recipients.
+  // Compresses only once the cluster version allows it: a leader of an older version would overlook
+  // compressed backups, and delete their parts. Encryption needs no such check, because recipients
+  // (public keys) are accepted only after the upgrade is finalized.
   const mayCompress =
     compression !== 'none' &&
     clusterVersionOf(replica.store.apply.configuration) >= MANAGEMENT_VERSION;
@@ -87,7 +95,8 @@ async function deleteOld(context: ExportContext): Promise<void> {
 }
 
 /**
- * No backup needs parts that expired before the oldest watermark (engine/backup/incremental.ts).
+ * Deletes the parts that expired by the oldest backup's watermark. No backup refers to them
+ * (engine/backup/incremental.ts).
  */
 async function deleteExpiredParts(
   context: ExportContext,
@@ -121,8 +130,8 @@ async function backUp(
   const begun = await context.deps.backup();
   if (begun.kind === 'refused') throw new Error(begun.message);
   const backup = begun.value;
-  // The store cannot close while a backup reads it, and the destination may hang. No destination
-  // completes a file after the signal.
+  // Closes the backup on abort, because the store cannot close while a backup reads it, and the
+  // destination may hang. No destination completes a file after the abort.
   const listener = addAbortListener(signal, () => void backup.close().catch(() => undefined));
   try {
     const { parts, pieces, watermarkMs } = config.backup.incremental

@@ -1,9 +1,10 @@
-// The leader's work on jobs: it searches for the next transactions, has them changed, and pauses to
-// keep the rate.
+// Runs jobs on the leader. A job applies an operator's repair to all transactions that match a
+// filter. Each step searches for the next batch, proposes the change, and waits to keep the job's
+// rate.
 //
-// It remembers nothing but reads the cursor from the state for each step, so a new leader simply
-// goes on. That no transaction is touched twice does not depend on it
-// (features/jobs/commands.ts J2). A quarantine does not hold it back.
+// Each step reads the cursor from the replicated state, so a new leader simply continues. The
+// command, not this runner, ensures that no transaction is changed twice (commands.ts J2). Jobs
+// also run during a post-restore quarantine.
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Logger } from '../../base/ports.ts';
@@ -79,7 +80,7 @@ export class JobRunner implements RunningTask {
     const timeSlice = new TimeSlice(clock, PACE);
     const search = { filter: scopeOf(job), cursor, limit, nowMs: nowMs(), timeSlice };
     const page = await searchTransactions(reader, search).catch((error: unknown) => {
-      // Any other error would also crash every later leader.
+      // Only a storage error is rethrown. Any other would also crash every later leader.
       if (error instanceof StoreError) throw error;
       this.#logger.error({ id, error }, 'the search of a job has failed, so the job is stopped');
       return undefined;

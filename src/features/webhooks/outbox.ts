@@ -5,10 +5,10 @@
 // blocks a new one (no head-of-line blocking).
 //
 // Invariants
-//   OB1. An event is written by the command that changes the status. So neither is ever committed
-//        without the other.
-//   OB2. A queue never gives a number twice. So a report about an event can be repeated, or come
-//        late.
+//   OB1. An event is written by the command that changes the transaction's status. So neither is
+//        ever committed without the other.
+//   OB2. A queue never reuses a number. So a delivery report about an event can safely be repeated,
+//        or come late.
 //   OB3. An event for which there is no capacity is dropped and counted. Its transaction is never
 //        refused or held up.
 
@@ -47,15 +47,15 @@ export interface Webhook {
   readonly eventsMax: number;
   readonly secret: string;
   /**
-   * The secret before the last rotation. It expires by the wall clock, because the cluster's time
-   * can lag far after a restore.
+   * The secret before the last rotation. It expires by wall-clock time, because the Raft log's
+   * clock can lag far behind after a restore.
    */
   readonly previous: { readonly secret: string; readonly expiresAtMs: number } | null;
   /** Events are collected, but not sent. `isGone` is true if the receiver has responded 410. */
   readonly paused?: { readonly sinceMs: number; readonly isGone: boolean } | undefined;
   /**
-   * When the hook was last resumed or given another URL or concurrency. The value only rises. A
-   * receiver's responses from before that time no longer delay anything.
+   * When the hook was last resumed or given another URL or concurrency. The value only rises.
+   * Backoff and Retry-After from before that time no longer apply.
    */
   readonly restartedMs?: number | undefined;
 }
@@ -158,7 +158,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
     );
   }
 
-  /** The time of the oldest of the events that are next in their queues. */
+  /** The time of the oldest event among the heads of the queues, without dead letters. */
   get oldestMs(): number | null {
     const times = this.#metadata[2].flatMap((_, queue) => {
       if (queue === DEAD_QUEUE) return [];
@@ -252,8 +252,8 @@ export class Outbox<State extends ReadableState = ReadableState> {
 }
 
 /**
- * Puts the changes of status into the outboxes. It remembers the hooks, so that a transaction reads
- * nothing if there are none.
+ * Appends status changes to the outboxes. It caches the hooks, so that a transaction reads nothing
+ * if there are none.
  */
 export class OutboxWriter implements StatusListener {
   #hooks: readonly Webhook[] | undefined;

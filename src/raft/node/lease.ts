@@ -1,8 +1,9 @@
-// Compares the wall clock with the monotonic clock, for the dispatch lease. The monotonic clock
-// stops while a VM is suspended, so an expired lease could still look valid.
+// The dispatch lease is the time for which a leader may call services, counted from a heartbeat
+// round that a quorum has acknowledged. This file checks it against the wall clock: the monotonic
+// clock stops while a VM is suspended, so an expired lease could still look valid.
 //
-// Invariant: if the clocks differ, all rounds that were sent before do not give a lease. The lease
-// is valid again when a round that is sent afterwards has been confirmed.
+// Invariant: once the two clocks diverge, no round that was sent earlier gives a lease. The lease
+// is valid again when a quorum has acknowledged a later round.
 
 import type { MonotonicMs, WallMs } from '../core/index.ts';
 
@@ -24,7 +25,7 @@ export class DispatchLease {
     this.#leaseMsMax = limits.leaseMsMax;
   }
 
-  /** A heartbeat round leaves: later readings are compared with this one. */
+  /** Called when a heartbeat round is sent. Later readings are compared with this one. */
   roundSent(now: ClockReading): void {
     this.#check(now);
     this.#anchor = now;

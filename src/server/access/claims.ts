@@ -25,7 +25,7 @@ function isVerified({ email_verified: claim }: Claims): boolean | undefined {
 }
 
 export function groupsOf(claims: Claims, path: string): readonly unknown[] {
-  // At many providers, people can enter any address as their own.
+  // An unverified email gives no group: at many providers, people can enter any address as theirs.
   if (path === 'email' && isVerified(claims) !== true) return [];
   const values = claimAt(claims, path);
   return SPACE_SEPARATED.includes(path) && typeof values === 'string'
@@ -53,7 +53,7 @@ export function claimsPresent(
   };
 }
 
-/** The ID token wins. An address and its verification always come from the same source. */
+/** The ID token's claims win. `email` and `email_verified` always come from the same source. */
 export function mergedClaims(token: Claims, userInfo: Claims): Claims {
   const usesTokenEmail =
     userInfo['email'] === undefined ||

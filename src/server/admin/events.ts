@@ -1,9 +1,9 @@
-// The stream of events. It is read from the Raft log, so it can begin at any index that the log
-// still has, on any node.
+// The admin API's stream of server-sent events. It is read from the Raft log, so it can begin at
+// any index that the log still has, on any node.
 //
 // Invariants
 //   EV1. A client that has the event with the id N has received all changes up to the index N, or
-//        a resync event.
+//        a resync event, which tells it to reread the state.
 //   EV2. Only entries that this node has applied are sent. So a read that follows an event finds
 //        the change.
 //   EV3. Nothing is queued for a client. It has a position in the log, from which it continues when
@@ -19,14 +19,14 @@ import { requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
 const CLIENTS_MAX = 200;
-/** The cap keeps one viewer from taking all slots. It does not apply to admins. */
+/** Keeps one authenticated user from taking all of `CLIENTS_MAX`. It does not apply to admins. */
 const CLIENTS_PER_ACTOR_MAX = 50;
 const ROUND_MS = 250;
 const HEARTBEAT_MS = 10_000;
 /** Limits on the log entries that one event covers. */
 const ENTRIES_MAX = 500;
 const ENTRY_BYTES_MAX = 512 * 1024;
-/** A client that lags further is faster if it rereads the state. */
+/** A client that lags further gets a resync event, because rereading the state is faster. */
 const LAG_ENTRIES_MAX = 100_000;
 
 /** A server-sent event. Its text is empty if nothing of interest has happened up to the index. */
@@ -137,7 +137,7 @@ class Round {
 
   constructor(replica: LocalReplica) {
     this.#replica = replica;
-    // Beyond the durable index, the files may still have entries that were truncated.
+    // Stops at the durable index: beyond it, the log files may still have truncated entries.
     this.#endIndex = Math.min(replica.store.appliedIndex, replica.raft.durableIndex);
   }
 
@@ -157,8 +157,8 @@ class Round {
   }
 
   /**
-   * A client may come from a node that is ahead. But an index that was never committed is not from
-   * this cluster's log.
+   * Whether the index is from another cluster's log, because this cluster never committed it. Being
+   * ahead of this node is not enough: the client may come from a node that has applied more.
    */
   async #isForeign(index: number): Promise<boolean> {
     const { store, coordinator } = this.#replica;

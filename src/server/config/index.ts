@@ -90,11 +90,13 @@ function applyDerivedDefaults(
   chosen: ReadonlyMap<string, Assignment>,
   all: readonly Assignment[],
 ): void {
-  // A leftover deprecated key must not disable TLS on the HTTP API.
+  // The deprecated gRPC key alone enables TLS only for gRPC. If the current key is set too, the
+  // leftover must not disable TLS on the HTTP API.
   const names = all.filter(({ path }) => path === 'tls.certificatesFile').map(({ name }) => name);
   const isGrpcOnly = names.length > 0 && names.every((name) => name === GRPC_CERTIFICATES_KEY);
   if (isGrpcOnly && !chosen.has('tls.apis')) values.set('tls.apis', 'grpc');
-  // Over IPv6, a client would bypass an IPv4 denylist, and not match an allowlist or a proxy.
+  // With an IPv4-only address list, listen on IPv4 only. Over IPv6, a client would bypass a
+  // denylist, and not match an allowlist or a trusted proxy.
   const hasIpv4List = ADDRESS_LISTS.some((path) => /^[^:]+$/.test(values.get(path) as string));
   if (hasIpv4List && !chosen.has('listen.host') && values.get('listen.host') === '::')
     values.set('listen.host', '0.0.0.0');
@@ -103,7 +105,8 @@ function applyDerivedDefaults(
   // dtm has no backoff limit, so its RetryInterval raises ours if needed.
   if (chosen.get(interval)?.name === 'RetryInterval' && !chosen.has(limit))
     values.set(limit, Math.max(Number(values.get(limit)), Number(values.get(interval))));
-  // dtm's Polaris driver keeps its access token in the endpoint, which would be printed.
+  // Clears the endpoint of an unknown driver. That of dtm's Polaris driver contains an access
+  // token, which would be printed.
   if (isUnknownDriver(values.get('discovery.driver'))) values.set('discovery.endpoint', '');
 }
 
@@ -152,7 +155,8 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     }
   }
   applyDerivedDefaults(values, chosen, findings.assignments);
-  // With a shared store, dtm may have replicas, and each would become a cluster of its own.
+  // A dtm configuration formats an empty data directory by itself only with BoltDB. With a shared
+  // store, dtm may have replicas, and each would become a cluster of its own.
   const hasClusterSettings = [...chosen.keys()].some((path) =>
     /^(node\.|cluster\.|compat\.formatW)/.test(path),
   );

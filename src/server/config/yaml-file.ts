@@ -46,7 +46,10 @@ function lettersOf(name: string): string {
   return name.replace(/[_.-]/g, '').toLowerCase();
 }
 
-/** A misspelt section of ours, or one of our settings without its section or in another style. */
+/**
+ * Whether an unknown key looks meant for Assent: a misspelt section, or a setting without its
+ * section or in another naming style.
+ */
 function seemsOurs(name: string): boolean {
   if (nearest(name, DTM_NAMES, 0) !== undefined) return false;
   if ([...SETTINGS.keys()].some((path) => path.endsWith(`.${name}`))) return true;
@@ -58,7 +61,7 @@ function seemsOurs(name: string): boolean {
   return SECURITY_PATHS.some(isRestyled) || nearest(section, OUR_SECTIONS, editsMax) !== undefined;
 }
 
-/** One of our sections that is indented too far, or nested under a foreign key. */
+/** Whether this is or contains an Assent section: indented too far, or under an unknown key. */
 function holdsOurSection(key: string, value: unknown): boolean {
   if (!isObject(value)) return false;
   return OUR_SECTIONS.includes(key) || Object.entries(value).some((one) => holdsOurSection(...one));

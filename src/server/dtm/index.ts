@@ -1,6 +1,7 @@
-// The protocol-neutral requests. An HTTP, JSON-RPC or gRPC codec parses its bytes into a `Raw…`
-// type, validates it (an InvalidRequestError's message is for the client), calls a function here,
-// and encodes the `Reply`. Only the error catalogue knows status codes.
+// dtm's API requests, independent of the transport. An HTTP, JSON-RPC or gRPC codec parses its
+// bytes into a `Raw…` type, validates it (an InvalidRequestError's message is for the client),
+// calls a function here, and encodes the `Reply`. Only the error catalogue (listener/errors.ts)
+// knows status codes.
 
 export { checkCorrection, checkHeaderChanges, lostRegistration } from './correction-input.ts';
 export type { InputLimits } from './input-limits.ts';

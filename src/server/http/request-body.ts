@@ -7,12 +7,15 @@ import type { Priority } from '../../base/priority.ts';
 import type { Admission } from '../listener/admission.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 
-/** Reading a body yields to others after this many bytes. Nearly every body is shorter. */
+/** Reading a body yields to other requests after this many bytes. Nearly every body is shorter. */
 const TURN_BYTES = 32 * 1024;
-/** Node reads 64 KiB of each body at once, so this many take about a millisecond. */
+/**
+ * Bodies resumed per event loop iteration. Node reads 64 KiB of each at once, so this many take
+ * about a millisecond.
+ */
 const BODIES_PER_TURN = 16;
 
-/** How much of a refused body is thrown away, beyond what a body may have, and for how long. */
+/** How much of a rejected body is discarded beyond the body size limit, and for how long. */
 const DISCARDED_BYTES_MAX = 32 * 1024 * 1024;
 const DISCARDING_MS_MAX = 5_000;
 
@@ -20,7 +23,7 @@ const DISCARDING_MS_MAX = 5_000;
 const DEFAULT_LIMIT = 100;
 
 export type BodyOutcome =
-  /** `bytes` count as in flight until the caller releases them. */
+  /** `bytes` count against the in-flight limit of `admission` until the caller releases them. */
   | { readonly kind: 'body'; readonly bytes: Buffer }
   | { readonly kind: 'tooLarge' | 'overloaded' }
   /** The client went away. */
@@ -30,7 +33,7 @@ export interface BodyReader {
   readonly bytesMax: number;
   readonly priority: Priority;
   readonly admission: Admission;
-  /** Runs once; synchronously when the declared length already decides, or the body is there. */
+  /** Runs once. Synchronous if Content-Length is too large, or the whole body has arrived. */
   readonly done: (outcome: BodyOutcome) => void;
 }
 
@@ -39,7 +42,7 @@ export interface DiscardLimits {
   readonly sendTimeoutMs: number;
 }
 
-/** For a body that has arrived with its head. */
+/** For a body that has arrived together with the headers. */
 export function takeWholeBody(
   bytes: Buffer,
   { bytesMax, priority, admission, done }: BodyReader,
@@ -103,7 +106,7 @@ export function readRequestBody(
  */
 export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLimits): void {
   const { socket } = request;
-  // A request that was injected has no real connection.
+  // A request from Fastify's `inject` has no real connection.
   if (request.complete || !Reflect.has(socket, 'destroySoon') || socket.destroyed) return;
   const closeAfterResponse = socket.destroySoon.bind(socket);
   // Node calls this after a response with "Connection: close", and has no setting for it.

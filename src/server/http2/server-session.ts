@@ -12,7 +12,8 @@ import { Http2Stream } from './stream.ts';
 export interface ServerSessionDeps extends SessionDeps {
   readonly streamsMax: number;
   /**
-   * Called after the whole read, so most requests are complete. The stream may be closed by then.
+   * Called once a whole chunk from the socket is parsed, so most requests are complete. The stream
+   * may be closed by then.
    */
   readonly opened: (stream: Http2Stream, headers: Headers) => void;
   /** Instead of `opened`, for headers beyond the limits. Without it, the stream is reset. */
@@ -21,8 +22,9 @@ export interface ServerSessionDeps extends SessionDeps {
 }
 
 /**
- * Streams that end before `opened` cost a client nothing, and evade `streamsMax` (rapid reset).
- * Behind a proxy, other clients share the connection, so it is first closed gracefully.
+ * Limits on wasted streams: those that end before `opened`. They cost a client nothing, and evade
+ * `streamsMax` (the rapid reset attack). Behind a proxy, other clients share the connection, so the
+ * first limit closes it gracefully.
  */
 const WASTED_GRACEFUL_MAX = 1_000;
 const WASTED_MAX = 10_000;
@@ -72,7 +74,7 @@ export class ServerSession extends Http2Session {
     this.ping(() => this.close());
   }
 
-  /** Only raises the limit: a lower one would refuse streams that are on their way. */
+  /** Only raises the limit: a lower one would refuse streams that are already in flight. */
   allowStreams(count: number): void {
     if (this.isClosed || count <= this.#streamsMax) return;
     this.#streamsMax = count;
@@ -142,7 +144,8 @@ export class ServerSession extends Http2Session {
   }
 
   /**
-   * A stream that was passed to `opened` is subject to the limits on calls, so its cancel is free.
+   * A stream that was passed to `opened` does not count as wasted, because the limits on calls
+   * apply to it.
    */
   protected override streamCancelled(stream: Http2Stream): void {
     if (stream.id > this.#lastReportedId) this.streamWasted();

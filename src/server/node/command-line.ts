@@ -17,6 +17,7 @@ export interface DataCommand {
   readonly morePaths?: readonly string[];
   /** The file with the secret keys of an encrypted backup. */
   readonly identityFile?: string;
+  /** `--accept-data-loss` was given. */
   readonly isAgreed: boolean;
   readonly acceptsDamage: boolean;
 }
@@ -98,7 +99,10 @@ const SWITCHES: ReadonlySet<string> = new Set([
   '-d',
   '-r',
 ]);
-/** A copied example must not be accepted: "…" is not a birth id. */
+/**
+ * The placeholder "…" is not a valid birth id (a node's random string), so that a copied example is
+ * rejected.
+ */
 const VOTERS_FORM = '1=…,2=…,3=… (each node with its own random string)';
 const ID = /^[0-9A-Za-z_-]{1,64}$/;
 
@@ -127,7 +131,10 @@ interface ParsedArguments {
   readonly values: Map<string, string>;
 }
 
-/** Only dtm's switches take a value: `--dev=false` must not start a node whose data is deleted. */
+/**
+ * Only dtm's switches take a value. Others reject one, so that `--dev=false` does not start a node
+ * whose data is deleted.
+ */
 function isOn(name: string, value: string | undefined, isGoFlag: boolean): boolean {
   if (value === undefined || (isGoFlag && GO_TRUE.test(value))) return true;
   if (isGoFlag && GO_FALSE.test(value)) return false;

@@ -1,6 +1,6 @@
-// The peer port of an empty node that waits to join. It reveals its birth id to trusted peers
-// (secrets.ts). The cluster commits a configuration with that id, and its hello assigns the node
-// id.
+// The peer port of an empty node that waits to join. It reveals its birth id (the random id of its
+// data directory) to trusted peers (secrets.ts). The cluster commits a configuration with that id,
+// and then assigns the node id in a hello, the handshake message of a peer connection.
 //
 // Invariant: the node accepts an identity only for its own birth id. So a wiped node is never
 // mistaken for the one that was at its address before.
@@ -109,7 +109,7 @@ export class JoinListener {
     });
   }
 
-  /** Undefined: this node is admitted. */
+  /** Returns undefined if the hello admits this node to a cluster. */
   #onHello(payload: Buffer): Refusal | undefined {
     const hello = readHello(payload);
     const { birthId, formerClusterId } = this.#self;
@@ -131,7 +131,7 @@ export class JoinListener {
 
 export type Probe =
   | { readonly kind: 'waiting'; readonly newcomer: JoiningNode }
-  /** A node of some cluster, and whether it is the one that was sought. */
+  /** A node that already belongs to a cluster, and whether it is the one that was sought. */
   | { readonly kind: 'formatted'; readonly isSought?: boolean }
   | { readonly kind: 'unreachable'; readonly reason: string };
 
@@ -175,7 +175,7 @@ export function probe(
             resolve({ kind: 'unreachable', reason: failure.refusal.message });
           } else if (failure.kind === 'handshake') {
             const { code, newcomer } = failure.refusal;
-            // The expected node objects only to the hello's sender.
+            // The sought node rejects only the anonymous sender, unless it is starting or stopping.
             const isSought = code === 'unknownPeer' || code === 'notReady';
             resolve(
               newcomer === undefined

@@ -1,5 +1,5 @@
-// A queue of short records in shared memory, from one thread to one other. A record is a few
-// numbers and some bytes. It costs a tenth of a posted message.
+// A single-producer, single-consumer ring buffer of short records in shared memory. A record is a
+// few numbers and some bytes. It costs a tenth of a `postMessage`.
 
 import { assertThat } from '../../raft/index.ts';
 
@@ -14,7 +14,7 @@ const HEAD_BYTES = 8 * (1 + RECORD_NUMBERS);
 /** Written in place of a length when the next record is at the start of the buffer. */
 const WRAPS = -1;
 
-/** The shared cells, each in a cache line of its own. */
+/** The indexes of the shared atomics, each in a cache line of its own. */
 const WRITTEN = 0;
 const TAKEN = 16;
 const AWAKE = 32;
@@ -24,7 +24,7 @@ export function ringMemory(): SharedArrayBuffer {
   return new SharedArrayBuffer(CELLS_BYTES + DATA_BYTES);
 }
 
-/** One end: a thread either puts or takes. */
+/** One end of the ring: a thread either puts or takes. */
 export class Ring {
   /** The numbers of the record to put, or of the one that `peek` has found. */
   readonly numbers = new Float64Array(RECORD_NUMBERS);
@@ -40,7 +40,7 @@ export class Ring {
     this.#bytes = Buffer.from(memory, CELLS_BYTES);
   }
 
-  /** The writer's position, where the records end that were put so far. */
+  /** The writer's position: the end of the records that were put so far. */
   get end(): number {
     return Atomics.load(this.#cells, WRITTEN);
   }

@@ -1,11 +1,12 @@
-// Takes every point of one run in turn, and makes the planned failures happen.
+// Injects the planned failures into one run of a test scenario. It intercepts every point at which
+// a failure can happen: a call of a service, a code step, or a request to the cluster (point.ts).
 //
 // Invariants
-//   IN1. One point goes on at a time, when everything else is at rest, and parallel ones in a fixed
+//   IN1. One point proceeds at a time, when everything else is idle, and parallel ones in a fixed
 //        order. So the same plan gives the same run, however long the services' I/O takes.
 //   IN2. It only drops, delays and refuses what was really sent, crashes or pauses processes and
-//        cancels workflows. Every repeat and every compensation is the engine's or the client's own.
-//        So a real cluster can do the same.
+//        cancels workflows. Every retry and every compensation is the engine's or the client's own.
+//        So every run can also happen in a real cluster.
 
 import { inspect } from 'node:util';
 import type { MemoryCluster } from '../cluster.ts';
@@ -69,10 +70,12 @@ export class Injector {
   readonly #outages = new Map<string, { readonly untilMs: number; attemptsLeft: number }>();
   readonly #seen = new Set<string>();
   readonly #served = new Set<string>();
-  /** The attempts of each operation since the last new one. */
+  /** The attempts of each operation. All counts are reset when a new operation appears. */
   readonly #attempts = new Map<string, number>();
   #pointCount = 0;
-  /** The number of slow calls that providers are working on. */
+  /**
+   * The number of slow calls that fake providers (services with idempotency keys) are working on.
+   */
   #workingCount = 0;
 
   constructor(cluster: MemoryCluster, application: Application, options: InjectorOptions) {
@@ -194,8 +197,8 @@ export class Injector {
   }
 
   /**
-   * A pause as long as the provider's key lifetime requires that no call is in flight, and that
-   * half of the run's time is left afterwards.
+   * Whether everything may be paused until the provider's idempotency keys expire. That requires
+   * that no call is in flight, and that half of the run's time is left afterwards.
    */
   #canPause({ provider }: Operation): boolean {
     const leftMs = this.#options.untilMs - this.#cluster.time.nowMs;
@@ -274,7 +277,7 @@ export class Injector {
     acts[kind]();
   }
 
-  /** The provider stores the decline under the call's key. */
+  /** The provider stores the decline under the call's idempotency key. */
   #decline(point: PendingPoint): void {
     this.#seen.add(point.key);
     this.#served.add(point.key);
@@ -331,8 +334,8 @@ export class Injector {
 }
 
 /**
- * Orders the waiting points. Signals go last, as they usually come when their workflow waits. A
- * signal is early if it overtakes a step.
+ * Orders the waiting points. Signals and cancellations go last, as they usually come when their
+ * workflow waits. An early signal is explored as one that overtakes a step.
  */
 function comparePoints(one: PendingPoint, other: PendingPoint): number {
   return (

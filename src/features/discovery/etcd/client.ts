@@ -1,6 +1,5 @@
-// A client for one etcd cluster, through its JSON gateway and under the egress policy.
-//
-// Owns: authentication.
+// A client for one etcd cluster, through its JSON gateway. It handles authentication, and obeys the
+// egress policy (which addresses a node may connect to).
 
 import type { OwnRegistry } from '../../../server/config/index.ts';
 import { type Fields, INSTANCES_MAX, RegistryError, textOf } from '../registry.ts';
@@ -25,7 +24,7 @@ export class EtcdClient {
   }
 
   /**
-   * `prefix` ends with a slash. The read needs a majority, so a member that is cut off gives no old
+   * `prefix` ends with a slash. The read is linearizable, so a partitioned member returns no stale
    * list.
    */
   async list(prefix: string): Promise<readonly Entry[]> {
@@ -71,7 +70,8 @@ export class EtcdClient {
       try {
         return await this.#requestSignedIn(member, path, request);
       } catch (error) {
-        // An etcd that has lost its data does not refuse an old token, but never responds.
+        // Drops the token, because an etcd that has lost its data hangs on an old one instead of
+        // rejecting it.
         if (!hasCode(error, 'ETCD_FORBIDDEN', 'ETCD_LEASE_GONE')) this.#tokens.delete(member);
         throw error;
       }
@@ -103,7 +103,7 @@ export class EtcdClient {
       return textOf((await this.#post(member, SIGN_IN, account, ''))['token']);
     } catch (error) {
       if (hasCode(error, 'ETCD_NO_USERS')) return '';
-      // No later request may be handed this failure as its token.
+      // Uncaches the rejected promise, so that later requests sign in again.
       this.#tokens.delete(member);
       throw error;
     }

@@ -56,7 +56,10 @@ export function toleranceAround(
   };
 }
 
-/** The least tolerance that a change may leave: a fault-tolerant cluster must stay so. */
+/**
+ * The minimum failure tolerance (how many more voters may fail) after a change: a fault-tolerant
+ * cluster must stay so.
+ */
 export function toleranceNeeded(change: MembersChange, before: number): number {
   return before > 0 && !change.acceptsNoTolerance ? 1 : 0;
 }

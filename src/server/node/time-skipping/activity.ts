@@ -1,4 +1,4 @@
-// What is in progress on a node, so that time does not leap over it.
+// Tracks the work in progress on a node, so that time skipping (for tests) waits for it.
 
 import type { AppliedEntry } from '../../../engine/commands/index.ts';
 import type { LocalReplica } from '../../../engine/replica/index.ts';
@@ -9,7 +9,7 @@ import { isFinal } from '../../../engine/transaction/index.ts';
 export class Activity implements TransactionObserver {
   /** Counts the changes of transactions. */
   changeCount = 0;
-  /** When each lease ends, by gid. */
+  /** When each worker's lease on a workflow ends, by gid. */
   readonly #leases = new Map<string, number>();
   readonly #calls = new Set<BranchCall>();
 
@@ -36,8 +36,8 @@ export class Activity implements TransactionObserver {
   }
 
   /**
-   * Describes one thing that is still in progress. Undefined if all wait for a later time or a
-   * request.
+   * Describes one thing that is still in progress. Undefined if everything waits for a later time
+   * or for a request.
    */
   unsettled({ raft, scheduler, coordinator }: LocalReplica): string | undefined {
     const nowMs = raft.logTimeNowMs();

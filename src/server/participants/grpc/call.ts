@@ -1,8 +1,9 @@
-// One gRPC call. The dispatch lease is checked when it leaves its queue, and again after waiting
-// for a connection, always right before the write.
+// One gRPC call of a service. The dispatch lease (the time for which this leader may call services)
+// is checked when the call leaves its queue, and again after waiting for a connection, always right
+// before the write.
 //
-// Invariants: `done` runs once. After each `dispatch`, `slotFreed` is called exactly once. The
-// outcome is `notSent` only if nothing was written.
+// Invariants: `done` runs once. After each `dispatch`, `slotFreed` releases the call's concurrency
+// slot exactly once. The outcome is `notSent` only if nothing was written.
 
 import { status as Status } from '@grpc/grpc-js';
 import { messageOf } from '../../../base/errors.ts';
@@ -53,9 +54,10 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   readonly #owner: GrpcCallOwner;
   readonly #request: GrpcRequest;
   #headers: Headers;
+  /** True for the one call that a half-open circuit breaker lets through. */
   probe = false;
   isConnecting = false;
-  /** The key among the caller's calls in flight. */
+  /** Identifies this call among the owner's calls in flight. */
   dispatchNumber = 0;
   isSettled = false;
   #startedAtMs = 0;
@@ -106,7 +108,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     }
     const refusal = this.#owner.egress.refusal(endpoint.url, endpoint.resolved.address);
     if (refusal !== undefined) {
-      // The name may resolve to an allowed address by now.
+      // Retires the connection, because the host name may resolve to an allowed address by now.
       connection.retire(refusal);
       this.notConnected(refusal);
       return;
@@ -122,14 +124,15 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     try {
       this.#exchange = connection.send(headers, message, (result) => this.#onResult(result));
     } catch (error) {
-      // The headers may be too long, and a transaction must not end the process.
+      // `send` throws if the headers are too long, and a transaction must not crash the process.
       const text = messageOf(error);
       this.#end('nothing', this.#unknown('cannot be sent', text));
     }
   }
 
   notConnected(why: string): void {
-    // An egress refusal is no fault of the service, and an open circuit would hide its reason.
+    // A refusal by the egress policy does not count against the circuit breaker. It is no fault of
+    // the service, and an open circuit would hide its reason.
     if (why.startsWith(EGRESS_REFUSAL))
       this.#end('nothing', unknownOutcome(why, '', this.#durationMs()));
     else if (why.startsWith(NOT_SENT)) this.#neverWritten('queueFull');
@@ -169,11 +172,12 @@ export class GrpcCall implements QueuedCall, ChannelCall {
 
   #timedOut(): void {
     const { connections } = this.target;
-    // The next call may be written as soon as this ends, and should find a better connection.
+    // A bad connection is given up before `#end`, which may start the next call at once.
     if (this.#exchange === undefined) {
       connections.withdraw(this);
       if (connections.isConnected || connections.isHeldUp) {
-        // The service takes only a few calls at once, or this node is busy.
+        // Not a connect failure: the service allows few concurrent streams, or this node's TLS
+        // thread is busy with other services.
         this.#neverWritten('queueFull');
         return;
       }
@@ -218,7 +222,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
         this.#neverWritten('queueFull');
         return;
       case 'brokenOff':
-        // The service may just be restarting.
+        // Does not count against the circuit breaker: the service may just be restarting.
         this.#end('nothing', this.#unknown(networkFailure(result.why), result.why));
         return;
       case 'refused':
@@ -266,7 +270,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#owner.settled(this, outcome);
   }
 
-  /** `what` went wrong. The text continues the sentence that begins with the name of the method. */
+  /** An unknown outcome. Its reason is the method's name, followed by `what`. */
   #unknown(what: string, cause = ''): CallOutcome {
     const reason = `${requestName('', this.#request.method.slice(1))} ${what}`;
     return unknownOutcome(reason, this.#truncate(cause), this.#durationMs());
@@ -298,7 +302,7 @@ function verdictOf(result: GrpcResult, hasConnectionEnded: boolean): Verdict | u
   if (result.kind === 'unsent') return undefined;
   if (result.kind === 'status') return SERVER_ERRORS.has(result.code) ? 'failed' : 'worked';
   if (!hasConnectionEnded || result.kind === 'unusable') return 'failed';
-  // Healthy services renew their connections, and refuse the calls that cross their GOAWAY.
+  // Healthy services recycle their connections, and refuse the calls that race with their GOAWAY.
   return result.kind === 'refused' ? undefined : 'unreachable';
 }
 

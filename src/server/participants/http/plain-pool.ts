@@ -1,5 +1,6 @@
-// The keep-alive pool for one address, with one connection per call; its owner limits the calls.
-// undici takes more CPU (docs/benchmarks.md), and refuses responses that dtm accepts.
+// The HTTP/1.1 keep-alive pool for one address of a target service, with one connection per call.
+// Its owner limits the concurrency. It replaces undici, which takes more CPU (docs/benchmarks.md),
+// and rejects responses that dtm accepts.
 //
 // Invariant: the event loop polls a used connection before another request is written to it. So we
 // notice if the service has closed it, or has sent unsolicited bytes. If the service closes it
@@ -21,11 +22,14 @@ import {
 import type { ReusePolicy } from './reuse-policy.ts';
 import type { ThreadConnections } from './thread-connections.ts';
 
-/** Closed this long before the service's keep-alive timeout, so that no request races with it. */
+/**
+ * An idle connection is closed this long before the service's keep-alive timeout, so that no
+ * request races with that.
+ */
 const BEFORE_CLOSE_MS = 2000;
 /**
- * Scans for expired connections are 1 ms apart for every this many idle ones. Expiry is also
- * checked on reuse.
+ * Throttles the scans for expired connections: they are at least `idle count / SCANNED_PER_MS` ms
+ * apart. Expiry is also checked on reuse.
  */
 const SCANNED_PER_MS = 50;
 
@@ -45,14 +49,17 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
   readonly #keepAliveMs: number;
   readonly #reuse: ReusePolicy;
   readonly #budget: ConnectionBudget | undefined;
-  /** Connections that are watched for an unsolicited response, and then closed. */
+  /**
+   * Connections that are not reused, but watched for a duplicate response and then closed
+   * (reuse-policy.ts).
+   */
   readonly #watched = new Map<PlainHttpConnection, Cancel>();
   readonly #heads: RequestHeads;
   readonly #connectionDeps: ConnectionDeps;
   readonly #all = new Set<PlainHttpConnection>();
   /** Idle connections, the most recently used at the end. */
   #idle: PlainHttpConnection[] = [];
-  /** Connections whose responses ended since the last turn. */
+  /** Connections whose responses ended since the last turn (one run of `#dispatchQueued`). */
   #justFreed: PlainHttpConnection[] = [];
   #waiting: DispatchedCall[] = [];
   /** Calls that wait for a just-freed connection. Each waits once, so that it cannot starve. */
@@ -233,8 +240,8 @@ export class PlainHttpPool implements HttpConnections, IdleHolder {
       const cancel = this.#clock.after(watchMs, () => connection.close(idleTooLong()));
       this.#watched.set(connection, cancel);
     } else {
-      // If no request was written after all, the service's idle timer still runs from the one
-      // before.
+      // Never extends the deadline: if no request was written after all, the service's idle timer
+      // still runs from the previous one.
       connection.idleUntilMs = Math.min(connection.idleUntilMs, nowMs + idleMs);
       this.#addIdle(connection);
       this.#scheduleIdleExpiry(nowMs);
