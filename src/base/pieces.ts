@@ -2,7 +2,9 @@
 
 import { Buffer } from 'node:buffer';
 
-/** Joining chunks of this length would save no memory, and costs a copy of every byte. */
+/**
+ * Chunks of at least this length are not joined: that would save no memory, and copy every byte.
+ */
 const LARGE_CHUNK_BYTES = 32 * 1024;
 
 /** Joins small chunks: thousands of single bytes would take hundreds of times the memory. */

@@ -18,7 +18,10 @@ import { recordedGrpcFailure } from './workflow/progress.ts';
 const PHP_FAILURE = 409;
 const PHP_ONGOING = 425;
 
-/** Undefined on success. Older services put the result only in the body, so it takes precedence. */
+/**
+ * Returns undefined on success. A result keyword in the body counts even with status 200, because
+ * older services report their result only there.
+ */
 export function httpBranchError(response: HttpResponse, url: string): DtmError | undefined {
   const { status, text } = response;
   const body = text.trim();

@@ -106,17 +106,21 @@ export class Msg {
     try {
       await this.#context.coordinator.submit(this.#request(), options);
     } catch (error) {
-      // The check-back may deliver a prepared message. Only a RefusedError proves that it will not.
+      // A prepared message may still be delivered after the coordinator's check-back, so the
+      // outcome is unknown. Only a RefusedError proves that it will not be.
       throw this.#isPrepared && !(error instanceof RefusedError) ? afterEffect(error) : error;
     }
   }
 
   /**
-   * Prepares, and runs `business`, which must commit under the barrier of the branch that it gets.
-   * The message is submitted if that transaction has committed and aborted if not, whatever
-   * `business` returns or throws. In doubt `queryPrepared` decides, or the coordinator does later.
-   * Resolves if `business` returned and the message is submitted. Without `waitResult`, also if it
-   * used no barrier of this client, and the message is left to the coordinator's check-back.
+   * Prepares the message and runs `business`, which must commit its local transaction through the
+   * branch barrier of the branch that it gets. The message is submitted if that transaction has
+   * committed and aborted if not, whatever `business` returns or throws. If that is unclear, a
+   * check-back decides: a call to `queryPrepared`, made now or later by the coordinator.
+   *
+   * Resolves if `business` returned and the message is submitted. Without `waitResult`, it also
+   * resolves if `business` used no barrier of this client and the check-back gave no result. The
+   * coordinator's check-back then decides.
    */
   async doAndSubmit<T>(
     queryPrepared: string,
@@ -135,11 +139,13 @@ export class Msg {
     } catch (error) {
       throw await this.#endAfter(error, local, queryPrepared);
     }
-    // Without a barrier and a check-back, the sender's return is the only evidence of its commit.
+    // `unseen`: `business` called no barrier of this client. If there is no check-back URL either,
+    // its return is the only evidence of the commit.
     const isOnlyEvidence = local.state === 'unseen' && queryPrepared === '';
     const hasCommitted = isOnlyEvidence || (await this.#hasCommitted(local, queryPrepared));
     if (hasCommitted === undefined) {
-      // With its own barrier, a sender need not reach its check-back. The coordinator must.
+      // Not an error for a sender with its own barrier implementation: only the coordinator has to
+      // be able to reach the check-back URL.
       if (local.state === 'unseen' && this.#transaction.options.waitResult !== true) return value;
       throw new CommitUnknownError(UNDECIDED);
     }
@@ -153,22 +159,23 @@ export class Msg {
   }
 
   /**
-   * Returns the error to throw. Ignores the caller's signal, because the message must follow the
-   * local transaction.
+   * Submits or aborts the message after `business` has thrown, and returns the error to throw.
+   * Ignores the caller's abort signal, because the message must follow the local transaction.
    */
   async #endAfter(
     error: unknown,
     local: LocalTransaction,
     queryPrepared: string,
   ): Promise<unknown> {
-    // A refusal without a barrier says nothing about another call with this gid, whose debit may
-    // even be its cause.
+    // A FailureError thrown without a barrier does not justify an abort: another call with this gid
+    // may have committed, and its debit may even be the cause of the error.
     const isBareRefusal = local.state === 'unseen' && error instanceof FailureError;
-    // But without a check-back URL, the timeout would deliver the message.
+    // Without a check-back URL, abort anyway: the coordinator would deliver the message on timeout.
     if (isBareRefusal && queryPrepared === '') return await this.#abort(error, local);
     const hasCommitted = await this.#hasCommitted(local, queryPrepared);
     if (hasCommitted === false) return await this.#abort(error, local);
-    // A sender that cannot reach its check-back must still be able to report its refusals.
+    // The commit is unknown. Such a FailureError is still passed on, so that a sender that cannot
+    // reach its check-back URL can report business failures.
     if (hasCommitted === undefined)
       return isBareRefusal || failureIn(error) === undefined
         ? afterEffect(error)
@@ -238,8 +245,8 @@ export class Msg {
 }
 
 /**
- * Converts an error that follows the local commit. Classes that mean "nothing was done" are
- * replaced, because callers act on them.
+ * Converts an error that occurs after the local commit. Error classes that mean "nothing was done"
+ * are replaced, because callers would wrongly rely on that.
  */
 function afterCommit(error: unknown): unknown {
   const message = `the local transaction has committed, but then: ${messageOf(error)}`;

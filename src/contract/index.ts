@@ -46,7 +46,10 @@ export const ENDPOINTS = {
   ...TARGET_ENDPOINTS,
 } as const;
 
-/** Path prefixes that need no handler when their feature is removed from the list. */
+/**
+ * The path prefix of each optional feature. Its endpoints need no handler if the feature is removed
+ * from features/index.ts.
+ */
 export const FEATURE_PATHS = {
   archive: '/v1/backup/status',
   jobs: '/v1/jobs',

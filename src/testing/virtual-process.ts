@@ -17,7 +17,9 @@ type StepInterceptor = <T>(step: CodeStep, sender: Sender, work: () => Promise<T
 export interface ProcessDeps {
   readonly time: VirtualTime;
   readonly network: Network;
-  /** Set by an exploration, which intercepts every step that is code. */
+  /**
+   * Set during fault exploration (explore/), to intercept each workflow step that runs app code.
+   */
   readonly interceptStep: StepInterceptor | undefined;
 }
 

@@ -1,4 +1,5 @@
-// assent audit: lists, exports and verifies the audit log.
+// assent audit: lists, exports and verifies the audit log. Its records form a hash chain, whose
+// head is the sequence number and hash of the last one. A copy is one node's log, or an export.
 
 import type { OutputOf } from '../../contract/command.ts';
 import { command } from '../definition.ts';

@@ -1,4 +1,6 @@
-// assent target and assent alert: the services that the cluster calls.
+// assent target and assent alert. A target is a service that the cluster calls, identified by
+// scheme, host and port. A call is "held" while its target is paused, down, or at a rate or
+// concurrency limit.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -173,7 +175,7 @@ const show = command({
   },
 });
 
-/** Health is omitted, because it describes the minute before the change. */
+/** Shows a target after a change, without its health, which still reflects the minute before. */
 function showChanged(
   { target, changed }: ResponseOf<'POST /v1/targets/{target}/pause'>,
   view: View,

@@ -1,4 +1,8 @@
-// `assent import dtm`: check, pair, fence, import, verify, seal.
+// `assent import dtm`: copies the transactions of dtm's database (the store) into the cluster.
+//
+// It pairs the store with the cluster by a shared id (pairing.ts), fences dtm off by giving its
+// unfinished transactions the status `moving`, imports and verifies them, and seals the store by
+// making them `moved` (store.ts). The router is the proxy at dtm's address (router.ts).
 //
 // The importer keeps no checkpoint. It imports what the cluster lacks, so an interrupted run can be
 // repeated.
@@ -57,7 +61,8 @@ export class Importer {
   #importedCount = 0;
   #topicCount = 0;
   /**
-   * Unless this is set, a moved transaction is never imported: it may have ended here, and expired.
+   * Whether to import transactions that an earlier import marked `moved`. Normally not: one that
+   * this cluster lacks may have finished here and expired, and would run again.
    */
   #importsMoved = false;
 
@@ -90,14 +95,14 @@ export class Importer {
     const { isAdopted } = await pair(this.#cluster, this.#store, adopts);
     this.#importsMoved = adopts && isAdopted;
     const reached = reachedPhase(migration);
-    // In the other phases, the topics of Assent are the newer ones.
+    // Copy topics only while dtm gets the new transactions. In other phases Assent's are newer.
     if (reached === 'dtm' || reached === 'back') {
       await this.#transfer.sendTopics({ keepOthers: reached === 'dtm', dryRun: false });
     }
     await this.#store.fence();
     await setPhase(this.#cluster, { phase: 'import', reason }, 0);
-    // After the fence, nothing shows that these gids were imported from elsewhere, so they stay
-    // listed.
+    // Forget the problems from `check`, except IMPORTED_BUT_UNFENCED, which cannot be detected
+    // again after the fence.
     for (const [gid, problem] of this.#problems)
       if (problem !== IMPORTED_BUT_OPEN) this.#problems.delete(gid);
     await this.#pass('unfinished', 'imported', progress);
@@ -120,7 +125,10 @@ export class Importer {
     return this.#report(true);
   }
 
-  /** The import of a wrong, empty store would end the migration, and leave dtm's gids behind. */
+  /**
+   * Rejects an empty store, which is probably the wrong one. Importing it would complete the
+   * migration without dtm's transactions.
+   */
   async #requireContent({ router }: Migration): Promise<void> {
     if (router?.isLive === true && router.unfinishedInDtm === 0) return;
     for await (const heads of this.#store.heads('all')) if (heads.length > 0) return;
@@ -218,7 +226,10 @@ export class Importer {
   }
 }
 
-/** Rejects an import while the router sends to dtm. The leader checks this only after the fence. */
+/**
+ * Rejects an import while the router still sends requests to dtm. The leader checks this too, but
+ * only after the store has been fenced.
+ */
 function requireNoTraffic({ phase, router }: Migration): void {
   const isHeld = ['hold', 'assent'].includes(phase) && router?.phase === phase;
   if (router?.isLive !== true || isHeld || phase === 'import') return;

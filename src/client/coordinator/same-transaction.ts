@@ -1,4 +1,5 @@
-// Compares a request with the coordinator's record, which uses the same field names. Pure.
+// Checks whether a request describes the transaction that the coordinator has stored under its gid.
+// Both use the same field names. Pure.
 //
 // Source: docs/protocol.md §1.3, §1.5. An absent, empty, zero or false field is unspecified, as in
 // src/engine/execution/resubmit.ts.
@@ -24,7 +25,8 @@ function isUnspecified(value: unknown): boolean {
 }
 
 /**
- * The fields of a step that are compared, as in the cluster. The record has inputs as JSON text.
+ * The fields of a step that are compared, the same as on the server. In the stored transaction, the
+ * inputs are JSON text.
  */
 const COMPARED_FIELDS: ReadonlySet<string> = new Set([
   'action',

@@ -1,4 +1,6 @@
-// Decides whether new steps may run while the function has not taken all recorded ones. Pure.
+// Detects incompatible changes to a workflow's code. When a replay of the workflow function calls
+// new steps before it has reached all steps recorded in its journal, this decides whether the new
+// ones may run: an inserted step may, a renamed one would repeat work (changes.ts). Pure.
 
 import { insertionOf, isListedAsChanged, replacementBy, skipOf } from './changes.ts';
 import type { Workflow } from './definition.ts';
@@ -8,7 +10,10 @@ import { isMarker } from './patches.ts';
 import type { Step } from './steps.ts';
 import type { JournalRow } from './wire.ts';
 
-/** Replays a copy of the execution without effects. */
+/**
+ * Replays a copy of the execution without side effects, with `placeholder` for every result that is
+ * not recorded (lookahead.ts).
+ */
 type LookAhead = (placeholder: unknown, endsAtInsertion: boolean) => Promise<Lookahead>;
 
 export class DeployCheck {
@@ -24,7 +29,10 @@ export class DeployCheck {
     this.#lookAhead = lookAhead;
   }
 
-  /** Why the `added` steps must not run ahead of the recorded ones, or undefined. */
+  /**
+   * Returns why the `added` steps must not run before the recorded steps that the replay has not
+   * reached (`notTaken`), or undefined. `hasMetPatch`: the replay has called `flow.patched()`.
+   */
   async changeBy(
     added: readonly Step[],
     notTaken: readonly JournalRow[],
@@ -33,8 +41,8 @@ export class DeployCheck {
     const workflow = this.#workflow;
     const unreached = notTaken.filter(({ name }) => !isListedAsChanged(workflow, name));
     if (unreached.length === 0) return undefined;
-    // A patch implies strict mode. Otherwise workers with and without it would mistake each other's
-    // steps for insertions.
+    // Using `flow.patched()` implies strict mode, which forbids insertions. Otherwise workers with
+    // and without the patch would mistake each other's steps for insertions.
     const hasPatch = hasMetPatch || [...this.#journal.recorded.values()].some(isMarker);
     const isStrict = workflow.strict === true || hasPatch;
     for (const step of added) {

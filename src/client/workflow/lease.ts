@@ -1,7 +1,8 @@
-// The lease of a workflow run, and its heartbeats (docs/protocol.md §5.10).
+// The lease that lets one run (one execution of the workflow function) work on a workflow, and the
+// heartbeats that renew it (docs/protocol.md §5.10).
 //
-// If the coordinator grants no leases, the heartbeat is a prepareWorkflow, which makes Assent
-// postpone its callback. There is no fencing then.
+// If the coordinator grants no leases, the heartbeat is a prepareWorkflow request, which makes
+// Assent postpone the callback that would resume the workflow. There is no fencing then.
 
 import type { Clock } from '../clock.ts';
 import type { Context } from '../context.ts';
@@ -17,7 +18,7 @@ const RELEASE_TIMEOUT_MS = 2_000;
 const DEFAULT_RETRY_INTERVAL_SECONDS = 10;
 /** Part of the coordinator's error message. */
 const NOT_HELD = 'does not hold the lease';
-/** The request needs a branch id, so it uses the callback's. */
+/** Renewals and releases are registerBranch requests. They use the callback's branch id. */
 const CALLBACK_BRANCH = '00';
 
 export class Lease {
@@ -68,7 +69,7 @@ export class Lease {
     }
   }
 
-  /** Maps a fenced request's error to a LeaseLostError. */
+  /** Returns a LeaseLostError if the coordinator rejected the fencing token, otherwise `error`. */
   explain(error: unknown): unknown {
     if (!(error instanceof DtmError) || !error.message.includes(NOT_HELD)) return error;
     this.ended();

@@ -1,7 +1,9 @@
-// The declared members: the addresses that are to have a voter each (engine/members/plan.ts).
+// The declared members: the addresses at which the operator wants one voter each. The leader
+// changes the membership step by step to match (engine/members/plan.ts).
 //
 // Invariants
-//   DM1. Every change raises the generation, and a step is recorded only for the current one.
+//   DM1. Every change increments the declaration's `generation`. A step is recorded only if it was
+//        planned for the current one.
 //   DM2. A declaration counts only in the cluster that made it. A restored cluster would otherwise
 //        take over the empty nodes of the original.
 
@@ -10,19 +12,19 @@ import type { AdminContext } from '../execution/index.ts';
 import { Catalog, type ReadableState } from '../state/index.ts';
 import { adminCommand } from './command.ts';
 
-/** The last time that an empty node was found at the address of a member. */
+/** The last time that an empty node (one without data) was found at the address of a member. */
 export interface Replacement {
   readonly address: string;
-  /** The birth id of the empty node. */
+  /** The empty node's birth id: the random id of its data directory. */
   readonly birthId: string;
   readonly timeMs: number;
 }
 
 export interface Declaration {
   readonly clusterId: string;
-  /** 0: nothing was ever declared. */
+  /** A counter of the changes to the declaration. 0: nothing was ever declared. */
   readonly generation: number;
-  /** Empty: management is off. */
+  /** Empty: the cluster does not manage its members. */
   readonly addresses: readonly string[];
   /** At most one for each of `addresses`. */
   readonly replacements: readonly Replacement[];
@@ -55,7 +57,8 @@ export const declareMembers = adminCommand({
     const { clusterId, addresses } = input;
     const old = declarationOf(state, clusterId);
     const isSame = addresses.toSorted().join() === old.addresses.toSorted().join();
-    // Turning it off is recorded even at first, so that `cluster.manage` does not turn it on.
+    // A first declaration is stored even if it is empty, so that the setting `cluster.manage` does
+    // not turn management on afterwards.
     if (isSame && old.generation > 0) return { kind: 'done', result: null };
     if ((input.generation ?? old.generation) !== old.generation) return outdated(old);
     DECLARATION.put(state, NAME, {
@@ -78,7 +81,10 @@ interface StepInput extends Pick<Declaration, 'clusterId' | 'generation'> {
   readonly replacedBy?: string | undefined;
 }
 
-/** Committed before a step begins, so that no step is missing from the audit log. */
+/**
+ * Audits a step of the leader's membership change. It is committed before the step begins, so that
+ * no step is missing from the audit log.
+ */
 export const recordMemberStep = adminCommand({
   name: 'recordMemberStep',
   needs: 'cluster:admin',

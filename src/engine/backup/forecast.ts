@@ -1,5 +1,7 @@
-// Predicts the first action on an unfinished transaction after a quarantine, by asking its pattern
-// as a new leader would. The old cluster may have done otherwise (docs/operations/restore.md).
+// Predicts what a restored cluster will first do with an unfinished transaction once it is released
+// from quarantine, in which it calls no service. It asks the transaction's pattern (saga, TCC, …),
+// as a new leader would. The cluster that made the backup may have done otherwise
+// (docs/operations/restore.md).
 
 import { isParked } from '../execution/index.ts';
 import { createPatterns, type NextActions, NO_UNCOMMITTED_RESULTS } from '../patterns/index.ts';
@@ -9,7 +11,7 @@ export interface Forecast {
   readonly gid: string;
   readonly type: TransactionType;
   readonly status: TransactionStatus;
-  /** `rollBack`: the new cluster would decide so by itself, usually on timeout. */
+  /** `rollBack`: the restored cluster would decide to roll back, usually because of a timeout. */
   readonly onRelease: 'rollBack' | 'goOn' | 'wait';
   readonly detail: string;
 }

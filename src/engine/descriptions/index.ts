@@ -1,4 +1,5 @@
-// Read-only views of a transaction: its errors, what blocks it, and whether a filter matches it.
+// Read-only views of a transaction: its errors, what blocks it, and whether a filter matches it. A
+// row is a branch row: one op of one branch.
 
 export {
   awaitedRows,

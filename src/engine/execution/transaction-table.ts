@@ -1,18 +1,21 @@
-// Transactions while one entry is executed: they are read from their records, saved with their
-// index keys, and reported as changes.
+// Loads and saves transactions while one log entry is executed, maintains their index keys, and
+// reports the changes.
+//
+// The live state is the mutable data in LevelDB, and the history is the immutable files of finished
+// transactions. A branch row is one op of one branch. A term is a search term (state/terms.ts).
 //
 // Invariants
 //   TT1. The index keys of a transaction follow from its content. Saving it replaces the old keys
 //        by the new ones, so no old key is left.
 //   TT2. The definition is written only when it changes.
-//   TT3. Decoded transactions are cached. One is used only while the state still returns the same
-//       byte arrays (the same objects) that belong to it. So the cache saves time and never changes
-//       a result.
-//   TT4. A large transaction is stored in parts (transaction-parts.ts) while it is live. Every
-//        other one is stored in two records.
+//   TT3. Decoded transactions are cached. One is used only while the state still returns the very
+//        byte arrays (by identity) that it was cached with. So the cache never changes a result.
+//   TT4. In the live state, a transaction is two records: its definition and its state. A large
+//        one is split into chunks ("parts") under two header records (transaction-parts.ts).
 //   TT5. A transaction moves into the history when it ends, as one record with all its payloads, in
-//       the entry that deletes its live keys. If it changes afterwards, it gets live keys again,
-//       and keeps them (state/history.ts HR1). A very large one moves later (deferred-history.ts).
+//        the entry that deletes it from the live state. If it changes afterwards, it gets a copy in
+//        the live state again, and keeps that (state/history.ts HR1). A very large one moves later
+//        (deferred-history.ts).
 
 import { SlotMap } from '../../base/slot-map.ts';
 import type {
@@ -83,7 +86,7 @@ export interface TableDeps {
 interface SaveOptions {
   readonly opId?: OperationId;
   readonly dueMs?: number;
-  /** The transaction has ended elsewhere, so it is no event for webhooks and metrics. */
+  /** It finished elsewhere and is only imported, so webhooks and metrics are not notified. */
   readonly isHistorical?: boolean;
 }
 
@@ -102,7 +105,10 @@ interface RecordKeys {
 interface CacheEntry extends Records {
   readonly keys: RecordKeys;
   readonly transaction: Transaction;
-  /** The shared block that was in use when the records were written (format.ts). */
+  /**
+   * Small records are slices of pooled memory blocks (state/format.ts). This is the block that was
+   * in use when these were written.
+   */
   readonly blockNumber: number;
 }
 
@@ -113,7 +119,7 @@ const CACHE_OVERHEAD_BYTES = 6 * 1024;
 /** One record keeps its whole block in memory, so those of older blocks are evicted. */
 const CACHE_BLOCKS_MAX = CACHE_BYTES_MAX / SHARED_BLOCK_BYTES;
 
-/** Unfinished transactions, so that their records need not be decoded for each result. */
+/** A cache of decoded unfinished transactions, so that not every call result has to decode one. */
 export class RunningTransactions {
   readonly #byGid = new SlotMap<string, CacheEntry>();
   #bytes = 0;
@@ -162,7 +168,9 @@ export class TransactionTable {
   readonly #timeMs: number;
   readonly #hasLargeHistory: boolean;
   #lastKeys: RecordKeys | undefined;
-  /** Only true is cached: a command of this entry may start the history. */
+  /**
+   * Whether the cluster keeps a history. Only true is cached: a command of this entry may start it.
+   */
   #hasHistory = false;
   #searchStartMs: number | undefined;
 
@@ -181,7 +189,9 @@ export class TransactionTable {
     this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
   }
 
-  /** A command that goes through many transactions ends when this is true. */
+  /**
+   * Whether the command has used up its read budget. One that scans transactions must then stop.
+   */
   get hasReadEnough(): boolean {
     return this.#deps.budget.isSpent;
   }
@@ -205,8 +215,9 @@ export class TransactionTable {
   }
 
   /**
-   * What `remove` needs to know; the rows of a large transaction are left out. Undefined while the
-   * history has it: removing a live copy would bring its older version back.
+   * Loads what `remove` needs, which excludes the branch rows of a large transaction. Returns
+   * undefined while the history has a record of it: removing the live copy would expose that older
+   * version.
    */
   loadToRemove(gid: string): Transaction | undefined {
     const stored = this.#records(gid);
@@ -280,7 +291,7 @@ export class TransactionTable {
       for (const listener of this.#deps.statusListeners)
         listener.statusChanged(this.#state, before?.state.status, saved, this.#timeMs);
     }
-    // Listeners get the payloads that came with the command, even if these are stored apart.
+    // Listeners get the payloads that came with the command, even those stored out of line.
     this.#report(before, saved, by.opId);
     if (saved.state.type === 'workflow') {
       const load = (gid: string): Transaction | undefined => this.load(gid);
@@ -290,13 +301,16 @@ export class TransactionTable {
     return stored;
   }
 
-  /** As `save`, for a version with other rows and all its payloads (durable/continuation.ts). */
+  /**
+   * Like `save`, but first deletes the stored parts. For continue-as-new, where `after` has new
+   * branch rows and contains all its payloads (durable/continuation.ts).
+   */
   replace(before: Transaction | undefined, after: Transaction, by: SaveOptions): Transaction {
     this.#deps.budget.spend(this.#parts.remove(after.definition.gid));
     return this.save(before, after, by);
   }
 
-  /** Loads the payloads that are stored apart. */
+  /** Loads the payloads that are stored out of line. */
   withPayloads(definition: TransactionDefinition): TransactionDefinition {
     const whole = this.#parts.withPayloads(definition);
     if (whole === undefined) throw new IncompleteTransactionError(definition.gid, 'a payload');
@@ -340,7 +354,10 @@ export class TransactionTable {
     return this.#hasHistory;
   }
 
-  /** Moves a large transaction. Undefined: it lacks a payload, and stays live to be discarded. */
+  /**
+   * Moves a large transaction into the history. Returns undefined if a payload is missing: the
+   * transaction then stays in the live state, to be discarded.
+   */
   #enterHistoryFromParts(
     before: Transaction | undefined,
     after: Transaction,
@@ -422,7 +439,7 @@ export class TransactionTable {
 
   /**
    * Replaces the old index keys by the new ones (TT1). Most saves change neither the status nor the
-   * terms, so both sides share their term keys.
+   * search terms, so the search index keys are then built only once.
    */
   #writeIndexes(before: Transaction | undefined, after: Transaction): void {
     const name = gidBytes(after.definition.gid);
@@ -453,11 +470,12 @@ export class TransactionTable {
     return terms.map((term) => termIndex(term, status, createTimeMs));
   }
 
-  /** Only transactions created since the index began have search terms (state/terms.ts TI1). */
+  /** Only transactions created since the search index began have terms (state/terms.ts TI1). */
   #termsOf({ definition, state }: Transaction): readonly string[] {
     const terms = termsOf(definition);
     if (terms.length === 0) return terms;
-    // A start that a later command of this entry writes is after the entry's time.
+    // Caching is safe: if a later command of this entry starts the index, that start is after the
+    // entry's time.
     this.#searchStartMs ??= searchStartMs(this.#state.get(SEARCH_START_KEY));
     return state.createTimeMs >= this.#searchStartMs ? terms : NO_TERMS;
   }
@@ -477,7 +495,7 @@ function isSameList(one: readonly string[], other: readonly string[]): boolean {
   return one.length === other.length && one.every((item, at) => item === other[at]);
 }
 
-/** Most transactions have no terms, and need no copy. */
+/** Avoids a copy for the usual transaction, which has no search terms. */
 function concatenated(prefixes: readonly string[], termKeys: readonly string[]): readonly string[] {
   return termKeys.length === 0 ? prefixes : prefixes.concat(termKeys);
 }
@@ -499,8 +517,8 @@ function historyIndexesOf({ definition, state }: Transaction): readonly string[]
 }
 
 /**
- * The distinct prefixes of a transaction's index keys (TT1), except those of its terms. Each key
- * ends with the gid.
+ * The distinct prefixes of a transaction's index keys (TT1), except those of the search index. Each
+ * key ends with the gid.
  */
 function indexesOf(transaction: Transaction): readonly string[] {
   const { definition, state } = transaction;
@@ -516,12 +534,12 @@ function indexesOf(transaction: Transaction): readonly string[] {
 }
 
 // ------------------------------------------------------------------------------------------------
-// A transaction's keys in the index of what is stuck on which target.
+// A transaction's keys in the index of what is stuck on which target service.
 
 /** A transaction that is stuck on very many targets is listed under the first few only. */
 const STUCK_KEYS_MAX = 4;
 
-/** One prefix for each target and class of error, in the order of the rows. */
+/** One prefix for each target and class of error, in the order of the branch rows. */
 function stuckIndexes({ definition, state }: Transaction): readonly string[] {
   const found: { readonly target: string; readonly errorClass: ErrorClass }[] = [];
   for (let row = 0; row < state.branches.length; row += 1) {

@@ -1,4 +1,5 @@
-// Records that are not in a file yet: their index pairs, and how a flush divides them into files.
+// Records of finished transactions that are still in memory: their index entries, and how a flush
+// divides them among history files, which are immutable. A term is a search term (state/terms.ts).
 
 import {
   EXPIRY_BYTES,
@@ -19,7 +20,7 @@ import { bucketEndMs } from './merge-policy.ts';
 /** A key and its value. */
 export type Pair = readonly [Key, Uint8Array];
 
-/** The pairs in `range` that the records will have in a file, in no order. */
+/** The index entries in the key range that the records will have once in a file, unsorted. */
 export function indexPairsOf(records: Iterable<Pair>, { gte, lt }: KeyRange): readonly Pair[] {
   const firstGroup = gte.slice(0, groupBytesOf(gte));
   const pairs: Pair[] = [];
@@ -44,7 +45,7 @@ export function byKey(a: Pair, b: Pair): number {
   return a[0] < b[0] ? -1 : 1;
 }
 
-/** Sorting more in one piece would hold up the event loop for over 10 ms. */
+/** Sorting more keys at once would block the event loop for over 10 ms. */
 const SORTED_KEYS_MAX = 16_384;
 
 /** Splits the records into one list per output file, by expiry bucket and size limits. */

@@ -1,5 +1,5 @@
-// The format of a batch: the unit of one write and one fsync (group commit). It fills whole
-// sectors: header, records (each padded to 8 bytes), padding. Integers are big-endian.
+// The format of a write-ahead log batch: the unit of one write and one fsync (group commit). It
+// fills whole sectors: header, records (each padded to 8 bytes), padding. Integers are big-endian.
 //   header  crc u32 · magic u32 · format u16 · zero u16 · sector u32 · segment u64 · sectors u32 ·
 //           records u32 · bytes of records u32 · thin sectors u32 · previous chain u32 ·
 //           end of chain u32 · lowest index touched u64 · zero u64
@@ -7,13 +7,13 @@
 //           zero u8 · index u64 · term u64 · time u64 · payload
 //
 // Invariants
-//   LB1. Every byte of a batch is covered by a checksum. The header's is seeded with the
+//   LB1. Every byte of a batch is covered by a checksum. The header's is seeded with the data
 //        directory's identity, so that no payload can look like a header. Each record has its own.
-//        The padding is covered by the end of the chain.
-//   LB2. Each record contains the checksum of the record before it, and the first record of a batch
-//        that of the last record of the batch before. So a batch is valid at only one position.
-//   LB3. The header records the batch's length, and how many of its sectors are almost empty
-//        ("thin") by their content. If there are more empty ones, a sector was lost in a crash.
+//        The padding is covered by "end of chain": its CRC, seeded with that of the last record.
+//   LB2. Checksums form a chain: each record contains that of the record before it, and a batch
+//        continues from the previous batch's end of chain. So it is valid at only one position.
+//   LB3. The header records the batch's length, and how many of its sectors are "thin": written
+//        with at most one nonzero byte. If more are empty when read, one was lost in a crash.
 //   LB4. A batch ends with padding, which is not zero. So a write that was torn within its last
 //        sector is detected.
 
@@ -53,12 +53,14 @@ export interface BatchPosition {
 }
 
 export interface BatchHeader {
+  /** The size of the whole batch, with its header and padding. */
   readonly extentBytes: number;
   readonly recordCount: number;
   readonly recordsBytes: number;
   readonly thinSectors: number;
   readonly previousChain: number;
   readonly endChain: number;
+  /** The lowest log index that the batch writes or truncates, or 0. */
   readonly touchesFrom: LogIndex;
 }
 
@@ -124,7 +126,7 @@ export class BatchEncoder {
       chain = bytes.readUInt32BE(at);
       at = end;
     }
-    // `parseRecords` checks the same, and would take the batch for corruption.
+    // `parseRecords` checks this too, and would report a mismatch as corruption.
     assertThat(
       at === HEADER_BYTES + layout.recordsBytes && layout.fields.length === records.length,
       'a batch has the records that its header announces',
@@ -136,7 +138,8 @@ export class BatchEncoder {
       extentBytes: layout.extentBytes,
       recordCount: records.length,
       recordsBytes: layout.recordsBytes,
-      // The sector of the header itself is never thin, so it need not be written yet.
+      // The header's sector is never thin, so it can be skipped, although the header is not in it
+      // yet.
       thinSectors: countThinSectors(bytes.subarray(SECTOR_BYTES)),
       previousChain,
       endChain,
@@ -216,14 +219,17 @@ export function parseBatchHeader(
   };
 }
 
-/** Whether the write was torn within its last sector (LB4). Older versions may not pad. */
+/**
+ * Whether the write was torn within its last sector (LB4). A batch that an older version wrote may
+ * have no padding.
+ */
 export function endsEarly(extent: Uint8Array, { recordsBytes, extentBytes }: BatchHeader): boolean {
   if (HEADER_BYTES + recordsBytes === extentBytes) return false;
   // Each padding byte has four bits set, so no single bit flip turns it into zero.
   return extent[extentBytes - 1] === 0;
 }
 
-/** Whether the write was torn within the header, which a record or padding must follow. */
+/** Whether the write was torn within the header: only zeros follow, not a record or padding. */
 export function endsInHeader(sector: Uint8Array): boolean {
   return sector.subarray(HEADER_BYTES).every((byte) => byte === 0);
 }

@@ -1,4 +1,5 @@
-// Preallocates zero-filled segment files in the background, so that no write waits for one.
+// Preallocates the write-ahead log's segment files in the background, filled with zeros, so that no
+// write waits for one.
 //
 // An fsync of allocated blocks writes no metadata, which makes it a third faster, and a torn write
 // reads as zeros. If a file cannot be created, new transactions are refused, running ones use the
@@ -13,8 +14,9 @@ import type { FileHandle, Files } from './ports.ts';
 /** How many segments are kept preallocated ahead of the active one. */
 const SEGMENTS_AHEAD = 2;
 /**
- * While none is ready, a segment is filled in this many slices. Each takes three event loop
- * iterations, in which a busy node appends more than a usual slice.
+ * While no segment is ready, the next is zeroed in only this many slices (a write and a sync each).
+ * A slice takes three event loop iterations, in which a busy node appends more than a slice of the
+ * normal size.
  */
 const URGENT_SLICES = 8;
 
@@ -32,7 +34,7 @@ export interface SupplyOptions {
   readonly logger: Logger;
 }
 
-/** A size, or a function that is called before each slice. */
+/** The size of one write of zeros, or a function that returns it before each write. */
 type SliceBytes = number | (() => number);
 
 /** Creates a zero-filled file, and syncs it and its directory. Removes the file on failure. */
@@ -106,6 +108,7 @@ export class SegmentSupply {
     return Math.max(0, SEGMENTS_AHEAD - this.#ready.length) * this.#options.segmentBytes;
   }
 
+  /** How many preallocated segments are ready. */
   get ahead(): number {
     return this.#ready.length;
   }

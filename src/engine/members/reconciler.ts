@@ -1,6 +1,6 @@
-// The leader's loop for declared members: observe, plan (plan.ts), and take one step. It lives for
-// one term, and keeps only what it has observed, so the next leader continues from the
-// configuration.
+// The leader's loop that makes the Raft configuration match the declaration: the addresses at which
+// the operator wants voters. Each round observes, plans (plan.ts), and takes one step. It lives for
+// one term and keeps only observations, so the next leader continues from the configuration.
 //
 // Invariants
 //   RC1. A step begins only while the configuration and the declaration are those of its plan.
@@ -36,7 +36,7 @@ export interface ReconcilerDeps {
   readonly declaration: () => Declaration;
   readonly probe: (address: string) => Promise<ProbeResult>;
   readonly clock: Clock;
-  /** Cluster time. */
+  /** Cluster time: the clock of the log's timestamps. */
   readonly nowMs: () => number;
   readonly logger: Logger;
   readonly electionTimeoutMs: number;
@@ -95,7 +95,7 @@ export class Reconciler {
     const configuration = await members.configuration(2 * electionTimeoutMs);
     if (configuration === undefined || isJoint(configuration) || this.#isStopped) return;
     const declaration = this.#deps.declaration();
-    // An empty list would make every member surplus.
+    // No addresses means that management is off. Planning would treat every member as surplus.
     if (declaration.addresses.length === 0) return;
     const context = await this.#observe(configuration, declaration);
     const items = plan(context);

@@ -5,9 +5,9 @@
 // Invariants
 //   MS1. A message is delivered if and only if its client has submitted it or its check-back has
 //       succeeded. It can fail only while it is prepared: a submitted message is never rolled back.
-//   MS2. The rows are made when the message is created: each topic is replaced by the subscribers
-//       that it has then. A later submit uses these rows, even if the topic has changed.
-//   MS3. Nothing is delivered before its time, even if a retry is requested earlier
+//   MS2. The branch rows (one per call to make) are fixed when the message is created: each topic
+//       is replaced by its subscribers. A later submit uses these rows, whoever subscribes by then.
+//   MS3. Nothing is delivered before its delivery time, even if a retry is requested earlier
 //        (docs/protocol.md §12.21).
 
 import {
@@ -40,7 +40,7 @@ export function createMsgPattern(): Pattern {
     validate: validateMsg,
     create: createMsg,
     next: nextMsg,
-    // Only the check-back can fail. After the submit, failures are retried forever.
+    // A failure is final only for the check-back (op `msg`). Deliveries are retried forever.
     failureEndsRow: (op) => op === 'msg',
     checkDecision,
     compensationOf: () => undefined,
@@ -68,7 +68,10 @@ function createMsg(
   });
 }
 
-/** Ids have a suffix only where a step became several (docs/protocol.md §5.2). */
+/**
+ * A step's branch rows, one per receiver. Branch ids get a suffix only if a topic has several
+ * subscribers (docs/protocol.md §5.2).
+ */
 function rowsOf(step: StepInput, number: number, at: CreationContext): readonly BranchDefinition[] {
   const branchId = String(number + 1).padStart(2, '0');
   const topic = topicOf(step);
@@ -99,14 +102,18 @@ function checkDecision({ state }: Transaction, decision: Decision): Decision | u
   }
 }
 
-/** A prepared message fails at once, even without a stated type (docs/protocol.md §1.4, §12.15). */
+/**
+ * Aborting a prepared message fails it at once, even if the request names no transaction type
+ * (docs/protocol.md §1.4, §12.15).
+ */
 function abort(
   stored: Transaction,
   request: AbortRequest,
   timeMs: number,
 ): RequestOutcome | undefined {
   const { definition, state } = stored;
-  // A repeated abort is a success (P6), also if the check-back has decided it.
+  // Aborting again succeeds (architecture.md P6), even if it was the check-back that failed the
+  // message. `forced` means that an operator did.
   const repeats = state.status === 'failed' && state.forced === undefined;
   if (repeats && request.strict !== true) return { result: success(stored) };
   if (state.status !== 'prepared') return undefined;
@@ -124,7 +131,10 @@ function abort(
   return { result: success(after), after };
 }
 
-/** The check-back while prepared; then the delivery, and the attempts planned for what is open. */
+/**
+ * When the message next needs attention: the check-back while it is prepared, then the delivery
+ * time, then the next retry of an undelivered step.
+ */
 function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   const { definition, state } = transaction;
   switch (state.status) {

@@ -1,4 +1,5 @@
-// Finds the transactions that can be stuck or overdue, without reading those that only sleep.
+// Finds the "awake" transactions, which can be stuck or overdue, without reading the workflows that
+// only sleep until a distant timer or a signal.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
 import {
@@ -36,7 +37,10 @@ export const UNFINISHED_KINDS: readonly StatusAndType[] = TRANSACTION_STATUSES.f
   (status) => !isFinal(status),
 ).flatMap((status) => TRANSACTION_TYPES.map((type) => ({ status, type })));
 
-/** A step at a paused target has no failed attempt, but is due within this (durable/pauses.ts). */
+/**
+ * Transactions due within this time count as awake. That covers a workflow step whose target
+ * service is paused: it has no failed attempt, but is rechecked this often (durable/pauses.ts).
+ */
 const SOON_MS = 5 * 60_000 + 10_000;
 const KEYS_AT_ONCE = 1_000;
 /** Bounds the memory for the gids. */
@@ -46,7 +50,10 @@ export function maySleep({ status, type }: StatusAndType): boolean {
   return type === 'workflow' && status === 'prepared';
 }
 
-/** Scans newest first, so new transactions cannot prolong it. Retries do not move these keys. */
+/**
+ * Scans the listing index, which is sorted by creation time, newest first. So new transactions
+ * cannot prolong the scan, and retries do not move its keys.
+ */
 export function listingScans(kind: StatusAndType): readonly IndexScan[] {
   const ranges = listRanges({
     ...kind,
@@ -86,7 +93,10 @@ export async function* pagesOf(
   }
 }
 
-/** Covers all kinds. Returns undefined if there are over `countMax`, or too many to keep. */
+/**
+ * The awake gids of every status and type. Returns undefined if there are more than `countMax` or
+ * `KEYS_MAX`.
+ */
 export async function awakeGids(
   reader: () => StateReader,
   {

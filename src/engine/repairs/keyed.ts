@@ -1,5 +1,6 @@
-// An operator records what became of a call with an idempotency key, after checking with the
-// provider.
+// The repair in which an operator records the outcome of a call with an idempotency key, after
+// checking with the provider (such as a payment API). A row is a branch row: one op of one branch.
+// A key is an idempotency key (patterns/keyed-steps.ts).
 
 import {
   attributionText,
@@ -34,12 +35,12 @@ import {
 } from '../transaction/index.ts';
 import { hasStepOutcomes, openStepRows } from './steps.ts';
 
-/** No run can have this id. */
+/** Revokes a workflow's lease when set as its holder, because no run can have this id. */
 const NO_RUN = '(revoked)';
 const CHECK_PROVIDER_FIRST =
   'Ask the provider first. A wrong outcome loses money, or moves it twice.';
 
-/** The open keyed rows that a provider may have received. */
+/** The unfinished rows with an idempotency key whose call the provider may have received. */
 export function rowsInDoubt({ definition, state }: Transaction): readonly number[] {
   if (isFinal(state.status)) return [];
   return state.branches.flatMap(({ key, status, wanted, attemptCount }, row) => {
@@ -118,7 +119,10 @@ function outcomeRefusal(
     : impossible(`the ${name} takes a response only if it has succeeded`);
 }
 
-/** While a call is in flight, the provider cannot have confirmed that it had no effect. */
+/**
+ * Refuses the repair while a call may be in flight: the provider cannot yet have confirmed that it
+ * had no effect.
+ */
 export function refusalWhileInFlight(
   stored: Transaction,
   row: number,
@@ -139,10 +143,11 @@ function mayBeInFlight(
 ): boolean {
   const { key, retryAtMs = 0 } = stored.state.branches[row] ?? {};
   if (key?.sinceMs === undefined || key.sender === SENDER.oldCluster) return false;
-  // A worker sends only under its lease.
+  // A workflow's worker sends only while it holds the lease (see `outcomeRefusal`). A parked
+  // (suspended) transaction makes no calls, nor does a cluster in post-restore quarantine.
   if (isRunByWorker(stored, row) || stored.state.parked !== undefined) return false;
   if (originOf(state)?.isQuarantined === true) return false;
-  // With a retry limit, the next call comes before its planned time.
+  // With a retry limit, a retry can be sent before `retryAtMs`.
   const retriesEarly =
     stored.state.status === 'submitted' && stored.definition.options.retryLimit > 0;
   if (retryAtMs > timeMs && !retriesEarly) return false;
@@ -185,7 +190,7 @@ function ended(
   },
   timeMs: number,
 ): Transaction {
-  // No leader has this term, so the result of no real call is taken for this one.
+  // Raft term 0 belongs to no leader, so no real call's result can be mistaken for this one.
   const draft = new WorkflowDraft(stored, { timeMs, term: 0 });
   const progress = draft.progressOf(row);
   if (progress === undefined) return stored;
@@ -205,15 +210,18 @@ function ended(
   draft.change(row, recordResult(progress, result, how) ?? {});
   if (!isDurable(stored) || draft.rows[row]?.op !== 'action') return draft.transaction;
   draft.end(row, status, data);
-  // An expired lease is still its run's, whose function may have seen later results
-  // (checkpoint.ts CP3).
+  // Revoke the expired lease. Its run could otherwise go on, and may have seen later results
+  // without this one, which would break their order (execution/durable/checkpoint.ts CP3).
   const { lease } = stored.state;
   if (lease !== undefined && leaseHolder(stored) !== undefined)
     draft.state.lease = { ...lease, run: NO_RUN };
   return draft.transaction;
 }
 
-/** A suspended workflow has planned its callback for the retry of the step. */
+/**
+ * Schedules the callback to a typed workflow's worker for now. A suspended workflow would otherwise
+ * not resume until the step's planned retry.
+ */
 function withWorkerWoken(transaction: Transaction, timeMs: number): Transaction {
   if (!isDurable(transaction) || transaction.state.status !== 'prepared') return transaction;
   const draft = new WorkflowDraft(transaction, { timeMs, term: 0 });

@@ -1,6 +1,7 @@
-// Compares the last entry of a starting node with the leader's log. Raft takes two entries of the
-// same index and term for equal. But nodes whose disks were rolled back have forgotten their votes,
-// and can elect a second leader for a term. The entries of the two then differ in their time.
+// Detects a diverged log by comparing the last entry of a starting node with the leader's log. Raft
+// assumes that entries with the same index and term are equal. But nodes whose disks were rolled
+// back have forgotten their votes, and can elect a second leader for a term. The entries of the two
+// leaders then differ in their timestamps.
 
 import type { Entry, RaftNode } from '../../raft/index.ts';
 import type { SegmentedLog } from '../log/index.ts';
@@ -30,7 +31,7 @@ export async function isFromRivalLeader(
   // A leader has every entry of its own term.
   if (term === status.term && index > status.lastIndex) return true;
   if (index < log.stats().firstIndex || log.termAt(index) !== term) return false;
-  // The log reports its own failures.
+  // A read error is ignored here, because the log reports it itself.
   const [localEntry] = await log.read(index, index + 1, 1).catch(() => []);
   return localEntry?.index === index && localEntry.term === term && localEntry.timeMs !== timeMs;
 }

@@ -1,5 +1,6 @@
-// Decides which calls with an idempotency key may start, and what must be on record first
-// (patterns/keyed-steps.ts).
+// Decides which calls with an idempotency key may start, and what must be in the log first
+// (patterns/keyed-steps.ts). A row is a branch row: one op of one branch. The provider is the
+// service that is called, such as a payment API.
 
 import {
   type ClockReadings,
@@ -36,15 +37,24 @@ export function clockReadingsOf(deps: SchedulerDeps, term: number, nowMs: number
   };
 }
 
+/**
+ * What to do with a row that is due.
+ *
+ *   call      send it
+ *   announce  first record in the log that it may be sent
+ *   unsent    record that it was never sent after all
+ *   stuck     its outcome is unknown and a repeat is unsafe, so an operator must resolve it
+ */
 type Verdict = 'call' | 'announce' | 'unsent' | 'stuck';
 
-/** The row has no call in progress, and no held result. */
+/** Requires that the row has no call in flight, and no uncommitted result. */
 export function verdictOf(transaction: Transaction, row: number, at: ClockReadings): Verdict {
   const { key } = progressOf(transaction, row);
   if (key === undefined) return 'call';
   const isOnlyToUndo = isResolving(transaction, row);
   const hasExpired = mayBeForgotten(key, at, key.sender === at.term);
-  // Any call of this leader would have left a result, and that changes the sender.
+  // `sender` is the Raft term of the only leader that may have sent the key. If that is still this
+  // term, nothing was sent: the result of a call would have changed `sender`.
   if (key.sender === at.term && (isOnlyToUndo || hasExpired)) return 'unsent';
   if (isLookup(transaction, row)) return 'call';
   const isRestored = key.sender === SENDER.oldCluster;
@@ -52,7 +62,10 @@ export function verdictOf(transaction: Transaction, row: number, at: ClockReadin
   return key.sinceMs === undefined || isRestored ? 'announce' : 'call';
 }
 
-/** `callsMax` bounds the announcements, since a change of leader puts each of them in doubt. */
+/**
+ * Sorts the due rows by verdict. `callsMax` limits how many are announced, because after a change
+ * of leader each announced call counts as possibly sent.
+ */
 export function gateKeyedCalls(
   run: Run,
   rows: readonly number[],
@@ -70,7 +83,8 @@ export function gateKeyedCalls(
 }
 
 /**
- * Adds the rows whose results are marked as unsent. Only this node's own results have that mark.
+ * Adds `changes` to the command, and the rows whose results have `isUnsent`. That flag is not
+ * encoded, so only results of this node's own calls have it.
  */
 export function withKeyChanges(command: AdvanceCommand, changes?: KeyChanges): AdvanceCommand {
   if (changes === undefined) return command;
@@ -112,7 +126,10 @@ export function keyedResult(
   return call.mayBeSent ? result : { ...result, isUnsent: true };
 }
 
-/** An action that is still in flight is not found either, so a 404 counts only after a while. */
+/**
+ * Adjusts the result of a lookup, which asks the provider whether an action took effect. An action
+ * that is still in flight gets a 404 too, so a 404 counts only after a settle time.
+ */
 function withSettleTime(
   transaction: Transaction,
   call: StartedCall,
@@ -120,13 +137,15 @@ function withSettleTime(
 ): BranchResult {
   const { key } = progressOf(transaction, result.row);
   if (result.outcome !== 'failure' || key?.closedMs === undefined) return result;
-  // Nor is an action found under a key that the provider has forgotten (keyed-steps.ts IK4).
+  // A 404 proves nothing if the lookup is by an idempotency key that the provider may have
+  // forgotten (keyed-steps.ts IK4).
   const isByKey = placeholdersIn(key.call.lookup?.url ?? '').includes(KEY_PLACEHOLDER);
   if (isByKey && call.mayBeForgotten === true) {
     const detail = notRepeatedText(transaction, result.row);
     return { ...result, outcome: 'unknown', detail, retryAtMs: result.atMs + UNTIL_RESOLVED_MS };
   }
-  // A step of cluster time shortens no wait, nor the lease under which a run may still call.
+  // Count from the last jump of cluster time (the log's clock) at the earliest, so that a jump
+  // shortens neither the settle time nor the lease under which a worker may still send the action.
   const leaseMs = transaction.state.lease === undefined ? 0 : leaseMsOf(transaction.definition);
   const closedMs = Math.max(key.closedMs, (call.steadySinceMs ?? -leaseMs) + leaseMs);
   const settledMs = closedMs + (key.call.lookup?.settleMs ?? LOOKUP_SETTLE_MS);

@@ -1,4 +1,7 @@
-// Assembles a transaction for readers, from its two records or from all its parts.
+// Assembles a transaction for readers from its two records, the definition and the state. For a
+// large transaction these are only headers ("heads"), and its branch rows (one per op of a branch),
+// their progress and its payloads are in separate chunks ("parts", parts-codec.ts). Finished
+// transactions are in the history: immutable files with one record for each (history.ts).
 
 import {
   hashPayload,
@@ -31,8 +34,8 @@ export type WithPayloads = 'withPayloads' | 'withoutPayloads';
 type ReadGenerator<T> = Generator<readonly Key[], T, readonly (Uint8Array | undefined)[]>;
 
 /**
- * Returns undefined if there is no such transaction. `withoutPayloads` leaves out the payloads that
- * are stored apart, because lists do not show them. The reads are made by the store
+ * Returns undefined if there is no such transaction. `withoutPayloads` omits the payloads that are
+ * stored out of line, because lists do not show them. The store performs the reads
  * (state-reader.ts).
  */
 export function* readingOf(
@@ -44,7 +47,7 @@ export function* readingOf(
   let mismatchBefore: string | undefined;
   for (;;) {
     const [definition, state] = yield [definitionKey(gid), stateKey(gid)];
-    // A transaction only ever moves into the history, so this order of reads cannot miss it.
+    // Read the history last: a transaction moves only into it, so this order cannot miss one.
     if (definition === undefined && state === undefined)
       return yield* readingOfHistory(gid, payloads);
     if (definition === undefined || state === undefined) {
@@ -59,7 +62,8 @@ export function* readingOf(
       hasParts || isInParts(definition) ? undefined : decodeTransaction(definition, state);
     const fit = hasParts ? isInParts(definition) : small !== undefined && belongTogether(small);
     if (!fit) {
-      // An entry between the two reads has added a row, or has moved the transaction into parts.
+      // A log entry applied between the two reads has added a row, or split the transaction into
+      // parts.
       const pair = hashPayload(definition) + hashPayload(state);
       if (pair === mismatchBefore)
         throw new IncompleteTransactionError(gid, 'a record that fits the other');
@@ -95,7 +99,7 @@ function* hasContinued(
   definition: Uint8Array,
   state: Uint8Array,
 ): ReadGenerator<boolean> {
-  // Only workflows have a lease.
+  // Only workflows continue as new, and only their state has a lease.
   if (decodeStateOnly(state).lease === undefined) return false;
   const [now] = yield [definitionKey(gid)];
   return now !== undefined && !samePayload(now, definition);
@@ -114,7 +118,10 @@ function* readingOfHistory(
   return { definition: { ...definition, payloads: definition.payloads.map(detached) }, state };
 }
 
-/** The payload as it is read from parts. A view of the record would keep all of that in memory. */
+/**
+ * Returns the payload as a read from parts would: a reference if it is large, otherwise a copy. A
+ * view would keep the whole history record in memory.
+ */
 function detached(payload: Payload, part: number): Payload {
   if (!(payload instanceof Uint8Array)) return payload;
   const { length } = payload;
@@ -155,7 +162,7 @@ function* joinParts(
     if (read.revision > head.extent.revision) return undefined;
     progress.push(...read.branches);
   }
-  // Rows are never removed within a run. Those that were added later are left out.
+  // Drop the rows added since the heads were read. Only continue-as-new ever removes rows.
   const branches = rows.flatMap((part) => part.branches).slice(0, head.extent.rows);
   const payloads = rows.flatMap((part) => part.payloads).slice(0, head.extent.payloads);
   const definition = { ...bare, branches, payloads };
@@ -202,7 +209,9 @@ export function endedMs(state: Transaction['state']): number {
   return state.finishTimeMs ?? state.rollbackTimeMs ?? state.updateTimeMs;
 }
 
-/** The keys of rows and progress, which a command reads besides the heads. */
+/**
+ * The keys of the parts with branch rows and their progress. A command reads them with the heads.
+ */
 export function partKeys(gid: string, state: Uint8Array): readonly Key[] {
   const keys: Key[] = [];
   const count = partCount(decodeStateHead(state).extent);

@@ -1,8 +1,10 @@
-// The key-value store on LevelDB. Only level-*.ts use the package `level`.
+// The key-value store on LevelDB. Only level-*.ts use the package `level`. A table is an SSTable
+// file. A checkpoint is a hard-linked copy of the database, for long reads.
 //
-// Batches are chained, because an array batch copies its options into every operation (10.8 µs per
-// entry against 2.8 µs). They are filled in slices, so as not to block the event loop, and still
-// written as one record. `sync` is always set, because LevelDB does not fsync by default.
+// Writes use `level`'s chained batches, because an array batch copies its options into every
+// operation (10.8 µs per entry against 2.8 µs). They are filled in slices, so as not to block the
+// event loop, and still written as one record. `sync` is always set, because LevelDB does not fsync
+// by default.
 
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -80,7 +82,8 @@ export class LevelKvOpener implements CopyingKvOpener {
     if (await withKvErrors(lacksCurrent(directory))) throw withoutCurrent(directory);
     await withKvErrors(requireReadableLogs(directory));
     const isRepairNeeded = await withKvErrors(needsRepair(directory));
-    // A compaction would give corruption valid checksums, or abort the process repeatedly.
+    // Verify the tables before LevelDB can compact them. Compacting a corrupt table would give its
+    // data valid checksums, or abort the process at every start.
     if (isRepairNeeded || (await withKvErrors(hasCrashedEarly(directory))))
       await checkTables(directory);
     const db = await this.#openDb(directory);
@@ -147,7 +150,8 @@ export class LevelKvOpener implements CopyingKvOpener {
       keyEncoding: 'view',
       valueEncoding: 'view',
       writeBufferSize: this.#config.writeBufferBytes,
-      // The table check must read index blocks, and CPU time is scarcer than disk space.
+      // No compression: table-check.ts reads only uncompressed index blocks, and CPU time is
+      // scarcer than disk space.
       compression: false,
     });
     await withKvErrors(db.open());
@@ -184,7 +188,8 @@ class LevelKv implements OrderedKv {
   }
 
   get(key: Bytes): Promise<Bytes | undefined> {
-    // The binding takes a snapshot for every asynchronous read.
+    // Register with the fence (snapshot-fence.ts), because the native binding takes an implicit
+    // snapshot for every asynchronous read.
     const leave = this.#fence.enter();
     return withKvErrors(this.#db.get(key)).finally(leave);
   }

@@ -1,6 +1,6 @@
-// Verifies the block checksums of a LevelDB table file, for the scrub. LevelDB does not on reads or
-// compactions, and our value checksums cannot show a missing value: one bit flip can turn a value
-// into a deletion, or hide a key. LevelDB's layout:
+// Verifies the block checksums of a LevelDB table file (SSTable), for the background corruption
+// check. LevelDB verifies them neither on reads nor in compactions, and our value checksums cannot
+// show a missing value: one bit flip can turn a value into a deletion, or hide a key. The layout:
 //
 //   data blocks · filter block · metaindex block · index block · footer (48 bytes)
 //   block  = contents · type u8 · masked CRC-32C of contents and type u32le
@@ -36,8 +36,8 @@ interface BlockHandle {
 }
 
 /**
- * Returns the problem found. Undefined if the table is intact, or has no footer: then it is still
- * being written, or LevelDB detects it.
+ * Returns the problem found, or undefined if the table is intact. Also undefined without a footer:
+ * such a table is still being written, or LevelDB detects the damage itself.
  */
 export async function checkTable(
   table: Buffer,
@@ -59,7 +59,8 @@ export async function checkTable(
   let expectedOffset = 0;
   let bytesThisTurn = 0;
   for (const handle of [...blockHandles(table, index), ...blockHandles(table, metaindex)]) {
-    // The blocks follow each other from the start of the file; the metaindex names the filter's.
+    // The blocks are contiguous from offset 0. The last is the filter block, which the metaindex
+    // lists.
     if (handle?.offset !== expectedOffset || !isIntact(table, handle)) {
       return `a damaged block at ${expectedOffset}`;
     }

@@ -1,14 +1,14 @@
-// What the cluster remembers of its archive and its scheduled backups, and the deletion of what has
-// been archived.
-//
-// Does not own: the files. The leader writes them (loop.ts).
+// The replicated commands that record the progress of the archive (exported finished transactions)
+// and of scheduled backups, and that delete what has been archived. The leader writes the files
+// themselves (loop.ts).
 //
 // Invariants
-//   AR1. While the settings of the cluster name an archive, only its commands delete
-//       transactions. So it does not matter with which settings a leader was started.
-//   AR2. A live transaction is deleted only if its state is still the one that was archived. Every change
-//       writes the state, and a gid that is used again has another time of creation. The history
-//       needs no such check: what has expired there is final (state/history.ts HR3).
+//   AR1. While the cluster-wide settings name an archive, only the archive's commands delete
+//        transactions. So it does not matter with which settings a leader was started.
+//   AR2. A transaction in the mutable state is deleted only if its state record is still the one
+//        that was archived. Every change rewrites that record, and a reused gid has another
+//        creation time. The history (immutable files of finished transactions) needs no such
+//        check: what has expired there is final (state/history.ts HR3).
 
 import { adminCommand, OTHER_TERM, raiseWatermark } from '../../engine/admin/index.ts';
 import {
@@ -67,7 +67,10 @@ export const recordExport = adminCommand({
   },
 });
 
-/** Returns the number of gids that it has handled. It ends early at the read budget. */
+/**
+ * Deletes the archived transactions that have not changed since (AR2). Returns how many gids it has
+ * handled: it stops early when the command's read budget is used up.
+ */
 export const purgeArchived = adminCommand({
   name: 'purgeArchived',
   needs: 'cluster:admin',
@@ -88,7 +91,10 @@ export const purgeArchived = adminCommand({
   },
 });
 
-/** All records of the history that expire by `untilMs` are archived. */
+/**
+ * Expires the history up to `untilMs`, by raising its expiry watermark. The caller has archived all
+ * records that expire by then.
+ */
 export const expireArchived = adminCommand({
   name: 'expireArchived',
   needs: 'cluster:admin',

@@ -1,12 +1,14 @@
-// The commands that import from dtm, and that keep the phase of a cutover.
+// The commands that import transactions from dtm, and that record the phase of the migration. A
+// record is a transaction as read from dtm's database (its store). The router is the proxy at dtm's
+// address that sends each request to dtm or to Assent (cli/migration/router.ts).
 //
 // Invariants
-//   MG1. An import never changes an existing transaction, so it can be repeated. It reports one
-//        that is not the record's.
-//   MG2. An unfinished record is not imported after its first import may have been forgotten. It
-//        would run again, or cancel what was confirmed.
+//   MG1. An import never changes an existing transaction, so it can be repeated. If the existing
+//        one differs from the record, it reports that.
+//   MG2. An unfinished record is not imported once an earlier import of it may have finished and
+//        expired. It would run again, or cancel what was confirmed.
 //   MG3. An import begins only when no router sends requests to dtm.
-//   MG4. The id changes only by way of a reset, so a cluster migrates one store at a time.
+//   MG4. The migration's id changes only by a reset, so a cluster migrates one store at a time.
 
 import type { InputOf, ResponseOf } from '../../contract/index.ts';
 import { adminCommand } from '../../engine/admin/index.ts';
@@ -26,6 +28,11 @@ import { Catalog, type ReadableState, type Topic } from '../../engine/state/inde
 import { isFinal, type Transaction } from '../../engine/transaction/index.ts';
 import { CLOCK_SKEW_MS_MIN, differenceOf } from './comparison.ts';
 
+/**
+ * `dtm`: dtm gets every request. `split`: new gids go to Assent. `hold`: requests for dtm wait in
+ * the router. `import`: the store is being imported. `assent`: Assent gets every request. `back`:
+ * new gids go to dtm again.
+ */
 type Phase = ResponseOf<'GET /v1/migration'>['phase'];
 type RouterReport = InputOf<'POST /v1/migration/router'>;
 
@@ -36,13 +43,16 @@ interface Migration {
   /** dtm's store records the same id (cli/migration/pairing.ts). */
   readonly id?: string;
   /**
-   * The largest amount by which an import has shifted a creation time, if that is more than
-   * rounding.
+   * The largest amount by which an import has shifted a creation time to fit the cluster's clock,
+   * if that is more than a rounding error.
    */
   readonly skewMs?: number | undefined;
   readonly phase: Phase;
   readonly router: (RouterReport & { readonly seenMs: number }) | null;
-  /** The time of the first import of unfinished records from a dtm store that is not sealed yet. */
+  /**
+   * When the first unfinished record was imported. Null again once the importer has sealed dtm's
+   * store, which then never offers those records again.
+   */
   readonly unsealedSinceMs: number | null;
 }
 
@@ -60,7 +70,7 @@ export function isLive({ router }: Migration, nowMs: number): boolean {
   return router !== null && nowMs - router.seenMs < ROUTER_SILENCE_MS;
 }
 
-/** The transaction that a record becomes, or why it cannot. */
+/** Converts a record to a transaction, or returns why that is impossible. */
 function convert(
   record: ImportedRecord,
   patterns: Patterns,
@@ -103,7 +113,10 @@ export interface ImportInput extends Pick<ImportContext, 'defaults' | 'hasLateRe
   readonly records: readonly ImportedRecord[];
 }
 
-/** Returns a problem or null for each record that it has examined, at least one. */
+/**
+ * Returns a problem or null for each record that it has examined. It stops early when its read
+ * budget is used up, but examines at least one.
+ */
 export const importTransactions = adminCommand({
   name: 'importTransactions',
   needs: 'cluster:admin',
@@ -228,7 +241,10 @@ export const setMigrationPhase = adminCommand({
   },
 });
 
-/** Two routers could send the first requests of one gid to different coordinators. */
+/**
+ * Records the router's heartbeat. Refuses a second router, because two could send the first
+ * requests of one gid to different coordinators.
+ */
 export const reportRouter = adminCommand({
   name: 'reportRouter',
   needs: 'cluster:admin',

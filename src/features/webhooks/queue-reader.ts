@@ -1,16 +1,20 @@
-// The leader's cursor in one queue of an outbox.
+// The leader's cursor in one queue of a webhook's outbox. An outbox has a queue of numbered events
+// for each delivery attempt (outbox.ts).
 //
-// Invariant: every event below `#next` is either in `#open` or deleted. So the queue begins at the
-// lowest of these numbers.
+// Invariant: every event below `#next` is either in `#inFlight` or deleted. So the queue begins at
+// the lowest of these numbers.
 
 import { NEW_QUEUE, type Outbox, type StatusEvent } from './outbox.ts';
 
 /**
- * The pauses before the second attempt, the third, and so on. The last one is for all further
- * attempts.
+ * The backoff before the second attempt, the third, and so on. The last value applies to all
+ * further attempts.
  */
 const PAUSES_SECONDS = [1, 5, 30, 120, 600, 1_800, 3_600, 4 * 3_600, 8 * 3_600];
-/** An earlier leader can have left a long gap, which is skipped in several steps. */
+/**
+ * The most event numbers that one `take` scans. An earlier leader can have left a long run of
+ * deleted events, which is then skipped over several calls.
+ */
 const SCANNED_MAX = 256;
 
 export interface TakenEvent {
@@ -23,14 +27,17 @@ export class QueueReader {
   readonly queue: number;
   readonly #pauseMs: number;
   readonly #restartedMs: number;
-  /** The events that were taken, and whose results are not proposed yet. */
+  /** The events that were taken for delivery, and whose results are not yet proposed to the log. */
   readonly #open = new Set<number>();
-  /** The events that were taken out of order. */
+  /** The events that `takeNewest` took before the cursor reached them. */
   readonly #ahead = new Set<number>();
   #next = 0;
   #dueMs = 0;
 
-  /** What has failed before `restartedMs` is due at once. */
+  /**
+   * Events that failed before `restartedMs`, when the webhook was last resumed or reconfigured,
+   * skip their backoff.
+   */
   constructor(queue: number, restartedMs = 0) {
     this.queue = queue;
     this.#restartedMs = restartedMs;
@@ -41,7 +48,7 @@ export class QueueReader {
     return Math.min(this.#next, ...this.#open);
   }
 
-  /** When `take` may have something next, by the cluster's clock. */
+  /** When `take` may next return an event, in cluster time (the log's clock). */
   dueMs(outbox: Outbox): number {
     const { first, last } = outbox.bounds(this.queue);
     return Math.max(this.#next, first) > last ? Number.POSITIVE_INFINITY : this.#dueMs;
@@ -78,8 +85,8 @@ export class QueueReader {
   }
 
   /**
-   * Stops tracking the event. Its result must be recorded with the next value of `first`, or before
-   * it.
+   * Stops tracking the event. `first` may now move past it, so propose its result no later than the
+   * new `first`.
    */
   close(number: number): void {
     this.#open.delete(number);

@@ -1,5 +1,5 @@
-// The configurations in the log. One takes effect when it is appended (thesis §4.1), so older ones
-// are kept as long as it can be truncated.
+// The cluster configurations in the log. One takes effect when it is appended (Raft thesis §4.1),
+// so the older ones are kept for as long as a log truncation could remove it again.
 //
 // Invariants: indexes increase. The first configuration is the one with which the log begins, and
 // is never truncated.
@@ -8,12 +8,11 @@ import { assertThat, defined } from './assert.ts';
 import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
 
 /**
- * The highest cluster version that this program knows. Nothing is written to disk that a program of
- * the version in the configuration could not read, so nodes can go back to an older program until
- * that is raised.
+ * The highest cluster version that this release supports. The cluster version in the configuration
+ * selects which formats may be written to disk, so nodes can be downgraded until it is raised.
  *
  *   1  releases 0.3 and 0.4
- *   2  release 0.5: addresses in the configuration, changes of members, the quarantine
+ *   2  release 0.5: addresses in the configuration, membership changes, post-restore quarantine
  *   3  releases 0.6 and 0.7: admin commands, and what they keep: the audit log, settings, tokens,
  *      targets, alerts and jobs
  *   4  release 0.8: the trace of a transaction, and what is kept for webhooks, archives and
@@ -53,7 +52,10 @@ export function isJoint(configuration: Configuration): boolean {
   return configuration.outgoing.length > 0;
 }
 
-/** The highest id that a member has ever had (members/plan.ts N2). */
+/**
+ * The highest id that a member has ever had. `members` keeps that node even after its removal, so
+ * that no id is reused (members/plan.ts N2).
+ */
 export function highestId(configuration: Configuration): NodeId {
   return configuration.members.at(-1)?.nodeId ?? 0;
 }

@@ -2,17 +2,17 @@
 // snapshot would be deleted during its install, and the receiver would need another.
 //
 // Invariants
-//   LP1. What is kept for a node is at most `pinBytesMax`, and twice what was sent of its snapshot.
+//   LP1. The log kept for a node is at most `pinBytesMax` plus twice the snapshot bytes sent to it.
 //        The bound grows with the snapshot, because a larger one takes longer, and so more is
 //        written meanwhile.
 //   LP2. Entries that the receiver has acknowledged no longer count. So a receiver that is faster
 //        than the log grows can always finish.
-//   LP3. Nothing is kept for a node that has its snapshot and acknowledges nothing for
+//   LP3. The pin is released if a node has its snapshot, and then acknowledges nothing for
 //        `snapshotStallMsMax`.
 
 import type { LogIndex, MonotonicMs } from '../core/index.ts';
 
-/** The log of this node at one moment. */
+/** A sample of this node's log position at one moment. */
 export interface LogReading {
   readonly appliedIndex: LogIndex;
   /** The total size of the entries written since the process started. */
@@ -26,7 +26,7 @@ export interface PinLimits {
 }
 
 const LOG_BYTES_PER_SNAPSHOT_BYTE = 2;
-/** How many readings of the log are sampled per byte limit of the pin. */
+/** The log is sampled each time it grows by the pin's byte limit divided by this. */
 const READINGS_PER_BOUND = 32;
 
 export class LogPin {
@@ -34,10 +34,12 @@ export class LogPin {
   index: LogIndex;
   readonly #limits: PinLimits;
   #bytesMax: number;
-  /** The last reading that the node has reached, and later ones. They estimate its lag in bytes. */
+  /**
+   * The last sample that the receiver has reached, and later ones. They estimate its lag in bytes.
+   */
   #reached: LogReading;
   #ahead: LogReading[] = [];
-  /** Undefined while the snapshot is being sent. */
+  /** When the receiver last made progress. Undefined while the snapshot is being sent. */
   #progressAtMs: MonotonicMs | undefined;
 
   constructor(start: LogReading, limits: PinLimits) {

@@ -10,7 +10,10 @@ import { type Grant, grantsOf } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
 import { hashOf } from './secrets.ts';
 
-/** An actor without its address. */
+/**
+ * Who a request is authenticated as: an `Actor` without its network address. `grounds` are the JWT
+ * claims on which a login's roles are based.
+ */
 export type Identity = Omit<Actor, 'address'> & Pick<Login, 'grounds'>;
 
 export function rolesOf(grants: readonly Grant[], names: readonly unknown[]): readonly Role[] {
@@ -68,7 +71,7 @@ export class Credentials {
     });
   }
 
-  /** Applies this node's current settings. A login without a role counts as ended. */
+  /** The login's roles under this node's current settings. Without any, it counts as ended. */
   rolesOfLogin({ method, roles, grounds }: Login): readonly Role[] {
     if (method !== 'jwt') return roles;
     // A login created by release 0.8 has only its roles, and no claims (`grounds`).
@@ -125,7 +128,10 @@ export class Credentials {
   }
 }
 
-/** Node escapes a comma within a name, so no name can pass for two. */
+/**
+ * The certificate's common name and alternative names. Splitting at commas is safe, because Node
+ * escapes a comma within a name.
+ */
 function namesOf({ subject, subjectaltname = '' }: Partial<PeerCertificate>): readonly string[] {
   const common: unknown = subject?.CN;
   return [...(typeof common === 'string' ? [`CN:${common}`] : []), ...subjectaltname.split(', ')];

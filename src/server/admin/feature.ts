@@ -11,7 +11,10 @@ import type { Directory } from '../participants/discovery/directory.ts';
 import type { Certificates } from '../tls/index.ts';
 import type { Handlers } from './call.ts';
 
-/** The node's services. Do not call them during creation, which precedes the replica's opening. */
+/**
+ * What the node provides to a feature. Do not call these while the feature is being created: the
+ * replica (this node's log and state) is not open yet.
+ */
 export interface FeatureDeps {
   readonly settings: LiveSettings;
   readonly egress: Egress;
@@ -29,7 +32,7 @@ export interface FeatureDeps {
 }
 
 export interface Feature extends EngineFeature {
-  /** Handlers for endpoints of the contract. */
+  /** Handlers for endpoints of the admin API (src/contract). */
   readonly routes?: Partial<Handlers>;
   /** At most one feature has this. */
   readonly wrapRequest?: RequestWrapper;

@@ -1,15 +1,15 @@
-// Bootstrap: empty nodes discover each other through `cluster.seeds`. The first formats its
-// directory, starts, and admits the others like any new member (peer/join-listener.ts).
+// Bootstrap: empty nodes (without data) discover each other through `cluster.seeds`. One formats
+// its directory, starts, and admits the others like any new member (peer/join-listener.ts).
 //
 // Invariants
-//   BT1. A cluster is bootstrapped only if the seeds are exactly `cluster.expect` nodes, and all are
-//       empty and expect as many. So nodes that have lost their data bootstrap nothing while a seed
-//       has data, or is unreachable.
-//   BT2. Only the node with the lowest birth id bootstraps it, after two rounds of probes with
-//       the same results. Between the rounds all were empty at the same moment, so none of them has
-//       served another cluster.
+//   BT1. A cluster is bootstrapped only if the seeds are exactly `cluster.expect` nodes, and all
+//        are empty and expect as many. So nodes that have lost their data bootstrap nothing while a
+//        seed has data, or is unreachable.
+//   BT2. Only the node with the lowest birth id (the random id of its data directory) bootstraps
+//        it, after two rounds of probes with the same results. Between the rounds all were empty at
+//        the same moment, so none of them has served another cluster.
 //   BT3. A node that has met a member of a cluster never bootstraps one, whatever becomes of that
-//       member (joining.ts). Its clients would take the empty cluster for the one that they know.
+//        member (joining.ts). Its clients would mistake the empty cluster for the one they know.
 
 import { addressText, type HostPort } from '../../base/addresses.ts';
 import type { Member } from '../../raft/index.ts';
@@ -22,6 +22,7 @@ export interface BootstrapDeps {
 }
 
 export type Round =
+  /** This node is to bootstrap the cluster, with these voters and this cluster version. */
   | { readonly kind: 'found'; readonly voters: readonly Member[]; readonly version: number }
   | { readonly kind: 'wait'; readonly reason: string }
   /** A seed belongs to a cluster (BT3). */
@@ -106,10 +107,13 @@ export class BootstrapRounds {
     return { kind: 'found', voters, version };
   }
 
-  /** The name of a single node is kept, so that the node may get another IP address later. */
+  /**
+   * Resolves a seed's host name to one address per node. A name with a single address is kept as a
+   * name, so that the node may get another IP address later.
+   */
   async #expand(seed: HostPort): Promise<readonly HostPort[]> {
     const all = [...new Set(await this.#deps.resolve(seed.host))].sort();
-    // A machine that has addresses of both families must not count twice.
+    // Prefer IPv4, so that a machine with both IPv4 and IPv6 addresses does not count twice.
     const version4 = all.filter((host) => !host.includes(':'));
     const hosts = version4.length > 0 ? version4 : all;
     return hosts.length <= 1 ? [seed] : hosts.map((host) => ({ host, port: seed.port }));

@@ -13,7 +13,8 @@ export function alertBody(alert: Alert): string {
   const { example, message } = alert;
   return jsonText({
     branch: example.url,
-    // A receiver that knows only dtm's keys must not show the alert's end as another error.
+    // When the alert ends, send its summary here, so that a receiver that reads only dtm's fields
+    // does not show the old error again.
     error: message.event === 'end' ? alert.summary : RESULT_HINT + example.detail,
     gid: example.gid,
     retry_count: example.retryCount,

@@ -1,5 +1,6 @@
-// Derives request limits from the settings, and the defaults that travel with each command, so that
-// those of the receiving node apply.
+// Derives request size limits and transaction defaults from the settings. The defaults are sent
+// with each command, so that the settings of the node that received the request apply, not the
+// leader's.
 
 import type { TransactionDefaults } from '../../engine/transaction/index.ts';
 import type { Config } from '../config/index.ts';
@@ -35,7 +36,10 @@ export function inputLimits({ api, transactions }: Config): InputLimits {
   };
 }
 
-/** One response must fit into the in-flight limit with some headroom, or it could never be sent. */
+/**
+ * The largest response body. It must fit into `api.inflightBytesMax` with some headroom, or it
+ * could never be sent.
+ */
 export function answerBytesMax({ api }: Config): number {
   return Math.min(api.answerBytesMax, Math.floor((3 * api.inflightBytesMax) / 4));
 }

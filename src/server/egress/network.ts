@@ -1,4 +1,5 @@
-// What a node's own outgoing requests need: name resolution, the proxy, the CAs and the policy.
+// What a node's own outgoing requests need: name resolution, the proxy, the CAs, and the egress
+// policy, which restricts the hosts that it may call.
 
 import type { Egress } from './egress.ts';
 
@@ -7,7 +8,10 @@ export type Network = Pick<
   'lookup' | 'services' | 'reading' | 'authorities' | 'secureContext' | 'guard' | 'refusal'
 >;
 
-/** Only for a URL that the node's own environment names, never for one that a request can choose. */
+/**
+ * Bypasses the egress policy. Use it only for a URL from the node's own environment, never for one
+ * that a request can choose.
+ */
 export function withoutPolicy(egress: Egress): Network {
   const { lookup, services, reading, authorities, secureContext } = egress;
   const open = { guard: (unguarded: Egress['lookup']) => unguarded, refusal: () => undefined };

@@ -1,5 +1,5 @@
-// Finds what gRPC's specification calls malformed in a request. The gRPC library would execute most
-// of it. Pure.
+// Detects requests that are malformed according to the gRPC specification. The gRPC library would
+// execute most of them. Pure.
 
 import { status as Status } from '@grpc/grpc-js';
 import { type Headers, MESSAGE_PREFIX_BYTES } from '../http2/index.ts';
@@ -15,7 +15,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   u: 1e-3,
   n: 1e-6,
 };
-/** The most that the header can say in milliseconds, and within the range of a timer. */
+/**
+ * The largest timeout that the header can express in milliseconds. It also fits a timer's range.
+ */
 const TIMEOUT_MS_MAX = 99_999_999;
 
 /** Undefined: the call has no deadline. NaN: the header is malformed. */
@@ -26,7 +28,7 @@ export function timeoutMsOf(headers: Headers): number | undefined {
   return Math.min(TIMEOUT_MS_MAX, Math.floor(Number(count) * (UNIT_MS[unit] ?? 0)));
 }
 
-/** The statuses are those of grpc-go. */
+/** Returns the error for invalid headers, with the same status as grpc-go. */
 export function checkHeaders(headers: Headers): CallStatus | undefined {
   if (!CONTENT_TYPE.test(headers['content-type'] ?? '')) {
     const message = 'the content-type must be application/grpc';
@@ -40,7 +42,7 @@ export function checkHeaders(headers: Headers): CallStatus | undefined {
   return { code: Status.INTERNAL, message };
 }
 
-/** `flag`: the first byte of a message's prefix. */
+/** Checks the compressed flag: the first byte of a message's length prefix. */
 export function checkFlag(flag: number, headers: Headers): CallStatus | undefined {
   if (flag === 0) return undefined;
   if (flag !== 1) return { code: Status.INTERNAL, message: `invalid compressed flag ${flag}` };
@@ -56,7 +58,7 @@ export function secondMessage(path: string): CallStatus {
   return { code: Status.UNIMPLEMENTED, message: `Received a second request message for ${path}` };
 }
 
-/** Checks the prefixes of a request's messages as its bytes pass, and keeps none of them. */
+/** Checks the length prefixes of a request's messages as the bytes stream by, without buffering. */
 export class PrefixCheck {
   readonly #headers: Headers;
   readonly #isStreaming: boolean;

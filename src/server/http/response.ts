@@ -11,7 +11,7 @@ import { type Subcode, type SubcodeOf, subcodeOfTransaction } from './subcodes.t
 
 export interface ApiResponse {
   readonly status: number;
-  /** JSON text; in parts where it may be long. */
+  /** JSON text, in chunks if it may be long. */
   readonly body: string | ChunkedText;
   /** If present, the stream is sent instead of the body. */
   readonly stream?: Stream;
@@ -30,7 +30,10 @@ const SUCCESS: ApiResponse = {
   retryAfterMs: undefined,
 };
 
-/** Escapes the words that make clients read a 200 as an error (docs/protocol.md §1.2, §10.6). */
+/**
+ * Escapes FAILURE and ONGOING, because dtm's clients treat a 200 that contains either as an error
+ * (docs/protocol.md §1.2, §10.6).
+ */
 export function valueResponse(value: unknown): ApiResponse {
   const body = jsonTextWithoutReservedWords(value);
   return { status: 200, body, code: undefined, retryAfterMs: undefined };
@@ -46,7 +49,8 @@ export function streamResponse(contentType: string, stream: Stream): ApiResponse
 }
 
 /**
- * A transaction's outcome. Clients search the text for `word`, so `detail` must not contradict it.
+ * A transaction's outcome. Clients search the whole body for `word`, so FAILURE and ONGOING are
+ * escaped in `detail`.
  */
 function outcomeResponse(
   status: 409 | 425,
@@ -76,7 +80,10 @@ export function invalidResponse(message: string): ApiResponse {
   return plainErrorResponse(message, 'INVALID_REQUEST');
 }
 
-/** For a non-flat registerBranch: JSON as text/plain, like dtm (docs/protocol.md §1.2). */
+/**
+ * For a registerBranch body that is not a flat object of strings. Like dtm, it returns JSON as
+ * text/plain (docs/protocol.md §1.2).
+ */
 export function unreadableBodyResponse(message: string): ApiResponse {
   const response = invalidResponse(message);
   return { ...response, status: 400, contentType: 'text/plain; charset=utf-8' };

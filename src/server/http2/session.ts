@@ -1,10 +1,11 @@
 // One HTTP/2 connection (RFC 9113), with what gRPC needs of it: no push and no priorities.
-// client-session.ts and server-session.ts add who opens streams.
+// client-session.ts and server-session.ts add the opening of streams.
 //
-// Invariants
+// Invariants (HT2 and HT3 follow from architecture.md P8: everything is bounded)
 //   HT1. When the connection ends, every stream is closed, and then `closed` is called once.
-//   HT2. A peer that does not read is not read from, so responses cannot pile up (P8).
-//   HT3. The event loop goes on after a bounded number of frames, whatever a peer sends (P8).
+//   HT2. A peer that does not read is not read from, so responses cannot pile up.
+//   HT3. The session yields to the event loop after a bounded number of frames, whatever a peer
+//        sends.
 
 import type { Duplex } from 'node:stream';
 import type { Cancel, Clock } from '../../base/ports.ts';
@@ -30,18 +31,27 @@ import type { Http2Stream, StreamHost } from './stream.ts';
 
 export interface SessionDeps extends HeaderLimits {
   readonly clock: Clock;
-  /** The header names whose values recur, and are no secrets. */
+  /** The headers that HPACK may index: their values recur, and are not secret. */
   readonly repeatedHeaders: ReadonlySet<string>;
   /** `why` is the network error, or the error from the peer's GOAWAY. */
   readonly closed: (why: string) => void;
 }
 
-/** The connection's window. It is renewed as data arrives: the stream windows bound the memory. */
+/**
+ * The connection's flow-control window. It is replenished as soon as data arrives, because the
+ * stream windows already bound the memory.
+ */
 const RECEIVE_WINDOW_BYTES = 1024 * 1024;
-/** Well above what DATA frames alone can cause, or two peers could wait for each other. */
+/**
+ * Reading pauses while more output than this is unsent (HT2). It is well above what DATA frames
+ * alone can cause, or two peers could deadlock.
+ */
 const BACKLOG_BYTES_MAX = 256 * 1024;
 const FRAMES_PER_TURN_MAX = 1_000;
-/** Decoding time grows with a header block's length. This many bytes count as one frame. */
+/**
+ * This many bytes of a header block count as one frame towards `FRAMES_PER_TURN_MAX`, because
+ * decoding time grows with the length.
+ */
 const BLOCK_BYTES_PER_FRAME = 64;
 /** The limit of pings and settings in one read. Each must be acknowledged. */
 const ACKS_PER_READ_MAX = 1_000;
@@ -151,7 +161,7 @@ export abstract class Http2Session {
     this.#pauseOrResume();
   }
 
-  /** Undefined: the stream has been reset. */
+  /** Validates the header fields. If they are invalid, resets the stream and returns undefined. */
   protected checked(
     stream: Http2Stream,
     fields: readonly Field[] | undefined,
@@ -169,7 +179,7 @@ export abstract class Http2Session {
     this.streamWasted?.();
   }
 
-  /** The first headers of the peer on a stream. `fields` undefined: beyond the limits. */
+  /** The peer's first headers on a stream. `fields` is undefined if they exceed the size limits. */
   protected abstract headArrived(
     id: number,
     fields: readonly Field[] | undefined,
@@ -235,7 +245,7 @@ export abstract class Http2Session {
     this.#deps.closed(why);
   }
 
-  /** Undefined: closed. Its frames may have been on their way, and are ignored. */
+  /** Returns undefined for a closed stream. Frames that were still in flight for it are ignored. */
   #streamOf(id: number): Http2Stream | undefined {
     if (id % 2 === 0 || id > this.lastStreamId) throw unexpected('a frame on an idle stream');
     return this.streams.get(id);

@@ -17,8 +17,8 @@ const FIRST_REPEAT_MS = 10 * MINUTE_MS;
 const LINES_PER_MINUTE_MAX = 60;
 const TRANSACTIONS_MAX = 4_096;
 /**
- * A new reason is logged at once, up to this many per transaction. Then only time triggers a
- * repeat.
+ * Up to this many distinct reasons per transaction are logged at once. Further ones wait for the
+ * next periodic repeat.
  */
 const REASONS_MAX = 5;
 const ADDRESS_LENGTH_MAX = 256;
@@ -123,7 +123,10 @@ export class StuckTransactions implements TransactionObserver {
     this.#logger.info({ gid, branchId, op: opOf(ended.call) }, 'a transaction is no longer stuck');
   }
 
-  /** A transaction that ended unobserved, such as inside a snapshot, is evicted after a day. */
+  /**
+   * Makes room by evicting a transaction that has not failed for a day. It may have ended
+   * unobserved, for example in entries that this node received as a snapshot.
+   */
   #hasCapacity(nowMs: number): boolean {
     if (this.#stuck.size < TRANSACTIONS_MAX) return true;
     const [oldest] = this.#stuck;
@@ -153,7 +156,8 @@ export class StuckTransactions implements TransactionObserver {
 /** Returns undefined if the call does not indicate a stuck transaction. */
 function reasonOf({ call, end, retryInMs }: EndedCall): string | undefined {
   if (end.kind === 'unknown') return end.reason ?? 'the call could not be sent';
-  // Only the action of a saga and a check-back may fail; all else is called until it succeeds.
+  // A failure is final only for a saga's action and a message's check-back. Any other call is
+  // retried until it succeeds, and so is stuck.
   const isRetried = end.kind === 'failure' && retryInMs !== undefined;
   return isRetried
     ? `responded that it failed; ${opOf(call)} is retried until it succeeds`
@@ -164,7 +168,10 @@ function branchOf({ call }: EndedCall): string {
   return `${call.branchId} ${call.op}`;
 }
 
-/** A workflow's callback bears the workflow's name, which its client chose. */
+/**
+ * The op to log. That of a workflow's callback is the workflow's name, which is client input and
+ * must not be logged.
+ */
 export function opOf({ type, op }: EndedCall['call']): string {
   return type === 'workflow' && op !== 'compensate' ? 'callback' : op;
 }

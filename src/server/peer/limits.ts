@@ -1,10 +1,11 @@
-// Every bound of the peer network, with its default.
+// The limits and timeouts of the connections between nodes, with their defaults. Two nodes have one
+// connection ("lane") for each kind of traffic: control, append, forward and snapshot.
 
 export interface PeerLimits {
   /**
-   * Largest frame after the handshake. An append carries one entry of any size, which may have been
-   * made under other settings, or by a node that has others. So this fits the largest body that can
-   * be set, twice, as a command may contain it.
+   * Largest frame after the handshake. An append always carries at least one entry, however large,
+   * and that entry may have been created under other size settings than this node's. So this is
+   * twice the largest configurable request body, because a command may contain the body twice.
    */
   readonly frameBytesMax: number;
   /** Largest frame before the handshake is complete. */
@@ -28,14 +29,15 @@ export interface PeerLimits {
   readonly idleMsMax: number;
   /** A snapshot stream without progress for this long is aborted. */
   readonly snapshotStallMs: number;
-  /** Bytes of a snapshot that were received and not yet taken. */
+  /** Bytes of a snapshot that are buffered: received, but not yet consumed. */
   readonly snapshotBufferBytesMax: number;
-  /** At most one report that a peer is unreachable, and one that it refused, in this time. */
+  /** Minimum interval between reports that a peer is unreachable, and likewise that it refused. */
   readonly reportMs: number;
   /**
    * How long a removed node stays connected, to learn of its removal and serve its last clients.
    */
   readonly removedPeerGraceMs: number;
+  /** How long to wait for a connection or the listener to close gracefully. */
   readonly closeMsMax: number;
 }
 
@@ -62,14 +64,18 @@ export const DEFAULT_PEER_LIMITS: PeerLimits = {
   closeMsMax: 500,
 };
 
-/** An operator raises the election timeout for slow machines, whose handshakes are slow too. */
+/**
+ * Scales the timeouts with the election timeout. Operators raise that for slow machines, whose
+ * handshakes are slow too.
+ */
 export function peerLimitsFor(electionTimeoutMs: number): PeerLimits {
   const atLeast = (key: keyof PeerLimits, timeouts: number): number =>
     Math.max(DEFAULT_PEER_LIMITS[key], timeouts * electionTimeoutMs);
   return {
     ...DEFAULT_PEER_LIMITS,
     connectMsMax: atLeast('connectMsMax', 1),
-    // With TLS it takes four round trips, and public-key operations on both nodes for every lane.
+    // With TLS a handshake takes four round trips, and public-key operations on both nodes for
+    // every lane.
     handshakeMsMax: atLeast('handshakeMsMax', 5),
     idleMsMax: atLeast('idleMsMax', 2),
     // Longer than the ten election timeouts for which the leader sends a removed node the log.

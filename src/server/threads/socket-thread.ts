@@ -96,15 +96,17 @@ function serializeError(cause: unknown): SerializedError {
   return { message, code };
 }
 
+/** The error for a request or connection that this node itself has delayed for too long. */
 function heldUpError(): Error {
   return Object.assign(new Error('it was held up in this node'), { code: 'HELD_UP' });
 }
 
-/** The target of each handshake that is in progress. */
+/** The TLS handshakes in progress, each with its target service. */
 const handshakes = new Map<TLSSocket, string>();
 let pulseTimer: NodeJS.Timeout | undefined;
 let stallCount = 0;
 
+/** Updates `pulse`, this thread's heartbeat during TLS handshakes, and counts its stalls. */
 function beat(): void {
   const now = process.hrtime.bigint();
   const before = Atomics.exchange(pulse, 0, handshakes.size === 0 ? 0n : now);
@@ -143,7 +145,8 @@ function open(message: Message<'open'>): void {
   const { id, hostname, port, addresses, proxy, isPlain = false, http2 } = message;
   const lookup: LookupFunction = (_name, options, done) => {
     const [first] = addresses;
-    // Deferred: without a route, `connect` would throw, and end all this thread's connections.
+    // Call back asynchronously. Otherwise `connect` would throw if there is no route to the host,
+    // and end all this thread's connections.
     if (options.all === true) process.nextTick(done, null, [...addresses]);
     else process.nextTick(done, null, first?.address ?? '', first?.family);
   };
@@ -155,7 +158,7 @@ function open(message: Message<'open'>): void {
     (socket as Socket).setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS);
   serve(id, socket, http2 !== undefined);
   socket.on('end', () => {
-    // Node would end this side as well, and send a request that is held back with it.
+    // Destroy the socket if a request is still corked. Node would end this side too, and flush it.
     if (socket.writableCorked > 0) socket.destroy();
   });
 }
@@ -180,7 +183,8 @@ function dialTls(
 ): Socket {
   const service = `${hostname}:${port}`;
   const credentials = http2 ?? tls;
-  // A resumed session would outlast certificates that were replaced, and lend them to other calls.
+  // Resume sessions only without per-call credentials. A resumed session would outlive replaced
+  // certificates, and lend them to other calls.
   const session = credentials === undefined ? sessions.get(service) : undefined;
   const socket = connectTls({
     host: hostname,
@@ -198,7 +202,8 @@ function dialTls(
 }
 
 /**
- * A context takes memory, and tens of milliseconds if it has CAs to parse. So connections share it.
+ * Connections share TLS contexts, because each takes memory, and tens of milliseconds to create if
+ * it has CAs to parse.
  */
 function contextOf(credentials: Credentials = {}): SecureContext {
   const key = JSON.stringify(credentials);
@@ -242,8 +247,9 @@ function serve(id: number, socket: Duplex, isMultiplexed: boolean): void {
 let server: Server | undefined;
 let lastAcceptedId = 0;
 /**
- * The accepted connections that the main thread has not closed. A client may have reset one long
- * ago, but its data may still wait for the main thread, and must not pile up (P8).
+ * The accepted connections that the main thread has not closed. Even one that the client has reset
+ * counts towards the limit, because its data may still be queued for the main thread, and must not
+ * pile up (architecture.md P8).
  */
 const acceptedIds = new Set<number>();
 
@@ -271,9 +277,9 @@ function listen({ host, port, backlog, connectionsMax }: ListenOptions): void {
 }
 
 /**
- * The main thread writes a request only while this node holds the dispatch lease
- * (docs/architecture.md §Consensus). The lease may have ended since, and the other conditions for
- * the call may be stale too.
+ * Checks again that a request may be sent. The main thread wrote it under the dispatch lease, the
+ * time in which a leader may call services (docs/architecture.md §Consensus). Since then the lease
+ * may have expired, or the egress policy may have changed.
  */
 function maySend({ atMs, policyVersion }: RequestStart): boolean {
   return sharedNowMs() - atMs <= sendDelayMsMax && gate?.admits(policyVersion) !== false;
@@ -332,7 +338,8 @@ function tryToOpen(message: Message<'open'>): void {
   try {
     open(message);
   } catch (cause) {
-    // A key that does not fit must not end the other connections.
+    // An error such as a private key that does not match its certificate must not end the other
+    // connections.
     const error = { message: serializeError(cause).message, code: undefined };
     send({ kind: 'closed', id: message.id, requestsSent: 0, error });
   }
@@ -343,7 +350,7 @@ function onMessage(message: ToThread): void {
   else if (message.kind === 'catchUp') afterReading(() => send({ kind: 'caughtUp' }));
   else if (message.kind === 'stopListening') server?.close(() => send({ kind: 'notListening' }));
   else if (message.kind === 'open') {
-    // HTTP/2 needs few connections, and writes before they are established.
+    // HTTP/2 bypasses the dial queue: it needs few connections, and writes before they are open.
     if (message.isPlain === true || message.http2 !== undefined) tryToOpen(message);
     else dials.add(message);
   } else {

@@ -1,4 +1,4 @@
-// An intercepted call, step or request, and what the injector can do with it.
+// An intercepted call, workflow step or request, and what the fault injector can do with it.
 
 import type { CodeStep } from '../../client/clock.ts';
 import { messageOf } from '../../client/errors.ts';
@@ -24,10 +24,11 @@ export interface ServedResponse {
 export interface InterceptedOperation {
   readonly operation: Operation;
   readonly sender: Sender | undefined;
-  /** Never rejects. */
+  /** Executes the operation, but withholds the response until `respond`. Never rejects. */
   readonly serve: (fault?: SentRequest['fault']) => Promise<ServedResponse>;
   /** Gives the caller an error that leaves the outcome unknown. */
   readonly disconnect: () => void;
+  /** Gives the caller a business failure: a 409, or a FailureError for a step that runs code. */
   readonly refuse: () => void;
   readonly failAtGateway: () => void;
 }

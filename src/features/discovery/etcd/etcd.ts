@@ -1,7 +1,7 @@
-// etcd as a registry.
+// etcd as a service registry.
 //
-// Invariant: this node's entry always has a lease, so that of a dead node expires, and a write that
-// comes after the withdrawal fails.
+// Invariant: this node's entry always has an etcd lease. So a dead node's entry expires, and a
+// write that arrives after the node has deregistered fails.
 
 import type { ServiceUrl } from '../../../engine/transaction/index.ts';
 import type { OwnRegistry } from '../../../server/config/index.ts';

@@ -1,4 +1,5 @@
-// Reads the secret keys of a backup, and finds backups in a folder, for the data commands.
+// For the commands that work on a node's data: reads the secret keys that decrypt a backup (in the
+// `age` format), and finds backups in a folder.
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,7 +8,7 @@ import { IDENTITY_NAME } from '../../../engine/log/index.ts';
 import { ConfigError } from '../../config/index.ts';
 
 const BACKUP_NAME = /\.backup(\.gz)?(\.age)?$/;
-/** A destination has CLUSTER/backup/TIME.backup. */
+/** A backup destination has the layout CLUSTER/backup/TIME.backup, so search two levels down. */
 const DEPTH_MAX = 2;
 const FOLDERS_MAX = 32;
 

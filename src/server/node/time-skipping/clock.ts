@@ -1,7 +1,8 @@
 // A clock that runs at the speed of another, and can leap ahead of it.
 //
-// Invariant: its monotonic time and its wall time leap together. So the engine sees a process that
-// was paused, and no clock that has jumped: cluster time and the ages of keys follow at once.
+// Invariant: its monotonic time and its wall-clock time leap together. So to the engine a leap
+// looks like a paused process, not like a clock step: cluster time (the log's timestamps) and the
+// ages of idempotency keys follow at once.
 
 import type { Cancel, Clock } from '../../../base/ports.ts';
 
@@ -47,7 +48,7 @@ export class LeapingClock implements Clock {
     this.#base.defer(run);
   }
 
-  /** The timers that it passes fire in their order, before any that is set afterwards. */
+  /** Skips ahead. Timers that become due fire in order, before any that is set afterwards. */
   leap(byMs: number): void {
     this.#aheadMs += byMs;
     const nowMs = this.monotonicMs();

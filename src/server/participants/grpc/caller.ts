@@ -1,6 +1,6 @@
-// Calls branches over gRPC: the stored bytes go out, and only the status comes back. The gRPC
-// library would take more than twice the CPU time, and decides by itself when to write and resend.
-// Invariant: `done` runs once per call and never inside `call`.
+// Calls branches over gRPC: sends the stored payload, and returns only the status. It does not use
+// the gRPC library, which would take more than twice the CPU time, and decides by itself when to
+// write and resend. Invariant: `done` runs once per call and never inside `call`.
 //
 // Source: docs/protocol.md §3.4, §3.5, §4.4, §12.31, §12.33.
 
@@ -36,7 +36,7 @@ export interface GrpcCallerDeps extends EndpointDeps {
   /** Overrides the built worker script. */
   readonly tlsThreadFile?: URL;
   readonly gate?: WriteGate;
-  /** PEM text. Undefined: Node's default CAs. */
+  /** The trusted CA certificates, as PEM text. Undefined: Node's default CAs. */
   readonly authorities?: string | undefined;
 }
 
@@ -163,7 +163,7 @@ export class GrpcCaller implements ParticipantCaller {
     };
   }
 
-  /** One timer for all channels. So a channel may stay open for up to twice the time. */
+  /** All channels share one timer, so an idle one may stay open for up to twice `#idleMs`. */
   #checkIdleLater(): void {
     if (this.#closed) return;
     this.#cancelIdleCheck ??= this.#clock.after(this.#idleMs, () => {
@@ -176,7 +176,7 @@ export class GrpcCaller implements ParticipantCaller {
     const usedBeforeMs = this.#clock.monotonicMs() - this.#idleMs;
     let open = false;
     for (const channel of this.#targets.idleConnections()) {
-      // No call waits for an idle channel to close. A busy one is checked when its call ends.
+      // The close need not be awaited. A busy channel is checked again when its call ends.
       if (channel.usedAtMs <= usedBeforeMs) void channel.close();
       else if (channel.isOpen) open = true;
     }

@@ -9,7 +9,10 @@ import { errors } from 'undici';
 
 /** The limit for a status line with all its headers, as in Go. */
 const HEAD_BYTES_MAX = 10 * 1024 * 1024;
-/** The limit for a chunk line, all trailers, and relevant headers. Other lines are truncated. */
+/**
+ * The limit for a chunk-size line, for all trailers, and for the headers in `FIELDS` together.
+ * Other lines are truncated to it.
+ */
 const LINES_BYTES_MAX = 16 * 1024;
 
 /** What the parser expects next. */
@@ -53,7 +56,7 @@ const CLOSES = /,[ \t]*close[ \t]*(?:,|$)/;
 const KEEPS_ALIVE = /^,[ \t]*keep-alive[ \t]*$/;
 const ANNOUNCED_TIMEOUT = /timeout=(\d{1,9})/i;
 
-/** A header that matters here. */
+/** One of the headers in `FIELDS`. */
 interface Field {
   readonly name: string;
   value: string;
@@ -95,7 +98,7 @@ export class ResponseReader {
   keepsAlive = false;
   /** The idle timeout that the service has announced. */
   keepAliveMs = Infinity;
-  /** What followed the response in the last `read`. It shares the memory of what was read. */
+  /** The bytes after the end of the response in the last `read`, as a view of its buffer. */
   surplus: Buffer | undefined;
 
   #phase: Phase = 'status';
@@ -103,7 +106,7 @@ export class ResponseReader {
   #version = '';
   #fields: Field[] = [];
   #fieldsBytes = 0;
-  /** The header that a folded line continues, if it matters. */
+  /** The header that a folded line would continue, if it is one of `FIELDS`. */
   #lastField: Field | undefined;
   #isAmbiguous = false;
   /** Bytes that are still to come of the body, or of its current chunk. */
@@ -137,7 +140,7 @@ export class ResponseReader {
     this.#beginHead();
   }
 
-  /** Parses the next `length` bytes, modifying them in place. Returns their share of the body. */
+  /** Parses the next `length` bytes, modifying them in place. Returns the body bytes among them. */
   read(bytes: Buffer, length: number): Buffer | undefined {
     this.#at = 0;
     if (this.#phase === 'status' && this.#linesBytes === 0) this.#readFromStart(bytes, length);
@@ -155,7 +158,7 @@ export class ResponseReader {
         this.#readLine(bytes, length);
         continue;
       }
-      // All data of one read is put into one piece, however small the chunks are.
+      // Move the body bytes of one read together, so that many small chunks yield one buffer.
       if (bodyTo === 0) {
         bodyFrom = this.#at;
         bodyTo = this.#at;
@@ -373,13 +376,13 @@ function beginsWith(bytes: Buffer, length: number, head: Uint8Array): boolean {
   return true;
 }
 
-/** The members of all headers with this name, in lower case. */
+/** The comma-separated values of all headers with this name, in lower case. */
 function listOf(fields: readonly Field[], name: string): string[] {
   const members: string[] = [];
   for (const field of fields) {
     if (field.name !== name) continue;
     const value = field.value.toLowerCase();
-    // Most have one member, and to split costs more than all the rest.
+    // Most headers have one value, and splitting would cost more than everything else here.
     for (const member of value.includes(',')
       ? value.split(',').map((one) => one.trim())
       : [value]) {
@@ -407,7 +410,8 @@ function framingOf(all: readonly Field[], version: string): Framing {
   if (stated.length === 1 && only?.name === 'content-length' && LENGTH.test(only.value)) {
     return byLength(Number(only.value), [], false);
   }
-  // Go ignores a header with a space before its colon. Here it is a fallback for framing.
+  // Go ignores a header with a space before its colon. Here such a header counts only if there is
+  // no well-formed framing header.
   const exact = stated.filter(({ isExact }) => isExact);
   const fields = exact.length > 0 ? exact : stated;
   const lengths = listOf(fields, 'content-length');
@@ -416,7 +420,7 @@ function framingOf(all: readonly Field[], version: string): Framing {
   if (lengths.some((one) => !LENGTH.test(one) || Number(one) !== Number(first))) {
     throw violation('Content-Length is no number, or there are different ones');
   }
-  // HTTP/1.0 has no chunks, so there the header may be one that a proxy has passed on.
+  // HTTP/1.0 has no chunked encoding, so there a proxy may merely have passed the header on.
   const isChunked = transfer.at(-1) === 'chunked' && version !== '1.0';
   const codings = (isChunked ? transfer.slice(0, -1) : transfer).map((coding) =>
     /^(?:chunked|(?:x-)?gzip|deflate)$/.test(coding) ? coding : `transfer-${coding}`,
