@@ -25,7 +25,7 @@ export interface Definition<Input = object, Result = unknown> {
   readonly options?: Parameters;
   /** The possible schemas of the `--json` output. */
   readonly prints: readonly OutputName[];
-  /** Describes the change, for an endpoint that has no dry run. */
+  /** Describes the change, for a command whose API endpoint has no dry run. */
   plan?(input: Input, session: Session): string | Promise<string>;
   /** Whether the plan must be confirmed. */
   readonly needsConfirmation?: boolean;
@@ -130,7 +130,7 @@ export class Session {
       throw new Failure('notConfirmed', 'NOT_CONFIRMED', 'nothing was changed');
   }
 
-  /** Makes a change whose endpoint has a dry run, which serves as its preview. @throws Failure */
+  /** Makes a change, using its API endpoint's dry run as the preview. @throws Failure */
   async previewed<T>(send: (dryRun: boolean) => Promise<T>, show: Show<T>): Promise<T> {
     const preview = await send(true);
     if (this.#input.dryRun === true) return preview;
@@ -139,7 +139,10 @@ export class Session {
     return send(false);
   }
 
-  /** On a terminal, each result replaces the previous one. The signal fires when the user quits. */
+  /**
+   * Switches a terminal to full-screen mode, where each result replaces the previous one. The
+   * signal fires when the user quits.
+   */
   takeScreen(): AbortSignal {
     const { stdin, stdout, environment, signal } = this.terminal;
     this.#hasScreen = stdout.isTTY === true && environment['TERM'] !== 'dumb' && !this.globals.json;

@@ -7,7 +7,10 @@ export type JsonPointer = '' | `/${string}`;
 
 export type FieldValue = string | number | boolean | null;
 
-/** A JSON field decides where the status says success. Any other value is retried. */
+/**
+ * If the HTTP status means success, the JSON field at `path` decides the outcome. A value in none
+ * of the lists makes the coordinator retry the call.
+ */
 export interface FieldRule {
   readonly path: JsonPointer;
   readonly success: readonly FieldValue[];
@@ -15,13 +18,13 @@ export interface FieldRule {
   readonly ongoing?: readonly FieldValue[];
 }
 
-/** The statuses are in addition to 200, 409 and 425, which keep their meaning unless listed. */
+/** Maps HTTP statuses to outcomes. 200, 409 and 425 keep their usual meaning unless listed. */
 export interface OutcomeRule {
   readonly success?: readonly (number | '2xx')[];
   /** `4xx` leaves out 408, 425 and 429, which ask for a retry. */
   readonly failure?: readonly (number | '4xx')[];
   readonly ongoing?: readonly number[];
-  /** FAILURE and ONGOING in the body mean nothing. */
+  /** Ignores the words FAILURE and ONGOING in the body, which otherwise decide the outcome. */
   readonly ignoreWords?: boolean;
   readonly field?: FieldRule;
 }

@@ -1,4 +1,6 @@
-// The endpoints for jobs, which repair many transactions (docs/operations/repair.md).
+// The API endpoints for jobs. A job applies one operator action to all transactions that match a
+// filter (docs/operations/repair.md). The action `release` lets transactions that were restored
+// from an old cluster's data continue.
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, NO_INPUT, raftIndex, reason } from './endpoint.ts';

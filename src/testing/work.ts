@@ -1,8 +1,8 @@
-// Knows whether the application's code is working, so that virtual time can stand still meanwhile.
+// Tracks whether the application's code is working, so that virtual time can stand still meanwhile.
 //
-// An activity is a handler, a step, or the function given to `run`. Nothing shows that code awaits
-// a database. So an activity counts as working unless it is known to wait: for the cluster, for a
-// service, for a virtual timer, or for an activity of its own.
+// An activity is a handler, a step, or the function given to `run`. The test kit cannot see when
+// code awaits real I/O, such as a database. So an activity counts as working unless it is known to
+// wait: for the cluster, for a service, for a virtual timer, or for a child activity.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 
@@ -120,13 +120,16 @@ export class Work {
     this.#changed();
   }
 
-  /** `run` will belong to the activity that is current now. */
+  /** Wraps `run`, so that it later executes as part of the activity that is current now. */
   bind<T>(run: () => T): () => T {
     const activity = this.current;
     return () => CURRENT.run(activity, run);
   }
 
-  /** For the cluster's own code, which outlives the request that wakes it. */
+  /**
+   * Calls `run` outside any activity. This is for the cluster's own code, which outlives the
+   * request that wakes it.
+   */
   outside<T>(run: () => T): T {
     return CURRENT.run(undefined, run);
   }

@@ -1,4 +1,4 @@
-// assent cert: certificates are per node, so every endpoint is queried.
+// assent cert: certificates are per node, so every node's endpoint is queried.
 
 import type { OutputOf } from '../../contract/command.ts';
 import { reportsOf } from '../cluster.ts';

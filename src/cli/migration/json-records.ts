@@ -1,4 +1,4 @@
-// The JSON in which dtm keeps its records on Redis and bolt. Empty fields are left out.
+// Parses the JSON in which dtm keeps its records on Redis and BoltDB. dtm omits empty fields.
 
 import {
   type DtmRecord,

@@ -7,8 +7,8 @@ import type { TakenStep } from './taken-step.ts';
 
 export type Ending =
   /**
-   * `nextInput` is set for a continue-as-new. With `allBranches`, other branches run on until they
-   * only wait.
+   * `nextInput` is set for a continue-as-new. With `allBranches`, the function's parallel branches
+   * keep running until each reaches a sleep or a wait, and end there.
    */
   | {
       readonly kind: 'returned';
@@ -18,7 +18,7 @@ export type Ending =
     }
   /** `isEarly`: the function has not ended, so it need not have reached all recorded steps. */
   | { readonly kind: 'failed'; readonly reason: string; readonly isEarly?: true }
-  /** The workflow stays as it is, until the code is fixed. */
+  /** An error that is no business failure: the workflow stays as it is until the code is fixed. */
   | { readonly kind: 'broken'; readonly error: unknown };
 
 export function endingOfError(error: unknown): Ending {
@@ -29,7 +29,8 @@ export function endingOfError(error: unknown): Ending {
 }
 
 /**
- * The errors of steps and helper functions that nothing has awaited. The first decides the ending.
+ * The errors of steps and helper functions that nothing has awaited, so that a missing `await`
+ * cannot let the workflow succeed. The first error decides how the workflow ends.
  */
 export function unhandledIn(
   taken: Iterable<TakenStep>,

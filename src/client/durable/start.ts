@@ -40,7 +40,10 @@ export async function startRemotely<Result, Declared extends Signals>(
   return new WorkflowHandle(gid, { wire, clock, newId: newRunId, workflow });
 }
 
-/** Creates the workflow without running it. A worker runs it in a callback. */
+/**
+ * Creates the workflow without running it. The cluster then calls a worker at the callback URL to
+ * run it. `run` is the id of this execution, which only records the start.
+ */
 export async function startSuspended(
   wire: WorkflowWire,
   run: string,
@@ -53,6 +56,7 @@ export async function startSuspended(
     throw new UsageError(`the input of workflow ${workflow.name} is invalid: ${checked.problem}`);
   // With nothing to wait for, the cluster calls a worker at once.
   const events = [{ type: 'suspend', retries: [] }] as const;
+  // The first checkpoint. `known` is the number of journal entries that this execution has seen.
   const first = { run, seq: 1, known: 0, events };
   await wire.start(startRequest(workflow, json, options), first, { signal: options.signal });
 }

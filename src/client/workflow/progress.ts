@@ -1,4 +1,4 @@
-// The recorded progress of a workflow. Pure.
+// The recorded steps of a dtm-style workflow, for replay. Pure.
 //
 // Source: docs/protocol.md §10.5. Steps are indexed by `<branch_id>-<op>`. A failed step's bytes
 // are its reason: the HTTP body, the gRPC error as Go prints it, or a local step's message.
@@ -7,13 +7,14 @@ import type { WorkflowProgress } from '../coordinator/coordinator.ts';
 import { type FailureError, ServiceFailure } from '../errors.ts';
 import { parseIdentity, type StepIdentity } from './step-identity.ts';
 
+/** A `business` record is no call. It marks a branch as started, or as in doubt. */
 export type StepOp = 'action' | 'commit' | 'rollback' | 'business';
 
 export type StepResult =
   | { readonly kind: 'succeed'; readonly data: Uint8Array }
   | { readonly kind: 'failed'; readonly error: FailureError };
 
-/** The suffix of the branch id in the row that marks a branch as in doubt. */
+/** Appended to a branch's id in the extra record that marks it as in doubt (see `doubted`). */
 export const IN_DOUBT_SUFFIX = '-doubted';
 
 /** The prefix with which dtm's Go client records a gRPC failure. */
@@ -33,23 +34,23 @@ export class Progress {
   readonly #steps = new Map<string, StepResult>();
   /** The branches whose step has started, with its identity if the client recorded one. */
   readonly started = new Map<string, StepIdentity | undefined>();
-  /** The ops of the second phase, if it has started. */
+  /** The second-phase ops (`commit`, `rollback`) that have been recorded so far. */
   readonly phases = new Set<string>();
 
-  /** The branches that were refused on a retry, so that an earlier attempt may still arrive. */
+  /** The branches in doubt: a retry failed, but an earlier attempt may still reach the service. */
   readonly doubted = new Set<string>();
 
   constructor(progresses: readonly WorkflowProgress[]) {
     const ids = new Set(progresses.map(({ branchId }) => branchId));
-    // The in-doubt row is written before the refusal, so after a crash between them a retry may
-    // have succeeded.
+    // The in-doubt marker counts only if the failure is recorded too. The marker is written first,
+    // so after a crash between the two writes a later retry may have succeeded.
     for (const { branchId, status } of progresses)
       if (status === 'failed' && ids.has(branchId + IN_DOUBT_SUFFIX)) this.doubted.add(branchId);
     for (const { branchId, op, status, data } of progresses) {
       if (branchId.endsWith(IN_DOUBT_SUFFIX)) continue;
       if (op === 'business') this.started.set(branchId, parseIdentity(data));
       else if (op === 'action') this.started.set(branchId, this.started.get(branchId));
-      // A branch that is in doubt is rolled back in either phase.
+      // A branch in doubt is rolled back even on commit, so its ops do not show the phase.
       else if (!this.doubted.has(branchId)) this.phases.add(op);
       const failed = status === 'failed';
       this.#steps.set(

@@ -1,10 +1,14 @@
-// Ends the quarantine of a cluster whose data directories were copied without a loss.
+// Ends the post-restore quarantine (in which the cluster calls no service) when an operator
+// confirms that the data directories were only moved, and so nothing was lost.
 
 import { type AdminOutcome, refuse } from '../commands/index.ts';
 import { COPIES_VERSION, originOf, revokeCopyQuarantine } from '../state/index.ts';
 import { adminCommand } from './command.ts';
 
-/** Unlike the ordinary release, this leaves no transaction waiting for a release of its own. */
+/**
+ * After an ordinary release from quarantine, unfinished transactions may each still need their own
+ * release (execution/uncertain.ts). After this command, none does.
+ */
 export const releaseMoved = adminCommand<null, null>({
   name: 'releaseMoved',
   needs: 'cluster:admin',

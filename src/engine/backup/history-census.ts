@@ -1,4 +1,6 @@
-// Counts the history in the pairs of a state: what has not expired, and has no live copy.
+// Counts the transactions in the history (immutable files of finished transactions), given the
+// key-value pairs of a backup or data directory. It skips those that have expired, and those that
+// are also in the live state (LevelDB), which are counted there.
 
 import { HistoryDamage, indexBlocksOf, indexPairsOf, isPieceKey } from '../history/index.ts';
 import {
@@ -14,7 +16,10 @@ import {
   WATERMARK_KEY,
 } from '../state/index.ts';
 
-/** With more finished transactions in the live state, a live copy may be counted twice. */
+/**
+ * Bounds the gids remembered from the live state. Beyond it, a transaction that is in both places
+ * may be counted twice.
+ */
 const LIVE_NAMES_MAX = 1_000_000;
 
 export class HistoryCensus {
@@ -22,7 +27,9 @@ export class HistoryCensus {
   recentCount = 0;
   readonly #recentAfterMs: number;
   readonly #liveNames = new Set<string>();
+  /** The time up to which the history has expired. */
   #watermarkMs = 0;
+  /** The entries of the gid index and of the listing index, whose numbers must be equal. */
   #gidCount = 0;
   #listedCount = 0;
   #damage: string | undefined;
@@ -50,6 +57,7 @@ export class HistoryCensus {
       this.#liveNames.add(nameInKey(key));
   }
 
+  /** A piece is a chunk of a history file, as a backup carries it (history/pieces.ts). */
   #addPiece(piece: Uint8Array): void {
     try {
       for (const pairs of indexBlocksOf(piece))

@@ -1,5 +1,5 @@
-// The leader's own commands: record call results with the resulting decision, park or postpone a
-// transaction, and delete expired ones.
+// The leader's own commands: record call results with the resulting decision, park (suspend) or
+// postpone a transaction, and delete expired ones. A row is a branch row: one op of one branch.
 //
 // Invariants
 //   A1. A result is recorded as long as its row is open, whatever has become of the transaction:
@@ -11,8 +11,8 @@
 //   A3. If the result of an action arrives while the transaction is rolled back, the row that
 //       compensates it is marked as well.
 //   A4. A transaction is deleted only when it has ended and its retention time is over.
-//   A5. If the code of the pattern throws an error, the transaction is parked. What was recorded
-//       before the error is kept.
+//   A5. If the code of the pattern (saga, TCC and so on) throws an error, the transaction is
+//       parked. What was recorded before the error is kept.
 
 import type { Command, TimeJump } from '../commands/index.ts';
 import {
@@ -48,6 +48,7 @@ export interface AdvanceContext {
   readonly table: TransactionTable;
   readonly patterns: Patterns;
   readonly timeMs: number;
+  /** How far `timeMs`, the log's timestamp, is ahead of wall-clock time. */
   readonly aheadMs?: number;
   readonly term: number;
   readonly clusterVersion?: number | undefined;
@@ -70,6 +71,7 @@ export function advance(
   if (pattern === undefined) throw new Error(`${stored.definition.type} has no pattern`);
   let after = stored;
   try {
+    // Updates for calls with an idempotency key: which were not sent, and which are about to be.
     const { keys } = command;
     const known = keys === undefined ? stored : withUnsent(stored, keys, context.term);
     after = recordResults(known, command.results, pattern, context);
@@ -100,7 +102,8 @@ export function advance(
     return undefined;
   } catch (error) {
     if (!(error instanceof PatternFault)) throw error;
-    // The leader retries what could not be recorded. That is no reason to park it for longer.
+    // If it is parked already, the parking is not extended: the error recurs only because the
+    // leader retries what could not be recorded.
     const staysParked = isParked(stored, timeMs) && after.state.status === stored.state.status;
     const parked = staysParked ? after : withParked(after, { reason: error.reason, timeMs });
     if (parked !== stored) table.save(stored, parked);
@@ -127,7 +130,8 @@ function recordResults(
       timeMs,
       rowCount: branches.length,
       ended: rowEnd(pattern, op, result.outcome),
-      // Progress during the callback postpones the next one beyond the leader's plan.
+      // A workflow that records progress during its callback moves `retryAtMs` later. Keep that
+      // time if the leader has planned an earlier retry.
       leasedUntilMs: op === 'callback' ? progress.retryAtMs : undefined,
       dropsValues: state.status === 'aborting' && result.term !== term && !progress.key,
     };
@@ -147,6 +151,7 @@ function recordResults(
   return { definition, state: draft };
 }
 
+/** Sets `wanted`, which means that this compensating row must be called. */
 function markWanted(branches: BranchProgress[], row: number | undefined): void {
   const progress = row === undefined ? undefined : branches[row];
   if (row === undefined || progress === undefined || progress.wanted) return;
@@ -170,8 +175,8 @@ export function decide(
     case 'failed':
       draft.rollbackTimeMs = timeMs;
       if (decision.reason !== '') draft.rollbackReason = bounded(decision.reason);
-      // Only the client can undo the steps of dtm's workflow, so an expired one shows them as not
-      // undone.
+      // Only the client can undo the steps of a dtm-style workflow. So an expired one is marked as
+      // forced, which shows its steps as not undone.
       if (definition.type === 'workflow' && state.status === 'prepared')
         draft.forced = { by: 'expiry', reason: draft.rollbackReason };
       break;
@@ -190,7 +195,7 @@ export function park(context: AdvanceContext, command: ParkCommand): void {
   const stored = table.load(command.gid);
   if (stored === undefined || isFinal(stored.state.status)) return;
   const { reason, untilMs } = command;
-  // The leader before this one, or the retry limit, may have parked it already.
+  // The previous leader, or the retry limit, may have parked it already.
   const after = isParked(stored, timeMs)
     ? withKeysInDoubt(stored)
     : withParked(stored, { reason, untilMs, timeMs });
@@ -207,7 +212,7 @@ export function postpone({ table, timeMs }: AdvanceContext, command: PostponeCom
   table.save(stored, stored, { dueMs: untilMs });
 }
 
-/** Deletes an expired transaction (A4). All parts of a transaction go at once. */
+/** Deletes an expired transaction (A4). All chunks of a large one are deleted together. */
 export function purge(context: AdvanceContext, gid: string, jumps: readonly TimeJump[]): void {
   const { table } = context;
   const stored = table.loadToRemove(gid);

@@ -3,7 +3,10 @@
 import { attributionText, type RepairContext } from '../commands/index.ts';
 import { REASON_BYTES_MAX, type Transaction, truncateText } from '../transaction/index.ts';
 
-/** Overrides a decision, which is otherwise final (P3). Who did it, and why, is recorded. */
+/**
+ * Overrides a commit or rollback decision, which is otherwise final (architecture.md P3). Who did
+ * it, and why, is recorded.
+ */
 export function forceStopped(
   { definition, state }: Transaction,
   { by, reason }: Pick<RepairContext, 'by' | 'reason'>,

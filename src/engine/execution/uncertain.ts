@@ -1,13 +1,13 @@
-// Transactions that a restored cluster has inherited unfinished. The old cluster may have taken
-// them further, or another way, so each needs a release. A job can release those that slept
-// (repairs/sleepers.ts).
+// Unfinished transactions that a restored cluster has inherited. The old cluster may have advanced
+// them, or decided them differently, so an operator must release each before it continues. A bulk
+// job can release the workflows that were asleep (repairs/sleepers.ts).
 //
 // Invariants
-//   U1. Before a quarantine ends, every unfinished transaction is either released or held
-//       (backup/recovery.ts).
-//   U2. A held transaction is parked without an end: it makes no call and does not time out.
-//       Clients cannot change it, and no retry wakes it. Only an operator's release, or a decision
-//       for its gid, does. A child workflow that had returned follows its parent.
+//   U1. Before the post-restore quarantine (in which the cluster calls no service) ends, every
+//       unfinished transaction is either released or put on hold (backup/recovery.ts).
+//   U2. A held transaction is parked (suspended) indefinitely: it makes no call and does not time
+//       out. Clients cannot change it, and no retry wakes it. Only an operator does, by releasing
+//       it or deciding its outcome. A child workflow that had returned follows its parent.
 
 import type { OperationRequest } from '../commands/index.ts';
 import type { Origin } from '../state/index.ts';
@@ -18,7 +18,7 @@ import {
   UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
 
-/** These texts are stored, and distinguish a hold from any other parking. */
+/** Stored as the reason for parking. These texts distinguish a hold from any other parking. */
 const HELD = 'it comes from restored data, and waits for its release';
 const HELD_UNCOMMITTED = `${HELD}; its last change may not have been committed`;
 
@@ -26,7 +26,7 @@ export function isHeld({ state: { parked } }: Transaction): boolean {
   return parked !== undefined && (parked.reason === HELD || parked.reason === HELD_UNCOMMITTED);
 }
 
-/** Whether the transaction still needs its release. */
+/** Whether the transaction still waits for an operator to release it. */
 export function isUncertain(origin: Origin | undefined, transaction: Transaction): boolean {
   if (isHeld(transaction)) return true;
   const { status, repairs = [] } = transaction.state;
@@ -37,8 +37,8 @@ export function isUncertain(origin: Origin | undefined, transaction: Transaction
 }
 
 /**
- * Whether a recovery has kept a change of the transaction that the old cluster may never have
- * committed.
+ * Whether a recovery from a surviving node has kept a change of the transaction that the old
+ * cluster may never have committed.
  */
 export function mayBeUncommitted(origin: Origin | undefined, { state }: Transaction): boolean {
   const gids = origin?.uncommitted ?? [];
@@ -55,7 +55,10 @@ export function withHold(
   return { definition: transaction.definition, state: { ...transaction.state, parked } };
 }
 
-/** Whether the request is a client's, which a quarantine refuses. */
+/**
+ * Whether the request is a client's, which the quarantine refuses. A rescue is not: it is an
+ * operator's request on behalf of a client.
+ */
 export function isFromClient(request: OperationRequest): boolean {
   const { kind } = request;
   if (kind === 'directive' || kind === 'forceStop' || kind === 'releaseQuarantine') return false;
@@ -69,7 +72,7 @@ export const QUARANTINED: OperationResult = {
     'this cluster runs on copied data, and changes nothing until an operator releases its quarantine; see GET /v1/quarantine',
 };
 
-/** A client's result for a held transaction (U2). */
+/** The error that a client gets for a held transaction (U2). */
 export const HELD_BACK: OperationResult = {
   kind: 'error',
   code: 'QUARANTINED',

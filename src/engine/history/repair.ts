@@ -1,10 +1,11 @@
-// Replaces a damaged history file: its readable records and those that peers supply for its gaps go
-// into new files.
+// Replaces a damaged history file (an immutable file of finished transactions): its readable
+// records, and those that peers supply for its gaps, go into new files.
 //
 // Invariants
 //   HP1. A file is replaced only with proof that no record is missing: a peer supplied every gap
 //        completely, or as many records were found as the file had.
-//   HP2. A record is left out only if a flushed watermark has passed it (history.ts HF3).
+//   HP2. A record is left out only if it has expired: the watermark (the time up to which the
+//        history has expired) has passed it, and is flushed to disk (history.ts HF3).
 
 import type { Key, KeyRange } from '../state/index.ts';
 import { type DamagedFile, salvage } from './damage.ts';
@@ -14,7 +15,10 @@ import { HistoryFile } from './history-file.ts';
 import { RecordWriter } from './record-writer.ts';
 import type { Pair } from './records.ts';
 
-/** One page of the records in a range of the expiry index, from the range's start up to `end`. */
+/**
+ * One page of the records in a key range of the history's expiry index, from the range's start up
+ * to `end`.
+ */
 export interface RecordPage {
   readonly records: readonly Pair[];
   readonly end: Key;
@@ -25,7 +29,7 @@ export interface RecordPage {
 export interface RepairDeps {
   /** What peers have in `range`, and this node has nowhere else. Undefined if none responded. */
   fetch(range: KeyRange): Promise<RecordPage | undefined>;
-  /** The watermark as of the applied index. */
+  /** The time up to which the history has expired, as of the applied index. */
   watermarkMs(): number;
   nowMs(): number;
   /** Resolves to false if the applied state could not be flushed. */
@@ -35,8 +39,8 @@ export interface RepairDeps {
 }
 
 /**
- * Resolves to false if nothing was changed, and the repair may be retried. @throws what reading and
- * writing throw.
+ * Resolves to false if nothing was changed, and the repair may be retried. @throws any error from
+ * reading or writing the files.
  */
 export async function repairFile(
   history: History,
@@ -58,7 +62,7 @@ export async function repairFile(
   }
 }
 
-/** An operator may have put a lost file back. */
+/** Tries to open the file again, because an operator may have put a lost file back. */
 async function reopen(history: History, damaged: DamagedFile): Promise<boolean> {
   const { files, directory } = history.folder;
   try {

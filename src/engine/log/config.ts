@@ -3,9 +3,9 @@
 export interface LogConfig {
   /** Size of a segment file. A batch that is larger makes its segment larger. */
   readonly segmentBytes: number;
-  /** After this idle time, a mark is written to show that the log's end is complete. */
+  /** After this idle time, a marker record is written to show that the last write is complete. */
   readonly markIdleMs: number;
-  /** Bytes of the newest entries that are in memory after opening. */
+  /** How many bytes of the newest entries are in memory after the log is opened. */
   readonly tailBytesMax: number;
   /** Old segments are kept for followers only until the newer ones have this many bytes. */
   readonly trailingBytesMax: number;
@@ -18,7 +18,7 @@ export interface LogConfig {
   readonly spaceCheckMs: number;
   /** The largest buffer kept for encoding; a larger batch gets a temporary one. */
   readonly arenaBytesMax: number;
-  /** Damaged files kept aside for inspection; older ones are removed. */
+  /** How many damaged files are kept aside for inspection; older ones are removed. */
   readonly damagedFilesMax: number;
 }
 

@@ -1,4 +1,4 @@
-// One segment file in use.
+// One open segment file of the write-ahead log.
 
 import type { SnapshotMeta } from '../../raft/index.ts';
 import { alignUp, SECTOR_BYTES } from './layout.ts';
@@ -12,12 +12,13 @@ export class Segment {
   readonly parsed: ParsedSegmentHeader;
   readonly header: SegmentHeader;
   readonly headerBytes: number;
-  /** The checksum that the first batch's chain continues. */
+  /** The header's checksum. Batch checksums are chained, and the first continues from this one. */
   readonly headerChain: number;
   /** Where the next batch goes. */
   endOffset: number;
   /**
-   * Whether the log may start here. False if a truncation or snapshot invalidated the base entry.
+   * Whether compaction may make this the log's first segment. False if a truncation or snapshot
+   * invalidated its base entry (the last entry before the segment).
    */
   baseIsLive = true;
   #readers = 0;

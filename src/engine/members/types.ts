@@ -7,6 +7,7 @@ export type MembershipRequest =
   | {
       readonly kind: 'add';
       readonly address: string;
+      /** The random id that the node's data directory got when it was formatted. */
       readonly birthId: string;
       /** True if the node is not to be promoted. */
       readonly asLearner: boolean;
@@ -19,6 +20,7 @@ export type MembershipRequest =
   | {
       readonly kind: 'demote' | 'remove';
       readonly id: NodeId;
+      /** Allows the change even if the cluster then no longer survives a voter's failure. */
       readonly acceptsNoTolerance: boolean;
     }
   | { readonly kind: 'move'; readonly id: NodeId; readonly address: string }
@@ -28,6 +30,7 @@ export type MembershipRequest =
   | { readonly kind: 'resign'; readonly id: NodeId }
   | Finalization;
 
+/** Finalizes an upgrade: raises the cluster version, which selects the formats to be written. */
 export interface Finalization {
   readonly kind: 'finalize';
   readonly clusterVersion: number;
@@ -51,7 +54,7 @@ export interface DoneOutcome {
   readonly clusterVersion: number;
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
-  /** Absent if no role had to change. */
+  /** How many voters may fail. Absent if no role had to change. */
   readonly tolerance?: FailureTolerance | undefined;
 }
 
@@ -72,11 +75,11 @@ interface DiskStats {
   readonly isLow: boolean;
 }
 
-/** Details of a node that only operators need. Nodes of 0.6 and before do not report them. */
+/** Details of a node that only operators need. Nodes up to version 0.6 do not report them. */
 export interface NodeDetails {
   readonly version?: string | undefined;
   readonly disk?: DiskStats | undefined;
-  /** The number of history files that await repair. Nodes before 0.15 do not report it. */
+  /** How many files of finished transactions await repair. Not reported before version 0.15. */
   readonly damagedFileCount?: number | undefined;
   /** `node.zone`, if it is set. */
   readonly zone?: string | undefined;
@@ -86,6 +89,7 @@ export interface NodeDetails {
 export interface SelfReport extends NodeDetails {
   readonly clusterVersionMax: number;
   readonly appliedIndex: LogIndex;
+  /** The node may have lost acknowledged entries, and does not vote until it has caught up. */
   readonly isRecovering: boolean;
 }
 

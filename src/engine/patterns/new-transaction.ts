@@ -1,5 +1,5 @@
 // Creates a transaction. The receiving node's defaults travel with the command, so the result does
-// not depend on who executes it (P3).
+// not depend on which node executes it (architecture.md P3).
 
 import {
   type BranchDefinition,
@@ -17,26 +17,28 @@ export interface CreationContext {
   readonly timeMs: number;
   readonly term: number;
   readonly submitted: boolean;
-  /** URLs that a topic has at this moment; absent where topics cannot be read. */
+  /** A topic's current subscriber URLs. Absent where topics cannot be read. */
   readonly subscribersOf?: (topic: string) => readonly string[] | undefined;
+  /** The authenticated identities that have defined the transaction's calls. */
   readonly principals?: readonly string[] | undefined;
   readonly subscribedBy?: TransactionOptions['subscribedBy'] | undefined;
 }
 
-/** The parts of a definition that a pattern derives from the input. */
+/** The parts of a definition that a pattern (saga, TCC and so on) derives from the input. */
 export interface PatternFields {
   readonly steps: readonly StepInput[];
   readonly payloads: readonly Uint8Array[];
   readonly branches: readonly BranchDefinition[];
   readonly concurrent: boolean;
+  /** Each saga step's prerequisites, by step number. */
   readonly orders: ReadonlyMap<number, readonly number[]>;
-  /** The pattern's own limit where the client gave none; undefined = never. */
+  /** The pattern's own timeout, used if the client gave none. Undefined: no timeout. */
   readonly defaultTimeoutMs: number | undefined;
 }
 
 export const NO_ORDERS: PatternFields['orders'] = new Map();
 
-/** The result has no `dueMs`, which follows from the rest when the transaction is saved. */
+/** The result has no `dueMs`: that is derived from the other fields when it is saved. */
 export function newTransaction(
   input: TransactionInput,
   defaults: TransactionDefaults,
@@ -96,7 +98,7 @@ export function newTransaction(
   };
 }
 
-/** A row that nothing has happened to. */
+/** The initial progress of a branch row (one op of one branch). */
 export function freshProgress(timeMs: number, intervalMs: number): BranchProgress {
   return {
     status: 'prepared',
@@ -115,12 +117,15 @@ export function freshProgress(timeMs: number, intervalMs: number): BranchProgres
 }
 
 // ------------------------------------------------------------------------------------------------
-// A transaction's limits, computed once at creation (P3).
+// A transaction's timeouts and intervals, computed once at creation (architecture.md P3).
 
 const DAY_MS = 86_400_000;
-/** After retention a gid can be reused, which must not happen sooner than this (P6). */
+/**
+ * After retention a gid can be reused. That must not happen sooner than this, so that a client can
+ * safely repeat a request (architecture.md P6).
+ */
 const RETENTION_MS_MIN = DAY_MS;
-/** No limit is longer, so that every time fits into the 48 bits that keys have for it. */
+/** The longest duration, so that every timestamp fits into its 48 bits in a storage key. */
 const LIMIT_MS_MAX = 36_500 * DAY_MS;
 
 /** The options as given; absent ones are zero, false or empty. */
@@ -164,7 +169,10 @@ function resolveLimits(options: TransactionOptions, defaults: TransactionDefault
   };
 }
 
-/** The default age for the rollback or check-back of a prepare (docs/protocol.md §5.5). */
+/**
+ * The default age at which a prepared transaction is rolled back, or a message's sender is asked
+ * whether it committed (docs/protocol.md §5.5).
+ */
 export function defaultTimeoutMs(defaults: TransactionDefaults): number {
   return clampMs(defaults.timeoutToFailMs);
 }

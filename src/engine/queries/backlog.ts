@@ -1,6 +1,7 @@
 // Scans the unfinished transactions for the metrics, which may be slightly stale. Unlike survey.ts
-// it remembers no transaction, and has no limit. Sleeping workflows are not scanned
-// (open-workflows.ts). A transaction that changes status during a scan may be counted twice.
+// it keeps no transaction in memory, and scans any number of them. Sleeping workflows are not
+// scanned: open-workflows.ts counts them. A transaction that changes status during a scan may be
+// counted twice.
 
 import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
@@ -35,7 +36,7 @@ export interface BacklogSource {
 }
 
 export interface UnfinishedSource extends BacklogSource {
-  /** The counter is replaced together with `reader`. */
+  /** The counter of open workflows. It is replaced together with `reader`. */
   readonly workflows: () => OpenWorkflows;
 }
 
@@ -55,12 +56,15 @@ export interface StuckStats {
 }
 
 const STATUSES = TRANSACTION_STATUSES.filter((status) => !isFinal(status));
-/** A transaction counts under the first cause that applies. */
+/**
+ * A transaction counts under the first cause that applies. `parked`: suspended after a retry limit
+ * or an internal error.
+ */
 const CAUSES = ['parked', 'failing', 'not_called', 'ongoing'];
 const READS_AT_ONCE = 16;
 const PACE = { workMs: 4, restMs: 16 };
 
-/** Counts by status and pattern. Reads only keys. */
+/** Counts by status and transaction type. Reads only index keys, not the transactions. */
 export async function countUnfinished(source: UnfinishedSource): Promise<readonly BacklogGroup[]> {
   const timeSlice = new TimeSlice(source.clock, PACE);
   const groups: BacklogGroup[] = [];
@@ -96,7 +100,10 @@ async function countListed(
   return counts;
 }
 
-/** Reads the unfinished transactions, except for sleeping workflows, so it takes much longer than `countUnfinished`. */
+/**
+ * Reads the unfinished transactions, except for sleeping workflows, so it takes much longer than
+ * `countUnfinished`.
+ */
 export async function collectStuckStats(source: UnfinishedSource): Promise<StuckStats> {
   const stuck = STATUSES.flatMap((status) =>
     CAUSES.map((cause) => ({ labels: { status, cause }, count: 0, oldestAgeMs: 0 })),
@@ -122,7 +129,10 @@ function causeOf({ errorKind }: Blocker): string {
   return CAUSES.includes(errorKind) ? errorKind : 'failing';
 }
 
-/** Returns how late a result is. A call that is held back on purpose is not overdue. */
+/**
+ * Returns how late a call's result is. A call that is held back on purpose (its target service is
+ * paused, down or at a limit, or the cluster is in post-restore quarantine) is not overdue.
+ */
 function overdueMs(transaction: Transaction, now: QueryContext): number {
   const { dueMs = now.nowMs, updateTimeMs } = transaction.state;
   const lateMs = now.nowMs - overdueAtMs(transaction) - Math.max(0, dueMs - updateTimeMs);
@@ -158,7 +168,10 @@ async function* unfinished(source: UnfinishedSource): AsyncGenerator<Transaction
   }
 }
 
-/** If there are many workflows, all are read only if even more transactions are awake. */
+/**
+ * Yields the gids to read. With many open workflows, it skips the sleeping ones by listing the
+ * awake transactions of all kinds instead, unless there are too many of those.
+ */
 async function* candidatesOf(
   source: UnfinishedSource,
   kind: StatusAndType,

@@ -1,5 +1,6 @@
-// Plans any repair of one transaction, records it in the transaction, and lists the possible
-// repairs.
+// A repair is an operator's change to one transaction, such as a retry or an abort. This file plans
+// one, records it in the transaction, and lists those that are possible. A row is a branch row: one
+// op of one branch.
 
 import {
   branchesText,
@@ -39,7 +40,10 @@ import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
 import { hasStepOutcomes, openStepRows } from './steps.ts';
 
-/** Every change rewrites the repairs, so they are few and short. The audit log has all. */
+/**
+ * The list of repairs is rewritten with every change of the transaction, so it is kept small. The
+ * audit log has all of them.
+ */
 const REPAIRS_KEPT = 8;
 const TEXT_BYTES_MAX = 512;
 const POSSIBLE_ROWS_MAX = 100;
@@ -62,7 +66,8 @@ export function planRepair(
     row: plan.row,
     payloadBefore: stored.definition.branches[plan.row ?? -1]?.payload,
   };
-  // Corrections are needed for as long as a result can arrive (late-results.ts).
+  // Branch edits are always kept, because the result of a call made before the edit can still
+  // arrive (execution/late-results.ts).
   const repairs = [...earlier, repair].filter(
     ({ action, seq }) => action === 'edit-branch' || seq > repair.seq - REPAIRS_KEPT,
   );
@@ -70,7 +75,10 @@ export function planRepair(
   return { ...plan, after: { definition, state: { ...state, repairs } } };
 }
 
-/** A hold ends only with a release, or with a decision for this gid (uncertain.ts U2). */
+/**
+ * Plans the repair, and keeps a held transaction (one from restored data that waits for an
+ * operator) on hold, unless the repair releases, aborts or ends it (execution/uncertain.ts U2).
+ */
 function planOf(stored: Transaction, request: RepairRequest, context: RepairContext): Plan {
   const plan = planOfAction(stored, request, context);
   if (plan.kind === 'refused' || plan.after === stored || !isHeld(stored)) return plan;
@@ -104,7 +112,7 @@ function planOfAction(stored: Transaction, request: RepairRequest, context: Repa
   }
 }
 
-/** Why retrying these rows has no effect yet. Names only the first blocking target. */
+/** Why retrying these rows has no effect yet. Names only the first blocking target service. */
 function holdText(
   stored: Transaction,
   rows: readonly number[],
@@ -132,7 +140,8 @@ function planRetry(stored: Transaction, context: RepairContext): Plan {
       'it comes from restored data, and needs a release of its own ("assent txn release")',
     );
   const after = retryNow(stored, timeMs);
-  // The rules of a parked transaction may throw, so they are not run.
+  // Skip `awaitedRows` for a parked (suspended) transaction: it runs the pattern's code, which may
+  // throw again.
   if (state.parked !== undefined)
     return { kind: 'planned', after, summary: 'Its parking ends, and it is tried again now.' };
   const rows = awaitedRows(after, timeMs);
@@ -153,7 +162,10 @@ function planRetry(stored: Transaction, context: RepairContext): Plan {
 
 const encoder = new TextEncoder();
 
-/** Hashes what the operator confirms, without the summary, which has volatile target states. */
+/**
+ * Hashes what the operator confirms. It omits the summary, which mentions the changing states of
+ * target services.
+ */
 function hashOf({ state }: Transaction, request: RepairRequest, plan: PlannedRepair): string {
   const {
     action,
@@ -170,9 +182,11 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: PlannedRep
     [state.gid, state.createTimeMs, state.status, lastEdit],
     [action, branchId, op, url, payloadBase64, registration],
     [plan.after.state.status, plan.compensated, plan.notUndone, plan.warnings],
-    // What the provider has confirmed holds only until the next attempt, and only for that key.
+    // An outcome that the operator has checked with a payment provider is valid only until the next
+    // attempt, and only for the current idempotency key.
     ...(key === undefined ? [] : [[outcome, key.generation, attemptCount]]),
-    // Only here, so that older nodes compute the same hash for other repairs.
+    // Headers are hashed only for this action, so that older nodes compute the same hash for other
+    // repairs.
     ...(request.action === 'edit-headers' ? [request.headers] : []),
     ...(plan.hashedFields ?? []),
   ];
@@ -180,7 +194,8 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: PlannedRep
 }
 
 /**
- * `planHash` is that of the dry run. A repeat of what was done already changes nothing, and passes.
+ * Refuses the repair if its plan differs from the dry run, whose hash is `planHash`. Repeating a
+ * repair that was already done changes nothing, and is accepted.
  */
 export function planMismatch(
   report: RepairReport,

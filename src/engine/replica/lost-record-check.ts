@@ -1,6 +1,6 @@
-// Checks whether a missing record is lost only here. If a peer has it, this state is corrupt and is
-// rebuilt before it serves wrong data. If none has, rebuilding would not help, and all nodes would
-// try it at once.
+// Checks whether a missing record is lost only on this node. If a peer has it, this node's state is
+// corrupt, and is rebuilt before it serves wrong data. If no peer has it, rebuilding would not
+// help, and all nodes would try it at once.
 
 import { Buffer } from 'node:buffer';
 import { backoffMs } from '../../base/backoff.ts';
@@ -41,7 +41,8 @@ export class LostRecordCheck {
       this.#timers.delete(cancel);
       const { generation } = this.#deps.store;
       void this.#decide(record)
-        // A failed read is not retried if its generation was replaced.
+        // A failed read is not retried if the state has been replaced meanwhile, which starts a new
+        // generation of the store.
         .catch((error: unknown) => generation !== this.#deps.store.generation || isFinal(error))
         .then((isDecided) => isDecided || this.check(record, attempt + 1));
     });
@@ -76,7 +77,7 @@ export class LostRecordCheck {
 
   async #respond(key: unknown): Promise<object | undefined> {
     if (typeof key !== 'string') return undefined;
-    // A range, because a single read of a missing record would itself be reported.
+    // Uses a range read, because a point read of a missing record would itself report it as lost.
     const gte = Buffer.from(key, 'hex').toString('latin1');
     const range = { gte, lt: `${gte}\x00`, limit: 1 };
     return this.#deps.store.reader.range(range).then(

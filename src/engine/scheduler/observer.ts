@@ -14,17 +14,21 @@ export interface EndedCall {
   readonly retryInMs: number | undefined;
 }
 
-/** All methods are on the hot path, and must not throw. Only the leader makes calls. */
+/** All methods are on the hot path, and must not throw. Only the leader calls services. */
 export interface TransactionObserver {
   /**
-   * Called before anything follows from the entry, so that logs show a decision before its calls.
+   * Called before the applied Raft entry has any consequence, so that logs show a decision before
+   * the calls that it causes.
    */
   beforeApplied?(entry: AppliedEntry): void;
   /** Called after the replica's components have seen the entry. */
   applied?(entry: AppliedEntry): void;
   /** May add headers, such as a trace context. The other methods get the call that it returns. */
   withContext?(call: BranchCall, transaction: Transaction): BranchCall;
-  /** The call cannot start, because its target is paused, down or limited. */
+  /**
+   * The call cannot start, because its target service is paused, down, or at a rate or concurrency
+   * limit.
+   */
   heldBack?(gid: string, target: string): void;
   callBegan?(call: BranchCall): void;
   callNotSent?(call: BranchCall, reason: string): void;

@@ -1,6 +1,6 @@
-// A transaction's two records: the definition with the payloads, written once, and the state, which
-// every step rewrites. Times are relative to creation and an untouched row is one number, so a new
-// two-step saga's state takes about 60 bytes.
+// Encodes a transaction's two records: the definition with the payloads, written once, and the
+// state, which every step rewrites. Times are relative to creation, and an untouched branch row
+// (one op of one branch) is one number, so a new two-step saga's state takes about 60 bytes.
 
 import { isOwnCall } from '../patterns/index.ts';
 import {
@@ -32,7 +32,7 @@ import { packTrace, withTrace } from './trace-codec.ts';
 /** For transactions stored in two records. For large ones, see parts-codec.ts. */
 const DEFINITION_VERSION = 1;
 const STATE_VERSION = 1;
-/** The number of fields before those of the trace. */
+/** The number of fields before those of the trace context. */
 export const DEFINITION_FIELDS = 16;
 /** Fields of one row in the flat list of rows. */
 const ROW_FIELDS = 4;
@@ -278,7 +278,7 @@ export type StateFields = readonly [
   string?,
 ];
 
-/** A state names neither gid nor type: the definition beside it does. */
+/** The state record stores neither the gid nor the type, so they come from the definition. */
 export function decodeState(
   definition: Pick<TransactionDefinition, 'gid' | 'type'>,
   bytes: Uint8Array,
@@ -323,7 +323,7 @@ export function stateOf(
   };
 }
 
-/** The transaction that the two records of a gid make. @throws {FormatError} */
+/** Decodes a transaction from its two records. @throws {FormatError} */
 export function decodeTransaction(
   definitionBytes: Uint8Array,
   stateBytes: Uint8Array,
@@ -332,7 +332,10 @@ export function decodeTransaction(
   return { definition, state: decodeState(definition, stateBytes) };
 }
 
-/** An untouched row is its interval, plus its registration time if that came after creation. */
+/**
+ * Packs an untouched row as just its retry interval, plus its registration time if that came after
+ * the transaction's creation.
+ */
 export function packProgress(progress: BranchProgress, baseMs: number): unknown {
   const untouched =
     progress.status === 'prepared' &&
@@ -384,7 +387,7 @@ type ProgressFields = readonly [
   number,
   readonly (readonly unknown[])[],
   readonly (readonly unknown[])[],
-  // Reserved: up to 0.5 this meant that an alert was delivered. Do not reuse the position.
+  // Reserved: up to version 0.5 this meant that an alert was delivered. Do not reuse the position.
   (true | null)?,
   (string | null)?,
   (true | null)?,
@@ -457,8 +460,8 @@ function unpackAttempt(fields: readonly unknown[], baseMs: number): Attempt {
 }
 
 /**
- * A cached object keeps the position of a field that is undefined, and a decoded one does not.
- * Sorting keeps the bytes independent of the cache.
+ * Sorts the keys, so that a cached object and a decoded one give the same bytes. Their key order
+ * can differ: only the cached one keeps the position of a field that is undefined.
  */
 function sortedJson(value: object): string {
   if (Object.keys(value).length < 2) return JSON.stringify(value);

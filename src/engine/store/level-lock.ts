@@ -1,5 +1,6 @@
-// A file lock (fcntl), which works across containers and on most network file systems. Node has
-// none, so an empty LevelDB is opened whose LOCK is a link to the file. The file is not written.
+// A file lock (fcntl), which works across containers and on most network file systems. Node has no
+// API for it, so this opens an empty LevelDB whose LOCK file is a symlink to the file to be locked.
+// That file is not written.
 
 import { mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,7 +11,8 @@ import { classify } from './level-kv.ts';
 export type FileLock =
   | { readonly kind: 'held'; release(): Promise<void> }
   /**
-   * Another process holds it. fcntl never refuses the holder, and unlocks on any close of the file.
+   * Another process holds the lock. This cannot detect a second lock within one process: fcntl
+   * grants that, and unlocks when the process closes any descriptor of the file.
    */
   | { readonly kind: 'taken' }
   /** The file cannot be written, or there is no space for the scratch directory. */

@@ -1,31 +1,39 @@
-// A concurrency limit that follows a service's own signals of overload. Pure: the time is passed in.
+// A concurrency limit that follows a service's overload signals. Pure: the time is passed in.
 //
 // There is no limit until a tenth of the recent calls signal overload, so scattered errors cost
 // nothing. The service's capacity is then taken to be a little under the highest concurrency at
 // which a call has succeeded. Below that, each overload lowers the limit by one and each success
-// raises it by one, as in TCP's slow start. Above it, growing steps probe for more. A service that
-// collapses loses a whole timeout to a probe, so then the next one waits much longer.
+// raises it by one, as in TCP's slow start. Above it, probes raise the capacity in growing steps.
+// If a probe makes the service collapse (overloads drive the limit down to half the capacity), a
+// whole call timeout is lost, so the next probe waits much longer.
 
 const UNLIMITED = Number.POSITIVE_INFINITY;
-/** More than one, so that a single call that hangs does not stop its route. */
+/** More than one, so that a single call that hangs does not block all calls to its URL path. */
 export const LIMIT_MIN = 3;
 const OVERLOAD_SHARE = 0.1;
 const OVERLOAD_COUNT_MIN = 5;
-/** A window ends after this many calls, or as many as ran at once, or after a pause. */
+/**
+ * Overloads are counted per window. A window ends after this many calls (or the peak concurrency,
+ * if that is higher), or after `WINDOW_IDLE_MS` without calls.
+ */
 const WINDOW_CALLS_MIN = 50;
 const WINDOW_PAUSE_MS = 60_000;
 const HEADROOM = 0.98;
 const FIRST_STEP = 0.03;
 /**
- * The capacity counts as found if a call succeeded at this share of the overloading concurrency.
+ * The capacity counts as found if a call succeeded at this fraction of the concurrency that caused
+ * the overload.
  */
 const CAPACITY_FOUND_SHARE = 0.75;
-/** The pause between probes: in successes for each failed call, and after a collapse in timeouts. */
+/**
+ * The next probe waits for this many successes per overloaded call. After a collapse, it also waits
+ * this many times the duration of the failed call.
+ */
 const HOLD_FACTOR = 25;
-/** The hold time doubles while each probe finds the capacity again. */
+/** The delay after a collapse doubles each time that a probe finds the capacity again. */
 const HOLD_DOUBLINGS_MAX = 3;
 const HOLD_MS_MAX = 120_000;
-/** A limit that has held nothing back for this long is lifted. */
+/** A limit that has not restricted any call for this long is lifted. */
 const UNUSED_MS = 60_000;
 
 /**
@@ -47,7 +55,7 @@ export function isOverload(errorKind: string | undefined): boolean {
   return OVERLOADS.has(errorKind);
 }
 
-/** The state of the limit when a call began. */
+/** A snapshot of the limiter's state when a call began. */
 export interface Permit {
   readonly epoch: number;
   readonly capacity: number;
@@ -61,7 +69,10 @@ export interface CallResult {
   readonly durationMs: number;
   /** The calls in flight, including this one, plus the calls that wait. */
   readonly demand: number;
-  /** The fault may be the transaction's own, so an overload does not lower the capacity. */
+  /**
+   * The call is a retry. The error may be specific to its transaction, so an overload does not
+   * lower the capacity.
+   */
   readonly isSuspect: boolean;
 }
 
@@ -90,7 +101,7 @@ export class AdaptiveLimit {
     return Math.floor(this.#limit);
   }
 
-  /** To be called while no call waits. */
+  /** Removes a limit that has long been unused. Call it only while no call is queued. */
   liftIfUnused(nowMs: number): void {
     if (this.#limit === UNLIMITED || nowMs - this.#usedMs < UNUSED_MS) return;
     this.#limit = UNLIMITED;

@@ -50,7 +50,7 @@ export function scanJson(text: string, { depthMax, valuesMax }: JsonLimits): str
   return undefined;
 }
 
-/** A member of an object, as the text has it. */
+/** A member of a JSON object, with its value unparsed. */
 export interface JsonMember {
   readonly key: string;
   /** JSON text of the value, with the space around it. */

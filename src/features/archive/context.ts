@@ -1,5 +1,5 @@
-// The context of one run of the archive or of backups. A run lasts while this node leads and the
-// settings stay the same.
+// The context of one run of an exporter, which writes either the archive of finished transactions
+// or the scheduled backups. A run lasts while this node leads and the settings stay the same.
 
 import type { Clock, Logger } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
@@ -16,13 +16,14 @@ const PACE = { workMs: 4, restMs: 2 };
 export interface ExportIo {
   /** @throws DestinationError if this node lacks the settings for it. */
   destination(root: string, subpath: string, signal: AbortSignal): Destination;
-  /** One gzip member. */
+  /** Compresses `text` into one gzip member. Members can be concatenated. */
   compress(text: string, chunkSize?: number): Promise<Uint8Array>;
   /** Keeps two leaders from choosing the same file name. */
   randomName(): string;
 }
 
 export interface ExportDeps {
+  /** Which exporter this is: `archive` or `backup`. */
   readonly use: ExportUse;
   readonly term: number;
   readonly config: ExportConfig;
@@ -36,16 +37,16 @@ export interface ExportDeps {
 
 export class ExportContext {
   readonly deps: ExportDeps;
-  /** The parts of the last incremental backup, in the order in which they were verified. */
+  /** The names of the last incremental backup's part files, least recently verified first. */
   readonly verifiedParts = new Set<string>();
   /**
-   * The keys of the encrypted files that this run may still verify, by file name. No node has the
-   * secret key of a recipient.
+   * The keys of the encrypted files that this run may still verify, by file name. They are kept
+   * because files are encrypted to public keys, whose private keys no node has.
    */
   readonly fileKeys = new Map<string, BackupKey>();
   /**
-   * The id of this run's series of encrypted parts. No other run could verify them, so none shares
-   * them.
+   * The id of this run's series of encrypted part files. Only this run has their keys and can
+   * verify them, so backups of other runs do not reuse them.
    */
   series: string | undefined;
   #destination: Destination | undefined;
@@ -86,7 +87,10 @@ export class ExportContext {
     await this.propose(recordExport, { term, use, change });
   }
 
-  /** The name is committed first, so that the next leader knows what to clean up. */
+  /**
+   * Commits the file's name through Raft first, so that the next leader can clean up a partly
+   * written file.
+   */
   async write(name: string, content: AsyncIterable<Uint8Array>): Promise<StoredFile> {
     const { destination, recorded } = this;
     if (recorded.begun !== null) await destination.cleanUp(recorded.begun);
@@ -117,7 +121,10 @@ export class ExportContext {
     });
   }
 
-  /** To be awaited between short pieces of work. It throws when the run is over. */
+  /**
+   * Await this between short pieces of work: it yields once the time slice is used up. It throws if
+   * the run has ended.
+   */
   async yieldIfOver(): Promise<void> {
     await this.#timeSlice.yieldIfOver();
     this.deps.signal.throwIfAborted();

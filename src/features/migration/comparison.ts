@@ -9,15 +9,19 @@ import {
   type Transaction,
 } from '../../engine/transaction/index.ts';
 
-/** SQL rounds times to seconds, and an import moves no time into the future. */
+/**
+ * The least tolerance when creation times are compared: SQL rounds times to seconds, and an import
+ * caps them at the current time.
+ */
 export const CLOCK_SKEW_MS_MIN = 1_000;
 
 const NO_BYTES = new Uint8Array();
 
 /**
  * Names what differs, or returns undefined. `stored` may have progressed since its import.
- * `candidate` is what the record would become now, and `createMs` is when dtm created it. `skewMs`
- * is the most that any import has shifted a time, to fit it into cluster time.
+ * `candidate` is what dtm's record would become if imported now, and `createMs` is when dtm created
+ * it. `skewMs` is the most that any import has shifted a time, to fit it into cluster time (the
+ * timestamps of the Raft log).
  */
 export function differenceOf(
   stored: Transaction,

@@ -1,5 +1,5 @@
-// Adds, changes, tests and removes webhooks, and handles their dead letters. A secret is generated here, and
-// shown in one response only.
+// Adds, changes, tests and removes webhooks, and handles their dead letters. A signing secret is
+// generated here, and shown in one response only.
 
 import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf } from '../../contract/index.ts';
@@ -108,7 +108,10 @@ export const webhookHandlers = {
   'POST /v1/webhooks/{name}/discard': (input, call) => settle('discard', input, call),
 } satisfies Partial<Handlers>;
 
-/** The schema would show the URL in its error message. @throws ApiError */
+/**
+ * Validates the URL here and not in the input schema, whose error message would reveal the URL and
+ * any secret in it. @throws ApiError
+ */
 function checkUrl(url: string, call: Call): void {
   const isUsable =
     url.length <= URL_LENGTH_MAX && /^https?:\/\/[^\s\p{C}]+$/u.test(url) && isPostableUrl(url);

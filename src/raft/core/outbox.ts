@@ -1,8 +1,9 @@
-// Collects the effects of one step, in order: role, messages that need no durability, the write,
-// the rest. There is at most one `persist`, so HardState is written with the entries of its term.
+// Collects the effects of one step of the Raft core, in this order: role changes, messages that
+// need no durability, the disk write, the rest. There is at most one `persist`, so HardState is
+// written with the entries of its term.
 //
-// Source: paper Fig. 2; docs/architecture.md §Consensus (messages that depend on a write travel
-// inside it).
+// Source: Raft paper Fig. 2; docs/architecture.md §Consensus (messages that depend on a write are
+// attached to its `persist` effect).
 
 import { assertThat } from './assert.ts';
 import type { Writes } from './log/writes.ts';
@@ -51,6 +52,7 @@ export class Outbox {
     this.#truncateFrom = from;
   }
 
+  /** Records that this node again has all entries that it may have acknowledged and lost. */
   persistRecovered(): void {
     this.#recovered = true;
   }

@@ -1,5 +1,5 @@
-// Authenticates a client by Authorization header, cookie, certificate or machine, in this order.
-// Wrong credentials cause bounded work.
+// Authenticates a client by Authorization header, cookie, certificate, or as a local admin on this
+// machine (local-admins.ts), in this order. Wrong credentials cause bounded work.
 
 import { networkOf } from '../../base/ip.ts';
 import { TokenBuckets } from '../../base/token-buckets.ts';
@@ -22,14 +22,17 @@ const LOCAL: Identity = { method: 'local', name: 'local', roles: ['admin'] };
 const WAITING_MAX = 4_096;
 const WAITING_PER_ADDRESS_MAX = 512;
 const RETRY_MS = 1_000;
-/** The limit is shared by all addresses, so that unauthenticated clients cannot fill the disk. */
+/**
+ * Limits the log lines about refused credentials. All addresses share the limit, so that
+ * unauthenticated clients cannot fill the disk.
+ */
 const LOGGED_PER_MINUTE_MAX = 600;
 
 export class Identities {
   readonly credentials: Credentials;
   readonly jwts: Jwts;
   readonly #locals: LocalAdmins;
-  /** Why no client is an admin without credentials. */
+  /** Why local admins, who need no credentials, are disabled. Undefined if they are enabled. */
   readonly #noLocalAdmins: string | undefined;
   readonly #clock: ProviderDeps['clock'];
   readonly #logger: ProviderDeps['logger'];
@@ -70,7 +73,7 @@ export class Identities {
   /**
    * Authenticates on a route that needs no credentials. Credentials for somebody else, such as a
    * proxy, are ignored. But one of our tokens must be valid, so that its owner learns of a mistake
-   * before the routes are closed.
+   * before the route starts to require credentials.
    */
   optional(arrival: Arrival, address: string): Authentication | Promise<Authentication> {
     const { authorization } = arrival.headers;
@@ -164,14 +167,18 @@ export class Identities {
   }
 
   /**
-   * Ignores the certificate on a node's branch calls, because any client can make a node send one.
+   * Ignores the certificate if the request is a node's branch call: any client can make a node send
+   * one, and would gain the node's identity.
    */
   #byCertificate({ socket, headers }: Arrival): Identity | undefined {
     const identity = this.credentials.certificate(socket);
     return identity === undefined || isCallOfNode(headers) ? undefined : identity;
   }
 
-  /** The token or the login may be so new that this node has not applied it yet. */
+  /**
+   * Looks again after catching up with the leader, because the token or the login may be so new
+   * that this node has not applied it yet.
+   */
   async #findAfterCatchUp(find: () => Identity | undefined): Promise<Authentication> {
     const read = await this.#replica()?.coordinator.readNewest(async () => find());
     if (read === undefined)

@@ -1,4 +1,4 @@
-// The operator's API: a route for every endpoint of the contract.
+// The operator's API under /v1: a route for every endpoint that src/contract defines.
 
 import { ENDPOINTS, type Endpoint, type EndpointName } from '../../contract/index.ts';
 import type { TopicRequests } from '../dtm/index.ts';
@@ -40,7 +40,10 @@ type Handler = (input: never, call: Call) => unknown;
 const CHUNKED_LENGTH_MIN = 65_536;
 const RETRY_MS = 1_000;
 
-/** @throws unless each endpoint has one handler, or is below one of `removedPaths`. */
+/**
+ * @throws unless each endpoint has exactly one handler, or is below one of `removedPaths` (those of
+ * features that this build leaves out).
+ */
 export function v1Routes(
   deps: V1Deps,
   topics: TopicRequests,
@@ -86,7 +89,7 @@ export function v1Route(deps: V1Deps, name: string, endpoint: Endpoint, handle: 
     method,
     path: path.replace(/\{\w+\}/, ':segment'),
     api: path.split('/')[2] ?? '',
-    // Operators are needed most when a node is overloaded.
+    // Refused last under load, because operators are needed most when a node is overloaded.
     priority: 'progress',
     standalone: isProbe,
     isProbe,
@@ -114,7 +117,10 @@ function refusal({ code, message, details, retryAfterMs: wantedMs }: ApiError): 
   return errorResponse(code, message, { details, retryAfterMs });
 }
 
-/** A long response is sent in parts, so that it counts as in flight until it is read. */
+/**
+ * Sends a long response in chunks, so that it counts towards the limit on in-flight bytes until the
+ * client has read it.
+ */
 function chunkedIfLong(value: unknown): ApiResponse {
   const response = valueResponse(value);
   if (typeof response.body !== 'string' || response.body.length < CHUNKED_LENGTH_MIN)

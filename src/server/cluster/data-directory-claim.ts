@@ -1,10 +1,10 @@
-// One process per data directory. Opening the log repairs and writes, so a second process must stop
-// before that.
+// Ensures one process per data directory. Opening the log repairs it and writes to it, so a second
+// process must stop before that.
 //
-// There are two claims, and both end with the process however that dies. A lock on the file
-// `node.lock` holds between containers and machines. A name in Linux's abstract socket namespace,
-// made of the directory's device and inode, also holds for a directory that cannot be written, and
-// within one process.
+// The claim consists of two locks, and both end with the process however that dies. A lock on the
+// file `node.lock` works across containers and machines. A name in Linux's abstract socket
+// namespace, made of the directory's device and inode, also works for a directory that cannot be
+// written, and within one process.
 
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
@@ -59,7 +59,7 @@ export class DataDirectoryClaim {
       if (lock.kind === 'held') this.#releases.push(() => lock.release());
     }
     if (createsNoFile) return;
-    // A node of 0.8 holds only the lock of its state.
+    // A node of version 0.8 locks only its LevelDB, in `state-N`, so check those locks too.
     for (const name of names.filter((one) => /^state-\d+$/.test(one))) {
       const lock = await lockFile(join(directory, name, 'LOCK'));
       if (lock.kind === 'taken') throw new DataInUseError(directory);

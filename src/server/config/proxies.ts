@@ -12,7 +12,7 @@ export type ProxyChoice = (url: URL) => HttpProxy | undefined;
 
 type Bypass = (host: string, port: string) => boolean;
 
-/** The value is never quoted, because it may contain a password. */
+/** The error text. It never quotes the configured value, which may contain a password. */
 const FORM = 'must be an HTTP proxy, such as http://user:password@proxy.example:3128';
 
 const VARIABLES = {
@@ -23,7 +23,7 @@ const VARIABLES = {
   'egress.authoritiesDirs': ['SSL_CERT_DIR'],
 } as const;
 
-/** The variables of Go's runtime are the defaults of their settings. */
+/** Uses the environment variables that Go reads, such as HTTP_PROXY, as defaults for `egress.*`. */
 export function readGoEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
   { assignments, warnings }: Findings,
@@ -33,7 +33,7 @@ export function readGoEnvironment(
     if (name === undefined || assignments.some((one) => one.path === path)) continue;
     const value = environment[name]?.trim() ?? '';
     const origin = `environment ${name}`;
-    // The variable may be meant for other programs, so it does not stop the start.
+    // An invalid proxy is only a warning, because the variable may be meant for other programs.
     if (path.startsWith('egress.http') && parseProxy(value) === undefined)
       warnings.push(`${origin} has no effect: it ${FORM}`);
     else assignments.push({ path, name, value, origin, rank: 'environment' });

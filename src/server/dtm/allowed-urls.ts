@@ -1,4 +1,4 @@
-// Refuses URLs that the egress policy forbids, before anything is recorded. No call of them could
+// Refuses URLs that the egress policy forbids, before anything is recorded. No call to them could
 // succeed.
 
 import type { Coordinator } from '../../engine/operations/index.ts';
@@ -44,8 +44,9 @@ export function forbiddenUrlOf(
 }
 
 /**
- * Refuses only a new transaction. The policy may have changed since an existing one was accepted,
- * whose client must not be told that nothing was done (P6). Calls are checked anyway.
+ * Refuses a forbidden URL only in a new transaction. The policy may have changed since an existing
+ * one was accepted, and a client that repeats its request must not be told that nothing was done
+ * (architecture.md P6). The policy is enforced again on every call.
  */
 export async function refusalIfNew(
   coordinator: Coordinator,
@@ -56,7 +57,9 @@ export async function refusalIfNew(
   const found = readReply(await coordinator.query(input.gid));
   if (found.kind !== 'success') return found;
   if (found.value === undefined) return invalidReply(forbidden);
-  // Such a URL cannot have been accepted before, and the submit after a prepare would record it.
+  // Even for an existing gid, refuse a `Host` header that is forbidden, or a URL form that needs a
+  // finalized upgrade. Such a URL cannot have been accepted before, and the submit after a prepare
+  // would record it.
   const upgradeRefusal = forbiddenUrlOf(
     {
       refusalOfText: (url) => egress.refusalUntilUpgrade(url),
@@ -78,8 +81,8 @@ export function checkRegistrationAllowed(
 }
 
 /**
- * A registration does not name its protocol. That is read from its transaction only if a URL is
- * forbidden for HTTP and means another service for gRPC.
+ * Checks the URLs of a branch registration, which does not name its protocol. The protocol is read
+ * from the transaction only if a URL is forbidden for HTTP and means another service for gRPC.
  *
  * @throws InvalidRequestError
  */

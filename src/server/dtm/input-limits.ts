@@ -1,5 +1,5 @@
 // The size limits of one transaction. They are the same for every protocol, and are checked in one
-// pass before anything is replicated (P8).
+// pass before anything is replicated (architecture.md P8).
 
 import { workflowDataOf } from '../../engine/patterns/index.ts';
 import {
@@ -15,7 +15,7 @@ import { printable } from './validation.ts';
 
 /** The JSON limits apply to a body, and to any text in it that is parsed later. */
 export interface InputLimits extends JsonLimits {
-  /** A saga's step has two rows. */
+  /** The most branch rows (one per op of each branch). A saga's step has two. */
   readonly rowsMax: number;
   /** All payloads and texts of a transaction together. */
   readonly transactionBytesMax: number;
@@ -66,8 +66,9 @@ export function textOf(payload: Uint8Array): string {
 }
 
 /**
- * A payload that is no JSON could never be sent (docs/protocol.md §12.13). The subscribers of a
- * topic may be called in another way, so the leader checks their payload.
+ * Rejects a payload that is not JSON, because JSON-RPC could never send it (docs/protocol.md
+ * §12.13). For a topic only the limits are checked: its subscribers may use another protocol, so
+ * the leader checks the syntax.
  */
 function checkParams(
   { action, compensate }: StepInput,

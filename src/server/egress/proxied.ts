@@ -1,4 +1,4 @@
-// Connections of a node's own requests through a proxy, under the egress policy.
+// Connects a node's outgoing HTTP requests through a proxy, under the egress policy.
 
 import { connect, isIP, type Socket } from 'node:net';
 import { type buildConnector, errors } from 'undici';

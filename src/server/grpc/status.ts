@@ -1,5 +1,5 @@
 // Maps a reply to a gRPC status. ABORTED and FAILED_PRECONDITION are reserved for transaction
-// outcomes, never for cluster errors (P7; docs/protocol.md §3.3).
+// outcomes, never for cluster errors (architecture.md P7; docs/protocol.md §3.3).
 
 import { Metadata, status as Status, type StatusObject } from '@grpc/grpc-js';
 import { ERROR_CODES } from '../listener/errors.ts';
@@ -18,13 +18,13 @@ import type { CallStream } from './transport.ts';
  */
 export type InvalidStatus = Status.INTERNAL | Status.UNKNOWN;
 
-/** Compressed requests are refused (request-checks.ts), so none may be invited. */
+/** Compressed requests are refused (request-checks.ts), so no compression is advertised. */
 export const ACCEPTED_ENCODINGS = 'identity';
 
 /** A percent-encoded message and its trailers must fit into the 8 KiB that some clients allow. */
 const MESSAGE_BYTES_MAX = 6_000;
 
-/** The statuses that error codes may map to. The two for transaction outcomes are excluded (P7). */
+/** The statuses that error codes may map to. The two for transaction outcomes are excluded. */
 const CATALOGUED: ReadonlyMap<number, Status> = new Map(
   [
     Status.INVALID_ARGUMENT,
@@ -40,7 +40,7 @@ const CATALOGUED: ReadonlyMap<number, Status> = new Map(
 
 const ALL = Object.values(Status).filter((code) => typeof code !== 'string');
 
-/** How a call ends without a message. */
+/** The status of a call that ends without a response message. */
 export interface CallStatus {
   readonly code: number;
   readonly message: string;
@@ -97,19 +97,21 @@ function metadataOf({ errorCode, retryAfterMs }: CallStatus): Record<string, str
 }
 
 /**
- * A status has only one text, so the detail follows dtm's message where that is vague or
- * misleading.
+ * Appends the detail to dtm's message where that message is vague or misleading. A gRPC status has
+ * no separate field for it.
  */
 function withDetail({ message, detail }: FailureReply): string {
   if (detail === undefined) return message;
   if (message !== NOT_FINISHED && !detail.startsWith(GID_TAKEN)) return message;
-  // If a service passed ONGOING on, its coordinator would wait instead of rolling back.
+  // Lowercase ONGOING: if a service relayed this text, the coordinator that called the service
+  // would wait instead of rolling back.
   return `${message} (${detail.replaceAll('ONGOING', 'ongoing')})`;
 }
 
 function codeOf({ code }: ErrorReply, invalid: InvalidStatus): Status {
-  // A branch that was waited for gave no result. dtm hands the branch's own code on; here
-  // UNAVAILABLE and DEADLINE_EXCEEDED are about the cluster, and make clients try another node.
+  // No code: the request waited for a branch call that gave no result. dtm passes on the branch's
+  // own status. Here UNAVAILABLE and DEADLINE_EXCEEDED are about the cluster, and would make
+  // clients try another node.
   if (code === undefined) return Status.UNKNOWN;
   if (code === 'INVALID_REQUEST') return invalid;
   return CATALOGUED.get(ERROR_CODES[code].grpc) ?? Status.UNKNOWN;

@@ -9,7 +9,7 @@ import type { Parameters } from './request-body.ts';
 import type { ApiResponse } from './response.ts';
 
 export interface ApiRequest {
-  /** The engine, acting on behalf of the actor. */
+  /** The engine, acting on behalf of `actor`, the request's authenticated identity. */
   readonly coordinator: Coordinator;
   readonly parameters: Parameters;
   /** The segment of the path that the route names with a colon; empty for others. */
@@ -17,13 +17,21 @@ export interface ApiRequest {
   /** Empty on GET and DELETE. @throws InvalidRequestError when it is not UTF-8. */
   readonly text: () => string;
   readonly actor: Actor;
+  /** The request's socket and headers. */
   readonly arrival: Arrival;
+  /** Tracks the concurrency slot that the request holds. */
   readonly ticket: Ticket;
-  /** Only the reserve for running transactions is left, so new work must be refused. */
+  /**
+   * The node is over its in-flight limits. The remaining capacity is reserved for running
+   * transactions, so new work must be refused.
+   */
   readonly isCrowded: boolean;
   /** Whether the client has disconnected. */
   readonly isGone: () => boolean;
-  /** Counts bytes read for the response as in flight until it is built. @throws CrowdedError */
+  /**
+   * Counts bytes that were read for the response towards the limit on in-flight bytes, until the
+   * response is built. @throws CrowdedError
+   */
   readonly hold: (bytes: number) => void;
 }
 
@@ -35,12 +43,16 @@ export interface Route {
   readonly path: string;
   /** The metrics label: from a fixed set, whatever the client sent (docs/protocol.md §12.27). */
   readonly api: string;
+  /** Under load, `admission` (new work) is refused before `progress` (running work). */
   readonly priority: Priority;
   /** The route is served without the engine, and so also during startup. */
   readonly standalone: boolean;
-  /** A probe is never refused for load, and not counted in the metrics. */
+  /** A health probe is never refused for load, and not counted in the metrics. */
   readonly isProbe?: boolean;
-  /** The route's requests may wait for a transaction. Its handler then updates their `ticket`. */
+  /**
+   * The route's requests may wait for a transaction. Its handler then exchanges their concurrency
+   * slot for a waiting slot, through `ticket`.
+   */
   readonly mayWait?: boolean;
   readonly handle: Handle;
 }

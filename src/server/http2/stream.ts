@@ -10,7 +10,7 @@ import type { Sender, SendFlow } from './send-flow.ts';
 export interface StreamReader {
   /** The headers of a response. */
   head?(headers: Headers): void;
-  /** `bytes` are to be copied, if they are kept. */
+  /** The reader must copy `bytes` if it keeps them. */
   data(bytes: Buffer): void;
   /** The peer has sent everything. `last`: the headers that ended it, if any did. */
   end(last: Headers | undefined): void;
@@ -31,7 +31,7 @@ export class Http2Stream implements Sender {
   readonly id: number;
   /** The first headers of the peer have arrived. */
   hasHead = false;
-  /** The peer has sent everything. */
+  /** The peer has ended its side of the stream (END_STREAM). */
   hasArrived = false;
   isClosed = false;
   /** The peer guarantees that it has not processed the request. */
@@ -90,7 +90,7 @@ export class Http2Stream implements Sender {
     if (!this.isClosed && !this.#isEnding) this.#queue(bytes);
   }
 
-  /** Sends `bytes`, and ends with `trailers`. These may also be all of a response. */
+  /** Sends `bytes`, and ends with `trailers`. These may be the whole response (trailers-only). */
   end(bytes: Uint8Array | undefined, trailers?: Headers): void {
     if (this.isClosed || this.#isEnding) return;
     this.#isEnding = true;
@@ -105,7 +105,7 @@ export class Http2Stream implements Sender {
     this.close(problem);
   }
 
-  // What follows is for the session and its flow control.
+  // The members below are called by the HTTP/2 session and its flow control.
 
   get hasData(): boolean {
     return this.#unsent.length > 0;
@@ -138,11 +138,11 @@ export class Http2Stream implements Sender {
     else if (!this.#hasSentEnd) writer.frame(FRAME.data, FLAG.endStream, this.id);
     this.#hasSentEnd = true;
     if (this.hasArrived) this.close(undefined);
-    // The rest of the request is of no interest (RFC 9113 §8.1).
+    // The response is complete, so the server stops the rest of the request (RFC 9113 §8.1).
     else if (isServer) this.reset(ERROR.NO_ERROR);
   }
 
-  /** False: the window would be larger than any may be. */
+  /** Adds a WINDOW_UPDATE to the send window. False: the window exceeds HTTP/2's maximum. */
   credit(bytes: number): boolean {
     this.#creditBytes += bytes;
     return this.windowBytes <= WINDOW_BYTES_MAX;
@@ -153,7 +153,7 @@ export class Http2Stream implements Sender {
     this.#reader?.head?.(headers);
   }
 
-  /** Counts content. False: it contradicts the `content-length` (RFC 9113 §8.1.1). */
+  /** Counts received body bytes. False: they contradict the `content-length` (RFC 9113 §8.1.1). */
   fitsLength(bytes: number, isEnd: boolean): boolean {
     if (this.owedBytes === undefined) return true;
     this.owedBytes -= bytes;

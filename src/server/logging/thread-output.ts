@@ -1,5 +1,6 @@
-// A log file that a thread writes, because its file system may hang while that of the data is
-// healthy. Invariants: as in direct-output.ts.
+// Writes a log file from a worker thread, because the log's file system may hang while that of the
+// data is healthy. Invariants, as in direct-output.ts: no write throws or blocks, and each line is
+// written or counted as dropped.
 
 import { Worker } from 'node:worker_threads';
 import { BACKLOG_BYTES_MAX, EXIT_WAIT_MS_MAX, type LogOutput } from './direct-output.ts';
@@ -40,13 +41,13 @@ export class ThreadOutput implements LogOutput {
     this.#worker = new Worker(THREAD_SOURCE, { eval: true, workerData, name: 'log' });
     // Without the thread, the backlog fills, and lines are counted as dropped.
     this.#worker.on('error', () => undefined).unref();
-    // This handler runs after those of the direct outputs, because it may kill the process.
+    // This handler must run after those of direct-output.ts, because it may kill the process.
     process.on('exit', () => this.#flushAtExit());
   }
 
   write(line: string): void {
     const bytes = Buffer.byteLength(line);
-    // Errors have a reserve, because they explain an exit.
+    // Error lines may use twice the backlog, because they explain an exit.
     const bytesMax = (line.startsWith('{"level":"error"') ? 2 : 1) * BACKLOG_BYTES_MAX;
     if (Atomics.load(this.#counters, BACKLOG_BYTES) + bytes > bytesMax) {
       Atomics.add(this.#counters, DROPPED, 1);

@@ -1,4 +1,5 @@
-// One end of an established connection: frames, coalesced writes, pings and the idle timeout.
+// One end of an established connection between two nodes: frames, coalesced writes, pings and the
+// idle timeout.
 //
 // Invariants: `closed` runs exactly once, and no frame is emitted after it. The idle timeout fires
 // only after the sockets have been polled once more, because after a stall of this process the
@@ -57,7 +58,9 @@ export class Link {
     return !this.#closed;
   }
 
-  /** The peer closed the connection gracefully. A firewall resets it, or drops packets. */
+  /**
+   * The peer closed the connection gracefully. A firewall would reset it or drop packets instead.
+   */
   get wasEndedByPeer(): boolean {
     return this.#wasEndedByPeer;
   }
@@ -66,12 +69,12 @@ export class Link {
     return this.#queue.bytes;
   }
 
-  /** False: not taken, because the link is closed or its queue full. */
+  /** False: the frame was not queued, because the link is closed or its queue is full. */
   send(frame: Buffer, written?: () => void): boolean {
     return !this.#closed && this.#queue.push(this.#checked(frame), written);
   }
 
-  /** As `send`, without waiting for the other frames of this turn. */
+  /** As `send`, without waiting to coalesce with the other frames of this event-loop turn. */
   sendNow(frame: Buffer): boolean {
     return !this.#closed && this.#queue.writeNow(this.#checked(frame));
   }

@@ -1,5 +1,5 @@
-// The main thread's end of a connection in a socket thread, as a stream. The thread reads only as
-// far ahead as the stream's reader allows.
+// The main thread's stream for a connection whose socket lives in a worker thread. The worker reads
+// only as far ahead as the stream's reader allows.
 
 import { Duplex } from 'node:stream';
 import { LONG_WRITE_BYTES, UNCONSUMED_BYTES_MAX } from './messages.ts';

@@ -1,5 +1,6 @@
-// A point is where a failure can happen: a call of a service, a step that is code, or a request that
-// changes a transaction. This file says which failures a real system can have at each. Pure.
+// A point is where the test kit can inject a failure: a call to a service, a workflow step that
+// runs local code, or a request that changes a transaction. This file says which failures a real
+// system can have at each. Pure.
 
 import type { CodeStep } from '../../client/clock.ts';
 import { jsonOf } from '../../client/coordinator/http-response.ts';
@@ -18,26 +19,27 @@ export interface Operation {
   /** The branch's op, or the route of a request. */
   readonly op: string;
   readonly body: string;
-  /** Present if the call goes to a provider and may change something there. */
+  /** Present if the call goes to a fake payment provider and may change something there. */
   readonly provider?: ServedProvider | undefined;
 }
 
-/** The state of the run that decides which failures are possible. */
+/** The state of the test run, which decides which failures are possible. */
 export interface RunState {
   /**
    * A copy of this call has reached its service, which would respond to a repeat in the same way.
    */
   readonly wasServed: boolean;
+  /** A call that its caller gave up on has yet to arrive. */
   readonly hasLateCall: boolean;
   readonly hasConcurrentCall: boolean;
   readonly canCrash: boolean;
-  /** Everything can be paused for the lifetime of the provider's keys. */
+  /** Everything can be paused until the provider's idempotency keys have expired. */
   readonly canPause: boolean;
   /** The operation belongs to a typed workflow whose outcome is open. */
   readonly canCancel: boolean;
 }
 
-/** The branch of a workflow's callback, and of its lease. */
+/** The branch id under which a workflow's callback is made, and its lease is renewed. */
 const CALLBACK_BRANCH = '00';
 
 export function operationOfStep({ gid, branchId, op }: CodeStep): Operation {
@@ -79,7 +81,7 @@ export function isFromOutside({ kind, op, transactionType }: Operation): boolean
   return op === 'signalWorkflow' || (op === 'abort' && transactionType === 'workflow');
 }
 
-/** Whether a report mentions the request only if it fails. */
+/** Whether the request only records progress. A report mentions it only if it fails. */
 export function isBookkeeping({ kind, op }: Operation): boolean {
   return kind === 'request' && (op === 'checkpointWorkflow' || op === 'registerBranch');
 }
@@ -119,15 +121,16 @@ export function failuresAt(operation: Operation, now: RunState): readonly Failur
   const isCall = kind === 'call';
   const isProviderCall = operation.provider !== undefined;
   const isWork = isCall || kind === 'step';
-  // The initiator makes a try only once.
+  // A TCC try is called by the application, which does not retry it.
   const isRetried = from === 'cluster' || transactionType === 'workflow';
   const crashes = from === 'program' && now.canCrash && !isFromOutside(operation);
   const beginsWait = hasEvent(operation, 'suspend') && !hasEvent(operation, 'fail');
+  // types.ts describes each kind.
   const possible: Record<FailureKind, boolean> = {
-    // The cluster's responses are lost with the leader.
+    // A request to the cluster loses its response only through `leader-crash`.
     'lost-response': kind !== 'request',
     'lost-request': isWork,
-    // A message cannot be refused.
+    // The receiver of a two-phase message cannot reject it.
     refusal: isWork && isForward && transactionType !== 'msg' && !now.wasServed,
     'program-crash': crashes,
     'early-program-crash': crashes && recordsWhatHasRun(operation),

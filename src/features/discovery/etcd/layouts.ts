@@ -1,9 +1,9 @@
-// How go-zero, kratos and ego write an instance of a service into etcd (docs/operations/etcd.md).
-// Pure.
+// How the Go frameworks go-zero, kratos and ego register a service instance in etcd
+// (docs/operations/etcd.md). Pure.
 //
 // Invariant: only an entry that has the whole shape of a registration becomes an instance. A client
-// chooses the keys that are read, and the address of an instance shows in errors, so a password
-// such as `admin:1234` must not pass for one.
+// chooses the keys that are read, and the address of an instance appears in errors, so a password
+// such as `admin:1234` must not be mistaken for an address.
 
 import { itemsOf } from '../../../base/parse.ts';
 import type { Framework } from '../../../engine/transaction/index.ts';
@@ -43,7 +43,7 @@ const LAYOUTS: Readonly<Record<Exclude<Framework, 'springcloud'>, Layout>> = {
   ego: {
     prefix: (service) => `/ego/${service}/providers/grpc://`,
     write: (name, address) => {
-      // Kind 1 is a provider.
+      // In ego, kind 1 means a service provider.
       const usual = { weight: DEFAULT_WEIGHT, enable: true, healthy: true, metadata: {}, kind: 1 };
       return { id: address, value: JSON.stringify({ name, scheme: 'grpc', address, ...usual }) };
     },

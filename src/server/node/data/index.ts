@@ -1,8 +1,8 @@
 // `assent-node data …`: offline commands for backups and data directories.
 //
 // Invariants
-//   A directory is claimed before it is looked at, as a node claims it.
-//   Nothing is written before the whole source was read and the operator has agreed to the loss.
+//   A directory is locked (claimed) before it is read, in the same way as by a running node.
+//   Nothing is written before the whole source is read and the operator accepts the data loss.
 
 import { randomBytes } from 'node:crypto';
 import { realpath, stat } from 'node:fs/promises';
@@ -184,6 +184,7 @@ class DataCommandRunner {
     this.#print([`Deleted ${count} files and folders. ${path} holds no node now.`]);
   }
 
+  /** Opens a backup, or the data directory of a node that survived its cluster (`Survivor`). */
   async #open(command: DataCommand): Promise<Source | Survivor> {
     const { path, identityFile } = command;
     const keys = identityFile === undefined ? [] : await readSecretKeys(identityFile);
@@ -197,6 +198,7 @@ class DataCommandRunner {
     return source;
   }
 
+  /** Counts and checks all records, and prints the result (the census). */
   async #count(source: Source) {
     const census = await takeCensus(
       this.#withProgress(source, (count) => `checked ${count} records`),
@@ -229,8 +231,8 @@ class DataCommandRunner {
 }
 
 /**
- * In a running node these errors would be defects. Here they are findings about the data or the
- * disk.
+ * Reports broken-invariant errors as refused data. In a running node they would be bugs, but here
+ * they mean that the data or the disk is bad.
  */
 function asDataError(error: unknown, { action, path, morePaths = [] }: DataCommand): unknown {
   if (!(error instanceof Error && 'code' in error) || error instanceof ConfigError) return error;

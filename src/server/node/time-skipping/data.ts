@@ -1,5 +1,6 @@
-// The data of a node that skips time. Its cluster time lies in the future and can never go back, so
-// nothing else may run on it: not even that node again, whose clock would be behind.
+// Refuses the data of a development node that ran with --time-skipping. The timestamps in its log
+// lie in the future and can never go back, so no node may start on that data: not even the same
+// one, whose clock would be behind.
 
 import { ForeignDataError } from '../../cluster/directory-files.ts';
 

@@ -1,5 +1,5 @@
-// Connects to the addresses of one gRPC target, and hands the connections to waiting calls.
-// Invariant: a waiting call gets a connection or `notConnected`, unless it is withdrawn.
+// Connects to the addresses (endpoints) of one gRPC service, and hands the connections to waiting
+// calls. Invariant: a waiting call gets a connection or `notConnected`, unless it is withdrawn.
 
 import { isIP } from 'node:net';
 import type { Cancel } from '../../../base/ports.ts';
@@ -13,9 +13,15 @@ import { FLOODED, GrpcConnection } from './connection.ts';
 import { ConnectionPool } from './connection-pool.ts';
 import type { FrameBudget } from './frame-budget.ts';
 
-/** A name may have any number of addresses, and a connection to each stays open for long (P8). */
+/**
+ * Bounds the connections: a host name may have any number of addresses, and a connection to each
+ * stays open for long (architecture.md P8).
+ */
 const ADDRESSES_MAX = 16;
-/** An address that flooded is not redialled for this long: it can flood until each check. */
+/**
+ * An address that flooded this node with frames (frame-budget.ts) is not redialled for this long.
+ * Floods are only detected periodically, so each new connection would allow another burst.
+ */
 const FLOOD_PAUSE_MS = 10_000;
 
 export interface ChannelCall {
@@ -39,7 +45,9 @@ export interface GrpcChannelDeps extends EndpointDeps {
 
 export class GrpcChannel implements Connections {
   readonly endpoints: Endpoints;
-  /** A call that finds a free stream is written at once, so it never counts as connecting. */
+  /**
+   * Always 0. A call that finds a free stream is written at once, so it never counts as connecting.
+   */
   readonly idleCount = 0;
   readonly #deps: GrpcChannelDeps;
   readonly #pool: ConnectionPool;
@@ -49,7 +57,9 @@ export class GrpcChannel implements Connections {
   readonly #floodedUntilMs = new WeakMap<Endpoint, number>();
   /** Calls that wait for a stream, in FIFO order. */
   readonly #waiting = new Set<ChannelCall>();
-  /** While closed, the result of a lookup is ignored. The next call reopens the channel. */
+  /**
+   * While closed, the result of an address lookup is ignored. The next call reopens the channel.
+   */
   #isClosed = false;
   #cancelFallbackTimer: Cancel | undefined;
   /** When the last call ended, in monotonic time. */
@@ -83,7 +93,7 @@ export class GrpcChannel implements Connections {
     return this.endpoints.list.some(this.#pool.isEstablished);
   }
 
-  /** The target's TLS thread is busy with another target. */
+  /** The worker thread that runs this service's TLS is busy with another service. */
   get isHeldUp(): boolean {
     return this.#deps.secure.isHeldUp(this.#target);
   }
@@ -141,7 +151,8 @@ export class GrpcChannel implements Connections {
     if (isAwaited) return undefined;
     const pool = this.#pool;
     if (list.length === 1) return list.find(pool.isFree);
-    // Otherwise a fallback address would get calls only because it connected first.
+    // Until the fallback timer fires, healthy addresses that are still connecting are candidates
+    // too. Otherwise a fallback address would get calls only because it connected first.
     const isExpected = (one: Endpoint): boolean =>
       this.#cancelFallbackTimer !== undefined && one.health === 'healthy' && pool.has(one);
     const candidates = list.filter((one) => pool.isEstablished(one) || isExpected(one));
@@ -153,8 +164,8 @@ export class GrpcChannel implements Connections {
     const connection = pool.freeOf(endpoint);
     if (connection === undefined) return;
     call.write(connection, endpoint);
-    // Other addresses take a full one's share without any call waiting, which would skew the
-    // weights.
+    // If this address has no free stream left, open another connection now. Otherwise the other
+    // addresses would take its share without any call waiting, which would skew the weights.
     if (this.endpoints.list.length > 1 && !pool.isFree(endpoint)) pool.grow([endpoint], 1);
   }
 
@@ -189,7 +200,7 @@ export class GrpcChannel implements Connections {
       }
       const refusal = this.endpoints.refusal(endpoint);
       if (refusal !== undefined) return refusal;
-      // Connecting serves as the probe, so no call has to.
+      // The connection attempt serves as the health probe, so no call is needed for that.
       if (endpoint.health === 'unreachable') endpoint.tried(nowMs);
       this.#pool.open(endpoint);
       if (this.endpoints.list.length > 1) this.#startFallbackTimer();
@@ -212,7 +223,7 @@ export class GrpcChannel implements Connections {
       host: address,
       port,
       authority: endpoint.url.host,
-      // The session receives the stream's errors.
+      // The error callback is empty, because the HTTP/2 session receives the stream's errors.
       dialInThread:
         (http2 ?? proxy) &&
         (() => secure.connect({ ...to, http2: http2 ?? {} }, lookup, () => undefined)),

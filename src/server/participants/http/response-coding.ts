@@ -1,7 +1,8 @@
 // Decodes a response body (Content-Encoding, Transfer-Encoding). No encoding is requested, but some
 // services compress anyway, and many put other values there, such as a character set.
 //
-// Invariant: bytes that may hide a refusal are never returned as they are.
+// Invariant: a body that may still be compressed is never returned. It could hide the word FAILURE,
+// by which a service rejects its step.
 
 import { isUtf8 } from 'node:buffer';
 import { promisify } from 'node:util';
@@ -36,7 +37,10 @@ const CHUNKED_HEAD = Buffer.from('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\
 
 export class ResponseDecoder {
   readonly #bytesMax: number;
-  /** Long responses are decompressed one at a time, because the log shares the thread pool. */
+  /**
+   * Long responses are decompressed one at a time, because the write-ahead log uses the same libuv
+   * thread pool.
+   */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(bytesMax: number) {
@@ -99,7 +103,7 @@ function isGzip(bytes: Buffer): boolean {
   return bytes[0] === 0x1f && bytes[1] === 0x8b;
 }
 
-/** The label is wrong if the body is plaintext. */
+/** Returns the body if it is already plain text, which means that its encoding header is wrong. */
 function ifText(bytes: Buffer): Buffer | undefined {
   return isUtf8(bytes) && !CONTROL.test(bytes.toString('latin1')) ? bytes : undefined;
 }
