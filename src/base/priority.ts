@@ -1,5 +1,5 @@
 /**
- * `admission` starts new work, and is the first to be refused under load. `progress` finishes or
- * repairs running work, so that an overload can be worked off.
+ * A request's priority under load. `admission` requests start new work, and are refused first.
+ * `progress` requests finish or repair running work, so that an overloaded node can drain.
  */
 export type Priority = 'admission' | 'progress';

@@ -69,7 +69,7 @@ class PathTracker {
     if (typeof value === 'object' && value !== null) this.#found.set(value, { holder, key });
   }
 
-  /** Whether it holds named fields. The root's holder does not. */
+  /** Whether `holder` is an object with named fields, unlike an array or the root's wrapper. */
   isRecord(holder: object): boolean {
     return this.#found.has(holder) && !Array.isArray(holder);
   }
@@ -79,7 +79,7 @@ class PathTracker {
     let place: { readonly holder: object; readonly key: string } | undefined = { holder, key };
     while (place !== undefined) {
       const next = this.#found.get(place.holder);
-      // The root's holder has no path.
+      // JSON.stringify wraps the root in `{ '': root }`, which is not part of the path.
       if (next !== undefined) parts.push(step(place.holder, place.key));
       place = next;
     }

@@ -1,4 +1,5 @@
-// The endpoints for the declared members (docs/operations/members.md).
+// The endpoints for declarative membership: an operator lists the nodes' addresses, and the leader
+// reconciles the Raft members with that list (docs/operations/members.md).
 
 import { z } from 'zod';
 import { type Endpoints, NO_INPUT, reason, text } from './endpoint.ts';

@@ -18,7 +18,7 @@ const EXPIRY_WARNING_MS = 21 * DAY_MS;
 const EXPIRY_PROBLEM_MS = 3 * DAY_MS;
 /** The count of dropped events cannot be reset, so a drop is a problem only for this long. */
 const RECENT_DROP_MS = 3_600_000;
-/** Below this cluster version, a node may lack the endpoints for the archive, backups and webhooks. */
+/** Before this cluster version, a node may lack the archive, backup and webhook endpoints. */
 const PLATFORM_VERSION = 4;
 
 const NEXT_COMMANDS = {
@@ -86,7 +86,9 @@ function checkTransactions(
   };
 }
 
-/** An unhealthy target is only a warning. Its stuck transactions make it a problem. */
+/**
+ * An unhealthy target service is only a warning. `checkTransactions` reports what is stuck on it.
+ */
 function checkTargets({ targets }: ResponseOf<'GET /v1/targets'>): Finding {
   const unhealthy = targets.filter(({ health }) => ['paused', 'down', 'failing'].includes(health));
   return finding(
@@ -138,7 +140,7 @@ function checkCertificates(nodes: readonly NodeCertificates[], nowMs: number): F
   const uses = nodes.flatMap(
     ({ endpoint, answer }) => answer?.uses.map((use) => ({ endpoint, ...use })) ?? [],
   );
-  // A CA bundle may contain old CAs that no longer sign anything.
+  // Of a CA bundle only the latest expiry counts, because it may contain old, unused CAs.
   const endMs = Math.min(
     ...uses.flatMap(({ certificates, authorities }) => [
       ...certificates.map(({ notAfterMs }) => notAfterMs),

@@ -8,6 +8,7 @@ import { counted, operand, timeText } from '../text.ts';
 const NAME = text('name', 'Topic name.');
 const SUBSCRIBER = { name: NAME, url: text('url', 'Subscriber URL.') };
 
+/** `index` is the log index of the change. It is null after a dry run. */
 function showChanged({
   name,
   subscribersBefore,

@@ -1,5 +1,5 @@
-// The router's HTTP and gRPC listeners. They buffer each request, forward it, and send the
-// response.
+// The HTTP and gRPC listeners of the migration router, a proxy that sends each client request to
+// dtm or to Assent (routing.ts). They buffer each request, forward it, and send the response.
 
 import { once } from 'node:events';
 import * as http from 'node:http';
@@ -61,7 +61,7 @@ export class Listeners {
   ): Promise<typeof ports> {
     const bind = async (server: Server, port: number): Promise<number> => {
       await once(server.listen({ host, port }), 'listening');
-      // If a connection cannot be accepted, its client retries.
+      // Ignore accept errors: the client of such a connection retries.
       server.on('error', () => undefined);
       return (server.address() as AddressInfo).port;
     };

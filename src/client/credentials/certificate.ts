@@ -1,4 +1,5 @@
-// The client certificate of one target, with connections that no other call shares.
+// The mTLS client certificate for one target service. It has its own connections, so that no other
+// call is sent with it.
 
 import { Agent } from 'node:https';
 import { GrpcChannels } from '../coordinator/grpc-channels.ts';
@@ -9,7 +10,10 @@ import type { ClientCertificate } from './shared/entry.ts';
 
 export interface Connections {
   readonly agent: Agent;
-  /** The agent for the token endpoint (RFC 8705), which the target's CAs do not verify. */
+  /**
+   * The agent for the OAuth token endpoint (RFC 8705). It presents the same certificate, but does
+   * not use the target service's CAs to verify the server.
+   */
   readonly tokenAgent: Agent;
   readonly channels: GrpcChannels;
 }
@@ -38,7 +42,10 @@ export class Certificate {
     this.#connections = this.#open();
   }
 
-  /** The old pair stays in use while only one of its files has been replaced. */
+  /**
+   * Reloads changed files. The old certificate and key stay in use while the new ones do not match,
+   * as when only one of the two files has been replaced so far.
+   */
   get(): Connections {
     const pems = this.#files.map((file) => file.get());
     if (pems.every((pem, at) => pem === this.#pems[at])) return this.#connections;

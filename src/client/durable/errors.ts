@@ -9,7 +9,9 @@ import {
   recognize,
 } from '../errors.ts';
 
-/** What is recorded of a refusal. */
+/**
+ * What is recorded when a step is refused: it failed for good, as with a 409, and is not retried.
+ */
 export interface Refusal {
   /** The HTTP status. Undefined if the step was code, which threw a FailureError. */
   readonly status?: number;
@@ -17,13 +19,13 @@ export interface Refusal {
   readonly body: string;
 }
 
-/** The message of a participant that responds in dtm's form, or else the whole response. */
+/** The message in a dtm-style body (`dtm_result: FAILURE`), or else the whole body. */
 function reasonIn(body: string): string {
   const { dtm_result: result, message } = jsonOf(body) ?? {};
   return result === 'FAILURE' && typeof message === 'string' ? message : body;
 }
 
-/** A step was refused. Unless the function catches this, the workflow is rolled back. */
+/** A step was refused. Unless the workflow function catches this, the workflow is rolled back. */
 export class StepRefusedError extends FailureError {
   readonly step: string;
   readonly status: number | undefined;
@@ -82,14 +84,14 @@ export type WorkflowFailure =
   /** An operator stopped it by force. Only then was it not rolled back. */
   | 'stopped';
 
-/** This is more than the cluster keeps of a reason. */
+/** Truncating here loses nothing, because the cluster stores less of a rollback reason. */
 const REASON_CHARS_MAX = 8_192;
 const KIND_PREFIX = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
 /**
- * The workflow has ended as `failed`. The outcome is `unknown` if steps remain in effect: after a
- * commit point, an earlier run or a force stop.
+ * The workflow has ended as `failed`. The error's `outcome` is `unknown` if some steps were not
+ * compensated: after a commit point (`flow.commit()`), a continue-as-new or a force stop.
  */
 export class WorkflowFailedError extends FailureError {
   readonly gid: string;
@@ -151,7 +153,7 @@ export interface FailedView {
   readonly forced?: true;
   /** The number of the run, after a continue-as-new. Absent in the first run. */
   readonly generation?: number;
-  /** The steps that are final. A run gets them only when the workflow has failed. */
+  /** The steps that a commit point made final. Workers get them only with the status `failed`. */
   readonly committed?: readonly string[];
   /** The structured failure. Nodes before 0.19 do not send it. */
   readonly failure?: Pick<WorkflowFailedError, 'kind' | 'reason'> & {
@@ -169,7 +171,7 @@ export function workflowFailure(gid: string, view: FailedView): WorkflowFailedEr
   return Object.assign(error, { kind, step, reason, outcome });
 }
 
-/** The rollback reason that a WorkflowFailedError is later made of. */
+/** Encodes the error as a rollback reason, `kind: message`, which WorkflowFailedError parses. */
 export function reasonOf(error: FailureError): string {
   const otherKind = error instanceof StepExhaustedError ? 'exhausted' : 'failed';
   return `${error instanceof StepRefusedError ? 'refused' : otherKind}: ${error.message.slice(0, REASON_CHARS_MAX)}`;

@@ -1,4 +1,5 @@
-// Rewords the cluster's error about an event in the terms of the step that the user wrote. Pure.
+// Rewrites a validation error from the cluster, which names an event of the request and a wire
+// field (`events[2].refused_by`), so that it names the user's step and option instead. Pure.
 
 import { InvalidRequestError } from '../errors.ts';
 
@@ -6,11 +7,11 @@ import { InvalidRequestError } from '../errors.ts';
 const ABOUT_EVENT = /^(.*?)events\[(\d+)\]((?:\.[^\s:]+)?)(.*)$/s;
 
 /**
- * Maps wire fields to option names. The patterns are anchored, because the rest of a path may be
- * the user's name of a header or an input.
+ * Maps wire fields to option names. The patterns are anchored, because the rest of a path may be a
+ * user-defined name of a header or an input.
  */
 const OPTIONS: readonly (readonly [RegExp, string])[] = [
-  // A compensation takes these from its step.
+  // A compensation inherits these options from its step, so the error names the step's option.
   [/^compensation\.(?=idempotency|headers)/, ''],
   [/^compensation/, 'compensate'],
   [/^refused_by/, 'refusedBy'],

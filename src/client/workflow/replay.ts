@@ -1,9 +1,10 @@
-// Detects nondeterminism by comparing a run's steps with the record. Pure. Each method describes
-// the mismatch, or returns undefined.
+// Detects nondeterminism in a dtm-style workflow, by comparing the steps of this run with those
+// that earlier runs recorded. Pure. Each method describes the mismatch, or returns undefined.
 //
-// A step's kind, name and target must match. Its hash may differ, because a payload may hold a
-// timestamp and a function may have been fixed. But a hash that appears at another branch shows
-// that similar steps were inserted, removed or reordered.
+// A step's kind, name and target URL must match. Its hash (of its payload or source code) may
+// differ, because a payload may hold a timestamp and a function may have been fixed. But a hash
+// that appears under another branch id shows that similar steps were inserted, removed or
+// reordered.
 
 import type { Progress } from './progress.ts';
 import { describeStep, isSameStep, type StepIdentity } from './step-identity.ts';
@@ -40,8 +41,8 @@ export class Replay {
   }
 
   /**
-   * One function can serve many steps, as in a loop or a helper. After an edit of the workflow they
-   * cannot be matched with the record, so none that is still pending may run.
+   * Detects unnamed steps that share one function, as in a loop or a helper. Once the workflow's
+   * code has changed, they cannot be matched with the recorded steps, so no pending one may run.
    */
   ambiguous(branchId: string, step: StepIdentity): string | undefined {
     if (step.workflow === undefined) return undefined;

@@ -1,5 +1,5 @@
-// The admin commands that repair one transaction, and that hold inherited ones. What a repair does
-// is in engine/repairs.
+// The admin commands that repair one transaction, and that put on hold the unfinished transactions
+// that a restored cluster has inherited. What a repair does is in engine/repairs.
 
 import type { Permission } from '../../contract/index.ts';
 import type { PlannedRepair, RepairRequest } from '../commands/index.ts';
@@ -32,7 +32,10 @@ const EXTRA_PERMISSIONS: Partial<Record<RepairRequest['action'], Permission>> = 
   release: 'cluster:admin',
 };
 
-/** A command ends early when it has read or written about this much (P8). */
+/**
+ * A command over many transactions stops after reading or writing about this many bytes, to bound
+ * its work (architecture.md P8).
+ */
 export const STEP_BYTES_MAX = 256 * 1024;
 const ITEM_BYTES = 64;
 
@@ -83,13 +86,20 @@ export const repairTransaction = adminCommand({
   },
 });
 
-/** Choosing the inputs of a call is an edit of it (principals.ts PR4). */
+/**
+ * Recording a response from which later calls take their inputs amounts to editing those calls, so
+ * it needs the same permission (execution/principals.ts PR4).
+ */
 export function denialOfPlan(actor: Actor, { shapesCalls }: PlannedRepair): string | undefined {
   const denial = shapesCalls === true ? permissionDenial(actor, 'payload:read') : undefined;
   return denial && `later calls take their inputs from the response, so ${denial}`;
 }
 
-/** Returns the number of gids that it has examined (uncertain.ts U1). */
+/**
+ * Suspends each of these transactions that an operator has not released since the restore, so that
+ * it stays stopped when the post-restore quarantine ends (execution/uncertain.ts U1). Returns the
+ * number of gids that it has examined.
+ */
 export const holdInherited = adminCommand({
   name: 'holdInherited',
   needs: 'cluster:admin',
@@ -111,7 +121,10 @@ export const holdInherited = adminCommand({
   },
 });
 
-/** A repaired transaction is due at once, or the scheduler would not evaluate a prepared one. */
+/**
+ * Saves a repaired transaction as due at once, unless it is finished or on hold. Otherwise the
+ * scheduler would not evaluate one that is `prepared`.
+ */
 export function saveRepaired(
   { table, opId, timeMs, clusterVersion }: AdminContext,
   stored: Transaction,
@@ -134,7 +147,11 @@ function auditedRequest(request: RepairRequest): object {
   return { branchId, op, ...changedNames(headers), ...forced };
 }
 
-/** Any part of a URL but its target can be secret, and a hash can reveal a short payload. */
+/**
+ * What the audit log records of a transaction, or of its branch row (one op of one branch) `row`.
+ * It has only the URL's scheme, host and port, because the rest can be secret, and only the
+ * payload's size, because a hash can reveal a short payload.
+ */
 function audited({ definition, state }: Transaction, row = -1): object {
   const branch = definition.branches[row];
   if (branch === undefined) return { status: state.status };
@@ -147,7 +164,7 @@ function audited({ definition, state }: Transaction, row = -1): object {
   };
 }
 
-/** An estimate of the most bytes that a repair rewrites. */
+/** An upper estimate of the bytes that a repair rewrites. */
 export function stateBytesOf({ state }: Transaction): number {
   let bytes = state.rollbackReason.length;
   for (const { by, reason } of state.repairs ?? []) bytes += ITEM_BYTES + by.length + reason.length;

@@ -1,4 +1,4 @@
-// Writes transactions and topics from elsewhere into the first node of a new cluster. They may come
+// Initializes the first node of a new cluster with imported transactions and topics. They may come
 // in any order and exceed the memory, so a scratch LevelDB in the new directory sorts their keys.
 // The invariants of directory.ts hold here too.
 
@@ -23,22 +23,33 @@ import { BackupError, type DataDeps } from './types.ts';
 export type ImportRecord = { readonly transaction: Transaction } | { readonly topic: Topic };
 
 export interface Import {
-  /** The index is at least 1. No transaction may name a later term, or be created later. */
+  /**
+   * The log position at which the new cluster starts. The index is at least 1. No transaction may
+   * have a later term or creation time.
+   */
   readonly position: Omit<SnapshotMeta, 'configuration'>;
   /** The records must contain each gid and each topic at most once. */
   readonly records: AsyncIterable<ImportRecord>;
-  /** Undefined if the records are complete, so the cluster starts without a quarantine. */
+  /**
+   * Set if records may be missing: the cluster then starts in post-restore quarantine, and calls no
+   * service until an operator releases it. `uncertainGids` are the transactions whose last changes
+   * the old cluster may not have committed.
+   */
   readonly quarantine:
     | { readonly clusterId: string; readonly uncertainGids: readonly string[] }
     | undefined;
 }
 
-/** Named like a state, so that no node joins or bootstraps a cluster on top of it. */
+/**
+ * The scratch LevelDB is named like a state directory with this number, so that no node joins or
+ * bootstraps a cluster in a data directory that still contains it.
+ */
 const SCRATCH_GENERATION = 2;
 const BATCH_BYTES = 1024 * 1024;
 const PAGE_KEYS_MAX = 1024;
 /**
- * A view, because Node's crc32 drops its seed for an empty ArrayBuffer, such as LevelDB returns.
+ * An empty view of a non-empty buffer, because Node's crc32 drops its seed for an empty
+ * ArrayBuffer, such as LevelDB returns.
  */
 const NO_VALUE = new Uint8Array(1).subarray(0, 0);
 

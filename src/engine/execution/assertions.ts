@@ -1,16 +1,18 @@
 // Assertions on each change of a stored transaction. They also run in production, in constant time.
 // A violation is a bug: the command is rolled back, and its request fails or its transaction is
-// parked (machine.ts SM2). Each compares the new version with the stored one, or checks what the
-// table has just computed, so old or imported data cannot violate one.
+// suspended (machine/machine.ts SM2). Each compares the new version with the stored one, or checks
+// what TransactionTable has just computed, so old or imported data cannot violate one.
 //
 // Invariants
-//   TA1. A decision is never reversed, and a final status never changes (P3). The exceptions are a
-//        force stop, and the repair `reverse` (repairs/restored.ts RO1).
+//   TA1. A decision is never reversed, and a final status never changes (architecture.md P3). The
+//        exceptions are a force stop, and an operator's reversal of a possibly uncommitted decision
+//        after a recovery (repairs/restored.ts RO1).
 //   TA2. A transaction keeps its gid, its type and its creation time.
-//   TA3. Each row has exactly one progress record.
-//   TA4. A transaction has a due time exactly while it is unfinished.
-//   TA5. The generation never decreases. Within a generation, neither do the number of rows, the
-//        sequence number of the last repair, nor that of a run's last checkpoint.
+//   TA3. Each branch row (one op of one branch) has exactly one progress record.
+//   TA4. A transaction has a due time (for the scheduler) exactly while it is unfinished.
+//   TA5. A workflow's generation, which continue-as-new increments, never decreases. Within a
+//        generation, neither do the number of rows, the sequence number of the last repair, nor
+//        that of the last checkpoint from one execution by a worker (`lease.run`).
 
 import { assertThat } from '../../raft/index.ts';
 import { isFinal, type Transaction, type TransactionState } from '../transaction/index.ts';

@@ -1,4 +1,5 @@
-// Writes a transaction that was not created by a command, with its parts and index keys.
+// Stores an imported transaction, which no command has created, with its index keys. A large one is
+// split into several records, as usual (state/parts-codec.ts).
 
 import { createPatterns } from '../patterns/index.ts';
 import { isLarge, type MutableState } from '../state/index.ts';

@@ -1,4 +1,5 @@
-// A history file is a sequence of checksummed blocks: sorted pairs, and last the file's index.
+// A history file (an immutable file of finished transactions) is a sequence of checksummed blocks:
+// blocks of sorted key-value pairs, and then the file's index.
 //
 //   block = length of the payload u32 · kind u8 · payload · CRC-32 of all that u32
 //   pair  = length of the key u16 · length of the value u32 · key · value
@@ -14,9 +15,11 @@ export type BlockKind = (typeof KINDS)[number];
 const HEAD_BYTES = 5;
 const CRC_BYTES = 4;
 const PAIR_HEAD_BYTES = 6;
-/** Records are so alike that higher levels gain a few percent, for twice the time. */
+/**
+ * The fastest level: records are so alike that higher ones gain a few percent, in twice the time.
+ */
 const DEFLATE = { level: 1, memLevel: 6 };
-/** The output limit exceeds a block with the largest record. */
+/** `maxOutputLength` is larger than any valid block, even one with the largest record. */
 const INFLATE = { chunkSize: 48 * 1024, maxOutputLength: 1024 ** 3 };
 
 export function encodeBlock(kind: BlockKind, content: Uint8Array): Buffer {
@@ -35,10 +38,10 @@ export function encodeBlock(kind: BlockKind, content: Uint8Array): Buffer {
  */
 const DEFLATED_SHARE_MAX = 0.7;
 const SKIPPED_BLOCKS_MAX = 32;
-/** A smaller block hardly shrinks, whatever it holds. */
+/** A smaller block hardly shrinks, whatever it holds, so it does not trigger the backoff. */
 const SAMPLE_BYTES_MIN = 4096;
 
-/** Deflates blocks of records, with exponential backoff while they hardly shrink. */
+/** Deflates blocks of records. While they hardly shrink, it skips that with exponential backoff. */
 export class RecordBlocks {
   #backoffCount = 0;
   #skipCount = 0;
@@ -174,7 +177,7 @@ export class PairsBuilder {
     return this.#length;
   }
 
-  /** Takes the first `length` bytes of `value`. */
+  /** Adds the key with the first `length` bytes of `value`. */
   add(key: Key, value: Uint8Array, length: number): void {
     const keyAt = this.#length + PAIR_HEAD_BYTES;
     const valueAt = keyAt + key.length;

@@ -1,5 +1,5 @@
-// For offline recovery, when no peer is left: finds the damaged files, and reads what they still
-// have.
+// For offline recovery, when no peer has a good copy: finds the damaged files of the history
+// (immutable files of finished transactions), and reads the records that are still intact.
 
 import { expiryOfKey, type KeyRange } from '../state/index.ts';
 import { type DamagedFile, salvage, UNKNOWN_STATS } from './damage.ts';
@@ -21,7 +21,11 @@ export type Salvage =
   | { readonly kind: 'records'; readonly records: readonly Pair[] }
   | SalvagedFile;
 
-/** @throws what reading throws, except for damage. */
+/**
+ * `watermarkMs` is the time up to which the history has expired.
+ *
+ * @throws any read error other than HistoryDamage.
+ */
 export async function* salvageDamaged(
   history: History,
   watermarkMs: number,

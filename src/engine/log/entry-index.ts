@@ -1,7 +1,7 @@
-// In-memory index of each entry's segment, offset, length and time: 16 bytes, in typed arrays.
+// In-memory index of the write-ahead log: each entry's segment file, offset, length and time. An
+// entry takes 16 bytes, in typed arrays.
 //
-// Invariants: indexes are contiguous from `firstIndex` to `lastIndex`; within a segment offsets
-// grow.
+// Invariants: log indexes are contiguous; within a segment, offsets grow.
 
 import type { LogIndex, LogTimeMs } from '../../raft/index.ts';
 import { LogError } from './errors.ts';
@@ -18,11 +18,12 @@ const RUN_CAPACITY_MIN = 64;
 /** Records begin at multiples of this. So an offset of up to 32 GiB can be stored in 32 bits. */
 const OFFSET_UNIT_BYTES = 8;
 
+/** The consecutive entries of one segment. */
 class Run {
   readonly segment: number;
-  /** Index of the entry at position `skipped`. */
+  /** The log index of the entry at array position `skipped`. */
   first: LogIndex;
-  /** Positions at the head that were dropped. */
+  /** The number of leading array positions whose entries were dropped. */
   skipped = 0;
   count = 0;
   #offsets = new Uint32Array(RUN_CAPACITY_MIN);

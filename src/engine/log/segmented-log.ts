@@ -2,11 +2,12 @@
 // new work, and ends the process when a write fails.
 //
 // Invariants
-//   LG1. `done` runs when the batch and its HardState are on disk, in the log and in the slot (P1;
-//        Raft paper §5.1).
+//   LG1. `done` runs when the batch and its HardState (term and vote) are on disk. The HardState
+//        is also written to a separate file, slots.ts (architecture.md P1; Raft paper §5.1).
 //   LG2. The first write or fsync that fails ends the process. It is not retried, because the
 //        system may then report data as written that never reached the disk.
-//   LG3. Entries are deleted only if a flush mark on disk or an installed snapshot covers them.
+//   LG3. Entries are deleted only if an installed snapshot or a durable flush mark covers them. A
+//        flush mark is a record that says up to which index the state machine's data is on disk.
 //   LG4. After a failure nothing is reported any more. Promises never settle, as if the process had
 //        died.
 
@@ -34,20 +35,22 @@ import type { SpaceWatch } from './space.ts';
 /** The exit code when the disk is full (EX_TEMPFAIL). The launcher starts the node again. */
 export const EXIT_NO_SPACE = 75;
 
-/** What the log records about the state on disk. */
+/** What the log records about the state machine's data on disk. */
 export interface LogMarks {
   readonly flushMark: FlushMark | undefined;
   readonly installed: InstalledSnapshot | undefined;
-  /** The generation of the state in effect. */
+  /** The number of the state directory in use. Installing a snapshot starts a new one. */
   readonly generation: number;
 }
 
 export interface LogStats {
   readonly segments: number;
+  /** The number of preallocated segment files that are ready for use. */
   readonly segmentsAhead: number;
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
   readonly liveBytes: number;
+  /** Free disk space is below the minimum, so new transactions are refused. */
   readonly belowFloor: boolean;
 }
 
@@ -65,7 +68,10 @@ export interface SegmentedLogDeps {
   readonly tail: readonly Entry[];
 }
 
-/** Jobs waiting to be written: one append, one flush mark, one mark, compactions. */
+/**
+ * Bounds the write queue, which normally has one append, one flush mark, one end mark and
+ * compactions.
+ */
 const JOBS_MAX = 1_000;
 
 export class SegmentedLog implements LogStorage {
@@ -74,7 +80,10 @@ export class SegmentedLog implements LogStorage {
   #draining: Promise<void> | undefined;
   #status: 'open' | 'closed' | 'failed' = 'open';
   #tail: readonly Entry[];
-  /** Something was written since the last mark. */
+  /**
+   * Something was written since the last end mark: a record, written when the log is idle or
+   * closes, which proves that the records before it are complete and not torn.
+   */
   #needsEndMark = true;
   #lastWriteMs: number;
   #cancelMark: Cancel | undefined;
@@ -118,7 +127,7 @@ export class SegmentedLog implements LogStorage {
     return { flushMark, installed, generation };
   }
 
-  /** Undefined if `index` is neither in the log nor its base. */
+  /** Undefined if `index` is neither in the log nor its base (the entry just before its first). */
   termAt(index: LogIndex): Term | undefined {
     return this.#deps.writer.state.termAt(index);
   }
@@ -240,7 +249,7 @@ export class SegmentedLog implements LogStorage {
     return undefined;
   }
 
-  /** Deletes the ballast file, to clean up on a full disk. */
+  /** Deletes the ballast file, which reserves space so that a node can clean up on a full disk. */
   releaseBallast(): Promise<void> {
     return this.#deps.space.releaseBallast();
   }
@@ -331,7 +340,7 @@ export class SegmentedLog implements LogStorage {
     this.#needsEndMark = false;
   }
 
-  /** One timer for many writes: it checks the idle time when it fires. */
+  /** Schedules an end mark. One timer serves many writes: it checks the idle time when it fires. */
   #armMark(): void {
     if (this.#cancelMark !== undefined || this.#status !== 'open') return;
     const { clock, config } = this.#deps;
@@ -364,7 +373,7 @@ export class SegmentedLog implements LogStorage {
   }
 
   async #drain(): Promise<void> {
-    // Never inside the call that enqueued: a port does not call back synchronously.
+    // Yield first, because LogStorage must never call back synchronously.
     await Promise.resolve();
     for (let job = this.#jobs.shift(); job !== undefined; job = this.#jobs.shift()) {
       try {

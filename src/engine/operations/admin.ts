@@ -43,12 +43,15 @@ export class Admin {
     this.#deps = deps;
   }
 
-  /** False until this node has applied the finalization of an upgrade. */
+  /** False until this node has applied a cluster version that supports admin commands. */
   get isAvailable(): boolean {
     return this.isAtLeast(ADMIN_VERSION);
   }
 
-  /** Whether this node has applied that cluster version. The version never decreases. */
+  /**
+   * Whether this node has applied that cluster version: the replicated number that enables new
+   * formats, and that finalizing an upgrade raises. It never decreases.
+   */
   isAtLeast(version: number): boolean {
     return this.clusterVersion >= version;
   }
@@ -58,7 +61,7 @@ export class Admin {
     return clusterVersionOf(this.#deps.store.apply.configuration);
   }
 
-  /** The applied state of this node. It must not be kept, because a snapshot replaces it. */
+  /** This node's applied state. Do not keep a reference: installing a snapshot replaces it. */
   get state(): ReadableState {
     return this.#deps.store.apply;
   }
@@ -68,7 +71,10 @@ export class Admin {
     return this.isAvailable ? { requester, ...request } : request;
   }
 
-  /** Resolves when the command is applied on this node. A quarantine does not block it. */
+  /**
+   * Resolves when the command is applied on this node. Unlike client requests, admin commands also
+   * run during a post-restore quarantine.
+   */
   async propose<Input, Result>(
     command: AdminCommand<Input, Result>,
     input: Input,
@@ -104,7 +110,10 @@ export class Admin {
     return { kind: 'failed', code: code ?? 'INTERNAL', message: result.message };
   }
 
-  /** Calls `listener` now, on each change (before the scheduler and clients), and on a snapshot. */
+  /**
+   * Calls `listener` now, whenever the replicated collection `name` changes (before the scheduler
+   * and clients are notified), and when a snapshot is installed.
+   */
   watch({ name }: { readonly name: string }, listener: (state: ReadableState) => void): Cancel {
     const watcher = { name, listener };
     this.#watchers = [...this.#watchers, watcher];
@@ -114,7 +123,7 @@ export class Admin {
     };
   }
 
-  /** Without `names`, any collection may have changed. */
+  /** Notifies the watchers of these collections, or all watchers if `names` is absent. */
   changed(names?: ReadonlySet<string>): void {
     for (const { name, listener } of this.#watchers) {
       if (names === undefined || names.has(name)) listener(this.state);

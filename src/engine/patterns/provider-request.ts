@@ -1,5 +1,10 @@
-// The HTTP request of a row with an idempotency key, built from committed state alone
-// (keyed-steps.ts IK5). The cluster sends it, or hands it to the worker that does.
+// Builds the HTTP request of a branch row (one op of one branch) that calls a provider, such as a
+// payment API, with an idempotency key. It uses only committed state, so every call with one key
+// has the same bytes (keyed-steps.ts IK5). The cluster sends it, or hands it to the workflow's
+// worker to send.
+//
+// An input is a value that a call takes from an earlier response, for its URL or its body. A
+// refusal is a response that fails the step for good.
 
 import {
   actionRowOf,
@@ -44,20 +49,23 @@ export interface ProviderRequest {
 const NO_BODY = new Uint8Array();
 const NOT_FOUND = 404;
 /**
- * On a retry, these statuses can also mean that the key is known or in use, or that a gateway
- * blocks retries.
+ * On a retry, these statuses can also mean that the idempotency key is known or in use, or that a
+ * gateway blocks retries.
  */
 const AMBIGUOUS_ON_RETRY: readonly number[] = [400, 403, 422];
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Whether the row's next call is its lookup. */
+/**
+ * Whether the row's next call is its lookup: a GET, during a rollback, that asks the provider
+ * whether the action took effect.
+ */
 export function isLookup(transaction: Transaction, row: number): boolean {
   const lookup = transaction.state.branches[row]?.key?.call.lookup;
   return lookup !== undefined && isResolving(transaction, row);
 }
 
-/** @throws if a value that it needs is not on record, or cannot stand in a URL. */
+/** @throws if an input is not recorded, or is not valid in a URL. */
 export function providerRequestOf(
   transaction: Transaction,
   row: number,
@@ -107,7 +115,7 @@ export function checkInputs(transaction: Transaction, row: number): void {
 
 /**
  * The responses that count as a refusal (keyed-steps.ts IK6). `isFirst`: no earlier call with this
- * key can have been sent.
+ * idempotency key can have been sent.
  */
 export function refusalsOf(
   { refusedBy = [] }: ProviderCall,
@@ -125,8 +133,8 @@ export function firstOnlyRefusalsOf({ refusedBy = [] }: ProviderCall): readonly 
 }
 
 /**
- * Whether a refusal may have been the response to a retry, because the call of an earlier leader
- * may have arrived after its successor's (keyed-steps.ts IK6).
+ * Whether a refusal that an earlier leader got for a first call may really be the response to a
+ * retry, because that call may have arrived after its successor's (keyed-steps.ts IK6).
  */
 export function mayBeResponseToRetry(
   { state }: Transaction,
@@ -147,7 +155,10 @@ function ruleOf(call: ProviderCall, isFirst: boolean): OutcomeRule {
   };
 }
 
-/** As `valuesIn`, also for the step of a workflow, whose compensation names the values. */
+/**
+ * The values that later calls need from the row's response, or a string that says what is wrong
+ * with it. Extends `valuesIn` to workflow steps, whose compensation lists its own inputs.
+ */
 export function valuesNeededOf(
   transaction: Transaction,
   row: number,
@@ -163,7 +174,10 @@ export function valuesNeededOf(
   return valuesAt(Object.values(state.branches[undo]?.key?.call.inputs ?? {}), response);
 }
 
-/** An operator may have replaced a placeholder, whose input must not move to the body then. */
+/**
+ * The URL as submitted. An operator may since have replaced a placeholder, and its input must not
+ * then move to the body.
+ */
 function originalUrlOf({ definition }: Transaction, row: number): string {
   const { op, branchId = '' } = definition.branches[row] ?? {};
   const step = definition.steps[Number.parseInt(branchId, 10) - 1];
@@ -177,12 +191,13 @@ function payloadOf(transaction: Transaction, row: number): Uint8Array {
   if (isDurable(transaction))
     return op === 'action' ? encoder.encode(splitStepPayload(decoder.decode(stored)).body) : stored;
   const own = op === 'compensate' ? stepOptionsOf(definition, row)?.compensatePayload : undefined;
-  // The row points to its action's payload, also after a correction, until it is corrected itself.
+  // A saga's compensation shares the payload of its action (the next row), even after an operator
+  // edits that. It points to another payload only once an operator has edited the compensation.
   const isCorrected = at !== definition.branches[row + 1]?.payload;
   return own === undefined || isCorrected ? stored : encoder.encode(own);
 }
 
-/** JSON texts by the name of the input. Undefined: it is not on record. */
+/** Each input's value as JSON text, by name. A value that is not recorded is undefined. */
 function valuesOf(
   transaction: Transaction,
   row: number,
@@ -208,7 +223,10 @@ function stepResultOf({ definition: { branches, payloads } }: Transaction, row: 
   return decoder.decode(payloadBytes(payloads[result?.payload ?? -1] ?? NO_BODY));
 }
 
-/** A worker records a success whatever its response has, so a wrong pointer shows only here. */
+/**
+ * Explains a missing input. A worker records a success without checking the response for inputs, so
+ * a wrong JSON Pointer is first noticed here.
+ */
 function missingInputText(
   transaction: Transaction,
   row: number,
@@ -233,7 +251,7 @@ function withPlaceholdersFilled(
 ): string {
   return url.replace(PLACEHOLDERS, (_, name: string) => {
     const value = parseKeepingDigits(values.get(name) ?? 'null');
-    // URL parsers resolve these, also when they are escaped.
+    // Reject '', '.' and '..': URL parsers resolve dot segments even when they are escaped.
     if (typeof value === 'string' && !/^\.{0,2}$/.test(value)) return percentEncoded(value);
     throw missing(name);
   });

@@ -1,5 +1,7 @@
-// The candidates of a search, from the index that suits its filter. They are a superset of the
-// matches, in the order of search.ts SE1.
+// Reads the candidates of a transaction search from the index that suits its filter: by gid, by
+// search term (a hashed name or label), or the listing (by status, type and creation time). They
+// are a superset of the matches, newest first or in gid order, so a cursor stays valid (search.ts
+// SE1).
 
 import type { TransactionFilter } from '../descriptions/index.ts';
 import {
@@ -35,7 +37,7 @@ interface Query extends Omit<ListQuery, 'status'> {
 
 const GID_PAGE_BYTES_MAX = 1024 * 1024;
 
-/** Returns at most `limit` entries, or undefined for an invalid cursor. */
+/** Returns at most `limit` entries after the cursor `position`, or undefined if that is invalid. */
 export async function candidatesAfter(
   reader: () => StateReader,
   filter: TransactionFilter,
@@ -57,7 +59,10 @@ export async function candidatesAfter(
   return entries && { entries, isLast: false, indexCount: 1 };
 }
 
-/** Transactions that predate the index are all older, and so come last (state/terms.ts TI1). */
+/**
+ * Transactions that predate the term index are read from the listing. They are older than all
+ * indexed ones, and so come last (state/terms.ts TI1).
+ */
 async function candidatesByTerms(
   reader: () => StateReader,
   terms: readonly string[],
@@ -89,9 +94,9 @@ async function candidatesByTerms(
 }
 
 /**
- * Intersects sorted pages that begin at the same cursor. The page that reaches furthest belongs to
- * the rarest term, so it drives the scan, and the others filter it as far as they reach. Its last
- * entry is kept as the cursor.
+ * Intersects pages of sort keys that begin at the same cursor, and returns the result as `orders`.
+ * The page that reaches furthest belongs to the rarest term, so it drives the scan, and the others
+ * filter it as far as they reach. Its last entry is kept as the cursor.
  */
 function intersection(
   pages: readonly (readonly string[])[],
@@ -117,7 +122,10 @@ function listingOf(query: Query): readonly (KeyRange | undefined)[] {
   );
 }
 
-/** Returns the first `limit` sort keys of all ranges. A live copy sorts like its history record. */
+/**
+ * Returns the first `limit` sort keys of all ranges. A transaction that is both in the live state
+ * and in the history (the files of finished ones) has one sort key, so it appears once.
+ */
 async function ordersIn(
   reader: () => StateReader,
   ranges: readonly (KeyRange | undefined)[],

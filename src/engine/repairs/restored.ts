@@ -1,10 +1,11 @@
-// Repairs of what a restored cluster has inherited: a lost branch is added, an uncommitted decision
-// is reversed, and the transaction is released (execution/uncertain.ts).
+// An operator's repairs of the unfinished transactions that a restored cluster has inherited from
+// the old one: adding a lost branch, reversing an uncommitted decision, and releasing a transaction
+// from the post-restore quarantine, in which it makes no calls (execution/uncertain.ts).
 //
 // Invariants
-//   RO1. Only a decision that a recovery has kept without knowing whether it was committed can be
-//        reversed. A call on record that obeys the decision proves that it was committed (P2), and
-//        then it is final (P3).
+//   RO1. A decision can be reversed only if a recovery from a surviving node kept it without
+//        knowing whether Raft had committed it. A recorded call that obeys the decision proves that
+//        it was committed (architecture.md P2), and then it is final (architecture.md P3).
 
 import {
   attributionText,
@@ -43,21 +44,26 @@ import {
 } from '../transaction/index.ts';
 
 const PATTERNS = createPatterns();
-/** Clocks may differ by this much, and the old cluster has stopped for longer. */
+/**
+ * Cluster time (the timestamp in log entries) may lag wall-clock time by this much and be ignored:
+ * wall clocks may differ as much, and the old cluster has been stopped for longer.
+ */
 const LAG_MS_MAX = 2_000;
 
 export function planRelease(stored: Transaction, context: RepairContext): Plan {
   const { timeMs, behindMs = 0, clusterVersion = 0 } = context;
   const origin = originOf(context.state);
   if (!isUncertain(origin, stored)) return unchanged(stored, 'it does not wait for a release');
-  // The repair has cluster time, which would hide how far the old cluster can have got (keys.ts).
+  // The repair is stamped with cluster time. If that lags, the release would seem too early, and
+  // hide which idempotency keys the old cluster can have used by then (execution/keys.ts).
   const isLate = origin !== undefined && isDurable(stored) && behindMs > LAG_MS_MAX;
   if (isLate && clusterVersion < LONG_WORKFLOWS_VERSION)
     return impossible(
       'cluster time is behind the clocks, so the age of its idempotency keys would be wrong. Release it when that has caught up, usually within 15 minutes',
     );
   const { type, status } = stored.state;
-  // The majority may have run steps of which the survivor knew nothing when it decided.
+  // Compensate every step if the rollback decision may be uncommitted: the old cluster's majority
+  // may have run steps that the recovered node did not know of when it decided.
   const undoesAll = type === 'saga' && status === 'aborting' && mayBeUncommitted(origin, stored);
   const { definition, state: released } = unparked(
     isLate ? withReleaseTime(stored, origin, timeMs + behindMs) : stored,
@@ -169,7 +175,10 @@ function rolledBack(stored: Transaction, reason: string, { timeMs }: RepairConte
   return decide(stored, { to: 'aborting', reason, compensate }, timeMs);
 }
 
-/** A step's failure came with the decision, so it is reverted too, and the step is retried. */
+/**
+ * Makes the transaction go forward again. A step's failure was recorded with the rollback decision,
+ * so it is reverted too, and the step is retried.
+ */
 function withRollbackReversed(
   { definition, state }: Transaction,
   { timeMs }: RepairContext,

@@ -3,11 +3,11 @@
 import type { Fatal } from '../../base/ports.ts';
 import type { Files } from '../log/index.ts';
 
-/** The state is damaged, or differs from the majority's. Removed when a new one has been opened. */
+/** The state is damaged, or differs from the majority's. Removed once a new state is open. */
 export const REBUILD_MARK = 'rebuild-state';
 /** The directory may be a stale copy. Removed once the node has caught up (start-check.ts). */
 export const COPY_MARK = 'unverified-copy';
-/** Set with `REBUILD_MARK` if the node's own log led to the wrong state, and would do so again. */
+/** Set with `REBUILD_MARKER` if replaying the node's own log would give the wrong state again. */
 export const FROM_PEER_MARK = 'rebuild-from-peer';
 /** The log contradicts the leader's. Only an operator removes it. */
 export const DIVERGED_MARK = 'diverged-log';
@@ -43,7 +43,7 @@ export async function clearMark(files: Files, directory: string, mark: Mark): Pr
   await files.syncDirectory(directory);
 }
 
-/** Writes the mark, then ends the process. */
+/** Writes the marker file, then ends the process. */
 export function restartWith(
   mark: RestartMark,
   deps: { readonly files: Files; readonly fatal: Fatal },

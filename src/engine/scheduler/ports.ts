@@ -23,9 +23,9 @@ export interface Page<T> {
 }
 
 /**
- * Reads the applied state of this node. A read sees every entry that was applied before it was
- * asked for. If it is rejected, the state is damaged or there is a bug, and the node stops. A
- * transaction that lacks records stops nothing.
+ * Reads the applied state of this node. A read sees every entry that was applied before it began. A
+ * rejected read means damaged state or a bug, and stops the node. The exception is an
+ * IncompleteTransactionError: some stored records of one transaction are missing.
  */
 export interface TransactionSource {
   load(gid: string): Promise<Transaction | undefined>;
@@ -46,7 +46,7 @@ export type ProposeOutcome =
   { readonly kind: 'appended'; readonly index: number } | { readonly kind: 'rejected' };
 
 export interface Proposer {
-  /** Proposes with the priority `progress`. `done` runs once, never synchronously. */
+  /** Proposes as running work, which is shed last under load. `done` runs once, asynchronously. */
   propose(command: Command, done: (outcome: ProposeOutcome) => void): void;
 }
 
@@ -57,23 +57,23 @@ export interface SchedulerDeps {
   readonly proposer: Proposer;
   readonly caller: ParticipantCaller;
   readonly patterns: Patterns;
-  /** Whether the dispatch lease holds at this moment. */
+  /** Whether this leader may call services now: a quorum has recently confirmed its leadership. */
   readonly lease: () => boolean;
-  /** Cluster time, as the leader would stamp a command now. */
+  /** Cluster time: the timestamp that the leader would give a log entry now. */
   readonly logTimeNowMs: () => number;
-  /** How far cluster time is ahead of the wall clocks. The default is zero. */
+  /** How far cluster time is ahead of wall-clock time. The default is zero. */
   readonly timeAheadMs?: () => number;
-  /** What this leader has seen of the wall clocks. By default they agree with cluster time. */
+  /** What this leader knows of the nodes' wall clocks. By default they agree with cluster time. */
   readonly clockEvidence?: () => ClockEvidence | undefined;
-  /** Until when cluster time was ahead of the wall clocks, according to the log. */
+  /** Until when cluster time was ahead of wall-clock time, according to the log. */
   readonly recordedAheadUntilMs?: () => number;
   /** Sends the new leader the result of a call that ended after this node stopped leading. */
   readonly forwardResult: (gid: string, result: BranchResult) => void;
   readonly targets: Targets;
   readonly alerts: AlertManager | undefined;
-  /** Driving a transaction threw, and it is parked. Must not throw. */
+  /** Processing a transaction threw an error, so it is parked (suspended). Must not throw. */
   readonly drivingFailed?: (transaction: Transaction, error: Error) => void;
-  /** Called each time that a transaction which lacks records is due. Must not throw. */
+  /** Called each time that a transaction with missing records is due. Must not throw. */
   readonly incomplete?: (error: IncompleteTransactionError) => void;
   readonly observer?: Required<TransactionObserver>;
   readonly fatal: Fatal;

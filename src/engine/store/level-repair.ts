@@ -1,9 +1,10 @@
 // Full compactions, and workarounds for bugs of LevelDB 1.20 that are applied when it is opened.
 //
-// A version without the snapshot fence (0.8 and earlier) may have left an old version of a key
-// above the new one. A full compaction merges them by sequence number. A marker file names the
+// Assent 0.8 and earlier lacked the workaround in snapshot-fence.ts, and may have left a key's old
+// value in a table that reads search before the table with its new one. The repair is a full
+// compaction, which merges them by sequence number. To detect the need, a marker file names the
 // manifest of our last open. LevelDB starts a new manifest at every open, so any other name means
-// that another version has used the directory.
+// that another release of Assent has used the directory.
 
 import {
   access,
@@ -34,7 +35,7 @@ const MARKER_NAME = 'FENCED';
 const OPEN_NAME = 'OPEN';
 const COMPACTED_NAME = 'COMPACTED';
 const EARLY_CRASH_MS = 5 * 60_000;
-/** More than LevelDB has open at once while it recovers. */
+/** More file descriptors than LevelDB has open at once while it recovers. */
 const SPARE_DESCRIPTORS = 16;
 
 /** Fails early, because LevelDB skips an unreadable write-ahead log, and then deletes it. */
@@ -52,8 +53,8 @@ export async function requireReadableLogs(directory: string): Promise<void> {
 }
 
 /**
- * Fails with the path and the cause if a file may not be used. LevelDB opens tables only when it
- * needs them, and misreports some of these errors.
+ * Fails with the path and the cause if a file's permissions are wrong. LevelDB opens tables only
+ * when it needs them, and misreports some of these errors.
  */
 export async function requireAccess(directory: string): Promise<void> {
   const names = await readdir(directory).catch(ifAbsent(undefined));
@@ -66,13 +67,16 @@ export async function requireAccess(directory: string): Promise<void> {
   }
 }
 
-/** LevelDB would mistake such a directory for a new one, and delete its tables. */
+/**
+ * Whether there are tables but no CURRENT file. LevelDB would mistake such a directory for a new
+ * one, and delete its tables.
+ */
 export async function lacksCurrent(directory: string): Promise<boolean> {
   const names: readonly string[] = await readdir(directory).catch(ifAbsent([]));
   return !names.includes('CURRENT') && names.some((name) => TABLE_NAME.test(name));
 }
 
-/** Call before the directory is opened. */
+/** Whether another release may have used the directory. Call before it is opened. */
 export async function needsRepair(directory: string): Promise<boolean> {
   const read = (name: string): Promise<string> =>
     readFile(join(directory, name), 'latin1').catch(ifAbsent(''));
@@ -111,7 +115,10 @@ export async function repair(db: Db): Promise<void> {
   await db.del(Uint8Array.of(0), { sync: true });
 }
 
-/** See `OrderedKv`. In steps, because closing waits for the one in progress. */
+/**
+ * Frees the space of deleted keys, unless the last compaction had the same tag. It compacts one
+ * first key byte at a time, because closing the database waits for the compaction in progress.
+ */
 export async function compactOnce(
   db: Db,
   directory: string,

@@ -1,11 +1,11 @@
-// Counts unfinished transactions per target on the leader, so that a dead service cannot fill the
-// disks. One is counted only when it starts to wait, so quick ones cost nothing. A new leader's
-// count is complete when its takeover ends.
+// Counts unfinished transactions per target service on the leader, so that a dead service cannot
+// fill the disks. A transaction is counted only when it starts to wait, so quick ones cost nothing.
+// A new leader's count is complete once it has read the unfinished transactions that it took over.
 
 import { calledTargetOf, lastAttempt, type Transaction } from '../transaction/index.ts';
 
 export interface BacklogConfig {
-  /** At this many unfinished transactions, or bytes of them, a target gets no new ones. */
+  /** At this many unfinished transactions, or bytes of them, a target is full: it gets no more. */
   readonly unfinishedMax: number;
   readonly unfinishedBytesMax: number;
 }
@@ -18,7 +18,10 @@ interface TargetUsage {
 
 /** One transaction counts against at most this many targets. */
 const TARGETS_PER_TRANSACTION_MAX = 4;
-/** Full targets that are counted exactly. Beyond that, the free-space floor is the limit. */
+/**
+ * Bounds memory: only enough transactions to fill this many targets are tracked. Beyond that, the
+ * only limit is the check for low disk space.
+ */
 const FULL_TARGETS_MAX = 4;
 
 export class TargetBacklog {
@@ -29,7 +32,8 @@ export class TargetBacklog {
     { readonly shares: readonly TargetUsage[]; readonly bytes: number }
   >();
   /**
-   * The set is replaced, never mutated, because an entry keeps the one that it was executed with.
+   * The full targets. The set is replaced, never mutated, because a log entry keeps a reference to
+   * the one that it was executed with.
    */
   #full: ReadonlySet<string> | undefined;
   #appliedLimits = '';
@@ -41,7 +45,7 @@ export class TargetBacklog {
   /** Returns undefined if no target is full. */
   fullTargets(): ReadonlySet<string> | undefined {
     if (this.#usages.size === 0) return undefined;
-    // The settings are live.
+    // The limits can be changed at runtime, so re-evaluate all targets when they differ.
     const limits = `${this.#config.unfinishedMax} ${this.#config.unfinishedBytesMax}`;
     if (limits !== this.#appliedLimits)
       for (const usage of this.#usages.values()) this.#updateFull(usage);
@@ -50,7 +54,8 @@ export class TargetBacklog {
   }
 
   /**
-   * Counts a transaction that starts to wait. `wanted` has the due rows that could not be called.
+   * Counts a transaction that starts to wait. `wanted` lists its branch rows (a row is one op of
+   * one branch) that are due, but could not be called.
    */
   track({ definition, state }: Transaction, wanted: readonly number[]): void {
     const { gid } = definition;
@@ -58,7 +63,7 @@ export class TargetBacklog {
     const targets = new Set<string>();
     for (const [row, progress] of state.branches.entries()) {
       if (targets.size === TARGETS_PER_TRANSACTION_MAX) break;
-      // The attempts of a durable workflow's callback also count its healthy runs.
+      // `resume` is a typed workflow's callback, whose `attemptCount` includes successful calls.
       const hasFailed =
         definition.branches[row]?.op === 'resume'
           ? lastAttempt(progress) !== undefined

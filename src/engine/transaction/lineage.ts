@@ -1,5 +1,6 @@
-// What links a durable workflow to its parent, its children and its earlier runs, and what else its
-// rows record. All of it is stored as JSON, so keys never change. It requires cluster version 13.
+// What links a durable (typed) workflow to its parent, its children and its earlier runs, and the
+// extra details of its branch rows. A row records one op of one step (patterns/journal.ts). All of
+// this is stored as JSON, so property names never change. It requires cluster version 13.
 
 export interface Lineage {
   /**
@@ -15,7 +16,8 @@ export interface Lineage {
     | { readonly gid: string; readonly branchId: string; readonly depth: number }
     | undefined;
   /**
-   * A child's function has returned. It stays `prepared`, because its parent can still roll back.
+   * This child workflow's function has returned. The child stays `prepared`, because its parent can
+   * still roll back.
    */
   readonly hasReturned?: true | undefined;
   /** The workflow's parent was stopped by force. */
@@ -24,18 +26,18 @@ export interface Lineage {
   readonly runOf?: string | undefined;
   /**
    * Set if the workflow began after a restore, as a child or a later run of a workflow from the old
-   * cluster. Also set if it was released while cluster time was behind the clocks.
+   * cluster. Also set if an operator released it from the post-restore quarantine while cluster
+   * time (the timestamp in log entries) lagged wall-clock time.
    */
   readonly restored?: RestoredStart | undefined;
 }
 
 export interface RestoredStart {
-  /** The `timeMs` of the origin. */
+  /** The time of the restore point, at which the old cluster's data ends. */
   readonly originMs: number;
-  /**
-   * The earliest time at which the old cluster can have reached this start. Absent: it never did.
-   */
+  /** The earliest time at which the old cluster can have started this run. Absent: it never did. */
   readonly reachedMs?: number | undefined;
+  /** When an operator released the workflow, or the one that it began from, from quarantine. */
   readonly releasedMs?: number | undefined;
 }
 
@@ -43,15 +45,22 @@ export interface RestoredStart {
 export interface Continuation {
   readonly generation: number;
   /**
-   * The last signals that earlier runs have taken: a hash of the name or id, and one of the data.
+   * The last signals that earlier runs consumed, to detect duplicates. Each is a hash of the name
+   * or id, and a hash of the data.
    */
   readonly takenSignals: readonly (readonly [identity: string, data: string])[];
 }
 
 export interface RowDetails {
-  /** The child's gid, in a `child` or `join` row. */
+  /**
+   * The child workflow's gid, in a `child` row (the step that starts it) or a `join` row (which
+   * stays open until the child has ended for good).
+   */
   readonly child?: string | undefined;
-  /** How the child of a `child` row has ended. A checkpoint turns this into a result. */
+  /**
+   * How the child of a `child` row has ended. The worker's next checkpoint (its request that
+   * records progress) turns this into the step's result.
+   */
   readonly report?: ChildReport | undefined;
   /** The child of a `join` row was notified: it must roll back, or its steps are final. */
   readonly isTold?: true | undefined;
@@ -61,17 +70,20 @@ export interface RowDetails {
    * The compensation is a cleanup: it has no step, and is sent as an action (`flow.onRollback`).
    */
   readonly isCleanup?: true | undefined;
-  /** The row comes from an earlier run, and is not part of the journal. */
+  /** The row was carried over from an earlier run, so this run does not replay it. */
   readonly isInherited?: true | undefined;
-  /** An optional step has used up its attempts. With a key, it is retried until it has a result. */
+  /**
+   * An optional step has used up its attempts. If it has an idempotency key, it is still retried
+   * until it has a result.
+   */
   readonly isExhausted?: true | undefined;
   /** In a `result` row, what `flow.now()` returns after it. Absent: the time of the row. */
   readonly nowMs?: number | undefined;
-  /** The hash of a repeatable signal's id. */
+  /** The hash of the id of a repeatable signal (one whose name can be sent many times). */
   readonly signalId?: string | undefined;
   /** The last exception of a step, a compensation or the function, and its attempt's number. */
   readonly exception?: (StackTrace & { readonly attempt: number }) | undefined;
-  /** The permit or queue position of a row that the worker runs at a target with limits. */
+  /** Set if the worker runs this row at a target service with a rate or concurrency limit. */
   readonly throttle?: Throttle | undefined;
   /** The outcome that an operator has given a step. A checkpoint turns it into a result. */
   readonly resolution?: StepResolution | undefined;
@@ -87,14 +99,15 @@ export interface StepResolution {
 }
 
 /**
- * A row's state under limits. With only `attemptCount`, it is in backoff and needs a permit later.
+ * A row's permit to call a rate- or concurrency-limited service, or its place in the queue for one.
+ * With only `attemptCount` set, the row is in backoff and needs a permit later.
  */
 export interface Throttle {
   /**
    * The row's attempt count when this was written. A further attempt ends its permit, or its wait.
    */
   readonly attemptCount?: number | undefined;
-  /** This run has a permit for the row's next attempt. */
+  /** The id of the worker's execution that has a permit for the row's next attempt. */
   readonly run?: string | undefined;
   /** Since when the row has been due. Its retry time is then only the time of the next poll. */
   readonly sinceMs?: number | undefined;
@@ -102,7 +115,10 @@ export interface Throttle {
   readonly queue?: string | undefined;
   /** The workflow's queue position and when it got it. Only one of its waiting rows has this. */
   readonly ticket?: { readonly seq: number; readonly atMs: number } | undefined;
-  /** For how many rows the workflow was invited. Only one of its waiting rows has this. */
+  /**
+   * The number of slots that were reserved for the workflow when it was woken from the queue. Only
+   * one of its waiting rows has this.
+   */
   readonly invited?: number | undefined;
 }
 
@@ -128,7 +144,10 @@ export function gidOfRun(gid: string, generation: number): string {
   return `${gid}${LINEAGE_MARK}${generation}`;
 }
 
-/** A barrier or a provider must tell a step from the one with its name in another run. */
+/**
+ * Appends the generation, so that a branch barrier or a payment provider does not mistake the step
+ * for a duplicate of the one with the same name in an earlier run.
+ */
 export function branchIdOf(name: string, generation = 1): string {
   return generation === 1 ? name : `${name}${LINEAGE_MARK}${generation}`;
 }

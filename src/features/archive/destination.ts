@@ -1,7 +1,7 @@
-// The port through which files leave the cluster: a folder, or a prefix in a bucket.
+// The interface to where archives and backups are written: a folder, or a prefix in a bucket.
 //
-// Each is for one use by one cluster, so only its leader writes there. It is made with a signal
-// that ends its work.
+// A destination serves one purpose of one cluster, so only that cluster's leader writes there. It
+// is created with an AbortSignal that cancels its operations.
 
 import { createHash } from 'node:crypto';
 import type { LocalReplica } from '../../engine/replica/index.ts';
@@ -48,9 +48,9 @@ export class DestinationError extends Error {
 }
 
 /**
- * People choose the id of a cluster, and choose it again for the next one, which must not delete
- * the backups of the first. So the name also depends on the random birth ids of the initial
- * members, which every member knows.
+ * The cluster's folder name. An operator may reuse a cluster id for a new cluster, which must not
+ * delete the backups of the old one. So the name includes a hash of the initial members' birth ids
+ * (random ids of their data directories), which every member knows.
  */
 export function folderOfCluster({
   clusterId,

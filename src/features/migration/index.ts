@@ -1,5 +1,5 @@
-// Migration: imports dtm's transactions and topics, and keeps the phase of a cutover. The CLI reads
-// dtm's store and runs the router (docs/migrating.md).
+// Migration from dtm: imports its transactions and topics, and stores the phase of the cutover. The
+// CLI reads dtm's store, and runs the proxy that routes clients meanwhile (docs/migrating.md).
 
 import type { Feature } from '../../server/admin/feature.ts';
 import { COMMANDS } from './commands.ts';

@@ -1,8 +1,8 @@
-// The only place that counts nodes, for votes, commits, reads, check-quorum and clocks.
+// All quorum arithmetic: for votes, commits, reads, the leader's liveness check and clock checks.
 //
-// Pure. A joint configuration needs a majority of `voters` and one of `outgoing` (thesis §4.3). An
-// empty set always agrees. There are at most nine values, so they are simply counted: an
-// incremental structure that lost its order would commit entries without a majority.
+// Pure. A joint configuration needs a majority of `voters` and a majority of `outgoing` (Raft
+// thesis §4.3). An empty set always agrees. There are at most nine values, so they are recounted
+// each time: a bug in an incrementally sorted structure could commit entries without a majority.
 
 import type { Configuration, NodeId } from './types.ts';
 
@@ -34,8 +34,8 @@ export function tally(
 }
 
 /**
- * The largest value that a quorum has reached: commit index, confirmed round or contact time.
- * Infinity if there are no voters.
+ * The largest value that a quorum has reached: a log index, an acknowledged heartbeat round or a
+ * time of last contact. Infinity if there are no voters.
  */
 export function quorumValue(
   configuration: Configuration,

@@ -45,7 +45,10 @@ export class RaftMembers {
     return result;
   }
 
-  /** Returns undefined if the new configuration was appended. */
+  /**
+   * Changes addresses or the cluster version, but no member's role. Returns undefined if the new
+   * configuration was appended.
+   */
   amend(amendment: Amendment): ChangeRefusal | undefined {
     const { core, now, run } = this.#deps;
     const refusal = core.amendConfiguration(amendment, now());
@@ -57,7 +60,7 @@ export class RaftMembers {
     this.#viewListeners.push(listener);
   }
 
-  /** The removal of this node is committed, so it should stop. */
+  /** `listener` runs when this node's removal is committed, and the node should stop. */
   onRemoved(listener: () => void): void {
     this.#removedListeners.push(listener);
   }

@@ -11,7 +11,7 @@ import { ApiError } from './call.ts';
 
 const JSON_LIMITS = { depthMax: 16, valuesMax: 2_000 };
 
-/** `name`: the method and the path. @throws ApiError */
+/** `name` is the endpoint's method and path, such as `GET /v1/topics`. @throws ApiError */
 export function checkedInput(
   name: string,
   { input, takesQuery = false, valuesMax = JSON_LIMITS.valuesMax }: Endpoint,
@@ -46,8 +46,8 @@ export function checkedInput(
 }
 
 /**
- * Rejects input that would be ignored, because it could be a `dryRun` or part of a filter. The
- * endpoints from 0.5 (`takesQuery`) have neither.
+ * Rejects input that would be silently ignored, because it could be a `dryRun` or part of a filter.
+ * The endpoints that date from version 0.5 (`takesQuery`) have neither, and skip this check.
  */
 function rejectIgnoredInput(
   { parameters, arrival: { headers } }: ApiRequest,
@@ -78,7 +78,7 @@ function bodyOf(request: ApiRequest, valuesMax: number): object {
   throw new ApiError('BAD_REQUEST', `the body must be a JSON object, got ${shownValue(body)}`);
 }
 
-/** A schema would silently drop `__proto__`, and the request would seem to have succeeded. */
+/** Finds a `__proto__` key. A schema would silently drop it, and the request seem to succeed. */
 function hasProtoKey(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
   return Object.hasOwn(value, '__proto__') || Object.values(value).some(hasProtoKey);

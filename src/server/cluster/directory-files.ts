@@ -1,13 +1,16 @@
-// The files and errors that joining and removal share.
+// The data directory files and errors that joining.ts and removal.ts share.
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { NodeFiles } from '../../engine/log/index.ts';
 
-/** Keeps a waiting node's birth id across restarts. */
+/**
+ * The file in which a node that waits to join a cluster keeps its birth id (the random id of its
+ * data directory) across restarts.
+ */
 export const BIRTH_NAME = 'birth';
 
-/** The directory is not one on which this node may run. */
+/** This node may not run on the data directory. */
 export class ForeignDataError extends Error {
   override readonly name = 'ForeignDataError';
   readonly code = 'DATA_REFUSED';

@@ -1,4 +1,5 @@
-// Reads discovery.target as dtm's drivers read MicroService.Target. Pure.
+// Parses the setting discovery.target, the address of a service registry (etcd, Consul or Nacos),
+// as dtm's drivers parse MicroService.Target. Pure.
 //
 // Invariant: no error message quotes the target, because it may have a password.
 
@@ -123,7 +124,7 @@ function readAccess(
   };
 }
 
-/** Go matches the keys of JSON in any letter case. */
+/** Looks up a key case-insensitively, as Go's JSON decoder does. */
 function field(object: unknown, name: string): unknown {
   const entries = isObject(object) ? Object.entries(object) : [];
   return entries.findLast(([key]) => key.toLowerCase() === name.toLowerCase())?.[1];
@@ -159,7 +160,8 @@ export function readSpringTarget(target: string): RegistryTarget | string {
       cluster: textField(instance, 'ClusterName'),
       weight: weight > 0 ? weight : SPRING_WEIGHT,
       metadata: field(instance, 'Metadata'),
-      // Nacos 2 lets no ephemeral instance into a service that dtm has made persistent.
+      // Persistent by default: Nacos 2 rejects an ephemeral instance of a service that dtm has
+      // registered as persistent.
       isPersistent: field(instance, 'Ephemeral') !== true,
     },
   };
@@ -170,7 +172,7 @@ interface ConsulSettings {
   readonly consulTokenFile: string;
 }
 
-/** `queryValue` is the token from the target's query. */
+/** `fromQuery` is the token in the target's query. It overrides the settings. */
 function tokenOf(
   kind: RegistryTarget['kind'],
   queryValue: string | undefined,

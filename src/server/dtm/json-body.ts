@@ -164,7 +164,10 @@ export interface RawStep {
   readonly options?: JsonObject;
 }
 
-/** The options of a step that need `idempotency` (docs/protocol.md §15). */
+/**
+ * The step options for calling a provider, such as a payment API. They require `idempotency`
+ * (docs/protocol.md §15).
+ */
 export const PROVIDER_FIELDS: readonly string[] = [
   'refused_by',
   'method',

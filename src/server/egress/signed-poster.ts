@@ -1,7 +1,8 @@
 // Posts JSON to one URL under the egress policy, signed per https://www.standardwebhooks.com.
 //
-// A 2xx status means delivered, even without the body. Redirects are not followed. A failure's
-// reason has nothing of the response body, and of the URL at most host and port.
+// A 2xx status means delivered, even if the response body never arrives. Redirects are not
+// followed. A failure's reason never quotes the response body, nor more of the URL than host and
+// port.
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { type Dispatcher, Pool } from 'undici';
@@ -28,7 +29,7 @@ interface Message {
   readonly secrets: readonly string[];
 }
 
-/** A response that is no success. */
+/** A response with a status of 300 or more. */
 export interface Rejection {
   readonly status: number;
   /** Zero without a Retry-After header. */
@@ -98,7 +99,10 @@ export class SignedPoster {
   }
 }
 
-/** A handler is much cheaper than a request's stream and signal, at thousands per second. */
+/**
+ * One delivery attempt. It is a low-level undici handler, because at thousands of requests per
+ * second that is much cheaper than a stream and an AbortSignal for each.
+ */
 class Attempt implements Dispatcher.DispatchHandler {
   readonly #timer: NodeJS.Timeout;
   #done: Done | undefined;

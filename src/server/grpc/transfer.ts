@@ -1,10 +1,11 @@
-// Bounds the time and bytes of a call's messages in transit (P8): a request until its half-close (or
-// each streamed message), and a response until its stream ends.
+// Bounds the time and bytes of a gRPC call's messages in transit (architecture.md P8): a request
+// until its half-close (or each streamed message), and a response until its stream ends.
+//
 // Invariant: bytes reserved from admission control are released, at the latest when the stream
 // closes.
 //
-// A stream beyond a bound is reset (`ENHANCE_YOUR_CALM`, `CANCEL`), as a response would not stop its
-// sender.
+// A stream that exceeds a bound is reset (`ENHANCE_YOUR_CALM`, `CANCEL`), because an error response
+// would not stop its sender.
 
 import type { Priority } from '../../base/priority.ts';
 import { ERROR } from '../http2/index.ts';
@@ -22,8 +23,12 @@ export interface TransferLimits {
 export interface TransferHost {
   readonly limits: TransferLimits;
   readonly admission: Admission;
-  /** Returns what is to be called when the message has arrived, or never will. */
+  /**
+   * Counts the call against the limit of unfinished calls (unfinished-calls.ts). Call the returned
+   * function when the message has arrived, or never will.
+   */
   messageBegan(): () => void;
+  /** Reports request bytes, so that flood protection does not count them (empty-frames.ts). */
   contentArrived(bytes: number): void;
   /**
    * Reports a stream that closed mid-request: the client may still send bytes that nobody reads.
@@ -32,11 +37,14 @@ export interface TransferHost {
 }
 
 /**
- * Shorter responses are limited by count, not bytes. Those of methods that use the engine count
- * only after `SEND_GRACE_MS`.
+ * An unread response of at least this size reserves its bytes from admission control. A shorter one
+ * only counts as an unfinished call: for a transaction method, after `SEND_GRACE_MS`.
  */
 const LONG_RESPONSE_BYTES = 16 * 1024;
-/** Anyone may call the health service, and could otherwise use up the budget of all others. */
+/**
+ * The request size limit of a unary method without a priority, such as the health check. Anyone may
+ * call it, and could otherwise use up the byte budget of all other calls.
+ */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
 /** node:http2 buffers every response for a moment, so one counts as unread only after this long. */
 const SEND_GRACE_MS = 1_000;
@@ -52,12 +60,10 @@ export class Transfer {
   #responseBytes = 0;
   readonly #receiveTimer: NodeJS.Timeout | undefined;
   #sendTimer: NodeJS.Timeout | undefined;
-  /**
-   * Ends the count as an unfinished call, which lasts while the client does not read a response.
-   */
+  /** Set while an unread response makes this count as an unfinished call. Calling it ends that. */
   #sent: (() => void) | undefined;
 
-  /** `priority` is defined only for dtm's methods that use the engine. */
+  /** `priority` is defined only for the transaction methods: those of dtm that use the engine. */
   constructor(
     stream: CallStream,
     host: TransferHost,
@@ -113,7 +119,8 @@ export class Transfer {
       this.#responseBytes += bytes;
     }
     if (this.#sendTimer !== undefined) return;
-    // Thousands of waiters may wake together, so the engine's responses count only after the grace.
+    // Responses of transaction methods count only after the grace period, because thousands of
+    // calls that wait for a result may be woken together.
     if (this.#isOpenToAll) this.#sent = this.#host.messageBegan();
     const { sendTimeoutMs } = this.#host.limits;
     const graceMs = Math.min(SEND_GRACE_MS, sendTimeoutMs);
@@ -124,7 +131,7 @@ export class Transfer {
   }
 
   #ifUnreadAfter(delayMs: number, then: () => void): void {
-    // After the I/O that is due, in case the event loop was busy for the whole delay.
+    // The check runs after pending I/O, in case the event loop was busy for the whole delay.
     const check = (): void => {
       if (this.#sendTimer === undefined) return;
       if (this.#stream.hasData) then();

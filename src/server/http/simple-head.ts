@@ -1,5 +1,6 @@
-// Reads the head of a request, if it is so simple that no two HTTP parsers can disagree about it or
-// about where its body ends. All others are left to Node's parser, which alone refuses any. Pure.
+// Parses the head of a request (request line and headers), if it is so simple that no two HTTP
+// parsers can disagree about it or about where its body ends. Any other request is left to Node's
+// parser, so this module never rejects one. Pure.
 
 import type { IncomingHttpHeaders } from 'node:http';
 

@@ -12,7 +12,7 @@ import type { ErrorCode } from './errors.ts';
 export interface Arrival {
   readonly socket: Socket;
   readonly headers: IncomingHttpHeaders;
-  /** Only HTTP/1 has these three. */
+  /** Only HTTP/1 requests have these three fields. */
   readonly httpVersion?: string;
   readonly rawHeaders?: readonly string[];
   readonly url?: string | undefined;
@@ -27,16 +27,22 @@ export interface Refusal {
 export interface RouteRule {
   /** The route's name, which never comes from the client. */
   readonly name: string;
-  /** Undefined: the table lacks the route, so nobody may use it. */
+  /**
+   * The required permission. `probe` is a health probe, which bypasses access control. Undefined:
+   * the route is missing from access/table.ts, so nobody may use it.
+   */
   readonly needs: Endpoint['needs'] | 'probe' | undefined;
+  /** The route needs no credentials, unless security.profile is strict. */
   readonly isOpen: boolean;
+  /** The route belongs to the admin API under /v1/. */
   readonly isV1: boolean;
+  /** The route can change state. */
   readonly isChange: boolean;
 }
 
 export type Verdict = Actor | Refusal;
 
-/** A request that was accepted. */
+/** The result of authorizing a request: its route's rule, and the authenticated identity. */
 export interface Permit {
   readonly rule: RouteRule;
   readonly actor: Actor;

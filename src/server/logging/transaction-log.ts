@@ -94,8 +94,9 @@ export class TransactionLog implements TransactionObserver {
         changeText(before, after?.state.status),
       );
     }
-    // A leader may die before logging a decision. The lookup costs a read, so only traced gids get
-    // it.
+    // For an entry that another node executed, read the new state and log it here, because the
+    // leader may die before logging a decision. That costs a read, so it is done only for the gids
+    // that an operator traces.
     for (const gid of changedGids)
       if (this.#levels.follows(gid)) void this.#lookUp(gid, index, term);
   }
@@ -131,7 +132,7 @@ export class TransactionLog implements TransactionObserver {
     for (const gid of gids)
       this.#logger.debug({ gid, op, branchId, actor, leaderId }, 'a request has arrived');
     const ended = await pending;
-    // The message of a result can quote what a client or a service wrote.
+    // Log only the result's kind, because its message can quote what a client or a service wrote.
     const outcome = ended.kind === 'applied' ? ended.result.kind : ended.kind;
     const code = ended.kind === 'refused' ? ended.code : undefined;
     const durationMs = Math.round(this.#clock.monotonicMs() - beganMs);
@@ -170,7 +171,7 @@ function changeText(
   return after === 'submitted' ? 'a transaction was decided: commit' : 'a transaction has ended';
 }
 
-/** A client can name times out of range, for which `toISOString` throws and `toJSON` is null. */
+/** Uses `toJSON`, which returns null where `toISOString` throws: clients can send any time. */
 function timeText(ms: number): string | null {
   return new Date(ms).toJSON();
 }

@@ -1,4 +1,5 @@
-// Debug lines for the connections between nodes.
+// Logs the connections between nodes at debug level. Two nodes have one connection per kind of
+// traffic, called a lane: `control`, `append`, `forward` or `snapshot`.
 
 import type { Logger } from '../../base/ports.ts';
 import type { PeerObserver } from './peer.ts';

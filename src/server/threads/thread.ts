@@ -1,5 +1,6 @@
-// A socket thread as the main thread sees it.
-// Invariants: if it ends, all its connections break. One that is stuck is treated as ended.
+// The main thread's handle on a worker thread that does socket I/O and TLS (socket-thread.ts).
+//
+// Invariants: if the thread ends, all its connections break. A stuck thread is treated as ended.
 
 import { Worker } from 'node:worker_threads';
 import { asError } from '../../base/errors.ts';
@@ -19,7 +20,10 @@ import type { WriteGate } from './write-gate.ts';
 
 export interface ThreadOptions {
   readonly sendDelayMsMax: number;
-  /** Without a gate, only `sendDelayMsMax` keeps a request from being sent. */
+  /**
+   * Tells the thread whether this leader may still send requests to services. Without it, the
+   * thread drops only requests that have waited longer than `sendDelayMsMax`.
+   */
   readonly gate?: WriteGate | undefined;
   /** The trusted CAs in PEM. Defaults to those of Node. */
   readonly authorities?: string | undefined;
@@ -29,7 +33,7 @@ export interface ThreadOptions {
 
 export interface ThreadOwner {
   readonly name: string;
-  /** Whether this is the shared thread, which serves the targets whose handshakes are quick. */
+  /** Whether this is the thread shared by all target services whose TLS handshakes are quick. */
   readonly isShared: boolean;
   /** Gets every message except reads, before the connection does. */
   readonly onMessage: (message: FromThread) => void;
@@ -48,7 +52,7 @@ interface RunningThread {
   readonly worker: Worker;
   readonly sender: Sender<ToThread>;
   readonly receiver: Receiver<FromThread>;
-  /** One callback for each `catchUp` that awaits its response. */
+  /** One callback for each `catchUp` message (see `afterReading`) that awaits its response. */
   readonly waiting: (() => void)[];
   /** The kernel's id of the thread, which it sets when it has started. */
   readonly taskId: Int32Array;
@@ -59,13 +63,15 @@ interface RunningThread {
 
 const THREAD_FILE = new URL('./socket-thread.js', import.meta.url);
 const TERMINATE_MS_MAX = 1_000;
-/** Threads that hang in a system call cannot be ended, so replacing them has a bound. */
+/** Threads that hang in a system call cannot be ended. Beyond this many, the process exits. */
 const HUNG_MAX = 3;
 
 let hungCount = 0;
 
 export class SocketThread {
-  /** While there are handshakes: when the thread last ran, in nanoseconds. Otherwise 0. */
+  /**
+   * The thread's heartbeat during TLS handshakes: when it last ran, in nanoseconds. Otherwise 0.
+   */
   readonly pulse = new BigInt64Array(new SharedArrayBuffer(8));
   readonly #options: ThreadOptions;
   readonly #owner: ThreadOwner;
@@ -185,7 +191,8 @@ export class SocketThread {
       const cause = new Error(`the thread for ${this.#owner.name} was stuck for ${STUCK_MS} ms`);
       const terminated = terminate(running);
       this.#forget(running, cause);
-      // Only then is it known whether the thread hangs, and would block the process's exit.
+      // Report only after `terminate`, which finds out whether the thread hangs in a system call,
+      // and so would block the process's exit.
       void terminated.then(() => {
         if (hungCount > HUNG_MAX) throw Object.assign(cause, { code: 'THREAD_ENDED' });
         this.#owner.died(cause);

@@ -1,4 +1,6 @@
-// Searches breadth first, so the first sequence that is found is among the shortest.
+// Runs a test scenario under every sequence of injected failures (a plan), up to a given length.
+// The search is breadth first, so the first sequence that breaks the invariant is among the
+// shortest.
 
 import { SECRET_LENGTH_MIN } from '../../client/credentials/shared/redaction.ts';
 import { CLUSTER_OPTIONS } from '../cluster.ts';
@@ -113,7 +115,8 @@ async function tryAll(
         for (const next of trial.further.slice(0, runsMax + 1 - longer.length))
           longer.push([...plan, next]);
     }
-    // Most mistakes that need several failures are in rollbacks.
+    // Try plans with more rejected steps first: most bugs that need several failures are in
+    // rollbacks.
     plans = length === 0 ? longer : longer.toSorted((a, b) => refusalsIn(b) - refusalsIn(a));
   }
   return gap;

@@ -1,7 +1,7 @@
 // Parses the responses of etcd's JSON gateway. Pure.
 //
-// Invariant: no error quotes a response. A client can name any host as its etcd, and would read
-// there through our errors.
+// Invariant: no error quotes a response. A client can name any host as its etcd, and could
+// otherwise read that host's responses through our errors (SSRF).
 
 import { type Fields, fieldsOf, jsonIn, RegistryError, textOf } from '../registry.ts';
 
@@ -40,8 +40,8 @@ const TEXTS: readonly (readonly [RegExp, Refusal])[] = [
 ];
 
 /**
- * The most JSON values to parse, twice those of the longest valid list. Parsing a megabyte of
- * brackets would take 100 ms.
+ * The most JSON values to parse: twice as many as the longest valid list has. Without a limit,
+ * parsing a megabyte of brackets would take 100 ms.
  */
 const VALUES_MAX = 4_096;
 

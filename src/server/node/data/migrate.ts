@@ -1,5 +1,6 @@
-// `assent-node data migrate`: decides whether the directories of 0.1 or 0.2 hold all that their
-// cluster acknowledged. Only then does the new cluster start without a quarantine.
+// `assent-node data migrate`: converts data directories of Assent 0.1 or 0.2. If they may lack
+// something that their cluster acknowledged, the new cluster starts in quarantine: it calls no
+// service until an operator releases it.
 
 import {
   BackupError,
@@ -17,7 +18,7 @@ export interface MigrationDeps extends DataDeps {
   readonly say: (lines: readonly string[]) => void;
   /** Sets what the next progress report says. */
   readonly describe: (text: string) => void;
-  /** Creates and claims the new directory. */
+  /** Creates and locks the new data directory. */
   readonly prepareTarget: () => Promise<void>;
 }
 

@@ -1,4 +1,4 @@
-// The routes that read and skip the time.
+// The development routes that read the cluster's time and skip it forward, for tests.
 
 import type { z } from 'zod';
 import { DEV_ENDPOINTS } from '../../../contract/index.ts';
@@ -19,7 +19,7 @@ function timeOf({ replica }: Call): Time {
 
 export function timeRoutes(deps: V1Deps, skipper: TimeSkipper): readonly Route[] {
   async function skip(input: SkipInput, call: Call): Promise<Time> {
-    // A node that stops waits for its requests.
+    // Also give up when the node is shutting down, because shutdown waits for this request.
     const isGone = (): boolean => call.request.isGone() || deps.health.draining;
     await skipper.skip(call.replica, { ...input, isGone });
     return timeOf(call);

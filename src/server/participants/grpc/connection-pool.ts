@@ -1,5 +1,6 @@
-// The usable connections of one gRPC target, by address. An address gets extra (*surplus*)
-// connections while all streams of its others are in use, and they are closed when idle.
+// The usable connections of one gRPC target service, by endpoint (one of its addresses). An
+// endpoint gets extra (*surplus*) connections while all streams of its others are in use, and they
+// are closed when idle.
 //
 // Invariant: a call takes the oldest connection that is free, so that the newer ones become idle.
 
@@ -7,12 +8,15 @@ import type { Cancel, Clock } from '../../../base/ports.ts';
 import { choose, type Endpoint } from '../discovery/endpoint.ts';
 import type { GrpcConnection } from './connection.ts';
 
-/** The limit for all addresses together (P8). With 100 streams each, that is over 25,000 calls. */
+/**
+ * Bounds the surplus connections of all endpoints together (architecture.md P8). With 100 streams
+ * each, that is over 25,000 calls.
+ */
 export const SURPLUS_MAX = 256;
 /** Limits concurrent handshakes, which delay the calls that share a TLS thread. */
 const CONNECTING_MAX = 16;
 const SURPLUS_IDLE_MS = 10_000;
-/** An address that has refused a surplus connection is tried again at the next sweep. */
+/** How often idle connections are closed, and endpoints that refused a surplus one are retried. */
 const SWEEP_MS = 1_000;
 
 export interface ConnectionPoolDeps {
@@ -21,7 +25,7 @@ export interface ConnectionPoolDeps {
   readonly dial: (endpoint: Endpoint) => GrpcConnection;
   /** False: the egress policy refuses the endpoint. */
   readonly mayDial: (endpoint: Endpoint) => boolean;
-  /** The pool may be able to grow again. */
+  /** Called after each periodic sweep, because the pool may then be able to grow again. */
   readonly swept: () => void;
 }
 
@@ -94,7 +98,8 @@ export class ConnectionPool {
     }
     this.#connections.set(endpoint, others);
     this.#surplusCount -= 1;
-    // A service that limits its connections would otherwise be dialled in a loop.
+    // It ended unused, so add no connection until the next sweep. A service that limits its
+    // connections would otherwise be dialled in a loop.
     if (!connection.wasUsed) this.#refusing.add(endpoint);
     return true;
   }

@@ -1,22 +1,23 @@
-// Evaluates a streaming response body. Of a long one only the start is kept, and the rest is
-// searched for dtm's reserved words. Where the full text is needed, all beyond the start counts
-// against a shared budget (P8), so that long responses cannot starve short ones.
+// Collects a streaming response body. Of a long one only a prefix is kept, and the rest is searched
+// for dtm's reserved words. Where the full text is needed, the bytes beyond the prefix count
+// against a shared memory budget (architecture.md P8), so that long responses cannot starve short
+// ones.
 
 import { Buffer } from 'node:buffer';
 import { addChunk } from '../../../base/pieces.ts';
 
-/** dtm's reserved words (docs/protocol.md §4.4). */
+/** In dtm's protocol, these words anywhere in a body set the outcome (docs/protocol.md §4.4). */
 const WORDS = ['ONGOING', 'FAILURE'] as const;
 type ReservedWord = (typeof WORDS)[number];
 
 /** A response body, as far as classification needs it. A string satisfies this interface. */
 export interface ResponseBody {
   includes(word: ReservedWord): boolean;
-  /** Trimmed. Only the start of a long response, unless it is needed in full. */
+  /** Trimmed. Only the prefix of a long response, unless it is needed in full. */
   toString(): string;
 }
 
-/** A word may begin in one piece and end in the next one. */
+/** A word may begin in one chunk and end in the next one. */
 const OVERLAP_BYTES = 'ONGOING'.length - 1;
 
 /** The memory that the long responses of all calls share. */
