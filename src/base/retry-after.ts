@@ -1,6 +1,6 @@
 // Reads the header Retry-After (RFC 9110 §10.2.3). Pure.
 
-/** Caps the delay, so that one wrong response does not silence a sender for days. */
+/** Caps the delay, so that one wrong response cannot stop the retries for days. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
 
 /** How long to wait. Zero if the header is missing or cannot be read. */

@@ -34,8 +34,8 @@ export function parsedOrUndefined(json: string): unknown {
 }
 
 /**
- * Quotes a word for bash, zsh and fish. A backslash stands outside the quotes, because fish gives
- * it a meaning within.
+ * Quotes a word for bash, zsh and fish. A backslash is escaped outside the quotes, because fish
+ * treats it as an escape even inside single quotes.
  */
 export function shellWord(text: string): string {
   if (/^\w[\w.:/@+,=-]*$/.test(text)) return text;
@@ -98,7 +98,7 @@ export function stateText(state: string): string {
   return STATE_LABELS.get(state) ?? state;
 }
 
-/** The --path option of a suggested target command. Empty for the whole target. */
+/** The --path option of a suggested `assent target` command. Empty for the whole service. */
 export function pathOption(path: string | undefined): string {
   return path === undefined ? '' : ` --path ${shellWord(path)}`;
 }

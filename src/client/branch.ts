@@ -1,4 +1,4 @@
-// Parses the branch of an incoming call. Pure.
+// Parses which transaction branch an incoming call is for. Pure.
 //
 // Source: docs/protocol.md §4.2 and §10.4 (query parameters), §3.4 (metadata).
 
@@ -17,7 +17,7 @@ export interface BranchInfo {
   readonly phase2Url?: string;
 }
 
-/** One incoming branch call. Its barrier calls are numbered `01`, `02`, … */
+/** One incoming branch call. Its uses of the branch barrier are numbered `01`, `02`, … */
 export class Branch {
   readonly gid: string;
   readonly transactionType: string;
@@ -25,13 +25,16 @@ export class Branch {
   readonly op: string;
   readonly dtm: string;
   readonly phase2Url: string;
-  /** The calls that the handler must await before it responds. @internal */
+  /** The calls that the handler has started, and must await before it responds. @internal */
   readonly calls = new Calls();
-  /** In `doAndSubmit`: the transaction that decides the message. @internal */
+  /**
+   * In `doAndSubmit`: the local database transaction whose commit decides whether the two-phase
+   * message is delivered. @internal
+   */
   local: LocalTransaction | undefined;
   /**
-   * The name of a query parameter that the step's URL also has, so that its value hides the
-   * caller's. @internal
+   * The name of a query parameter that occurs twice with different values: the step's own URL has
+   * it too, which hides the caller's value. A barrier rejects such a branch. @internal
    */
   ambiguous: string | undefined;
   #barriers = 0;
@@ -103,8 +106,8 @@ const SPECIAL_OPS = ['cancel', 'compensate', 'rollback', 'msg'];
 export function branchFromQuery(source: QuerySource): Branch {
   const values = parameters(source);
   const branch = branchFrom((name) => values(name)[0] ?? '');
-  // A message has only one op for each branch, so the op matters only if a barrier treats it
-  // specially.
+  // A duplicate `op` is harmless for a two-phase message, which has only one op for each branch,
+  // unless the value is one that a barrier treats specially.
   const isAnyOp = branch.transactionType === 'msg' && !SPECIAL_OPS.includes(branch.op);
   const keys = isAnyOp ? ['gid', 'branch_id'] : ['gid', 'branch_id', 'op'];
   branch.ambiguous = keys.find((name) => {

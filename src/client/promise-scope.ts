@@ -1,5 +1,5 @@
-// Keeps the rejections of a workflow's promises from the process. A helper function may be refused
-// long before the workflow awaits it, and Node ends a process at a rejection without a handler.
+// Keeps a workflow's rejected promises from crashing the process. An async helper's promise may be
+// rejected long before the workflow awaits it, and Node exits on an unhandled rejection.
 //
 // A listener for `unhandledRejection` cannot prevent that: the application's own listeners would
 // still run. So V8's promise hooks give each promise of the workflow a handler as it is created.
@@ -22,7 +22,8 @@ let isAdopting = false;
 const CONSTRUCTOR_TRAP: PropertyDescriptor = {
   configurable: true,
   get(this: object): unknown {
-    // Without a constructor, `then` makes a plain promise, and does not run that of a subclass.
+    // `#adopt` is adding its own handler, which must not count. Returning undefined also makes
+    // `then` create a plain promise, instead of running a subclass's constructor.
     if (isAdopting) return undefined;
     handled.add(this);
     return (Object.getPrototypeOf(this) as object).constructor;
@@ -61,7 +62,7 @@ export function unscoped<T>(code: () => T): T {
 export class PromiseScope {
   /** For each error, the last promise that it has propagated to. */
   readonly #rejections = new Map<unknown, object>();
-  /** The newest promise, if it continues another. */
+  /** The most recently created promise, if it is chained to a parent promise. */
   #newestChild: object | undefined;
   #state: 'new' | 'open' | 'closed' = 'new';
   readonly #onLateError: ((error: unknown) => void) | undefined;
@@ -129,7 +130,8 @@ export class PromiseScope {
 
   #adopt(promise: Promise<unknown>, parent: object | undefined): void {
     if (this.#state !== 'open') return;
-    // `await` wraps a step in a promise of its own, and continues that without reading `constructor`.
+    // `await` wraps a thenable, such as a step, in a new promise, and chains to that without
+    // reading `constructor`. So the trap misses it, and it is marked as handled here.
     if (parent !== undefined && parent === this.#newestChild) handled.add(parent);
     this.#newestChild = parent === undefined ? undefined : promise;
     const outer = current;

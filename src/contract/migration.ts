@@ -1,4 +1,6 @@
-// The endpoints behind `assent import dtm` and `assent cutover` (docs/migrating.md).
+// The endpoints behind `assent import dtm` and `assent cutover` (docs/migrating.md). The store is
+// dtm's database, and a record is a transaction read from it. The router is the proxy at dtm's
+// address that sends each request to dtm or to Assent.
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, NO_INPUT, reason, text } from './endpoint.ts';
@@ -36,6 +38,11 @@ const record = z.strictObject({
   ),
 });
 
+/**
+ * Where the router sends requests. `dtm`: all to dtm. `split`: new gids to Assent, the others to
+ * dtm. `hold`: as `split`, but requests for dtm wait. `import`: all to Assent, after their gid is
+ * imported. `assent`: all to Assent. `back`: new gids to dtm again, while Assent keeps its own.
+ */
 const phase = z.enum(['dtm', 'split', 'hold', 'import', 'assent', 'back']);
 
 const routerReport = z.strictObject({

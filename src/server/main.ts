@@ -13,7 +13,7 @@ import { EXIT, exitCodeOf } from './node/exit.ts';
 
 const THREADS_MIN = 16;
 
-/** Flushes, LevelDB, dns and fs share libuv's threads; Node reads the size only at its start. */
+/** Fsyncs, LevelDB, dns and fs share libuv's threads; Node reads the pool size only at startup. */
 function threadPoolProblems(): readonly string[] {
   const text = process.env['UV_THREADPOOL_SIZE'];
   if (text !== undefined && Number(text) >= THREADS_MIN) return [];
@@ -22,7 +22,7 @@ function threadPoolProblems(): readonly string[] {
   ];
 }
 
-/** Reports all problems that keep a node from running with these settings together. */
+/** Reads the settings, and reports their problems together with those of the environment. */
 function readRunConfig(line: Parameters<typeof readConfig>[0]): LoadedConfig {
   const problems = [...threadPoolProblems()];
   try {
@@ -65,7 +65,8 @@ function logOf({ logging, node }: LoadedConfig['config']): NodeLog {
   return new NodeLog({ level: logging.level, nodeId: () => node.id });
 }
 
-// Loading a node takes over a second of CPU time, so each command imports only what it needs.
+// Loading all of a node's modules takes over a second of CPU time, so each command imports only
+// what it needs.
 
 async function run(loaded: LoadedConfig): Promise<void> {
   const { config } = loaded;

@@ -1,4 +1,4 @@
-// assent config: effective settings, and changes to live settings.
+// assent config: shows effective settings, and changes live ones (those that need no restart).
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -87,7 +87,10 @@ function showChanged({ changes, index, version }: ChangeResponse, view: View): L
   );
 }
 
-/** `basedOn` rejects the change if the settings were modified since the preview. */
+/**
+ * Previews a change, asks for confirmation, and applies it. With `basedOn`, the cluster rejects it
+ * if the settings were modified since the preview.
+ */
 async function change(
   { dryRun, reason }: Values<typeof CHANGE_OPTIONS>,
   session: Session,

@@ -28,7 +28,7 @@ type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 
 const PAGE_MAX = 1_000;
 
-/** An older node sends no labels. */
+/** `pairs` may be undefined, because an older node sends no labels. */
 function pairsText(
   pairs: Readonly<Record<string, string>> | undefined,
   pairSeparator: string,
@@ -143,6 +143,7 @@ const PERMANENT_ERROR =
 
 type Stuck = Pick<Summary, 'gid' | 'type' | 'obstacle'>;
 
+/** Suggests commands that repair the stuck call (the API's `obstacle`). */
 function corrections({ gid, type, obstacle: blocker }: Stuck, url: string | null | undefined) {
   if (blocker === null) return {};
   const stepArguments = [gid, blocker.branchId ?? '', blocker.op ?? ''];
@@ -203,7 +204,8 @@ function showTraces(
 
 function showRows(detail: Detail, view: View): Lines {
   const { nowMs } = detail;
-  // The steps of a typed workflow have their names as branch ids, which is what repairs take.
+  // A typed workflow's first branch row has the op `resume`. Its step names are also its branch
+  // ids, which the repair commands take, so the redundant name column is hidden.
   const rows = detail.rows.map((row) =>
     row.stepName !== null && detail.rows[0]?.op === 'resume' ? { ...row, stepName: null } : row,
   );
@@ -278,7 +280,7 @@ const show = command({
     let detail = await read();
     while (detail.nextRow !== null) {
       const page = await read(detail.nextRow);
-      // A continue-as-new has replaced the rows.
+      // If `run` has changed, the workflow has continued as new and replaced its rows: start over.
       detail = page.run === detail.run ? withPage(detail, page) : await read();
     }
     const repairs = await cluster.call('GET /v1/transactions/{gid}/repairs', { gid: input.gid });

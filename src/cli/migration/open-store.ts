@@ -1,4 +1,5 @@
-// Opens the store that dtm's settings name, and turns its driver's errors into the CLI's.
+// Opens dtm's database (its store) as named in dtm's settings, and turns the driver's errors into
+// CLI failures.
 
 import { Failure, messageOf } from '../failure.ts';
 import { BoltStore } from './bolt-store.ts';

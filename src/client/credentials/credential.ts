@@ -1,4 +1,4 @@
-// The current secrets of one entry of `targets`.
+// The current credentials for one target service: one entry of the client option `targets`.
 
 import { AttemptError } from '../coordinator/failover.ts';
 import { sendHttp } from '../coordinator/http-request.ts';
@@ -12,7 +12,7 @@ import { encodingsOf } from './shared/redaction.ts';
 import { prefixed, secretProblem } from './shared/rules.ts';
 import { EVERYBODY, type Scope } from './shared/scope.ts';
 
-/** The credentials were missing or not accepted, which says nothing about earlier attempts. */
+/** The credentials were missing or rejected. An earlier attempt may still have taken effect. */
 export class CredentialsError extends AttemptError {}
 
 /** The credentials with which one call is sent. */
@@ -34,7 +34,7 @@ interface Header {
 export class Credential implements Scope {
   readonly target: string;
   readonly pathPrefix: string;
-  /** A worker makes only its own calls, so it has no principals to restrict. */
+  /** Who may use the credentials: everybody, because a worker makes only its own calls. */
   readonly tokens = [EVERYBODY];
   readonly #headers: readonly (readonly [string, Pick<Secret<Header>, 'get'>])[];
   readonly #accessTokens: Secret<AccessTokens> | undefined;
@@ -64,7 +64,7 @@ export class Credential implements Scope {
       );
   }
 
-  /** @throws CredentialsError if there is no access token. */
+  /** Returns the credentials for one call. @throws CredentialsError if there is no access token. */
   async grant(): Promise<CallCredentials> {
     const accessTokens = this.#accessTokens?.get();
     const access = await accessTokens?.get();
@@ -111,7 +111,7 @@ function tokenDepsOf({ clock, transport }: ClientDeps, certificate?: Certificate
   return {
     clock: { monotonicMs: () => clock.nowMs(), after: (delayMs, run) => clock.after(delayMs, run) },
     logger: { warn: ({ reason }) => warn(reason, 'getting an OAuth 2 access token') },
-    // A closed client can be used again, and a request ends by its timeout.
+    // Never aborted, because a closed client can be used again. Each request has a timeout.
     signal: new AbortController().signal,
     async request(url, { method, headers, body, timeoutMs, bytesMax: rawBytesMax }) {
       const abort = new AbortController();

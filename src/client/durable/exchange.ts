@@ -1,4 +1,5 @@
-// Sends the request of a step as the cluster would: it follows redirects, and decodes the body.
+// Sends the HTTP request of a typed workflow's step as the cluster would: it follows redirects, and
+// decodes the body.
 
 import { type BranchCall, branchUrl } from '../branch-caller.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
@@ -9,7 +10,7 @@ import type { Redirection, ServiceResponse } from './response.ts';
 
 const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
 const REDIRECTS_MAX = 10;
-/** Far above what can be recorded. It bounds the memory that one response takes. */
+/** Bounds the memory of one response. Far above the size of a step result that can be recorded. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
 export async function exchange(

@@ -1,7 +1,9 @@
-// One run of a workflow: its steps, executed or replayed, and the commit or rollback that follows.
+// One run (execution of the function) of a dtm-style workflow: its steps, executed or replayed from
+// the coordinator's record of earlier runs, and the commit or rollback that follows (phase 2).
 //
-// Invariant: after a mismatch with the record, a failure to record, or a lost lease, a run takes no
-// further step and does not finish the workflow, even if its function catches the error.
+// Invariant: after a mismatch with the record, a failure to record, or the loss of its lease on the
+// workflow, a run takes no further step and does not finish the workflow, even if its function
+// catches the error.
 //
 // Source: docs/protocol.md §10.5.
 
@@ -71,6 +73,7 @@ export interface RunContext {
   readonly gid: string;
   /** Hash of the workflow function's source. */
   readonly workflowHash: string;
+  /** The steps that earlier runs have recorded. */
   readonly progress: Progress;
   readonly lease: Lease;
   readonly options: RunOptions;
@@ -153,7 +156,7 @@ export class WorkflowRun {
       await this.recordStart(branchId, step);
   }
 
-  /** @internal */
+  /** Records that the step has started, under the op `business`, which is not a call. @internal */
   async recordStart(branchId: string, step: StepIdentity): Promise<void> {
     await this.#register(branchId, 'business', { kind: 'succeed', data: identityBytes(step) });
   }
@@ -165,7 +168,8 @@ export class WorkflowRun {
 
   /**
    * Returns the step's recorded result, or runs `execute` and records it. Only a success or a
-   * FailureError is recorded. Any other error ends the run, and the callback resumes it. @internal
+   * FailureError is recorded. Any other error ends the run, and the coordinator later calls the
+   * application back to resume the workflow. @internal
    */
   async recorded(
     branchId: string,
@@ -191,7 +195,8 @@ export class WorkflowRun {
     this.throwIfStopped();
     let result: StepResult;
     try {
-      // A pool or queue that this code starts outlives the workflow.
+      // `unscoped`, because a pool or queue that this code starts outlives the workflow, so its
+      // promises must not count as the workflow's.
       const run = () => unscoped(() => branch.calls.within(() => execute(branch)));
       result = { kind: 'succeed', data: await this.context.clock.working(run) };
     } catch (thrown) {
@@ -211,7 +216,10 @@ export class WorkflowRun {
     return await this.#register(branchId, op, result);
   }
 
-  /** Returns what was recorded: a short substitute stands in for an action's rejected result. */
+  /**
+   * Records a result at the coordinator, and returns what was recorded. If the coordinator rejects
+   * an action's result, for example as too large, a short substitute is recorded instead.
+   */
   async #register(
     branchId: string,
     op: StepOp,
@@ -232,7 +240,8 @@ export class WorkflowRun {
         explained instanceof UsageError || explained instanceof InvalidRequestError;
       if (isRejected && op === 'action' && !isSubstitute)
         return await this.#register(branchId, op, substituteFor(result, explained), true);
-      // The function must not mistake this for the service's response, and diverge from the record.
+      // Stops the run, so that the function cannot mistake this error for the service's response,
+      // and diverge from the record.
       if (!(error instanceof UsageError)) this.#stopped ??= { error: explained };
       throw explained;
     }
@@ -245,7 +254,8 @@ export class WorkflowRun {
     const { progress, options } = this.context;
     const hasFailed = ({ branchId, always }: Phase2Item): boolean =>
       !always && this.#failedBranches.has(branchId);
-    // Only its rollback keeps a late attempt of such a branch from taking effect.
+    // Branches whose retry failed while an earlier attempt may still reach the service. They are
+    // rolled back even on commit, because only that keeps the late attempt from taking effect.
     const inDoubt = this.#items.rollback.filter(
       (item) => hasFailed(item) && progress.doubted.has(item.branchId),
     );
@@ -295,11 +305,12 @@ export function stepBytes(value: StepValue): Uint8Array {
 /** The prefix of the record of a step that has succeeded with a result that cannot be recorded. */
 const UNRECORDED = Buffer.from('\0assent: unrecorded\0');
 /**
- * At three bytes per character, a substitute fits the 768 bytes that even a full workflow records.
+ * At three bytes per character, a substitute result fits in the 768 bytes that the coordinator
+ * records even for a workflow at its size limit.
  */
 const CAUSE_CHARS_MAX = 200;
 
-/** Never throws: without any record, each callback would repeat the step's effect. */
+/** Never throws: without a recorded result, each resumed run would repeat the step's effect. */
 function recordOf(value: StepValue): Uint8Array {
   try {
     return stepBytes(value);

@@ -1,5 +1,6 @@
-// The result of an admin command, as it travels in the result of its operation. Sessions store this
-// JSON and nodes of other versions read it, so its keys never change.
+// Encodes an admin command's result as the JSON of an `OperationResult`. It is stored to
+// deduplicate retries (execution/sessions.ts), and nodes of other versions read it, so its keys
+// never change.
 
 import type { OperationResult } from '../transaction/index.ts';
 

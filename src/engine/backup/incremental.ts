@@ -1,9 +1,10 @@
-// An incremental backup leaves out the history files that no longer change. Each of those is stored
-// as a separate file (a part), in the format of a backup, beside the backups that refer to it.
+// An incremental backup leaves out the history files (immutable files of finished transactions)
+// that are unlikely to be merged again. Each of those is stored as a separate file (a part), in the
+// format of a backup, beside the backups that refer to it.
 //
-// Invariant: no backup refers to a part that has expired by its watermark, and watermarks only
-// rise. So a part can be deleted once the oldest backup's watermark has passed it, whoever leads
-// meanwhile.
+// Invariant: no backup refers to a part that has expired by the backup's watermark (the time up to
+// which finished transactions have expired), and watermarks only rise. So a part can be deleted
+// once the oldest backup's watermark has passed its expiry, even if the leader changes meanwhile.
 
 import { hash as digestOf } from 'node:crypto';
 import type { DividedImage } from '../store/index.ts';
@@ -17,7 +18,7 @@ export interface IncrementalBackup {
   readonly pieces: AsyncIterable<Uint8Array>;
 }
 
-/** Only backups with the same `series` share parts. */
+/** Only backups with the same `series` id share parts. Encrypted backups need that separation. */
 export function encodeIncremental(
   header: Header,
   image: DividedImage,

@@ -1,12 +1,13 @@
-// Records the result of one call on its row (docs/protocol.md §4.5).
+// Records the result of one call on its branch row: the record of one op of one branch
+// (docs/protocol.md §4.5).
 //
 // Invariants
 //   BP1. A row that has ended never changes again.
 //   BP2. A result is recorded only once. A leader may send it again if it did not learn the outcome
 //       of its first proposal. The repeat has the same term and attempt number.
 //   BP3. For each row, the first two attempts are kept and the last five of the others, each with a
-//       short text (P8). If the transaction has more than 16 rows, only the last three are kept,
-//       and only the text of the last one.
+//       short excerpt of the response or error (architecture.md P8). If the transaction has more
+//       than 16 rows, only the last three are kept, and only the excerpt of the last one.
 
 import { withKeyInDoubt } from '../patterns/index.ts';
 import {
@@ -36,7 +37,7 @@ const SHORT_RETENTION: AttemptRetention = {
   detailBytesMax: 256,
   keepsTexts: false,
 };
-/** If the transaction has more rows, it keeps the short history of attempts. */
+/** A transaction with more rows than this uses `SHORT_RETENTION`. */
 const FULL_RETENTION_ROWS_MAX = 16;
 
 /** The row with the result recorded, or undefined when nothing changes. */
@@ -47,17 +48,21 @@ export function recordResult(
     readonly timeMs: number;
     /** The number of rows in the transaction. */
     readonly rowCount: number;
+    /** The row's final status, if this result ends it. */
     readonly ended: 'succeed' | 'failed' | undefined;
     /** The next attempt comes no earlier than this, whatever the leader has planned. */
     readonly leasedUntilMs?: number | undefined;
-    /** The result came too late for its values to be used (patterns/saga-results.ts RV3). */
+    /**
+     * Drops the values that later calls would take from the response, because a compensation may
+     * already have been sent without them (patterns/saga-results.ts RV3).
+     */
     readonly dropsValues?: boolean;
   },
 ): BranchProgress | undefined {
   if (progress.status !== 'prepared' || isRepeated(progress, result)) return undefined;
   const { outcome } = result;
   const { ended } = recording;
-  // A failure that cannot end its row counts as an unknown error (docs/protocol.md §4.5).
+  // A failure that cannot end its row counts as an unknown outcome (docs/protocol.md §4.5).
   const isUnknown = ended === undefined && (outcome === 'unknown' || outcome === 'failure');
   const retention = recording.rowCount > FULL_RETENTION_ROWS_MAX ? SHORT_RETENTION : FULL_RETENTION;
   const bare: Attempt = {

@@ -1,4 +1,4 @@
-// Executes commands on transactions, topics and sessions.
+// Executes commands on transactions, message topics, and the sessions that deduplicate operations.
 
 export { advance, decide, park, postpone, purge } from './advance.ts';
 export { recordResult } from './branch-progress.ts';

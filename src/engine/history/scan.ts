@@ -1,5 +1,6 @@
-// Walks several history files at once, in the order of their keys, without what has expired. A
-// block is read only when its keys may be next, so a page of a list touches few files.
+// Scans several history files (immutable, sorted files of finished transactions) at once, in key
+// order, skipping expired records. A block is read only when its keys may be next, so a page of a
+// list touches few files.
 
 import type { Buffer } from 'node:buffer';
 import type { Key, KeyRange } from '../state/index.ts';
@@ -8,8 +9,9 @@ import { HistoryDamage } from './errors.ts';
 import type { HistoryFile } from './history-file.ts';
 
 export interface Scan extends KeyRange {
+  /** Records that expire at or before this time are skipped. */
   readonly watermarkMs: number;
-  /** How much of a file is read at a time. At least one block is. */
+  /** How many bytes of consecutive blocks are read at a time. At least one block is read. */
   readonly runBytes: number;
 }
 
@@ -82,7 +84,7 @@ export class Cursor {
       block += 1;
     this.block = block;
     this.#pairs = undefined;
-    // Frees the run: it may be one huge record, and a scan has a cursor for each file.
+    // Frees the blocks read ahead: they may be one huge record, and each file has a cursor.
     if (this.stored === undefined) this.#run = [];
     this.#setHead(block < index.blockCount ? index.lowerBoundOf(block) : undefined);
   }
@@ -147,7 +149,7 @@ export async function scanFiles(
     else if (!cursor.isDecoded) cursor.decode(stored);
     else {
       const value = cursor.take();
-      // A repair can put a record into a second file.
+      // Skips duplicates: the repair of a damaged file can put a record into a second file.
       if (head !== lastKey && !visit(head, value)) return;
       lastKey = head;
     }

@@ -3,7 +3,7 @@
 export type LogErrorCode =
   /** The directory has been formatted already. Formatting it again would lose votes and entries. */
   | 'ALREADY_FORMATTED'
-  /** The directory has not been formatted. A node never does this by itself. */
+  /** The directory has not been formatted. A node never formats it on its own. */
   | 'NOT_FORMATTED'
   /** The node's vote or identity is unknown. It must rejoin as a new node. */
   | 'IDENTITY_LOST'

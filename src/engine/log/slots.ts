@@ -1,11 +1,12 @@
-// A two-slot file for what must survive log corruption: HardState, boot id, first and active
-// segment, generation. Each write replaces the older slot, with a checksum and a sequence number.
+// A two-slot file for what must survive log corruption: Raft's term and vote (HardState), the boot
+// id (a count of the node's starts), the first and the active log segment, and the number of the
+// current state directory (`generation`). Each write replaces the older slot, with a checksum and a
+// sequence number.
 //
-// Invariants
-// Term and vote never go back (Raft paper §5.1, §5.4; thesis §3.8). Segments before `firstSegment`
-// are no longer needed. The headers of `activeSegment` and all earlier segments were durable, so
-// one that is missing or unreadable is corrupt, not just torn. If both slots are corrupt, the
-// node's vote is unknown, and it does not start.
+// Invariants: term and vote never go back (Raft paper §5.1, §5.4; thesis §3.8). Segments before
+// `firstSegment` are no longer needed. The headers of `activeSegment` and all earlier segments were
+// durable, so one that is missing or unreadable is corrupt, not just torn. If both slots are
+// corrupt, the node's vote is unknown, and it does not start.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';

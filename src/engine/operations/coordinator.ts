@@ -1,4 +1,5 @@
-// The server's interface to the engine: operations, waits for results, and linearizable reads.
+// The server's interface to the engine: operations (replicated writes), waits for a transaction's
+// result, and linearizable reads.
 
 import { messageOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -54,7 +55,7 @@ export interface TransactionReads {
 }
 
 export interface CoordinatorConfig extends OperationsConfig {
-  /** A client waits at most RequestTimeout plus this (docs/protocol.md §5.4). */
+  /** A client waits at most `requestTimeoutMs` plus this (docs/protocol.md §5.4). */
   readonly waitGraceMs: number;
   readonly requestTimeoutMs: number;
   readonly readTimeoutMs: number;
@@ -65,13 +66,20 @@ export interface CoordinatorDeps {
   readonly forward: ForwardTransport;
   readonly reads: TransactionReads;
   readonly clock: Clock;
+  /** Cluster time: the clock that stamps log entries. */
   readonly logTimeNowMs: () => number;
+  /** Whether the cluster is in post-restore quarantine, in which it refuses clients' writes. */
   readonly isQuarantined: () => boolean;
-  /** Whether the applied cluster version supports options in headers. */
+  /**
+   * Whether the cluster version supports Assent's options in `branch_headers`. That version is the
+   * replicated number that enables new features; finalizing an upgrade raises it.
+   */
   readonly supportsHeaderOptions: () => boolean;
   /** Whether sagas submitted here get `commitEachResult`. Every possible leader must support it. */
   readonly commitsEachResult?: () => boolean;
-  /** Whether the applied cluster version supports workflow leases. */
+  /**
+   * Whether the cluster version supports leases, which let one run at a time work on a workflow.
+   */
   readonly supportsLeases: () => boolean;
   readonly isAtLeast: (clusterVersion: number) => boolean;
   readonly onLateResult: LateResultHandler;
@@ -117,7 +125,10 @@ export class LocalCoordinator implements Coordinator {
     this.#waits.stop();
   }
 
-  /** Operations and waits that a client still waits for. */
+  /**
+   * The operations and waits that clients still wait for, and whether this node's deduplication
+   * session is open, without which it cannot execute operations.
+   */
   counts(): { readonly operations: number; readonly waits: number; readonly sessionOpen: boolean } {
     return {
       operations: this.#operations.openCount,
@@ -194,7 +205,9 @@ export class LocalCoordinator implements Coordinator {
     return this.#operations.execute(sent, timeoutMs, this.#deps.isQuarantined);
   }
 
-  /** Until the upgrade is finalized a run gets no lease, and sees that in the response. */
+  /**
+   * Until the upgrade is finalized, a workflow run gets no lease, and sees that in the response.
+   */
   async #executeWithLeaseIfUpgraded(
     request: Extract<OperationRequest, { readonly transaction: unknown }>,
     timeoutMs: number,
@@ -205,7 +218,10 @@ export class LocalCoordinator implements Coordinator {
     return this.execute(read.value ? request : { ...request, transaction }, timeoutMs);
   }
 
-  /** An older leader would ignore the options. This node may just lag, so it catches up first. */
+  /**
+   * Executes the request only if the cluster version supports its feature, which an older leader
+   * would ignore. This node may just lag, so it catches up before it checks.
+   */
   async #executeIfUpgraded(
     request: OperationRequest,
     timeoutMs: number,
@@ -218,7 +234,7 @@ export class LocalCoordinator implements Coordinator {
     return { kind: 'applied', result: { kind: 'error', message } };
   }
 
-  /** Like `execute`, for an operator's request. A quarantine does not block it. */
+  /** Like `execute`, for an operator's request. The post-restore quarantine does not block it. */
   repair(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     return this.#operations.execute(request, timeoutMs);
   }
@@ -231,6 +247,7 @@ export class LocalCoordinator implements Coordinator {
     return this.readNewest(() => this.#deps.reads.load(gid));
   }
 
+  /** Read-your-writes after `execute`, which needs no ReadIndex. */
   readBack(gid: string): Promise<ReadOutcome<Transaction | undefined>> {
     return this.readHere(() => this.#deps.reads.load(gid));
   }
@@ -284,7 +301,7 @@ export class LocalCoordinator implements Coordinator {
 const NO_EVENTS: readonly WorkflowEvent[] = [];
 const NO_HEADER_OPTIONS = `branch_headers has an option of Assent, and ${notFinalized(ADMIN_VERSION)}`;
 
-/** Says why the request needs `AUTHORING_VERSION`, or undefined. */
+/** Says why the request needs cluster version `AUTHORING_VERSION` (release 0.14), if it does. */
 function authoringFeatureOf(request: OperationRequest): string | undefined {
   if (request.kind === 'startWorkflow' || request.kind === 'changeWorkflow')
     return 'it is a durable workflow';

@@ -1,4 +1,6 @@
-// Rows that clients register. Their bytes are limited, and their number by the request (P8).
+// Adds the branch rows (one per op of a branch) that clients register with a running transaction.
+// Their total size is limited, and so is their number, by the request's `rowsMax` (architecture.md
+// P8).
 
 import {
   type BranchDefinition,
@@ -14,11 +16,14 @@ import {
 import { freshProgress } from './new-transaction.ts';
 import type { RequestOutcome } from './types.ts';
 
-/** The row limit for requests that predate the setting. */
+/** The row limit for requests from older versions, which have no `rowsMax`. */
 export const REGISTERED_ROWS_MAX = 4096;
 /** Total for payloads, URLs and ids of registered branches. A UTF-16 unit counts as a byte. */
 export const REGISTERED_BYTES_MAX = 4 * 1024 * 1024;
-/** A step's result up to this size is recorded beyond the bounds, or the step would be repeated. */
+/**
+ * A workflow step's result up to this size is recorded even beyond the limits, because the step
+ * would otherwise be repeated.
+ */
 export const SHORT_RESULT_BYTES_MAX = 768;
 
 /** A row to add; its payload is that of the request. */
@@ -45,7 +50,7 @@ export function hasPayload(
   return stored === undefined ? given.length === 0 : samePayload(stored, given);
 }
 
-/** Adds rows that share the request's payload, within the bounds. */
+/** Adds rows that share the request's payload. Returns an error if they exceed the limits. */
 export function addRows(
   stored: Transaction,
   request: RegisterRequest,
@@ -56,7 +61,7 @@ export function addRows(
   return full === undefined ? appendRows(stored, request, rows, timeMs) : { result: error(full) };
 }
 
-/** As `addRows`, for rows that the caller bounds. */
+/** Like `addRows`, without checking the limits: that is up to the caller. */
 export function appendRows(
   { definition, state }: Transaction,
   request: RegisterRequest,

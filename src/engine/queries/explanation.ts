@@ -1,9 +1,11 @@
-// One sentence about a transaction: what it waits for, until when, and what would unblock it (P4).
-// Pure.
+// One sentence about a transaction: what it waits for, until when, and what would unblock it
+// (architecture.md P4). Pure. A row is a branch row (one op of one branch), and a parked
+// transaction is suspended, after its retry limit or an internal error.
 //
 // Invariants
-//   XP1. The sentence contains nothing from a participant's response, and only the target of a URL.
-//       So everybody may read it. (A paused prefix is an operator's text.)
+//   XP1. The sentence contains nothing from a participant's response, and of a URL only the target
+//       (scheme, host and port). So everybody may read it. (A paused path prefix may appear, but an
+//       operator wrote that.)
 
 import {
   awaitedRows,
@@ -29,7 +31,7 @@ import {
 } from '../transaction/index.ts';
 import { errorTexts, rollbackText, rowName, spanText, TYPE_NAMES } from './words.ts';
 
-/** Why calls to a target are held back. */
+/** Why calls are held back. In the post-restore quarantine, the cluster calls no service. */
 export type Hold =
   | { readonly kind: 'quarantine' | 'circuit_open' }
   | {
@@ -44,12 +46,13 @@ export interface QueryContext {
   readonly nowMs: number;
   readonly isQuarantined: boolean;
   readonly holdOf: (target: string, path: string) => Hold | undefined;
+  /** Whether a pause, an outage or a limit is known to hold back calls to a target's path. */
   readonly isHeld: IsHeld;
   /** Whether an operator has limited the rate or the concurrency of a target or path. */
   readonly isLimited?: IsHeld;
   /** The path prefixes for which an operator has set rules. */
   readonly prefixesOf?: (target: string) => readonly string[];
-  /** The leader's queues in which the calls of the transaction wait. */
+  /** The leader's queues in which the transaction's calls wait for a rate or concurrency limit. */
   readonly waits?: readonly TransactionWait[];
 }
 
@@ -158,7 +161,10 @@ function queuedWait(transaction: Transaction, { nowMs, waits }: QueryContext): W
   });
 }
 
-/** A step that a worker runs is queued in the replicated state (execution/permits). */
+/**
+ * A step that a workflow worker (the application's process) runs itself waits for a permit under
+ * the target's limits. That queue is in the replicated state (execution/permits).
+ */
 function permitWait(transaction: Transaction, nowMs: number): Wait | undefined {
   const { branches } = transaction.state;
   const rows = awaitedRows(transaction, nowMs);
@@ -174,7 +180,7 @@ function permitWait(transaction: Transaction, nowMs: number): Wait | undefined {
   };
 }
 
-/** Only a pause holds back a call that a worker makes. */
+/** Only a pause holds back a call that a workflow worker makes itself. */
 export function holdOn(
   transaction: Transaction,
   { row, target, path }: Blocker,

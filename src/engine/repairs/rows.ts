@@ -1,13 +1,14 @@
-// Repairs of one row: its URL or payload is corrected, or it is marked as done.
+// An operator's repairs of one branch row (one op of one branch): its URL or payload is corrected,
+// or it is marked as done.
 //
 // Invariants
 //   RR1. The steps and payloads that the client sent never change. A corrected payload is appended
-//        to them, and the row points to it. So a repeated submit still finds what it sent (P6), and
-//        no payload in anybody's memory goes stale.
+//        to them, and the row points to it. So a repeated submit still matches what is stored
+//        (architecture.md P6), and no cached payload goes stale.
 //   RR2. The compensation of a saga's step gets the corrected payload of its action, because it
-//        must undo what that did. No other row that shares the payload is concerned.
-//   RR3. Only a row whose turn has come can be marked as done. So no step starts before those that
-//       it waits for.
+//        must undo what that did. No other row that shares the payload is affected.
+//   RR3. Only a row that the transaction waits for now can be marked as done. So no step starts
+//        before those that it depends on.
 //   RR4. A payload that may have taken effect is replaced only by force.
 
 import {
@@ -52,7 +53,7 @@ import { mayHaveTakenEffect } from './effects.ts';
 import { planKeyedOutcome, refusalWhileInFlight, rowsInDoubt } from './keyed.ts';
 import { planStepOutcome } from './steps.ts';
 
-/** Every correction stays in the transaction, with its payload (P8). */
+/** Bounded, because every correction is stored with its payload (architecture.md P8). */
 const CORRECTIONS_MAX = 32;
 const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
 
@@ -81,7 +82,10 @@ function find(
   };
 }
 
-/** The rows that may still be called. Before the decision, the client may re-register them. */
+/**
+ * The rows that may still be called. Before the commit or rollback decision, only the check-back or
+ * the workflow callback is editable, because the client may still re-register its branches.
+ */
 export function editableRows(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   const { status, type } = state;
@@ -97,8 +101,9 @@ export function editableRows(transaction: Transaction): readonly number[] {
 }
 
 /**
- * The rows that can be marked as done, as their turn has come (RR3). A workflow's callback is never
- * one, because no response ends it.
+ * The rows that can be marked as done: those that the transaction waits for now (RR3), and those
+ * with an idempotency key whose call may have been sent. A workflow's callback row, which resumes
+ * the application, is never one, because no response ends it.
  */
 export function resolvableRows(transaction: Transaction, nowMs: number): readonly number[] {
   const isUnkeyed = (row: number): boolean => transaction.state.branches[row]?.key === undefined;
@@ -108,11 +113,12 @@ export function resolvableRows(transaction: Transaction, nowMs: number): readonl
 function rowsInTurn(transaction: Transaction, nowMs: number): readonly number[] {
   const { type, createTimeMs } = transaction.state;
   if (type === 'workflow') {
-    // Steps are resolved in steps.ts. Here, only the next compensation can be marked as done.
+    // A workflow's actions are resolved in steps.ts. Here, only its next compensation qualifies.
     const row = nextCompensation(transaction);
     return row === undefined || isFinal(transaction.state.status) ? [] : [row];
   }
-  // In a quarantine, the time of a saga is often up although the old cluster has completed it.
+  // Ignores a post-restore hold, and a saga's timeout: after a restore, that has often passed
+  // although the old cluster completed the saga.
   const driven = isHeld(transaction) ? unparked(transaction) : transaction;
   return awaitedRows(driven, type === 'saga' ? createTimeMs : nowMs);
 }
@@ -165,7 +171,8 @@ export function planEdit(
     );
   }
   const rekeyed = key && { key: editedKey(stored, key, branch, payload !== undefined) };
-  // A row's progress shows a reader that its part is newer than the head (reading.ts).
+  // Updates the row's progress too. That is how a reader of a large transaction notices that the
+  // row's chunk is newer than the header record that it has read (state/reading.ts).
   const branches = stored.state.branches.map((progress, at) =>
     at === row
       ? { ...progress, ...rekeyed, updateTimeMs: timeMs, intervalMs: definition.baseIntervalMs }
@@ -183,9 +190,10 @@ function editedKey(
   hasNewPayload: boolean,
 ): IdempotencyKey {
   const { inputs, urlInputs = placeholdersIn(url) } = key.call;
-  // Unlike a saga, a workflow keeps no original URL, whose inputs must not move to the body.
+  // Remembers which inputs (values from earlier responses) the old URL used, so that they do not
+  // move to the body. Unlike a saga, a workflow does not keep the original URL.
   const kept = inputs === undefined ? key : { ...key, call: { ...key.call, urlInputs } };
-  // A provider rejects a key that comes with another payload.
+  // A payment provider rejects an idempotency key that is reused with another payload.
   return hasNewPayload ? replacementKey(kept, stored) : kept;
 }
 
@@ -228,7 +236,7 @@ function editRefusal(
       `the ${name} has ended, has no URL, or is not called while the transaction is ${state.status}`,
     );
   }
-  // The gid, the headers and the payload were checked for this way of calling only.
+  // The gid, the headers and the payload were validated only for the old URL's transport.
   const transport = transportOf(definition.protocol, branch.url);
   if (url === '' || transportOf(definition.protocol, url) !== transport) {
     return {
@@ -342,7 +350,7 @@ function planDone(
     ...(typeof values === 'object' ? { values } : {}),
     row,
     attempt: (progress?.attemptCount ?? 0) + 1,
-    // No leader has this term, so the result of no real call is taken for this one.
+    // No leader has term 0, so a real call's result is never mistaken for a duplicate of this one.
     term: 0,
     atMs: timeMs,
     durationMs: 0,
@@ -376,7 +384,9 @@ function planDone(
   );
   const warnings = isCorrected === true ? [warning, CORRECTED_WARNING] : [warning];
   const notUndone = state.status === 'aborting' ? [resolution.branchId] : [];
-  // Without principals, its calls get only what is open to everybody.
+  // `shapesCalls` makes the repair need an extra permission (admin/repairs.ts), because it chooses
+  // the inputs of calls that carry secrets. A transaction without principals (the identities that
+  // defined its calls) gets only credentials that everybody may use, so it is exempt.
   const isTrusted =
     resolution.hasCallSecrets === true && definition.options.principals !== undefined;
   const shapesCalls = values !== undefined && isTrusted;

@@ -1,4 +1,4 @@
-// Wires up the components of a replica that change the members and the leader.
+// Wires up the components of a replica that change the cluster membership and transfer leadership.
 
 import { CLUSTER_VERSION_MAX, type RaftNode } from '../../raft/index.ts';
 import type { Command } from '../commands/index.ts';
@@ -26,7 +26,7 @@ interface ReplicaComponents {
   readonly rpc: PeerRpc;
   readonly admin: Admin;
   readonly startCheck: StartCheck;
-  /** Created later than the others. */
+  /** Created after the other components, so it must be read lazily. */
   readonly coordinator: LocalCoordinator;
   readonly handOver: HandOver;
 }

@@ -1,5 +1,6 @@
-// A queue of transactions that have just changed and are to be driven, in order of arrival. They
-// are kept whole, so that they need not be read. Their number and their bytes are limited.
+// A FIFO queue of transactions that have just changed, and wait for the scheduler to take their
+// next step. It holds the whole transactions, so that they need not be read from the store. Their
+// number and their bytes are limited.
 
 import { SlotMap } from '../../base/slot-map.ts';
 import { GidQueue } from '../../base/unique-queue.ts';

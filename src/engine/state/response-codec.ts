@@ -1,4 +1,5 @@
-// The status and values of a response, as the optional last fields of an attempt or result.
+// Encodes a service's response as the optional last fields of a stored call attempt or result: its
+// HTTP status, and the values that later calls take from it.
 
 import type { Attempt } from '../transaction/index.ts';
 import { flattenRecord, unflattenRecord } from './format.ts';

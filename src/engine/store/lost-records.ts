@@ -1,6 +1,7 @@
-// Detects a record that has vanished from LevelDB: another key of its transaction exists, or this
-// process has seen it. A restored backup can lack it on every node, so the replica asks its peers
-// (replica/lost-record-check.ts).
+// Detects that one of a transaction's two records, its definition or its state, has vanished from
+// LevelDB: another key of the transaction exists, or this process has seen the record before. After
+// a restore from a backup every node may lack it, so the replica asks its peers whether they have
+// it (replica/lost-record-check.ts).
 //
 // Invariant
 //   LO1. A transaction that has lost both records does not read as absent, so its gid is not
@@ -20,7 +21,10 @@ export interface LostRecord {
   readonly isStillLost: () => boolean;
 }
 
-/** One lost record triggers a rebuild. More are expected only when all nodes lack them. */
+/**
+ * Bounds the reports. The first one triggers a rebuild of this node's state, so more are expected
+ * only when all nodes lack the records.
+ */
 const REPORTED_MAX = 1_000;
 
 export class LostRecords {
@@ -29,7 +33,7 @@ export class LostRecords {
   readonly #kv: () => OrderedKv;
   readonly #onLost: (record: LostRecord) => void;
   readonly #reported = new Set<string>();
-  /** Both records of the transactions that must not read as absent (LO1). */
+  /** By key, both records of each transaction that must not read as absent (LO1). */
   readonly #blocked = new Map<Key, LostRecord>();
 
   /** `kv` throws once LevelDB is closed. */
@@ -45,7 +49,7 @@ export class LostRecords {
     this.#onLost = onLost;
   }
 
-  /** Transactions that were found incomplete. */
+  /** How many transactions were found incomplete. */
   get count(): number {
     return this.#reported.size;
   }
@@ -72,7 +76,10 @@ export class LostRecords {
     throw new IncompleteTransactionError(gidOf(state), 'its records');
   }
 
-  /** Detects records that vanished while the node was down, from their listing key. */
+  /**
+   * Detects records that vanished while the node was down, from the transaction's remaining key in
+   * the index for listings.
+   */
   checkListed(listingKey: Key): void {
     const records = recordKeysOf(listingKey);
     const key = records?.find((record) => !this.#records.mayHave(record));
@@ -95,7 +102,7 @@ export class LostRecords {
     return known === undefined ? this.#isOnDisk(key) : known.value !== undefined;
   }
 
-  /** False if the overlay knows that the key was deleted. */
+  /** False if the overlay (applied changes not yet flushed) has the key, even as a deletion. */
   #isMissing(key: Key): boolean {
     return this.#layers.lookup(key) === undefined && !this.#isOnDisk(key);
   }

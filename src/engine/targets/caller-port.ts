@@ -1,5 +1,6 @@
-// How the scheduler reaches participants. The real callers speak HTTP, gRPC and JSON-RPC; the
-// simulator has its own.
+// The interface through which the scheduler calls participant services. The real callers speak
+// HTTP, gRPC and JSON-RPC; the simulator has its own. A target is a service's scheme, host and
+// port.
 
 import type { HttpMethod, OutcomeRule, Protocol, TransactionType } from '../transaction/index.ts';
 
@@ -7,11 +8,16 @@ export interface BranchCall {
   readonly gid: string;
   readonly type: TransactionType;
   readonly branchId: string;
-  /** The row's op, `msg` for a check-back, or a workflow's name (docs/protocol.md §4.6). */
+  /**
+   * The branch's op, `msg` for a message's check-back (the query whether its sender has committed),
+   * or a workflow's name (docs/protocol.md §4.6).
+   */
   readonly op: string;
   /** Never empty: empty URLs succeed without a call. */
   readonly url: string;
-  /** The URL's path without its ids. Routes take turns where calls wait for a connection. */
+  /**
+   * The URL's path without its ids. Calls that wait for a connection are queued fairly by route.
+   */
   readonly route?: string | undefined;
   readonly protocol: Protocol;
   readonly payload: Uint8Array;
@@ -20,16 +26,16 @@ export interface BranchCall {
   readonly timeoutMs: number;
   /** Replaces dtm's rule for responses over HTTP. */
   readonly outcomeRule?: OutcomeRule | undefined;
-  /** The tokens that wrote the transaction's calls, its creator first, if they were recorded. */
+  /** The authenticated identities that defined the transaction's calls, creator first, if known. */
   readonly principals?: readonly string[] | undefined;
   /** The service does not speak dtm's protocol: this method is used, and no query is added. */
   readonly plainMethod?: HttpMethod | undefined;
-  /** Other calls take values from its response, so a success keeps more than the start of it. */
+  /** Other calls take values from this call's response, so more than a short prefix is kept. */
   readonly isSource?: boolean | undefined;
 }
 
 export type CallOutcome =
-  /** `detail`: the trimmed response (at most 64 KiB), after a description if it is unknown. */
+  /** `detail`: the trimmed response (at most 64 KiB). For `unknown`, a description precedes it. */
   | {
       readonly kind: 'success' | 'failure' | 'ongoing' | 'unknown';
       readonly detail: string;
@@ -41,7 +47,7 @@ export type CallOutcome =
       /** The header Retry-After, unless it is a success. */
       readonly retryAfter?: string;
     }
-  /** Nothing was sent: the lease had ended when the request's turn came, or the queue was full. */
+  /** Nothing was sent. `lease`: `mayWrite` returned false, as the leader's lease had ended. */
   | {
       readonly kind: 'notSent';
       readonly reason: 'lease' | 'queueFull' | 'circuitOpen' | 'stopped';
@@ -59,8 +65,8 @@ export interface ParticipantCaller {
   /** What each busy or broken target is doing, for metrics and operators. */
   targets(): readonly TargetStatus[];
   /**
-   * Takes a `targetNameOf`, and returns undefined if that target was not called recently. Callers
-   * that need no addresses omit it.
+   * Takes a name from `targetNameOf`, and returns undefined if that target was not called recently.
+   * Implementations that need no addresses omit it.
    */
   addresses?(target: string): TargetAddresses | undefined;
   close(): Promise<void>;
@@ -76,11 +82,14 @@ export interface AddressStatus {
 
 export interface TargetAddresses {
   readonly addresses: readonly AddressStatus[];
-  /** Why the last lookup gave nothing, or nothing new. */
+  /** Why the last address lookup returned nothing, or nothing new. */
   readonly lookupError: string | null;
 }
 
-/** An address is ejected for this reason, or a lookup failed and old addresses stay in use. */
+/**
+ * Why an address was ejected from load balancing, or `stale`: a lookup failed, and the old
+ * addresses stay in use.
+ */
 export type DiscoveryEvent = 'unreachable' | 'failing' | 'stale';
 
 export interface TargetStatus {

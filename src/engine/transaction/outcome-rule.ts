@@ -1,11 +1,12 @@
-// A client's rule for what a response over HTTP means (docs/protocol.md §13.3).
+// Applies a client's rule for which HTTP responses of a service mean success, failure or "ongoing"
+// (docs/protocol.md §13.3).
 
 import { jsonValueAt } from './json-pointer.ts';
 import type { Attempt, BodyRefusal, OutcomeRule } from './types.ts';
 
 type Verdict = Exclude<Attempt['outcome'], 'unknown'>;
 
-/** No more of a response is kept in memory. */
+/** The longest response body that is kept in memory. */
 export const READ_RESPONSE_LENGTH_MAX = 64 * 1024;
 
 const VERDICTS = ['success', 'failure', 'ongoing'] as const satisfies readonly Verdict[];
@@ -15,8 +16,8 @@ const NO_RESULT = 500;
 const TRANSIENT: ReadonlySet<number> = new Set([408, 429]);
 
 /**
- * The status of dtm's protocol that means what `status` means under the rule, or else `status`. A
- * listed status counts first, then dtm's own three, and then a class.
+ * Translates `status` by the rule into dtm's 200, 409 or 425, or else returns it unchanged. A
+ * status that the rule lists counts first, then dtm's own three, and then a class such as `4xx`.
  */
 export function statusByRule(rule: OutcomeRule, status: number): number {
   if (rule.isOfProvider === true) return statusOfProvider(rule, status);
@@ -28,7 +29,10 @@ export function statusByRule(rule: OutcomeRule, status: number): number {
   return ofFamily === undefined ? status : DTM_STATUSES[ofFamily];
 }
 
-/** A provider's 409 means that the key is in use, so dtm's statuses mean nothing there. */
+/**
+ * dtm's statuses do not apply to a payment provider, whose 409 means that the idempotency key is in
+ * use.
+ */
 function statusOfProvider({ failure = [] }: OutcomeRule, status: number): number {
   if (failure.includes(status)) return DTM_STATUSES.failure;
   return status >= 200 && status < 300 ? DTM_STATUSES.success : NO_RESULT;
@@ -55,8 +59,8 @@ export function verdictByField(
 }
 
 /**
- * In doubt, the body is no refusal: `except: [704]` also leaves out "704", and a missing value
- * proves nothing.
+ * Whether the body shows a business failure. False if in doubt: `except: [704]` also excludes
+ * "704", and a missing value proves nothing.
  */
 export function isRefusedByBody(refusal: BodyRefusal, body: string): boolean {
   const value = valueAt(body, refusal.path);

@@ -1,4 +1,5 @@
-// The half of the archive that runs in the engine, and so in the simulator.
+// The part of the archive feature that needs no sockets, and so also runs in the simulator: its
+// commands, and the leader's tasks that export expired transactions and backups.
 
 import type { MachineFeature } from '../../engine/machine/index.ts';
 import type { EngineFeature } from '../../engine/replica/index.ts';

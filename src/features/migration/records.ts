@@ -1,5 +1,5 @@
-// Validates a record from dtm's store by the rules for a client's request. A finished one calls
-// nobody, so only its gid and its enum values are checked.
+// Validates a transaction imported from dtm's database (a record) by the rules for a client's
+// request. A finished one calls no service, so only its gid and its enum values are checked.
 
 import type { CheckedInputOf } from '../../contract/index.ts';
 import { type ImportedRecord, isBase64 } from '../../engine/patterns/index.ts';
@@ -135,7 +135,7 @@ function rawOptionsOf(record: DtmRecord): RawOptions {
     retryIntervalS: options['retry_interval'],
     retryLimit: options['retry_limit'],
     retryCount: options['retry_count'],
-    // dtm has passed Assent-Options on as an ordinary header, and has not obeyed it.
+    // Drops Assent-Options, so that it does not take effect now: dtm treated it as a plain header.
     branchHeaders: new Map(
       headers
         .filter(([name]) => !isOptionsHeader(name))

@@ -1,9 +1,9 @@
 // One node's consensus as a state machine: events in, effects out through `drain`. Each event is
 // handled to completion, at the time that it carries.
 //
-// Contract with the driver
-//   1. Writes are reported in the order of their `persist` effects, and `release` messages are sent
-//      after that.
+// Contract with the driver (the caller, which does the I/O)
+//   1. The driver reports finished writes in the order of their `persist` effects. Only then does
+//      it send the messages in an effect's `release`.
 //   2. A `persist` effect without content only keeps its messages back until earlier writes are on
 //      disk.
 //   3. `commit` can be ahead of what is on disk here. The entries are in `entries` or in the log.
@@ -135,7 +135,7 @@ export class RaftCore {
     return assessChange(this.#state, change);
   }
 
-  /** Appends a configuration with the same roles, or returns a refusal. */
+  /** Appends a configuration entry that keeps all voters and learners, or returns a refusal. */
   amendConfiguration(amendment: Amendment, now: Instant): ChangeRefusal | undefined {
     this.#begin(now);
     const refusal = amend(this.#state, amendment);
@@ -160,6 +160,7 @@ export class RaftCore {
     const transferMs = state.transfer?.deadlineMs ?? Number.POSITIVE_INFINITY;
     if (state.leader !== undefined) {
       const { heartbeatDeadlineMs, checkQuorumDeadlineMs } = state.leader;
+      // Appends are delayed for followers that the quorum does not need (spares), and by pacing.
       const sparingMs = sparingDeadlineMs(state, state.leader);
       const pacingMs = pacingDeadlineMs(state.leader);
       return Math.min(heartbeatDeadlineMs, checkQuorumDeadlineMs, sparingMs, pacingMs, transferMs);
@@ -180,7 +181,7 @@ export class RaftCore {
   }
 
   /**
-   * When the dispatch lease ends. Participants may be called only before then; 0 means no lease.
+   * When the dispatch lease ends: the leader may call services only before then. 0 means no lease.
    */
   leaseUntilMs(): MonotonicMs {
     return leaseUntilMs(this.#state);
@@ -202,18 +203,21 @@ export class RaftCore {
     return leader === undefined ? 0 : quorumRoundTripMs(this.#state, leader);
   }
 
-  /** Leader: cluster time now. Others: the last time seen in the log. */
+  /**
+   * Cluster time, the clock that stamps log entries. A leader returns it as of now; other nodes
+   * return the last time seen in the log.
+   */
   logTimeNowMs(now: Pick<Instant, 'monotonicMs'>): LogTimeMs {
     const { leader, lastTimeMs } = this.#state;
     return leader === undefined ? lastTimeMs : Math.max(lastTimeMs, leader.clock.read(now));
   }
 
-  /** How far cluster time is ahead of the wall clocks. It is 0 unless this node leads. */
+  /** How far cluster time is ahead of the nodes' wall-clock time. 0 unless this node leads. */
   timeAheadMs(): number {
     return this.#state.leader?.clock.aheadMs ?? 0;
   }
 
-  /** Undefined unless this node leads. */
+  /** How cluster time has deviated from wall-clock time. Undefined unless this node leads. */
   clockEvidence(now: Instant): ClockEvidence | undefined {
     return this.#state.leader?.clock.evidence(now);
   }

@@ -1,8 +1,9 @@
 // The binary form of Raft messages, big-endian: version u8, kind u8, from u64, to u64, term u64,
-// fromBoot u64, then the kind's fields in the order of `writeBody`.
+// fromBoot u64 (the sender's boot id, which counts its starts), then the kind's fields in the order
+// of `writeBody`.
 //
 // Invariants: the entries of a decoded append follow its `prevLogIndex` without a gap, because a
-// gap would get into the log of the follower. Entry bytes are views of the frame.
+// gap would get into the log of the follower. Entry bytes are views of the frame, not copies.
 
 import type { AppendEntries, Entry, HeartbeatResponse, Message } from '../core/index.ts';
 import { ByteReader, ByteWriter, CodecError } from './bytes.ts';
@@ -34,7 +35,7 @@ const KINDS = new Map<number, Message['kind']>(
   (Object.keys(KIND_CODES) as Message['kind'][]).map((kind) => [KIND_CODES[kind], kind]),
 );
 
-/** Leaves `headroom` bytes for the frame. @throws {CodecError} for an unsafe integer. */
+/** Leaves `headroom` bytes for the frame's header. @throws {CodecError} for an unsafe integer. */
 export function encodeMessage(message: Message, headroom = 0): Uint8Array {
   const writer = new ByteWriter(HEADER_BYTES + bodySize(message), headroom);
   writer.u8(MESSAGE_VERSION);

@@ -224,7 +224,8 @@ export class Jwts {
   #identityOf(claims: JWTPayload): Identity {
     const { jwtIssuer: issuer, jwtRolesClaim: claim } = this.#security;
     const groups = new Set(groupsOf(claims, claim));
-    // A session keeps only the groups that grant a role, however many the user has.
+    // A login stores only the groups that grant a role, however many the user has. With them
+    // (`grounds`), its roles can be recomputed when the settings change.
     const values = this.#grants.map((grant) => grant.name).filter((one) => groups.has(one));
     return {
       method: 'jwt',

@@ -1,4 +1,6 @@
-// The parent, the children and the earlier runs of a durable workflow, as /v1 shows them. Pure.
+// The parent, the children and the earlier runs of a typed workflow, as the /v1 API shows them.
+// Pure. Continue-as-new starts the next run. `generation` is a run's number, and `runOf` marks the
+// record of an earlier run with its workflow's gid.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { gidOfRun, type Transaction } from '../../engine/transaction/index.ts';
@@ -40,7 +42,10 @@ export function rowDetailsView({
   return { childGid: child, cleanup: isCleanup, inherited: isInherited, exhausted: isExhausted };
 }
 
-/** The engine explains a transaction by itself, so it cannot know of a stuck child. */
+/**
+ * Amends the engine's explanation for an earlier run, or for a stuck child workflow. The engine
+ * looks at one transaction only, so it cannot know of the child.
+ */
 export function withLineage(
   explanation: Detail['explanation'],
   { state: { lineage } }: Transaction,

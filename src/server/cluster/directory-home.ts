@@ -1,12 +1,15 @@
-// Notices that a data directory was copied, or put back from a copy.
+// Detects that a data directory was copied, or restored from a copy.
 //
-// A copy may be out of date, and the only peer that could say so may be down. So it is marked, and
-// the replica is careful with its vote (engine/replica/start-check.ts). No tool can restore a file's
-// inode and time of birth, while `chown`, `touch` and a rename keep both. Two files rely on that:
+// A copy may be stale, and the only peer that could say so may be down. So a marker file is set,
+// which makes the replica withhold its vote until it has checked with its peers
+// (engine/replica/start-check.ts). No tool can restore a file's inode number and birth time, while
+// `chown`, `touch` and a rename keep both. Two files rely on that:
 //
-// - `identity.home` names those of `identity`. That shows a copy in a new place.
-// - The stamp names its own, and is replaced by a new file whenever the node has moved on. An older
-//   stamp never fits the current file, whether a restore replaces that or overwrites it.
+// - `identity.home` records the directory's birth id (a random id from its formatting), and the
+//   inode and birth time of the file `identity`. A mismatch shows a copy in a new place.
+// - The stamp file records its own inode and birth time, and is replaced by a new file whenever the
+//   log has grown. So a restored stamp never matches its file, whether the restore replaces that
+//   file or overwrites it.
 //
 // A snapshot of a whole disk keeps its inodes: only peers notice that.
 
@@ -20,7 +23,8 @@ import { COPY_MARK, clearMark, setMark } from '../../engine/replica/index.ts';
 
 const HOME_NAME = 'identity.home';
 /**
- * A name that is unused after formatting. Older releases delete it in a reset, unlike a new name.
+ * Reuses a name that is free after formatting, because older releases delete that file when they
+ * reset the directory. They would leave a file with a new name behind.
  */
 const STAMP_NAME = 'identity.new';
 const NEXT_STAMP_NAME = 'identity.tmp';
@@ -43,7 +47,10 @@ export class DirectoryHome {
     this.#hasBirthTimes = hasBirthTimes;
   }
 
-  /** Marks a copy. To be called while the directory is claimed, and before it is opened. */
+  /**
+   * Sets the copy marker if the directory is a copy. To be called while the directory is locked,
+   * and before it is opened.
+   */
   static async check(
     directory: string,
     { birthId }: Identity,
@@ -51,7 +58,7 @@ export class DirectoryHome {
   ): Promise<DirectoryHome> {
     const files = new NodeFiles();
     const { ino, birthtimeNs } = await statAt(directory, IDENTITY_NAME);
-    // Where the system has no time of birth, Node gives that of the last change, which `chown` moves.
+    // Without birth times, Node reports the ctime instead, which `chown` changes.
     const folders = [await statAt(directory, '.'), await statAt('/', '.')];
     const hasBirthTimes = folders.some((one) => one.birthtimeNs !== one.ctimeNs);
     const before = await textOf(directory, HOME_NAME);
@@ -60,7 +67,7 @@ export class DirectoryHome {
     const self = new DirectoryHome(directory, home, hasBirthTimes);
     const isCopy = before === home ? await self.#wasRestored() : before.startsWith(`${birthId} `);
     if (isCopy) await setMark(files, directory, COPY_MARK);
-    // The directory was reformatted, so a mark from the earlier node no longer applies.
+    // The directory was reformatted, so the earlier node's copy marker no longer applies.
     else if (before !== home && before !== '') await clearMark(files, directory, COPY_MARK);
     // A full disk must not stop the start. The next one tries again.
     if (before !== home)
@@ -80,7 +87,7 @@ export class DirectoryHome {
     });
   }
 
-  /** After the last write, and while the directory is still claimed. */
+  /** To be called after the last write, and while the directory is still locked. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#isStopped = true;
@@ -101,8 +108,9 @@ export class DirectoryHome {
   }
 
   /**
-   * For a copy without a stamp, as of an older release. Every start writes `slots` in place, so only
-   * a restore makes a new file with an old time of modification.
+   * Detects a restored copy that has no stamp, such as one from an older release. Every start
+   * writes the log's file `slots` in place, so only a restore makes it a new file with an old
+   * mtime.
    */
   async #wereSlotsReplaced(): Promise<boolean> {
     const slots = await statOf(this.#directory, SLOTS_NAME).catch(() => undefined);
@@ -120,7 +128,7 @@ export class DirectoryHome {
       try {
         const { ino, birthtimeNs } = await handle.stat({ bigint: true });
         const fields = `${crc32(this.#home)} ${ino} ${this.#hasBirthTimes ? birthtimeNs : 0}`;
-        // rsync would skip a file of the same size and second.
+        // Varies the size, because rsync skips a file with the same size and mtime in seconds.
         const oldBytes = (await textOf(this.#directory, STAMP_NAME)).length;
         const bytes = STAMP_BYTES_MIN + ((oldBytes + 1) % STAMP_SIZES);
         await handle.writeFile(`${fields} ${crc32(fields)}\n`.padEnd(bytes));

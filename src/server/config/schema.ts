@@ -32,7 +32,7 @@ export type Config = {
   };
 };
 
-/** All settings by their path, in the order of the table. */
+/** All settings by their path, in the order of `SCHEMA`. */
 export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
   Object.entries(SCHEMA).flatMap(([section, settings]) =>
     (Object.entries(settings) as [string, Setting][]).map(([key, setting]): [string, Setting] => [

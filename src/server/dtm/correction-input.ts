@@ -1,5 +1,5 @@
-// The URL and the payload with which an operator corrects or adds a branch, checked as those of a
-// new transaction are.
+// Validates the URL, payload or headers with which an operator corrects or adds a branch, by the
+// rules for a new transaction.
 
 import type { Correction } from '../../engine/commands/index.ts';
 import {
@@ -15,7 +15,7 @@ import { checkBytes, type InputLimits, mayBeJsonRpc, textOf } from './input-limi
 import { registrationInput } from './registration-input.ts';
 import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
 
-/** Admin commands get no backpressure as large transactions do, so their limit is lower. */
+/** Lower than a transaction's limit, because admin commands get no backpressure for their size. */
 const PAYLOAD_BYTES_MAX = 1024 * 1024;
 
 /** @throws InvalidRequestError */
@@ -43,7 +43,7 @@ export function checkCorrection(
     throw new InvalidRequestError('the payload must be JSON to be sent by JSON-RPC');
 }
 
-/** Null removes a header. An error quotes no value. @throws InvalidRequestError */
+/** Null removes a header. Errors never quote a header's value. @throws InvalidRequestError */
 export function checkHeaderChanges(
   changes: Readonly<Record<string, string | null>>,
   protocol: Transaction['definition']['protocol'],
@@ -81,7 +81,10 @@ function payloadOf(payloadBase64: string, limits: InputLimits): Uint8Array {
 
 type Texts<Name extends string> = Readonly<Partial<Record<Name, string | undefined>>>;
 
-/** @throws InvalidRequestError */
+/**
+ * Validates a TCC or XA branch that an operator adds because its registration was lost in a
+ * restore. @throws InvalidRequestError
+ */
 export function lostRegistration(
   raw: { readonly gid: string; readonly branchId: string } & Texts<
     'confirm' | 'cancel' | 'url' | 'payloadBase64'

@@ -17,7 +17,8 @@ export function readTrustedCas(egress: Config['egress'], logger: Logger): string
   const configured = [authoritiesFile, ...authoritiesDirs.split(':')]
     .filter(Boolean)
     .flatMap((file) => {
-      // As in Go, this does not stop the start: the variables may be meant for other programs.
+      // As in Go, an unreadable path does not stop the start: the defaults come from SSL_CERT_FILE
+      // and SSL_CERT_DIR, which may be meant for other programs.
       try {
         const found = certificatesAt(file);
         if (found.length === 0) throw new Error('it holds no certificate in PEM form');
@@ -42,7 +43,7 @@ function certificatesAt(path: string): readonly string[] {
   return names.flatMap((name) => certificatesIn(join(path, name)));
 }
 
-/** Skips what is no readable file. */
+/** Returns no certificates if the file cannot be read. */
 function certificatesIn(file: string): readonly string[] {
   try {
     return read(file);

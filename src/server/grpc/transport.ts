@@ -1,5 +1,6 @@
 // What the gRPC port needs of HTTP/2. server/http2 implements it, and so does node:http2 under
-// grpc-js (library-session.ts). Limits and access control see only this, so both have the same.
+// grpc-js (library-session.ts). Request limits and access control use only this interface, so they
+// are the same for both implementations.
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';

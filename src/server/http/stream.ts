@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises';
 export interface Stream {
   readonly headers?: Readonly<Record<string, string>>;
   readonly pieces: AsyncIterable<Uint8Array | string>;
-  /** Called once, also if no piece was taken. */
+  /** Called once, even if no chunk of `pieces` was consumed. */
   readonly close: (wasSent: boolean) => Promise<void> | void;
 }
 

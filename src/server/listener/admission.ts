@@ -1,16 +1,17 @@
-// Admission control: limits the requests and body bytes in flight (P8).
+// Admission control: limits the requests and body bytes in flight (architecture.md P8). Each
+// admitted request holds one of `inflightRequestsMax` slots.
 //
-// There are two priorities. New work is refused at the limit. Requests that end or repair running
-// work (abort, forceStop) get a tenth more, so that an overload can drain.
+// There are two priorities. New work (`admission`) is refused at the limit. Requests that end or
+// repair running work (abort, forceStop) get a reserve of a tenth more, so an overload can drain.
 //
 // Large bodies and responses leave a quarter of the bytes to small ones. Otherwise a few clients
 // with large requests would starve all others.
 //
-// A request that waits for a transaction costs only memory. It trades its slot for a waiting slot
-// (ticket.ts), and keeps its bytes, because the wait holds the transaction. Only a request's
-// content says whether it waits. So if a small one that may wait finds no slot, it is read in the
-// *overflow*, whose capacity is the number of free waiting slots. Its bodies may never arrive
-// (Slowloris), and nothing evicts them, so they get only a small share of the bytes.
+// A request that waits for a transaction's result costs only memory. It trades its slot for a
+// waiting slot (ticket.ts), and keeps its bytes, because the transaction stays in memory. Only a
+// request's body says whether it waits. So if a small request that may wait finds no slot, its body
+// is read in the *overflow*, whose capacity is the number of free waiting slots. Those bodies may
+// never arrive (Slowloris), and nothing evicts them, so they get only a small share of the bytes.
 
 import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
@@ -41,6 +42,7 @@ export class CrowdedError extends Error {
 
 export class Admission {
   readonly waitingMax: number;
+  /** A semaphore for the commits of waiting requests, which hold no slot. */
   readonly turns: EngineTurns;
   readonly #limits: AdmissionLimits;
   #requests = 0;
@@ -54,7 +56,7 @@ export class Admission {
     this.#limits = limits;
     this.waitingMax =
       waitingRequestsMax > 0 ? waitingRequestsMax : WAITING_PER_SLOT * inflightRequestsMax;
-    // The engine keeps `inflightRequestsMax` operations open, for both ports together.
+    // Half, because the engine's `inflightRequestsMax` open operations serve both HTTP and gRPC.
     this.turns = new EngineTurns(systemClock, Math.ceil(inflightRequestsMax / 2));
   }
 
@@ -129,13 +131,14 @@ export class Admission {
   /** Reserves bytes. False: refused. `taken`: the bytes that the same request already holds. */
   takeBytes(count: number, priority: Priority, taken = 0): boolean {
     const capacity = capacityOf(priority, this.#limits.inflightBytesMax);
-    // When idle, a large one may take it all, so that the largest allowed body fits.
+    // A large request that is alone may take all the bytes, so that the largest allowed body fits.
     const leavesReserve = taken + count > SMALL_BYTES && this.#bytes > taken;
     if (this.#bytes + count > (leavesReserve ? capacity * LARGE_SHARE : capacity)) return false;
     this.#bytes += count;
     return true;
   }
 
+  /** Releases bytes that `takeBytes` has reserved. */
   giveBytes(count: number): void {
     this.#bytes -= count;
   }

@@ -1,6 +1,6 @@
-// Mutual TLS 1.3 between nodes. The certificate proves that the peer is a node, and the hello says
-// which. So its name need not match the dialled address, and a node can move without a new
-// certificate.
+// Mutual TLS 1.3 between nodes. The certificate proves that the peer is a node, and its hello
+// message (handshake.ts) says which. So the certificate's name need not match the dialled address,
+// and a node can move without a new certificate.
 //
 // Invariants: nothing is sent to a node whose certificate was not accepted. A dial with TLS never
 // falls back to plaintext, so an attacker cannot force a downgrade.
@@ -22,6 +22,10 @@ import { DEFAULT_PEER_LIMITS } from './limits.ts';
 
 const PROTOCOL = { minVersion: 'TLSv1.3' } as const;
 
+/**
+ * `stage` enables TLS step by step in a running cluster. `accept`: takes TLS and plaintext, and
+ * dials in plaintext. `dial`: also dials with TLS. `require`: rejects plaintext.
+ */
 export function mutualTls(
   tls: PortTls,
   stage: Config['peerTls']['stage'],
@@ -43,7 +47,8 @@ export function mutualTls(
         plain: stage === 'require' ? undefined : take,
         secured: (socket) => {
           take(socket);
-          // Nodes connect again at once, and repeat what was in progress.
+          // Called when a certificate expires or a CA is dropped. An abrupt close is safe: nodes
+          // reconnect at once, and resend what was in progress.
           return () => socket.destroy();
         },
         explain: (reason) => {

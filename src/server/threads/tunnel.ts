@@ -1,5 +1,5 @@
-// A connection through an HTTP proxy (RFC 9110 §9.3.6).
-// Invariant: nothing that is written leaves before the proxy has agreed. Then it emits `connect`.
+// A connection through an HTTP proxy, by CONNECT (RFC 9110 §9.3.6). Invariant: writes are held back
+// until the proxy has accepted the tunnel, which then emits `connect`.
 
 import { connect, type LookupFunction, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';

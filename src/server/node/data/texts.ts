@@ -1,4 +1,6 @@
-// The output of the `assent-node data` commands.
+// The output of the `assent-node data` commands, which inspect a cluster's data and restore a
+// cluster from it. A restored cluster starts in quarantine: it calls no service until an operator
+// releases it.
 
 import {
   type Census,
@@ -58,7 +60,10 @@ export function lossLines(source: Source | Survivor, census: Census): readonly s
   ];
 }
 
-/** What came after the last entry cannot be known here. So it is given as a time and a rate. */
+/**
+ * What the old cluster accepted after the last entry is unknown here, so the loss is described by
+ * that entry's time and the rate of transactions before it.
+ */
 export function possibleLossLines(
   source: Omit<Source, 'pairs'> | Omit<Survivor, 'pairs'>,
   census: Pick<Census, 'lastMinuteCount' | 'unfinishedCount'>,

@@ -1,12 +1,14 @@
-// Skips the time of a node for development, as the test kit does with its own (testing/time.ts).
+// Fast-forwards the clock of a development node, as the test kit does with its own
+// (testing/time.ts). A skip is one request to do so. It is carried out as a series of leaps.
 //
 // Invariants
-//   TS1. Time leaps only while nothing is in progress. So no lease, call or request times out by a skip.
+//   TS1. Time leaps only while nothing is in progress. So a skip makes no lease, call or request
+//        time out.
 //   TS2. No leap passes the due time of a transaction.
-//   TS3. The leaps of a skip add up to its length. The real time that the work takes comes on top, so
-//        three sleeps of 30 days with steps between them end within a skip of 90.
-//   TS4. Other timers, such as that of a paused target, are late only in proportion to the time for
-//        which nothing has happened.
+//   TS3. The leaps of a skip add up to its length. The real time that the work takes comes on top,
+//        so three sleeps of 30 days with steps between them end within a skip of 90.
+//   TS4. Leaps start small after any activity, and then grow. So other timers, such as the end of a
+//        service's pause, are late only in proportion to the time for which nothing has happened.
 
 import { systemClock } from '../../../base/system.ts';
 import type { LocalReplica } from '../../../engine/replica/index.ts';
@@ -17,7 +19,8 @@ import { Activity } from './activity.ts';
 import { LeapingClock } from './clock.ts';
 
 /**
- * The limit on all skips together. The scheduler keeps the due times of this span in memory (TS2).
+ * The limit on all skips together. The scheduler keeps due times this far ahead in memory, which
+ * TS2 relies on.
  */
 export const SKIPPED_MS_MAX = 100 * YEAR_MS;
 const FIRST_LEAP_MS_MAX = 1_000;
@@ -53,7 +56,7 @@ export class TimeSkipper {
     let leapMsMax = FIRST_LEAP_MS_MAX;
     let { changeCount } = activity;
     for (;;) {
-      // After a leap, the timers that it has passed come first.
+      // Yields, so that the timers that the last leap has made due fire first.
       await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
       const unsettled = activity.unsettled(replica);
       if (unsettled === undefined && skippedMs === skip.skipMs) return;

@@ -17,7 +17,10 @@ const STREAMS_MAX = 100;
 /** The limits for a response's headers, and again for its trailers. */
 const HEADERS_MAX = 512;
 const HEADER_BYTES_MAX = 64 * 1024;
-/** The byte allowance for a response's headers, and again for its end and data in transit. */
+/**
+ * The bytes that flood protection (frame-budget.ts) allows for a response's headers, and for its
+ * end and the data still in transit.
+ */
 const HEADER_BYTES = 32 * 1024;
 const END_BYTES = 64 * 1024;
 
@@ -30,9 +33,10 @@ export interface GrpcConnectionDeps {
   /** The `:authority` of calls whose URL names no host. */
   readonly authority: string;
   readonly isPlain: boolean;
-  /** For TLS and proxies. Undefined: the socket is on this thread. */
+  /** Dials on a worker thread, for TLS and proxies. Undefined: the socket is on this thread. */
   readonly dialInThread: (() => ThreadStream) | undefined;
   readonly budget: FrameBudget;
+  /** The size limit of a response. */
   readonly answerBytesMax: number;
   /** The connection has a free stream. */
   readonly free: (connection: GrpcConnection) => void;
@@ -97,13 +101,14 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
     return this.#deps.answerBytesMax;
   }
 
+  /** The bytes read that belong to no call, for flood protection. */
   get unexplainedBytes(): number {
     return this.#socket.bytesRead - this.#accountedBytes;
   }
 
   flooded(): void {
     this.hasFlooded = true;
-    // Also if it has ended before: a service may send GOAWAY and go on sending.
+    // Reports the flood even if the connection has ended: a service may go on sending after GOAWAY.
     this.#hasEnded = true;
     this.#deps.ended(this, FLOODED);
     this.#session.destroy(FLOODED);
@@ -111,7 +116,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
 
   /** The connection takes no more calls. */
   get hasEnded(): boolean {
-    // The session ends before it reports that.
+    // The session may have ended without having called back yet.
     return this.#hasEnded || this.#session.hasEnded;
   }
 
@@ -160,7 +165,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
     this.#closeWhenIdle();
     if (this.#isFreeDue) return;
     this.#isFreeDue = true;
-    // The call that ends goes first: it may retire this connection.
+    // Deferred, so that the ending call's handler runs first: it may retire this connection.
     process.nextTick(() => {
       this.#isFreeDue = false;
       if (this.isFree) this.#deps.free(this);

@@ -1,26 +1,30 @@
-// Whether the connections of one HTTP target may be reused. Pure: time is passed in.
+// Whether the connections to one HTTP service (a target) may be reused. Pure: time is passed in.
 //
 // HTTP/1.1 does not say which request a response belongs to. So if a service responds to a call
 // twice, the second response is taken for that of the next call on the connection. That is a bug in
 // a handler, and shows when the handler is called. So the first connections for each path and
-// status are watched instead of reused. A target that is caught gets a new connection for each
-// call.
+// status are watched instead of reused: left idle for a while, to see whether a second response
+// arrives. If one does, the target is distrusted, and gets a new connection for each call.
 //
 // A call that races with the service's closing of an idle connection has an unknown outcome. So
-// once a target has closed one earlier than expected, its connections are kept for half that time.
+// once a target has closed one earlier than expected, its idle connections are kept for only half
+// as long as that one was idle.
 
 /**
- * For each path and status, all connections are watched until the first watch ends, within these
- * bounds.
+ * The bounds on how many connections are watched for each route (path and status). Within them, all
+ * are watched until the route's first watch ends.
  */
 const WATCHED_PER_ROUTE_MIN = 3;
 const WATCHED_PER_ROUTE_MAX = 16;
-/** Bounds the extra connections, because paths with ids are all new. */
+/** Bounds the extra connections, because each path with an id in it looks like a new route. */
 const WATCHED_AT_ONCE_MAX = 32;
 const ROUTES_MAX = 256;
 const ROUTE_LENGTH_MAX = 200;
 const DISTRUST_MS = 3_600_000;
-/** A restart also closes connections, and must not end their reuse under load. */
+/**
+ * A floor for the idle time, because a service's restart also closes connections, and must not end
+ * their reuse under load.
+ */
 const IDLE_MS_MIN = 250;
 
 export class ReusePolicy {
