@@ -103,7 +103,7 @@ export class View {
     return lines.map((line) => line.trimEnd());
   }
 
-  /** Sets lines apart from what is above them, if there are any. */
+  /** Puts a blank line before the lines, if there are any. */
   section(lines: readonly string[]): Lines {
     return lines.length > 0 && ['', lines];
   }

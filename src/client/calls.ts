@@ -83,8 +83,8 @@ export class Calls {
   }
 
   /**
-   * Registers a check that runs if the function returns or refuses. Its error replaces that
-   * outcome.
+   * Registers a check that runs if the function returns, or throws a business failure
+   * (`FailureError`). An error from the check replaces that outcome.
    */
   checkAtEnd(check: () => void): void {
     this.#checks.push(check);

@@ -1,5 +1,5 @@
-// Tests for built-in types that hold across realms. Jest runs a test in a vm context with classes of
-// its own, so there `instanceof Error` is false for every error that Node makes.
+// Type checks for built-in types that work across realms. Jest runs a test in a vm context with its
+// own classes, so there `instanceof Error` is false for every error that Node creates.
 
 import { types } from 'node:util';
 

@@ -39,7 +39,10 @@ const MODULES = Object.values({
 } as const satisfies { [M in LogModule]: M });
 
 const NODE = optional(list(integer('Limit to the members with these ids.')));
-/** A node waits for the audit log, and for unresponsive members. */
+/**
+ * `workMs` extends the timeout, because a node waits for the audit log and for unresponsive
+ * members.
+ */
 const CALL_OPTIONS = { effect: 'repeatable', workMs: 15_000 } as const;
 
 const OVERRIDE = parsed(
@@ -104,7 +107,8 @@ const change = command({
   },
   prints: ['POST /v1/log/levels'],
   plan({ levels = [], gid, for: forMs }) {
-    // This reads as "debug for this gid", but would slow a busy cluster and evict that gid's lines.
+    // `debug --gid X` looks as if it applied to one gid. It would apply to all, slow a busy
+    // cluster, and evict that gid's lines from the log buffer.
     if (gid !== undefined && levels.some(({ module }) => module === 'all')) {
       throw usageFailure(
         'a level without a module applies to all transactions, so it cannot be combined with --gid',

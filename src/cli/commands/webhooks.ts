@@ -1,4 +1,5 @@
-// assent webhook: webhooks and their dead letters.
+// assent webhook: webhooks and their dead letters (events that have used up their attempts). A
+// response's `index` is the Raft log index of the change, or null after a dry run.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -92,7 +93,8 @@ function deadLetterCommand(action: 'redeliver' | 'discard', summary: string, par
     },
     prints: [endpoint],
     run({ name, numbers, reason }, session) {
-      // Dead letters created after the preview stay, so this ends even if the receiver still fails.
+      // `through` is the last dead letter that the preview saw. Later ones are left alone, so the
+      // loop ends even if the receiver still fails.
       let through: number | undefined;
       return session.previewed(async (dryRun) => {
         let count = 0;

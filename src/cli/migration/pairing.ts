@@ -1,10 +1,14 @@
-// Pairs dtm's store with one cluster, by an id that both record.
+// For a migration from dtm, pairs dtm's store (its database) with one cluster, by an id that both
+// record. The store keeps it in a marker. The router is the proxy that sends each client request to
+// dtm or to Assent, by the migration's phase: from `dtm` (all to dtm) to `assent` (all to Assent).
 //
 // Invariants
-//   MR1. No transaction is fenced, and no request goes to Assent, before the store has the mark.
-//   MR2. The store is marked first, then the cluster records the id, then the mark is confirmed. So an
-//        interrupted pairing can be repeated, and a confirmed mark is refused by a cluster that lacks
-//        its id: one that was set up anew under the same name, or restored to an earlier time.
+//   MR1. Before the store has the marker, no request goes to Assent, and no transaction is fenced
+//        (given a status that makes dtm leave it alone, store.ts).
+//   MR2. The marker is written first, then the cluster records the id, then the marker is
+//        confirmed. So an interrupted pairing can be repeated, and a confirmed marker is refused by
+//        a cluster that lacks its id: one that was set up anew under the same name, or restored to
+//        an earlier time.
 
 import { randomBytes } from 'node:crypto';
 import type { Cluster } from '../cluster.ts';
@@ -15,12 +19,15 @@ import { type DtmStore, type Stage, type StoreMark, stageOf } from './store.ts';
 export type Pairing =
   /** The store and the cluster are paired, or may be paired. */
   | 'fits'
-  /** The store has no mark, and the cluster has migrated another one. */
+  /** The store has no marker, and the cluster has migrated another store. */
   | 'otherStore'
   /** Another cluster has taken the store's transactions, or this one has forgotten them. */
   | 'otherCluster';
 
-/** Evidence of whether a migration without an id (begun by 0.13 or 0.14) belongs to this store. */
+/**
+ * Evidence of whether a migration without an id (begun by release 0.13 or 0.14) belongs to this
+ * store. `open` transactions are unfinished and not fenced. `moving` ones are fenced for an import.
+ */
 export interface Evidence {
   readonly hasOpen: boolean;
   readonly hasMoving: boolean;
@@ -36,9 +43,11 @@ export function pairingByMark(migration: Migration, mark: StoreMark): Pairing {
 
 export function pairingByEvidence({ phase, router }: Migration, evidence: Evidence): Pairing {
   if (phase === 'dtm') return evidence.hasMoving ? 'otherCluster' : 'fits';
-  // In these phases the router asks the store for each gid, and the import compares each record.
+  // A mismatch is caught later in these phases: the router asks the store for each gid, and the
+  // import compares each record.
   if (phase !== 'assent') return 'fits';
-  // Imported transactions expire. A router has checked the fence before it reported this phase.
+  // `hasImported` can be false because imported transactions expire. So the router's phase counts
+  // too: the router checks the pairing, and for `assent` the fence, before it reports a phase.
   const isKnown = evidence.hasImported || router?.phase === 'assent' || router?.phase === 'import';
   return isKnown && !evidence.hasOpen ? 'fits' : 'otherStore';
 }
@@ -96,7 +105,8 @@ export async function firstPhaseOf(
 ): Promise<Migration['phase']> {
   const pairing = await pairingOf(cluster, store, migration);
   if (pairing === 'fits') return reachedPhase(migration);
-  // In the other phases Assent has gids of the same clients, which dtm would take for new.
+  // Another store can start in the phase `dtm` only if no migration is under way. Otherwise Assent
+  // has gids of the same clients, which dtm would treat as new transactions.
   const isIdle = migration.phase === 'dtm' || migration.phase === 'assent';
   if (pairing === 'otherStore' && isIdle) return 'dtm';
   throw mismatch(pairing, await store.mark());
@@ -104,7 +114,7 @@ export async function firstPhaseOf(
 
 /**
  * Pairs the store with the cluster, idempotently. Until the upgrade to 0.15 is finalized, the
- * cluster cannot record the id, and the mark stays unconfirmed.
+ * cluster cannot record the id, and the marker stays unconfirmed.
  *
  * @param adopts whether to take the store over from another cluster
  *
@@ -119,7 +129,7 @@ export async function pair(cluster: Cluster, store: DtmStore, adopts = false): P
     await store.putMark({ ...fresh, isAdopted: true }, 'replace');
   else if (pairing === 'fits') await store.putMark({ ...fresh, isAdopted: false }, 'ifAbsent');
   else throw mismatch(adopts ? 'otherStore' : pairing, await store.mark());
-  // Another cluster may have been faster.
+  // Read the marker back, because another cluster may have written its own first.
   const mark = await store.mark();
   if (mark === undefined || pairingByMark(migration, mark) !== 'fits')
     throw mismatch('otherCluster', mark);

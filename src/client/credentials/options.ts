@@ -1,4 +1,5 @@
-// Checks the option `targets` of a client (docs/client.md "Credentials of targets"). Pure.
+// Validates the client option `targets`: the credentials with which a workflow worker calls each
+// target service (docs/client.md "Credentials of targets"). Pure.
 
 import { UsageError } from '../errors.ts';
 import {

@@ -1,13 +1,18 @@
-// One execution of a workflow's function against its journal. It does no I/O: it collects the
-// events of the next checkpoint, and run.ts sends them and runs the steps.
+// One execution of a workflow's function against its journal (the recorded steps and results). It
+// does no I/O: it collects the events of the next checkpoint, the request that records them in the
+// cluster. run.ts sends that and runs the steps.
+//
+// A step is *taken* when the function requests it, *begun* once its start is in a checkpoint, and
+// *delivered* when the function receives its result. A *fresh* result comes from this run instead
+// of the journal. An *inserted* step is one that a deploy has added before recorded steps.
 //
 // Invariants
 //   EX1. The function gets one result at a time, and runs until it blocks before it gets the next.
 //        Recorded results come first, in the order of the journal. So a replay settles
 //        Promise.race and Promise.all as the first run did.
-//   EX2. A result may reach the function before it is committed. The steps that follow from it are
-//        in the same checkpoint, and start only after that.
-//   EX3. A mistake in the function's steps stops the execution. It cannot be caught.
+//   EX2. A result may reach the function before the cluster has recorded it. The steps that follow
+//        from it are in the same checkpoint, and start only after that is recorded.
+//   EX3. An invalid or nondeterministic step stops the execution. The function cannot catch that.
 //   EX4. A result is in the checkpoint that is being filled when the function gets it. When that is
 //        full, the function gets no more.
 
@@ -41,8 +46,8 @@ import { safeValidate, validateTwice } from './validation.ts';
 import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from './wire.ts';
 
 /**
- * Bounds how many inserted steps an execution skips, because skipping never yields to the event
- * loop.
+ * Bounds how many steps an execution skips (resolves with a placeholder, without running them),
+ * because skipping never yields to the event loop.
  */
 const SKIPPED_MAX = 1_000;
 
@@ -50,7 +55,9 @@ export class Execution {
   readonly #workflow: Workflow;
   readonly #gid: string;
   readonly #host: ExecutionHost;
-  /** The steps by lowercase name, because a barrier's table may be case-insensitive. */
+  /**
+   * The taken steps by lowercase name, because a branch barrier's table may be case-insensitive.
+   */
   readonly #taken = new Map<string, TakenStep>();
   readonly #journal: Journal;
   readonly #clock: ReplayClock;
@@ -123,14 +130,18 @@ export class Execution {
   }
 
   /**
-   * Returns the results that the function has not received. Call it when the execution is given up.
+   * Returns the results that the function has not received. Call it when the execution is
+   * abandoned.
    */
   close(): readonly ResultEvent[] {
     this.#promises.close();
     return this.#freshResults.splice(0);
   }
 
-  /** Sets the ending. The first one wins, except that a return can still turn into a failure. */
+  /**
+   * Sets how the function has ended. The first ending wins, except that a return can still turn
+   * into a failure.
+   */
   end(ending: Ending): void {
     if (
       this.#ending === undefined ||
@@ -145,7 +156,10 @@ export class Execution {
     this.#freshResults.push(result);
   }
 
-  /** Returns false if only the cluster can order the signal among other signals and timers. */
+  /**
+   * Accepts a signal if its wait is the only pending wait or sleep. Otherwise returns false,
+   * because only the cluster can order it among other signals and timers.
+   */
   acceptSignal(name: string, data: string): boolean {
     const [only, other] = this.openSteps().filter(({ work }) => work === undefined);
     if (only?.name !== name || other !== undefined) return false;
@@ -153,7 +167,7 @@ export class Execution {
     return true;
   }
 
-  /** Whether a signal has arrived that no wait has taken. */
+  /** Whether a signal has arrived that no wait has consumed. */
   hasPendingSignal(): boolean {
     return [...this.#journal.signals.keys()].some((name) => !this.#journal.results.has(name));
   }
@@ -211,8 +225,8 @@ export class Execution {
   }
 
   /**
-   * The step with its result, for its compensation. In a rollback, steps that were inserted before
-   * it never ran, so they resolve with undefined to let the function get there.
+   * Returns the step with its result, for its compensation. In a rollback, steps that a deploy has
+   * inserted before it never ran, so they resolve with undefined to let the function get there.
    */
   async reach(
     name: string,
@@ -234,9 +248,12 @@ export class Execution {
     return this.#ending === undefined && [...this.#taken.values()].every((one) => one.isDelivered);
   }
 
-  /** In a rollback: why it must not end with the compensations that are on record, or undefined. */
+  /**
+   * In a rollback, returns the error that keeps it from finishing with only the recorded
+   * compensations, or undefined.
+   */
   async checkCompensations(): Promise<unknown> {
-    // An inserted step may have begun, and gets no result any more.
+    // Skip any pending step: an inserted one may have begun, but gets no result during a rollback.
     for (const { name } of this.#unreachedWithoutCompensation())
       await this.#skipTo(name, () => true);
     if (this.#unrecordable !== undefined) return this.#unrecordable;
@@ -302,12 +319,18 @@ export class Execution {
     });
   }
 
-  /** False in a replay that only looks for steps. */
+  /**
+   * False in a replay that only looks for steps: during a rollback, or after a step was skipped.
+   */
   get #isLive(): boolean {
     return !this.#journal.isRollingBack && this.#skippedCount === 0;
   }
 
-  /** A branch that lost a race, or was not awaited, takes no further step and commits nothing. */
+  /**
+   * After the function has ended, a parallel branch that lost a race, or was not awaited, takes no
+   * further step and commits nothing. `isContinuation` exempts the rest of a step already under
+   * way, such as the next slice of a fan-out.
+   */
   #mayContinue(next: string, isContinuation = false): boolean {
     const ending = this.#ending;
     if (ending === undefined || this.#journal.isRollingBack) return true;
@@ -325,7 +348,10 @@ export class Execution {
     return this.#commits.request(options);
   }
 
-  /** Passes the waiting commits (CM1). Returns false if none can be passed now. */
+  /**
+   * Completes the waiting `flow.commit()` calls, once no step with an effect is pending
+   * (commit-points.ts CM1). Returns false if none can complete now.
+   */
   #passCommits(): boolean {
     if (!this.#commits.isWaiting || !this.#mayContinue('its commit')) return false;
     const unawaited = this.#commits.missingAwait();
@@ -345,7 +371,10 @@ export class Execution {
     return false;
   }
 
-  /** Holds the function at a commit, unless that would reorder recorded results (CM3). */
+  /**
+   * Keeps the function waiting at a commit. If that would reorder recorded results, stops the
+   * execution instead (commit-points.ts CM3).
+   */
   #waitAtCommit(running: Step): false {
     if (this.#journal.isRollingBack) return false;
     const replay = {
@@ -358,8 +387,8 @@ export class Execution {
   }
 
   /**
-   * Records a commit (CM2). That is irreversible, so code that does not match the journal records
-   * none.
+   * Records a commit before the steps that follow it (commit-points.ts CM2). That is irreversible,
+   * so code that does not match the journal records none.
    */
   #recordCommit(batch: Batch): void {
     if (!this.#commits.hasEvent || this.#journal.isRollingBack || batch.isFull) return;
@@ -382,7 +411,7 @@ export class Execution {
     if (!isPatched) return false;
     void this.#take(step.name, () => step);
     const marker = this.#find(step.name);
-    // The function does not await the marker.
+    // The function does not await the marker, the no-op step that records the patch.
     if (marker !== undefined) marker.isDelivered = true;
     return true;
   }
@@ -405,7 +434,7 @@ export class Execution {
   #take(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown> {
     const { promise, ...settle } = deferred<unknown>();
     this.#checkOutsideCode(name);
-    // Only an exception ends a loop that counts up to a placeholder.
+    // A loop whose bound is a placeholder result may take steps forever, so throw to end it.
     if (this.#skippedCount > 0 && this.#taken.size > this.#journal.recorded.size + 2 * SKIPPED_MAX)
       this.#stop(new UsageError('the function takes too many new steps'));
     if (!this.#mayContinue(`step ${name}`, isContinuation)) return promise;
@@ -418,7 +447,7 @@ export class Execution {
       const recorded = this.#journal.recorded.get(step.name);
       if (recorded !== undefined) this.#compare(step, recorded);
       this.#commits.noteTaken(step.name);
-      // A cleanup has no result, and no position among the steps.
+      // A cleanup (`flow.onRollback`) has no result, and no position among the steps.
       const isCleanup = step.begin.type === 'cleanup';
       if (isCleanup && !this.#journal.cleanups.has(name)) this.#newCleanups.push(step.begin);
       const isBegun = isCleanup || recorded !== undefined;
@@ -464,7 +493,7 @@ export class Execution {
     );
   }
 
-  /** Passes a commit or delivers a recorded result (EX1). Returns false if there is neither. */
+  /** Completes a commit or delivers a recorded result (EX1). Returns false if there is neither. */
   async #replayNext(): Promise<boolean> {
     if (this.#passCommits()) return true;
     const at = this.#journal.undelivered.findIndex(({ name }) => this.#find(name) !== undefined);
@@ -508,8 +537,8 @@ export class Execution {
     else if ('ending' in settlement) this.end(settlement.ending);
     else {
       taken.refusal = settlement.failure;
-      // Handle the rejection without marking it as awaited. The step may be outside the promise
-      // scope.
+      // Prevent an unhandled rejection without marking the promise as awaited. `#promises` may not
+      // cover this step's promise.
       void Promise.prototype.then.call(taken.promise, undefined, ignore);
       taken.reject(taken.refusal);
     }
@@ -586,7 +615,10 @@ export class Execution {
     return this.#deploys.changeBy(added, this.#unreached(), this.#patches.size > 0);
   }
 
-  /** Replays, and resolves every step without a result, until no recorded step is left. */
+  /**
+   * Replays, with a placeholder for each missing result, until the function has taken every
+   * recorded step. This tells an inserted step from a renamed one (lookahead.ts).
+   */
   async #lookAhead(
     input: string,
     placeholder: unknown,

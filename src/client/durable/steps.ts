@@ -62,7 +62,7 @@ export interface Step {
   readonly begin: BeginEvent;
   /** Validates a call's result, or a signal. */
   readonly schema?: Schema | undefined;
-  /** Undefined for a timer and a child. */
+  /** Undefined for a sleep, a wait and a child workflow. */
   readonly work?: Work;
   /** Set for an optional child workflow. */
   readonly isOptional?: boolean;
@@ -168,7 +168,10 @@ export function hasEffect({ begin }: Step): boolean {
   return begin.type === 'step' || begin.type === 'child';
 }
 
-/** The cluster itself validates the entries for a call with an idempotency key. */
+/**
+ * Validates `refusedBy`, the responses that count as a business failure. For a call with an
+ * idempotency key, the cluster validates the entries.
+ */
 function checkRefusals(options: unknown, isKeyed: boolean): void {
   const isStatus = (status: unknown): boolean =>
     typeof status === 'number' && Number.isInteger(status) && status >= 400 && status < 600;
@@ -213,7 +216,8 @@ export function codeStep(
   const { idempotency } = options;
   const keyed =
     idempotency === undefined ? undefined : { idempotency: idempotencyOnWire(idempotency, 'code') };
-  // Only a worker can repeat the action, which a rollback must do first.
+  // A rollback must first retry the action to learn its outcome, and only a worker can run that
+  // code. So the compensation must be code too.
   if (keyed && call)
     throw invalidOption('compensate', 'code, in a step with idempotency', compensate);
   const kind = keyed ? `code${KEYED}` : 'code';
@@ -278,7 +282,7 @@ export function cleanupStep(name: string, cleanup: Cleanup): Step {
   };
 }
 
-/** The marker of `flow.patched`: a step that does nothing. */
+/** The marker that `flow.patched` records: a step that does nothing. */
 export function patchStep(id: string): Step {
   const name = `patch:${id}`;
   return {
@@ -295,7 +299,7 @@ export function patchStep(id: string): Step {
 
 export type WaitOptions = SignalKey & { readonly timeout?: Duration | Date | undefined };
 
-/** `slot` numbers the waits for a repeatable signal, from 1. */
+/** `occurrence` numbers the waits for a repeatable signal, from 1. */
 export function waitStep(
   workflow: Workflow,
   signal: string,
@@ -323,7 +327,7 @@ function pathOf(url: unknown): string {
   throw invalidOption('url', 'an HTTP URL without a fragment', url);
 }
 
-/** A payload that is named but undefined is a mistake, such as a misspelt variable. */
+/** Rejects an explicit `payload: undefined`, which is a mistake such as a misspelt variable. */
 function bodyOf(holder: { readonly payload?: unknown }, absent = '{}'): string {
   if (!('payload' in holder)) return absent;
   if (holder.payload === undefined) throw invalidOption('payload', 'a JSON value', undefined);
@@ -375,13 +379,14 @@ function retriesOf(policy: RetryPolicy): Retries {
 }
 
 // ------------------------------------------------------------------------------------------------
-// A fingerprint is `kind:hash`, and ends in `:named` if the step's name stands in the function's
-// source. It is stored, so its form never changes. changes.ts reads it.
+// A step's fingerprint lets a replay detect that the code has changed (changes.ts). It is
+// `kind:hash`, and ends in `:named` if the step's name appears as a literal in the function's
+// source. It is stored, so its format never changes.
 
 /** The suffix of a fingerprint's kind, for a step with an idempotency key. */
 export const KEYED = '+key';
 /**
- * The fingerprint of a patch marker. A client before 0.17 mistakes it for a removed step, and
+ * The fingerprint of a patch marker. A client older than 0.17 mistakes it for a removed step, and
  * stops.
  */
 export const PATCH = 'patch::named';
@@ -407,7 +412,10 @@ export function isNamedIn(workflow: Workflow, name: string): boolean {
   return names.has(name);
 }
 
-/** The fixed beginnings of the computed names in the function's source, also those of `stepName`. */
+/**
+ * The constant prefixes of computed step names in the function's source, including those passed to
+ * `stepName`.
+ */
 export function namePrefixesIn(workflow: Workflow): readonly string[] {
   const found = String(workflow.run).matchAll(/['"`]([\w.:-]+)(?=\$\{|['"`]\s*([+,]))/g);
   return [...found].map(([, text = '', next]) => (next === ',' ? `${text}:` : text));

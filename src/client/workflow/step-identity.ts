@@ -1,7 +1,8 @@
-// The identity of a workflow step, for detecting nondeterminism. Pure.
+// The identity of a step in a dtm-style workflow, for detecting nondeterminism. Pure.
 //
-// It is stored as the data of the step's `business` row, which dtm stores too. Other clients read
-// that row only for an XA step, and write it without data.
+// It is stored as the data of the step's record with the op `business`, which marks the step as
+// started, and which a dtm server stores too. Other clients read that record only for an XA step,
+// and write it without data.
 
 import { createHash } from 'node:crypto';
 import { isHttpUrl, splitGrpcUrl } from '../branch-url.ts';

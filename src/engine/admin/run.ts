@@ -1,4 +1,4 @@
-// Runs an admin command on the leader, and writes its audit record in the same entry.
+// Runs an admin command on the leader, and writes its audit record in the same log entry.
 
 import type { AdminRequest } from '../commands/index.ts';
 import { refuse } from '../commands/index.ts';
@@ -8,7 +8,9 @@ import { audit } from './audit.ts';
 import type { AdminCommands } from './command.ts';
 import { encodeAdminResult } from './result-codec.ts';
 
-/** A session keeps the length of a result in two bytes. */
+/**
+ * The requesting node's session stores the result, to deduplicate retries, with a two-byte length.
+ */
 const RESULT_BYTES_MAX = 32 * 1_024;
 const encoder = new TextEncoder();
 

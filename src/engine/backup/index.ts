@@ -1,3 +1,5 @@
+// Backup files, and bootstrapping a new cluster from a backup, an import or a surviving node.
+
 export { type BackupFile, openBackup, readBackup } from './backup-file.ts';
 export { type Census, takeCensus } from './census.ts';
 export {

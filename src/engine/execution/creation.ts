@@ -35,18 +35,20 @@ export interface OperationContext {
   readonly table: TransactionTable;
   readonly topics: TopicTable;
   readonly patterns: Patterns;
+  /** Cluster time: the timestamp of the log entry. */
   readonly timeMs: number;
-  /** How far `timeMs` is ahead of the wall clocks. It is subtracted for clients' dates. */
+  /** How far `timeMs` is ahead of wall-clock time. Subtract it to compare with a client's date. */
   readonly aheadMs?: number;
-  /** How far `timeMs` is behind the wall clocks. It is added to the age of idempotency keys. */
+  /** How far `timeMs` is behind wall-clock time. It is added to the age of idempotency keys. */
   readonly behindMs?: number;
   readonly term: number;
   /** The log index of the entry. */
   readonly index: number;
   readonly opId: OperationId;
   readonly clusterVersion?: number | undefined;
+  /** The target services that have too many unfinished transactions to accept more. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
-  /** Who requests one of dtm's operations. Absent: not known. */
+  /** Who requests the operation, for those of dtm's protocol. Absent: not known. */
   readonly actor?: Actor | undefined;
 }
 
@@ -55,7 +57,7 @@ export interface AdminContext extends OperationContext {
   readonly reason: string;
 }
 
-/** Nothing can be stored under a gid that is not allowed. */
+/** Returns undefined for an invalid gid, because nothing can be stored under one. */
 export function load(context: OperationContext, gid: string): Transaction | undefined {
   return gidProblem(gid) === undefined ? context.table.load(gid) : undefined;
 }
@@ -74,7 +76,7 @@ export function validateInput(
   const problem = gidProblem(input.gid);
   if (problem !== undefined) return error(problem);
   if (!TRANSACTION_TYPES.includes(input.type)) {
-    // The type is part of the result, which sessions remember, so its length is limited.
+    // The type's length is limited, because this result is stored to deduplicate retries.
     return error(`unknown trans type: '${input.type}'`);
   }
   const pattern = patterns[input.type];
@@ -96,8 +98,9 @@ export function validateInput(
 }
 
 /**
- * Rejects rows that could never succeed. The receiving node cannot: it knows neither a topic's
- * subscribers nor the prepared protocol.
+ * Rejects branch rows (one op of one branch) whose calls could never succeed. The node that
+ * receives the request cannot check that: it knows neither a topic's subscribers nor the protocol
+ * of an earlier prepare.
  */
 export function refusalIfUncallable(
   transaction: Transaction,
@@ -116,7 +119,7 @@ export function refusalIfUncallable(
     if (transport === 'grpc' && headersProblem !== undefined) return error(headersProblem);
     if (transport !== 'json-rpc') continue;
     const payload = pattern.callOf?.(transaction, row).payload ?? payloads[at];
-    // A payload that is stored apart was checked when it arrived.
+    // A payload that is stored out of line was checked when it arrived.
     if (!(payload instanceof Uint8Array) || parsed.has(payload)) continue;
     if (!isJsonPayload(payload))
       return error(`branch ${branchId} is called by JSON-RPC, so its payload must be JSON`);
@@ -138,7 +141,10 @@ function grpcProblemOfSteps(definition: TransactionDefinition): string | undefin
   return undefined;
 }
 
-/** Refuses new rows for a target that has too many unfinished transactions (P8). */
+/**
+ * Refuses new branch rows that call a target service with too many unfinished transactions
+ * (architecture.md P8).
+ */
 export function refusalIfOverloaded(
   { fullTargets }: OperationContext,
   { protocol, branches }: TransactionDefinition,
@@ -177,7 +183,7 @@ export function buildTransaction(
   submitted: boolean,
 ): Transaction | OperationResult {
   const { topics } = context;
-  // Read before calling the pattern, so that a storage error is not blamed on it.
+  // Read the subscribers first, so that a storage error is not blamed on the pattern.
   const subscribers = subscribersFor(topics, input);
   const refused =
     validateInput(input, context.patterns) ?? publishProblem(subscribers, input, defaults.rowsMax);

@@ -1,4 +1,6 @@
-// Keeps the idempotency keys of a transaction up to date (patterns/keyed-steps.ts).
+// Keeps the state of a transaction's idempotency keys up to date (patterns/keyed-steps.ts): whether
+// each may have been sent, by whom, and since when. A key here is always an idempotency key, and a
+// row is a branch row: one op of one branch.
 
 import {
   asUnsent,
@@ -20,7 +22,10 @@ import {
 } from '../transaction/index.ts';
 import { mayBeUncommitted } from './uncertain.ts';
 
-/** Every version of a transaction passes through here before it is stored. */
+/**
+ * Updates the keys, and the compensations that depend on them. Every version of a transaction
+ * passes through here before it is stored.
+ */
 export function withKeysSettled(
   state: Pick<MutableState, 'get'>,
   original: Transaction,
@@ -31,7 +36,10 @@ export function withKeysSettled(
   return withCompensationsAligned(withRestoredKeys(state, transaction), timeMs);
 }
 
-/** Only the leader that announced a call knows that it was not sent. */
+/**
+ * Marks keys as never sent, if this term's leader announced their calls (`withAnnounced`). Only
+ * that leader knows that they were not sent.
+ */
 export function withUnsent(
   stored: Transaction,
   { unsent: rows }: KeyChanges,
@@ -40,7 +48,7 @@ export function withUnsent(
   return withChangedKeys(stored, rows, (key) => (key.sender === term ? asUnsent(key) : key));
 }
 
-/** Records that calls with a key may be sent, before they are (keyed-steps.ts IK1). */
+/** Records that calls with a key may be sent, before they are (patterns/keyed-steps.ts IK1). */
 export function withAnnounced(
   stored: Transaction,
   { announced }: KeyChanges,
@@ -52,7 +60,10 @@ export function withAnnounced(
   });
 }
 
-/** Marks the leader's keyed calls as possibly sent: a result may be lost (parking.ts PK1). */
+/**
+ * Marks the keys that a leader has announced as possibly sent, because an internal error may have
+ * lost a call's result (parking.ts PK1).
+ */
 export function withKeysInDoubt(stored: Transaction): Transaction {
   return withChangedKeys(stored, stored.state.branches.keys(), (key) =>
     key.sender > 0 ? { ...key, sender: SENDER.anybody } : key,
@@ -80,10 +91,13 @@ function withChangedKeys(
 }
 
 // ------------------------------------------------------------------------------------------------
-// After a restore. The old cluster may have gone on with the same keys, so their lifetimes count
-// from the moment at which it could first have used them.
+// After a restore. The old cluster may have continued past the restore point (where the restored
+// data ends) with the same keys. So a key's lifetime counts from the earliest moment at which the
+// old cluster could have used it.
 
-/** Each key is checked once for each restore. */
+/**
+ * Backdates the keys to that moment, once for each restore. `originMs` is the restore point's time.
+ */
 export function withRestoredKeys(
   stored: Pick<MutableState, 'get'>,
   transaction: Transaction,
@@ -91,7 +105,8 @@ export function withRestoredKeys(
   const origin = originOf(stored);
   const { definition, state } = transaction;
   if (origin === undefined || !isInherited(transaction, origin)) return transaction;
-  // No action starts after a committed decision to roll back. An operator's came after the restore.
+  // The old cluster started no action after a committed decision to roll back. An operator's abort
+  // does not count if it came after the restore.
   const wasRollingBack =
     state.status === 'aborting' &&
     !mayBeUncommitted(origin, transaction) &&
@@ -114,7 +129,10 @@ function isInherited({ state }: Transaction, origin: Origin): boolean {
   return state.createTimeMs <= origin.timeMs || state.lineage?.restored?.originMs === origin.timeMs;
 }
 
-/** For a child or a next run that begins at `row`, which the old cluster may have begun too. */
+/**
+ * The restore data that a child workflow or a continue-as-new inherits if it begins at `row`,
+ * because the old cluster may have begun it too.
+ */
 export function restoredStartOf(
   stored: Pick<MutableState, 'get'>,
   transaction: Transaction,
@@ -126,7 +144,10 @@ export function restoredStartOf(
   return { originMs: origin.timeMs, reachedMs, releasedMs: releasedMsOf(transaction, origin) };
 }
 
-/** `releasedMs` is wall-clock time. */
+/**
+ * Records when an operator released the transaction from the post-restore quarantine. `releasedMs`
+ * is wall-clock time.
+ */
 export function withReleaseTime(
   transaction: Transaction,
   origin: Origin,
@@ -164,7 +185,8 @@ function reachedByOldClusterMs(
   const isNew = ({ createTimeMs }: BranchProgress): boolean => createTimeMs > origin.timeMs;
   const progress = branches[row];
   if (progress !== undefined && !isNew(progress)) return origin.timeMs;
-  // An operator has found that the old cluster did not make an earlier call.
+  // If an operator has verified that the old cluster did not make an earlier call, and all later
+  // steps had to wait for that call, it never got this far.
   const wasChecked = ({ key }: BranchProgress, at: number): boolean =>
     key?.checkedForMs === origin.timeMs && ranAlone(transaction, at);
   if (branches.slice(0, row).some(wasChecked)) return undefined;
@@ -199,7 +221,8 @@ function sleptUntilMs(
     const isSlept =
       op === 'sleep' || (hadNoSignal === true && hasTimedOut && sleep.status === 'failed');
     if (!isSlept || !ranAlone(transaction, at)) continue;
-    // A sleep until a date also spans the lag of cluster time, and its row looks like any other.
+    // Subtract the time by which cluster time lagged behind the release. The interval of a sleep
+    // until a date includes that lag, and its row cannot be told from that of any other sleep.
     const lengthMs = sleep.intervalMs - Math.max(0, releasedMs - sleep.createTimeMs);
     const endMs = sleep.createTimeMs <= originMs ? timerEndMs(sleep) : reachedMs + lengthMs;
     reachedMs = Math.max(reachedMs, endMs ?? 0);

@@ -1,5 +1,6 @@
-// The background work on history files: repairs first, then merges, alternating with filling the
-// gid filter. One job runs at a time, so that no record is copied twice.
+// The background work on the history (immutable files of finished transactions). It first repairs
+// damaged files, then alternates between merging files and filling the Bloom filter of their gids.
+// One job runs at a time, so that no record is copied twice.
 
 import { backoffMs } from '../../base/backoff.ts';
 import { messageOf } from '../../base/errors.ts';
@@ -37,7 +38,7 @@ export class Compactor {
   #isWokenAgain = false;
   #mergesFromMs = Number.NEGATIVE_INFINITY;
   #failedRepairCount = 0;
-  /** Set while the next repair waits. */
+  /** Set during the backoff before the next repair. */
   #cancelRetry: Cancel | undefined;
   #abortFetch: (() => void) | undefined;
   #isStopped = false;
@@ -114,7 +115,7 @@ export class Compactor {
     }
   }
 
-  /** False if there is nothing to merge or to read now. */
+  /** Extends the gid filter and merges once. Returns false if neither can make progress now. */
   async #tryMerge(): Promise<boolean> {
     const { clock, logger } = this.#deps;
     if (clock.monotonicMs() < this.#mergesFromMs) return false;
@@ -147,7 +148,8 @@ export class Compactor {
       const count = inputs.reduce((sum, { index }) => sum + index.transactionCount, 0);
       const merge = { inputs, watermarkMs, pause: () => this.#pause() };
       const output = await folder.write(count, (writer) => mergeInto(writer, merge, folder.config));
-      // Inputs may share records after a repair, so their sum is no lower bound.
+      // Compare with each input, not with their sum: inputs may share records after a repair. An
+      // input with records that expire by `watermarkMs` is exempt, because the merge drops those.
       const isFullyMerged = ({ index }: HistoryFile): boolean =>
         index.firstExpiryMs <= watermarkMs ||
         index.transactionCount <= output.index.transactionCount;

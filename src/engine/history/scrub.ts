@@ -1,6 +1,6 @@
-// Rereads every block of the history in the background, to find damage while peers still have the
-// records. It opens files by path: an open descriptor still reads a file that was deleted or
-// replaced.
+// Rereads every block of the history (immutable files of finished transactions) in the background,
+// to find damage while peers still have the records. It reopens files by path, because an open
+// descriptor still reads a file that was deleted or replaced.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { HistoryDamage, isOutOfResources } from './errors.ts';
@@ -11,6 +11,7 @@ export interface ScrubPace {
   readonly scrubIntervalMs: number;
   /** The bytes read in each interval. Zero disables the scrub. */
   readonly scrubBytesMax: number;
+  /** The pause between two passes over all files. */
   readonly scrubRestMs: number;
 }
 
@@ -20,7 +21,7 @@ export interface HistoryScrubDeps {
   onUnreadable(error: unknown): void;
 }
 
-/** Listing the folder is cheap, so deleted files are looked for between the passes too. */
+/** Between passes, deleted files are looked for every this many intervals: listing is cheap. */
 const LISTING_INTERVALS = 5;
 
 export class HistoryScrub {
@@ -29,7 +30,7 @@ export class HistoryScrub {
   readonly #pace: ScrubPace;
   /** The files that remain in this pass, in reverse order. */
   #unscrubbed: HistoryFile[] = [];
-  /** The next file, opened by its path, and its next block. */
+  /** The file being scrubbed, reopened by its path, and its next block. */
   #reopened: HistoryFile | undefined;
   #block = 0;
   #nextPassMs = Number.NEGATIVE_INFINITY;

@@ -1,9 +1,9 @@
 // Formats a data directory, once.
 //
 // Invariants: the identity file is written last, so a directory is formatted completely or not at
-// all. If formatting was interrupted, a marker says so, and what was written may be replaced. A
-// node never formats a directory under an identity that it has had: an empty one may have been
-// wiped, and the node would vote twice.
+// all. If formatting was interrupted, a marker file says so, and what was written may be replaced.
+// A node never formats a directory under an identity that it has used before: an empty directory
+// may have been wiped, and the node could then vote twice in a term.
 
 import { LogError } from './errors.ts';
 import {
@@ -34,8 +34,9 @@ export interface FormatOptions {
   /** The size of a segment file. It must be the size that the log is later opened with. */
   readonly segmentBytes: number;
   /**
-   * Writes the initial state, after which the log starts, as after a snapshot. The generation is
-   * never 0, or an empty node would adopt the leftovers of an interruption.
+   * Writes the initial state. The log starts after it, as after a snapshot. Its generation (the
+   * number of the state directory) must not be 0: an empty node uses 0, and would adopt what an
+   * interrupted formatting left there.
    */
   readonly begin?: () => Promise<InstalledSnapshot>;
 }

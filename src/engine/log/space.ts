@@ -1,4 +1,5 @@
-// Polls free disk space, and keeps the ballast file that lets a node clean up on a full disk.
+// Polls free disk space, and keeps the ballast file: reserved space that a node frees on a full
+// disk, so that it can still clean up.
 
 import type { Cancel } from '../../base/ports.ts';
 import type { LogConfig } from './config.ts';

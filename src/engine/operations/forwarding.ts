@@ -63,7 +63,10 @@ export class ForwardFormatError extends Error {
   readonly code = 'FORWARD_FORMAT';
 }
 
-/** format u8 · priority u8 (only admission is ever refused for load) · encoded command. */
+/**
+ * format u8 · priority u8 (0 is `admission`: new work, which alone is refused under load) · encoded
+ * command.
+ */
 export function encodeForward(command: Uint8Array, priority: Priority): Uint8Array {
   const bytes = Buffer.allocUnsafe(2 + command.length);
   bytes[0] = FORWARD_FORMAT;
@@ -114,8 +117,9 @@ export function decodeForwardReply(bytes: Uint8Array): ProposeResult {
 }
 
 // ------------------------------------------------------------------------------------------------
-// The leader's side: forwarded commands, a former leader's call results, and state checksums. A
-// follower refuses them and names the leader. It never forwards them again.
+// The leader's side: it receives forwarded commands, a former leader's call results, and the state
+// checksums that it compares. A follower refuses them and names the leader. It never forwards them
+// again.
 
 /** Passes a call result from a former leader to the scheduler. */
 export type LateResultHandler = (gid: string, result: BranchResult) => void;
@@ -161,14 +165,14 @@ export function forwardComparisonResponse(
   forward.notify(leaderId, encodeForward(encodeComparisonResponse(response), 'progress'));
 }
 
-/** If a result is lost on the way, its call is repeated (P5). */
+/** Best effort: if the result is lost, the service is called again (architecture.md P5). */
 export function forwardLateResult(
   forward: ForwardTransport,
   leaderId: NodeId,
   gid: string,
   result: BranchResult,
 ): void {
-  // A result is recorded as long as its row is open. So the status given here does not matter.
+  // `expectStatus` does not matter here: a result is recorded as long as its call is unfinished.
   const command = encodeCommand({
     kind: 'advance',
     gid,

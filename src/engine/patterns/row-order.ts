@@ -1,4 +1,6 @@
-// The dependency graph of a transaction's rows, for display only.
+// The dependency graph of a transaction's branch rows, for display only. A row is one op of one
+// branch, and is identified by its position. `OWN_CALL_ROW` is the coordinator's own call: a
+// message's check-back to its sender, or the callback that resumes a workflow.
 
 import type { TransactionDefinition } from '../transaction/index.ts';
 import { OWN_CALL_ROW } from './attempts.ts';
@@ -54,7 +56,7 @@ function twoPhaseOrder(phases: TwoPhase, definition: TransactionDefinition): Ord
   });
 }
 
-/** The order in which the steps were recorded: only the client knows the code. */
+/** For a dtm-style workflow: the order of recording, because only the client knows the code. */
 function workflowOrder({ branches }: TransactionDefinition): OrderOfRow {
   const actions = new Map<string, number>();
   for (const [row, { op, branchId }] of branches.entries()) {
@@ -69,7 +71,10 @@ function workflowOrder({ branches }: TransactionDefinition): OrderOfRow {
   };
 }
 
-/** A step comes after those whose results were recorded between it and the step before. */
+/**
+ * For a typed workflow: a step depends on the steps whose results were recorded since the previous
+ * step began. If there are none, it has the previous step's dependencies.
+ */
 function journalOrder(definition: TransactionDefinition): OrderOfRow {
   const orders: RowOrder[] = [];
   const steps = new Map<string, number>();

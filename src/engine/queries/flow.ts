@@ -1,5 +1,5 @@
-// Transactions started, succeeded and failed per second. Counted by entry time, so all nodes agree,
-// and one that catches up shows no burst.
+// Transactions started, succeeded and failed per second. They are counted by the timestamp of their
+// log entry, so all nodes agree, and a node that catches up shows no burst.
 
 import type { TransactionStatus } from '../transaction/index.ts';
 

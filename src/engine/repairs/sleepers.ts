@@ -1,9 +1,12 @@
-// Which restored transactions a job may release, without an operator looking at each.
+// Decides which transactions a bulk job may release from the post-restore quarantine, without an
+// operator looking at each. They are on hold because the old cluster may have advanced them past
+// the restore point, where the restored data ends.
 //
 // Invariants
-//   BR1. Only a workflow that the old cluster cannot have taken further by itself: it was suspended
-//        in the restored data, and its timers and its timeout outlasted the old cluster.
-//   BR2. One that waits for a signal is released only if the operator vouches for the signals.
+//   BR1. A job releases only a workflow that the old cluster cannot have advanced by itself: it was
+//        suspended in the restored data, and its timers and its timeout outlasted the old cluster.
+//   BR2. A workflow that waits for a signal is released only if the operator vouches that the old
+//        cluster received none (`includeWaiting`).
 
 import { impossible, type Plan, type RepairContext } from '../commands/index.ts';
 import { isUncertain, mayBeUncommitted } from '../execution/index.ts';
@@ -36,7 +39,8 @@ export function planBulkRelease(
 ): Plan {
   const origin = originOf(context.state);
   if (!isUncertain(origin, stored)) return planRepair(stored, { action: 'release' }, context);
-  // After a start on old data, cluster time can stay at that of the data for a quarter of an hour.
+  // Add the lag: after a restore, cluster time (the timestamp in log entries) can stay behind
+  // wall-clock time, at that of the restored data, for a quarter of an hour.
   const nowMs = context.timeMs + (context.behindMs ?? 0);
   const risk = mayBeUncommitted(origin, stored)
     ? 'its last change may not have been committed'
@@ -48,7 +52,10 @@ export function planBulkRelease(
     : { kind: 'planned', after: plan.after, summary: 'It was asleep, and its timers run again.' };
 }
 
-/** A preview groups by these texts, so they name nothing of the transaction. */
+/**
+ * Why the release is unsafe, or undefined. The texts name no particular transaction, because a
+ * job's preview groups by them.
+ */
 function riskOf(stored: Transaction, options: ReleaseOptions, nowMs: number): string | undefined {
   if (!isDurable(stored)) return 'it is not a typed workflow';
   if (hasRelatives(stored)) return 'its parent or a child may have gone on in the old cluster';
@@ -68,7 +75,10 @@ function hasRelatives({ state: { lineage, branches } }: Transaction): boolean {
   );
 }
 
-/** Only timers are open. A row of any other kind, also a future one, counts as work. */
+/**
+ * Whether the workflow waits only for sleeps and signals. A pending branch row (one op of one
+ * branch) of any other kind, including kinds added later, counts as work.
+ */
 function isSuspended(stored: Transaction): boolean {
   const { definition, state } = stored;
   const isCalledBack = state.branches[OWN_CALL_ROW]?.retryAtMs !== undefined;

@@ -1,5 +1,6 @@
-// Follows the migration to history files on every node, and compacts LevelDB at its end. LevelDB
-// gets too few writes by then to compact itself, and would keep and scan all the migrated keys.
+// Watches, on every node, the migration of finished transactions from LevelDB to the history
+// (immutable files), and compacts LevelDB at its end. LevelDB gets too few writes by then to
+// compact itself, and would keep and scan all the migrated keys.
 
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
@@ -22,8 +23,8 @@ export class MigrationWatch {
   }
 
   /**
-   * Also true before the cluster has a history, and while an upgrade waits for the migration to
-   * restart.
+   * Whether the migration is unfinished. Also true before it has begun, and after an upgrade until
+   * it has been restarted to include large transactions.
    */
   get isPending(): boolean {
     if (!this.#hasEnded) return true;

@@ -6,14 +6,17 @@ import type { Cancel } from '../../base/ports.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { SchedulerDeps } from './ports.ts';
 
-/** The delay after a batch: more may remain, or a large transaction ended the command early. */
+/**
+ * The short delay after a batch, because more may have expired, or a large transaction may have cut
+ * the purge command short.
+ */
 const BUSY_INTERVAL_MS = 100;
 
 export interface RetentionDeps
   extends Pick<SchedulerDeps, 'clock' | 'source' | 'proposer' | 'fatal'> {
   /** What has expired by this time may be deleted. */
   readonly expiryHorizonMs: () => Promise<number>;
-  /** If true, the archive deletes expired transactions, after it has stored them. */
+  /** If true, this task deletes nothing: the archive does, after it has stored the transactions. */
   readonly hasArchive: () => boolean;
 }
 
@@ -37,7 +40,10 @@ export class Retention {
     this.#cancelTimer?.();
   }
 
-  /** Exponential backoff while a purge deletes nothing, as when a transaction lacks records. */
+  /**
+   * The delay after a batch. It backs off exponentially while the same batch comes back undeleted,
+   * as when some of a transaction's records are missing.
+   */
   #busyMs(gids: readonly string[]): number {
     const batch = `${gids.length} ${gids[0]} ${gids.at(-1)}`;
     this.#repeatCount = batch === this.#lastBatch ? this.#repeatCount + 1 : 0;

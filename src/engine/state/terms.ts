@@ -1,10 +1,12 @@
-// The search index: an inverted index from names and labels to transactions. A term is a hash of
-// the name, or of one `key=value`, so keys are short and a reader must check what it finds.
+// The search index: an inverted index from names and labels to transactions. A search term is a
+// hash of the name, or of one label's `key=value`. So index keys are short, but can collide, and a
+// reader must check what it finds.
 //
 // Invariants
-//   TI1. A transaction has a key for each of its terms if it was created at or after the start of
-//        the index, and none otherwise. So a search needs the listing only for older ones.
-//   TI2. The start is written once, and is later than the creation of everything stored before.
+//   TI1. A transaction has an index key for each of its terms if it was created at or after the
+//        index's start time, and none otherwise. So a search has to scan only older transactions.
+//   TI2. The start time is written once, and is later than the creation of everything stored
+//        before.
 
 import { KeyHash } from '../../base/key-hash.ts';
 import {
@@ -21,8 +23,8 @@ export const NO_TERMS: readonly string[] = [];
 
 const hash = new KeyHash();
 /**
- * Cached, because every save needs the terms, and a workflow's name is inside JSON. The options
- * outlive changes of the rows.
+ * Cached, because every save needs the terms, and a workflow's name must be parsed from JSON. The
+ * cache key is the options object, which stays the same when the transaction's branches change.
  */
 const termsCache = new WeakMap<
   TransactionOptions,
@@ -32,7 +34,7 @@ const termsCache = new WeakMap<
 /** The distinct terms of a name and labels. A label without a value has no term. */
 export function termsFor(name: string | undefined, labels: readonly string[]): readonly string[] {
   const texts = labels.filter((label) => label.includes('='));
-  // No label has an empty key.
+  // The name is indexed as `=name`, which cannot collide with a label: no label has an empty key.
   if (name !== undefined) texts.push(`=${name}`);
   return [...new Set(texts.map(termOf))];
 }
@@ -64,7 +66,10 @@ export function hasSearchIndex(state: Pick<MutableState, 'get'>): boolean {
   return state.get(SEARCH_START_KEY) !== undefined;
 }
 
-/** Starts at the next millisecond: earlier commands of this one have written no keys (TI2). */
+/**
+ * Starts the index at the next millisecond, because earlier commands in the current one have
+ * written no index keys (TI2).
+ */
 export function startSearchIndex(state: MutableState, timeMs: number): void {
   if (!hasSearchIndex(state)) state.put(SEARCH_START_KEY, encodeWatermark(Math.floor(timeMs) + 1));
 }

@@ -1,6 +1,9 @@
-// Applied changes that are not yet in LevelDB, with tombstones. A flush freezes the active overlay.
-// Most transactions end before the next flush and range reads are rare, so sorting and index keys
-// are lazy: only a name's first and last positions matter.
+// The overlay is an in-memory layer over LevelDB, like a memtable: applied changes that are not yet
+// flushed, with tombstones. A flush freezes the active overlay.
+//
+// Most transactions end before the next flush and range reads are rare, so keys are sorted lazily.
+// Index keys (`prefix + name`, without a value) are created lazily too: when a name, such as a gid,
+// moves between prefixes several times, only its first and last prefixes matter.
 //
 // Invariant
 //   OV1. If an entry has `absentBelow`, no layer below has its key. So when it is deleted, no
@@ -23,7 +26,10 @@ interface Move {
 
 /** The approximate memory overhead of an entry, besides its bytes. */
 const ENTRY_OVERHEAD_BYTES = 160;
-/** Sorting this many at a range read takes some 10 ms. More are sorted in portions during apply. */
+/**
+ * Sorting this many keys in a range read takes about 10 ms. Any excess is sorted in batches while
+ * log entries are applied.
+ */
 const UNSORTED_MAX = 16_384;
 const SORT_BATCH_MAX = 4_096;
 /** Removing a few keys from the front of a long array costs as much as removing many. */
@@ -34,16 +40,21 @@ const NEW_INDEX_KEY: OverlayEntry = { value: NO_VALUE, absentBelow: true };
 const OLD_INDEX_KEY: OverlayEntry = { value: NO_VALUE, absentBelow: false };
 
 export class Overlay {
-  /** New records of the history. They go to its files, and are never sorted here. */
+  /**
+   * New records for the history (immutable files of finished transactions). They go to those files
+   * instead of LevelDB, and are never sorted here.
+   */
   readonly records = new Map<Key, Uint8Array>();
   readonly #byKey = new Map<Key, OverlayEntry>();
   /** The sorted keys, each as of the last range read that covered its kind. */
   readonly #sorted: SortedMap<OverlayEntry> = createSortedMap<OverlayEntry>();
   /** Keys that changed since they were last sorted, possibly with duplicates. */
   #unsorted: Key[] = [];
-  /** Names whose index keys are not among the entries yet. */
+  /** The pending index changes by name. Their index keys are not among the entries yet. */
   #moves = new Map<string, Move>();
-  /** The first bytes of the keys sorted for the last range read, until the next change. */
+  /**
+   * The range of kinds (a key's first byte) that the last range read sorted. A change resets it.
+   */
   #sortedKinds: { readonly first: number; readonly last: number } | undefined;
   #bytes = 0;
 
@@ -94,8 +105,8 @@ export class Overlay {
   }
 
   /**
-   * An immutable image, valid only within `range`, so that a read of a few unfinished transactions
-   * does not sort the keys of thousands of finished ones.
+   * An immutable sorted snapshot. It is valid only within `range`, so that a read of a few
+   * unfinished transactions does not sort the keys of thousands of finished ones.
    */
   image({ gte, lt }: KeyRange): SortedMap<OverlayEntry> {
     // The first byte of a key is its kind.
@@ -129,7 +140,7 @@ export class Overlay {
     return this.#unsorted.length + this.#moves.size;
   }
 
-  /** Sorts a portion of the keys, if more than `countMax` wait for it. */
+  /** Sorts one batch of keys, if more than `countMax` are unsorted. */
   sortSome(countMax = UNSORTED_MAX): void {
     let count = this.unsortedCount - countMax;
     if (count <= 0) return;
@@ -143,7 +154,7 @@ export class Overlay {
     this.#sort(this.#unsorted.splice(0, count));
   }
 
-  /** Copies all values, which may be small parts of large entries of the log. */
+  /** Copies all values, because each may be a small view that keeps a large log entry in memory. */
   copyValues(copy: (value: Uint8Array) => Uint8Array): void {
     for (const [key, record] of this.records) this.records.set(key, copy(record));
     for (const [key, { value, absentBelow }] of this.#byKey) {
@@ -153,7 +164,7 @@ export class Overlay {
     }
   }
 
-  /** Makes the index keys of all names that have moved. */
+  /** Turns all pending moves into index keys. */
   settle(): void {
     if (this.#moves.size === 0) return;
     const moves = this.#moves;

@@ -1,17 +1,19 @@
-// An operator's pause and limits for a target or for a path prefix, with the counts that they limit.
-// Pure: the time is passed in.
+// An operator's pause, rate limit and concurrency limit for a target service or for one of its path
+// prefixes, with the counters that enforce them. Pure: the time is passed in.
 
 import type { CallRules } from '../execution/index.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
-/** A rate may catch up by this much, because timers are late. */
+/** The bucket holds this much time's worth of extra tokens, to make up for late timers. */
 const BURST_MS = 50;
 
 export class Gate {
   rules: CallRules;
   inflight = 0;
+  /** The capacity reserved for queued calls that were woken, and have not started yet. */
   invitedCount = 0;
   readonly rate = new Bucket();
+  /** Paces the backlog after a pause or an outage, so that it does not flood the service. */
   readonly release = new Bucket();
 
   constructor(rules: CallRules) {
@@ -28,7 +30,11 @@ export class Gate {
     return callsPerSecond !== null || concurrency !== null;
   }
 
-  /** Derived from replicated times, so that a new leader continues a release at the same rate. */
+  /**
+   * Whether a call that has waited since `sinceMs` is in the backlog of a pause or an outage.
+   * Derived from replicated times, so that a new leader continues to drain the backlog at the same
+   * rate.
+   */
   isBacklog(sinceMs: number, nowMs: number): boolean {
     const untilMs = this.pausedUntilMs;
     return nowMs < untilMs || sinceMs <= Math.max(untilMs, this.rules.backMs);

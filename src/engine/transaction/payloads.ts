@@ -1,5 +1,5 @@
-// How payloads are compared and read. A payload may be stored apart from its transaction. Then a
-// hash stands for its bytes.
+// How payloads are compared and read. A payload may be stored out of line, separately from its
+// transaction, which then holds a hash in place of the bytes.
 
 import type { Payload, Transaction, TransactionDefinition } from './types.ts';
 
@@ -9,7 +9,7 @@ const C3 = 0x38b34ae5;
 const C4 = 0xa1e38b93 | 0;
 const BLOCK_BYTES = 16;
 
-/** Needs no bytes of payloads that are stored apart. */
+/** Compares out-of-line payloads by hash, so they need not be loaded. */
 export function samePayload(stored: Payload, given: Payload | undefined): boolean {
   if (given === undefined || stored.length !== given.length) return false;
   if (stored === given) return true;
@@ -33,14 +33,15 @@ export function payloadBytes(payload: Payload): Uint8Array {
 }
 
 /**
- * Adds to `transaction` the payloads that `earlier`, an earlier state of it, has and that are
- * stored apart. They never change. Needed because listeners receive only the payloads that came
- * with a command.
+ * Fills in the out-of-line payloads of `transaction` from `earlier`, an earlier state of it that
+ * has them loaded. They never change. Needed because change listeners receive only the payloads
+ * that came with a command.
  */
 export function withPayloadsOf(transaction: Transaction, earlier: Transaction): Transaction {
   const { definition, state } = transaction;
   if (isWhole(definition)) return transaction;
-  // Continue-as-new replaces them. A read may be ahead of the changes that were reported.
+  // Continue-as-new starts a new generation with other payloads, so do not mix generations: return
+  // the newer. That can be `earlier`, if it was read ahead of the reported changes.
   const ahead = (earlier.state.lineage?.generation ?? 1) - (state.lineage?.generation ?? 1);
   if (ahead !== 0) return ahead > 0 ? earlier : transaction;
   const payloads = definition.payloads.map((payload, at) => {
@@ -50,7 +51,7 @@ export function withPayloadsOf(transaction: Transaction, earlier: Transaction): 
   return { definition: { ...definition, payloads }, state };
 }
 
-/** Whether all payloads are there as bytes. */
+/** Whether all payloads are loaded as bytes. */
 export function isWhole({ payloads }: TransactionDefinition): boolean {
   return payloads.every((payload) => payload instanceof Uint8Array);
 }

@@ -26,10 +26,11 @@ const PAGE_BYTES_MAX = 1024 * 1024;
 export interface ExpiredTransaction {
   readonly transaction: Transaction;
   /**
-   * The hash of the state, which is read first. If it is the same later, nothing has changed since.
+   * The hash of the transaction's state record, which is read before its other records. If the hash
+   * is the same later, nothing has changed since.
    */
   readonly stateHash: string;
-  /** Reads a payload that is stored apart. */
+  /** Reads a payload that is stored out of line. */
   readonly payload: (part: number) => Promise<Uint8Array>;
 }
 
@@ -68,8 +69,8 @@ export async function* readExpired(
 }
 
 /**
- * Yields the history records that expire by `untilMs`, in order of expiry. Their payloads are
- * inline.
+ * Yields the transactions in the history (immutable files of finished transactions) that expire by
+ * `untilMs`, in order of expiry. Their payloads are inline.
  */
 export async function* readExpiredHistory(
   reader: StateReader,
@@ -104,7 +105,8 @@ async function loadTransaction(
   try {
     if (definition !== undefined) return decodeTransaction(definition, state);
     const transaction = await readTransaction(reader, gid, 'withoutPayloads');
-    // Payloads are read twice, because half a line cannot be taken out of a file again.
+    // Check first that every payload is readable: the archive streams each transaction as one line,
+    // and cannot undo a partly written one.
     for (const stored of transaction?.definition.payloads ?? []) {
       if (!(stored instanceof Uint8Array)) await payloadOf(reader, gid, stored.part);
     }

@@ -1,7 +1,8 @@
-// The ready pods of a Kubernetes Service, from its EndpointSlices, as go-zero finds them.
+// Finds the ready pods of a Kubernetes Service from its EndpointSlices, as the go-zero framework
+// does.
 //
 // Invariant: the service account's token goes only to discovery.kubernetesApi, verified by the
-// account's CA. A URL chooses a namespace and a name, never a host.
+// account's CA. A service URL chooses a namespace and a name, never a host.
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -85,7 +86,7 @@ export class Kubernetes implements Registry {
   }
 
   async #pageOf(namespace: string, service: string, position: string): Promise<Page> {
-    // The kubelet rotates the token.
+    // Read for every request, because the kubelet rotates the token.
     const [token, ca] = await Promise.all([this.#read('token'), this.#read('ca.crt')]);
     const query = new URLSearchParams({
       labelSelector: `kubernetes.io/service-name=${service}`,
@@ -117,7 +118,7 @@ export class Kubernetes implements Registry {
       const { code } = error as NodeJS.ErrnoException;
       throw new RegistryError(`${path} cannot be read (${code}); mount a service account there`);
     });
-    // Without a CA, the public ones would be trusted with the token.
+    // Reject an empty file: with an empty ca.crt, TLS would trust the public CAs with the token.
     if (text.trim() === '') throw new RegistryError(`${path} is empty`);
     return text.trim();
   }
@@ -130,7 +131,7 @@ function tcpPortsOf(slice: Fields): readonly Fields[] {
 /** `port` is that of the pods, not that of the Service. */
 function instancesIn(slice: Fields, port: string | undefined): readonly Instance[] {
   const [only] = tcpPortsOf(slice);
-  // The pods of a dual-stack Service are listed once for each family.
+  // Prefer IPv4, because the pods of a dual-stack Service are listed once for each address family.
   const priority = slice['addressType'] === 'IPv6' ? 1 : 0;
   return listOf(slice['endpoints']).flatMap(({ addresses, conditions }) => {
     if (fieldsOf(conditions)['ready'] === false || !Array.isArray(addresses)) return [];

@@ -1,4 +1,5 @@
-// Serves the import of dtm's records, and the phase of a cutover.
+// The admin API for migrating from dtm: imports dtm's records, and keeps the phase of the cutover.
+// The router is the proxy that sends each client request to dtm or to Assent, by that phase.
 
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import { subscribersProblem } from '../../engine/execution/index.ts';
@@ -80,7 +81,7 @@ function lookupResultOf(stored: Transaction | undefined): LookupResult {
   return stored.definition.options.isImported ? 'imported' : 'own';
 }
 
-/** Maps each transaction and its position in `gids`, and keeps only the results. */
+/** Looks up each gid, and keeps only what `map` returns for its transaction and position. */
 async function lookUp<T>(
   gids: readonly string[],
   { replica }: Call,

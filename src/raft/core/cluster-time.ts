@@ -1,4 +1,5 @@
-// Cluster time, which is written into the entries of the log, as the leader keeps it.
+// The leader's clock for cluster time: the timestamp in log entries, which decisions use instead of
+// a node's wall clock.
 //
 // Owns: the leader's cluster time, and its samples of the other nodes' clocks. Does not own: the
 // last time in the log (state.ts), and leadership transfer (fitness.ts).
@@ -8,16 +9,17 @@
 // tenth faster or slower, and only while a majority with the leader agrees. When a majority first
 // agrees after a change of leader, it steps forward by up to a minute.
 //
-// More than that is a jump. One bad time server can move a majority of the clocks, and cluster time
-// cannot come back. So it jumps at once only in a new or restored cluster, and after an outage of
-// up to a week, which no monotonic clock has measured. Otherwise the clocks must stay ahead for a
-// quarter of an hour first.
+// A larger step is a jump. One bad time server can move a majority of the wall clocks, and cluster
+// time cannot go back. So it jumps at once only in a new or restored cluster, and after an outage
+// of up to a week, which no monotonic clock has measured. Otherwise the wall clocks must stay ahead
+// for a quarter of an hour first.
 //
 // Invariants
 //   CT1. The time is an integer and never decreases. It never depends on one wall clock alone,
 //        except in a cluster with one voter, and in a new cluster until a majority first agrees
 //        (`firstTimeMs` in leader.ts).
-//   CT2. A jump reaches the log only in an entry with commands, whose builder receives it.
+//   CT2. A jump reaches the log only in an entry with commands. The code that builds that entry is
+//        given the jump (`takeJump`), so that it can record it.
 
 import { voterIds } from './membership.ts';
 import { hasQuorum, majorityOf } from './quorum.ts';
@@ -44,7 +46,10 @@ const SAMPLE_AGE_MS_MAX = 5_000;
 const STEP_MS_MAX = 60_000;
 const JUMP_HOLD_MS = 15 * 60_000;
 
-/** What a new leader knows of the time since the last entry. */
+/**
+ * How much a new leader knows about the time since the last entry. `measured`: its own monotonic
+ * clock covers that time. `outage`: only wall clocks do. `newCluster`: it is new or restored.
+ */
 export type Continuity = 'measured' | 'outage' | 'newCluster';
 
 const IMMEDIATE_JUMP_MS_MAX: Readonly<Record<Continuity, number>> = {
@@ -95,19 +100,19 @@ export class ClusterClock {
     this.#atMs = now.monotonicMs;
   }
 
-  /** The wall clock of this node differs from those of a majority that agrees. */
+  /** Whether this node's wall clock disagrees with a majority that agrees. */
   get suspect(): boolean {
     return this.#suspect;
   }
 
-  /** A majority has agreed since this node became the leader. */
+  /** Whether a majority of the wall clocks has agreed since this node became the leader. */
   get tookOver(): boolean {
     return this.#tookOver;
   }
 
   /**
-   * No majority has agreed for some seconds, or the agreed time is far from cluster time, which
-   * then follows the monotonic clock alone.
+   * Whether cluster time follows the monotonic clock alone, because no majority has agreed for some
+   * seconds, or the agreed time is far from cluster time.
    */
   get isAdrift(): boolean {
     const isFar = this.#jumpPendingSinceMs !== undefined || this.#aheadMs > STEP_MS_MAX;
@@ -115,8 +120,8 @@ export class ClusterClock {
   }
 
   /**
-   * How far cluster time is ahead of the clocks, if by more than they may differ. Dates are
-   * evaluated without it.
+   * How far cluster time is ahead of wall-clock time, or 0 within `CLOCK_AGREEMENT_MS`. It is
+   * subtracted before cluster time is compared with a wall-clock date.
    */
   get aheadMs(): number {
     return this.#aheadMs;
@@ -142,7 +147,7 @@ export class ClusterClock {
     return jump;
   }
 
-  /** Whether cluster time has been over `STEP_MS_MAX` ahead of the clocks since the last call. */
+  /** Whether cluster time was over `STEP_MS_MAX` ahead of wall-clock time since the last call. */
   takeWasAhead(): boolean {
     const wasAhead = this.#wasAhead;
     this.#wasAhead = this.#aheadMs > STEP_MS_MAX;
@@ -154,7 +159,7 @@ export class ClusterClock {
     return Math.floor(this.#exact(now.monotonicMs));
   }
 
-  /** The wall clock of another node, read at some moment between `sentAtMs` and now. */
+  /** Records the wall clock of another node, read at some moment between `sentAtMs` and now. */
   sample(peer: NodeId, wallMs: WallMs, sentAtMs: MonotonicMs, now: Instant): void {
     const roundTripMs = now.monotonicMs - sentAtMs;
     if (roundTripMs < 0 || roundTripMs > ROUND_TRIP_MS_MAX) return;
@@ -168,7 +173,7 @@ export class ClusterClock {
     return wallMs === undefined ? undefined : Math.round(wallMs - now.wallMs);
   }
 
-  /** Whether a peer's clock is known to be near `medianMs` now. */
+  /** Whether a peer's wall clock is known to be near the voters' median now. */
   agrees(peer: NodeId, now: Instant, configuration: Configuration, self: NodeId): boolean {
     const wallTimes = this.#wallTimes(configuration, self, now);
     const medianMs = lowerMedian(wallTimes.values());
@@ -178,7 +183,8 @@ export class ClusterClock {
   }
 
   /**
-   * Compares the clocks again. Called with each heartbeat, and when a majority may first be known.
+   * Compares the wall clocks again. Called with each heartbeat, and as soon as a majority may have
+   * been sampled.
    */
   evaluate(configuration: Configuration, self: NodeId, now: Instant): void {
     this.#timeMs = this.#exact(now.monotonicMs);

@@ -1,4 +1,5 @@
-// Linearizable reads (ReadIndex, thesis §6.4).
+// Linearizable reads (ReadIndex, §6.4 of Ongaro's Raft thesis). A round is a numbered broadcast of
+// heartbeats, with which the leader confirms that it still leads.
 //
 // Invariants
 //   D1. A read is confirmed by a round that was sent after the read arrived, and that a majority
@@ -31,7 +32,10 @@ export function addRead(
   return wantsRound(state, leader) ? 'startRound' : 'wait';
 }
 
-/** True if reads wait, nothing holds them back, and no round is in progress for others (D2). */
+/**
+ * Whether to start a round: reads wait, no round is in progress for earlier reads, and the leader
+ * has committed an entry of its own term (D2).
+ */
 export function wantsRound(state: CoreState, leader: LeaderState): boolean {
   const { reads } = leader;
   if (reads.local.length + reads.remote.length === 0 || reads.batches.length > 0) return false;
@@ -68,7 +72,7 @@ export function confirmReads(state: CoreState, leader: LeaderState): void {
   }
 }
 
-/** Ends all reads without a response, because this node stops leading (D3). */
+/** Fails all reads, because this node stops leading (D3). */
 export function failReads(state: CoreState, leader: LeaderState): void {
   const { reads } = leader;
   const local = [...reads.batches.flatMap((batch) => batch.local), ...reads.local];

@@ -1,8 +1,9 @@
-// The binary form of configurations (thesis §4) and snapshot metadata.
+// The binary form of Raft configurations (Ongaro's thesis §4) and snapshot metadata. A member's
+// birth id is the random id that its data directory got when it was formatted.
 //
 // Invariants: version byte first; a reader refuses what it does not know, it never guesses. The
-// version of a configuration is its cluster version, so a program that is too old for a cluster can
-// read neither its log nor its snapshots.
+// version of a configuration is its cluster version (the replicated number that selects the formats
+// in use), so a program that is too old for a cluster can read neither its log nor its snapshots.
 
 import { Buffer } from 'node:buffer';
 import {

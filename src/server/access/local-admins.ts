@@ -1,5 +1,6 @@
-// Decides who is a local admin. Every local user and proxy has a loopback address, so the
-// connection's owner is looked up, once, when a request depends on it.
+// Decides whether a client on this machine is an admin without credentials. A loopback address is
+// not enough, because every local user and proxy has one. So the OS user who owns the connection is
+// looked up, once, when a request depends on it.
 
 import type { Socket } from 'node:net';
 import type { Config } from '../config/index.ts';
@@ -18,7 +19,7 @@ export class LocalAdmins {
     this.#check = check;
   }
 
-  /** Returns undefined if the result of `denialOf` is already final. */
+  /** Looks up the connection's owner. Returns undefined if `denialOf` need not wait for that. */
   lookUp(arrival: Arrival): Promise<void> | undefined {
     const { socket } = arrival;
     if (this.#trustsAllUsers || nonLocalReasonOf(arrival) !== undefined) return undefined;

@@ -18,8 +18,8 @@ import { ApiError, type Call, type Handlers } from './call.ts';
 /** How long a person may take at the identity provider. */
 const OIDC_TIMEOUT_MS = 10 * 60_000;
 /**
- * The limit is per actor, because a login is a replicated write. For OIDC it is also per address,
- * because a login calls the provider.
+ * The limit is per authenticated identity, because a login is a replicated write. For OIDC it is
+ * also per address, because a login calls the identity provider.
  */
 const LOGINS_PER_MINUTE = 60;
 
@@ -36,8 +36,8 @@ export function loginHandlers() {
 
     'POST /v1/login': async (_input, call) => {
       const { actor, deps, request } = call;
-      // A cookie must not renew itself, and a login based on a local connection or a certificate
-      // could not be revoked with it.
+      // Require a token. A cookie must not renew itself, and a login based on a local connection or
+      // a certificate could not be revoked together with that credential.
       if (request.arrival.headers.authorization === undefined) {
         throw new ApiError(
           'BAD_REQUEST',

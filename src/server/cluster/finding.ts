@@ -1,7 +1,9 @@
-// Probes a declared address for the leader, which adds an empty node there automatically.
+// On the leader, probes a declared member address for an empty node, which the leader then adds to
+// the cluster automatically.
 //
-// Invariant: a node counts as empty only if it has proved `cluster.secret` or shown a peer
-// certificate. Otherwise whoever could listen at the address of a dead member would get all data.
+// Invariant: a node counts as empty only if it has proved that it knows `cluster.secret`, or has
+// shown a peer certificate. Otherwise whoever could listen at the address of a dead member would
+// get all data.
 
 import { parseAddress } from '../../base/addresses.ts';
 import type { ProbeResult } from '../../engine/members/index.ts';

@@ -1,5 +1,6 @@
-// Validates what a transaction says beyond dtm's protocol (docs/protocol.md §13). It comes in
-// fields of the request, or in one branch header for clients that cannot add fields.
+// Validates Assent's extensions to dtm's protocol, such as names, labels and step options
+// (docs/protocol.md §13). They come in fields of the request, or in one entry of `branch_headers`
+// for clients that cannot add fields.
 
 import type { JsonLimits } from '../../engine/transaction/index.ts';
 import {
@@ -156,7 +157,8 @@ function stepsOf(
   const field = `${OPTIONS_HEADER}.steps`;
   if (!Array.isArray(inHeader)) throw wrongType(field, 'an array', inHeader);
   const hasSteps = context.type === 'saga' || context.type === 'msg';
-  // After a prepare, some clients submit the headers again, but not the steps.
+  // Allow entries without steps: after a prepare, some clients submit the headers again, but not
+  // the steps.
   if (inHeader.length > steps.length && (steps.length > 0 || !hasSteps)) {
     throw new InvalidRequestError(
       `${field} must have at most one entry per step (${steps.length}), got ${inHeader.length}`,
@@ -184,7 +186,10 @@ function mergedOptions(inHeader: JsonObject | undefined, inStep: JsonObject = {}
   return { ...all, method: inHeader?.['method'], encoding: inHeader?.['encoding'] };
 }
 
-/** As `objectIn`, and `idempotency` may be the word `key`. */
+/**
+ * Parses `idempotency` and `refused_by`, which may come as JSON text (see `objectIn`).
+ * `idempotency` may also be the word `key`.
+ */
 function withProviderFieldsParsed(raw: JsonObject, step: string, limits: JsonLimits): JsonObject {
   const { idempotency, refused_by: statuses } = raw;
   const isWord = typeof idempotency === 'string' && !idempotency.includes('{');
@@ -238,7 +243,7 @@ function headersOf(
   throw new InvalidRequestError(`${field} must not have options of Assent; use branch_headers`);
 }
 
-/** The saga pattern checks what the inputs refer to. */
+/** Checks only the texts. The saga pattern checks what the inputs refer to. */
 function inputsOf(inputs: ReadonlyMap<string, string>, field: string): StepValues | undefined {
   for (const [name, reference] of inputs) {
     checkShownText(name, `a key of ${field}`, NAME_LENGTH_MAX);

@@ -1,4 +1,5 @@
-// Validates the options of a step with an idempotency key (docs/protocol.md §15).
+// Validates the options of a step with an idempotency key (docs/protocol.md §15). Such a step calls
+// a provider: an external API, such as a payment service, that has no branch barrier.
 
 import { randomUUID } from 'node:crypto';
 import {
@@ -80,7 +81,10 @@ function isKeyHeader(name: unknown): name is string {
   return typeof name === 'string' && HEADER_NAME.test(name) && !RESERVED_HEADER.test(name);
 }
 
-/** @throws InvalidRequestError */
+/**
+ * Rejects an outcome rule that lists statuses: it may only name a field of the response body.
+ * @throws InvalidRequestError
+ */
 function checkOnlyField(rule: OutcomeRule | undefined, field: string): void {
   if ((rule?.success ?? rule?.failure ?? rule?.ongoing) === undefined) return;
   throw new InvalidRequestError(
@@ -100,7 +104,8 @@ function lookupOf(raw: unknown, actionUrl: string, field: string): ProviderCall[
   if (typeof url !== 'string') throw wrongType(`${field}.url`, 'a URL', url);
   checkBranchUrl(url, 'http', `${field}.url`);
   checkProviderUrl(url, [KEY_PLACEHOLDER], `${field}.url`);
-  // The lookup shares the action's limits, pauses and egress check.
+  // The lookup, which asks the provider for the action's outcome, shares the action's rate and
+  // concurrency limits, pauses and egress check.
   if (new URL(url).origin !== new URL(actionUrl).origin)
     throw new InvalidRequestError(`${field}.url must have the scheme, host and port of its action`);
   return { url, settleMs: durationOf(settleMs, `${field}.settle_ms`) };
@@ -198,7 +203,7 @@ export function checkFormPayloads(
 }
 
 // ------------------------------------------------------------------------------------------------
-// The steps of durable workflows.
+// The steps of typed (durable) workflows.
 
 /** @throws InvalidRequestError */
 export function workflowActionOf(event: JsonObject, path: string, url: string): ProviderCall {
@@ -259,7 +264,10 @@ function headersOf(holder: JsonObject, path: string): ProviderCall['headers'] {
   return raw.size === 0 ? undefined : checkBranchHeaders(raw, 'http', `${path}.headers`);
 }
 
-/** Bounds a call's size, because it is part of the row's state, which every attempt rewrites. */
+/**
+ * Bounds the size of a call's options, because they are part of its stored state, which every
+ * attempt rewrites.
+ */
 function bounded(call: ProviderCall, path: string): ProviderCall {
   const bytes = Buffer.byteLength(JSON.stringify(call));
   checkBytes(`the headers, inputs, rules and lookup of ${path}`, bytes, CALL_BYTES_MAX);

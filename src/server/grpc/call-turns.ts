@@ -1,8 +1,10 @@
-// Starts bursts of gRPC calls fairly across connections (P8). Node reads from each connection before
-// it runs timers, and a call of a few bytes can take 0.1 ms. Twenty connections with 500 calls each
-// would take a second, and cost the node its leadership.
-// Invariants: no event loop iteration begins calls for much longer than TURN_MS_MAX. A connection
-// with few calls does not wait for all those of another one.
+// Starts bursts of gRPC calls fairly across connections, with a time budget for each event loop
+// iteration, called a turn (architecture.md P8). Node reads from each connection before it runs
+// timers, and a call of a few bytes can take 0.1 ms. Twenty connections with 500 calls each would
+// delay the heartbeats by a second, and cost the node its leadership.
+//
+// Invariants: no turn begins calls for much longer than TURN_MS_MAX. A connection with few calls
+// does not wait for all those of another one.
 
 import type { Clock } from '../../base/ports.ts';
 

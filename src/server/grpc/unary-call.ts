@@ -1,6 +1,8 @@
-// A call of one of dtm's methods on its stream: one message in, and one message or a status out. It
-// responds as the gRPC library does, which would take several times the CPU time. Invariant:
-// `serve` runs at most once, and only for a whole request whose call has not ended.
+// Serves one unary call of a dtm method directly on its HTTP/2 stream: one message in, and one
+// message or a status out. It responds as @grpc/grpc-js does, which would take several times the
+// CPU time.
+//
+// Invariant: `serve` runs at most once, and only for a complete request whose call has not ended.
 
 import { status as Status } from '@grpc/grpc-js';
 import type { Priority } from '../../base/priority.ts';

@@ -1,8 +1,9 @@
-// Codes that tell apart responses with one status, such as the reasons for a 409. They are only in the
-// body: released clients know an invalid request by its header. docs/errors.md lists them.
+// Subcodes distinguish responses with the same status, such as the reasons for a 409
+// (docs/errors.md). They appear only in the body, because existing clients recognize an invalid
+// request by the error code in its header.
 //
-// They are derived from the message, because a result is part of the log's format, and may come from
-// a leader of an older release.
+// They are derived from the message instead of being a field of the result, because results are
+// part of the Raft log's format, and may come from a leader of an older release.
 
 import { type ErrorReply, type FailureReply, GID_TAKEN } from '../listener/reply.ts';
 
@@ -31,7 +32,7 @@ const WORKFLOW_SUBCODES: readonly (readonly [RegExp, Subcode])[] = [
   [/^the workflow has rejected this signal: /, 'SIGNAL_REJECTED'],
 ];
 
-/** The message of a failure can be a user's rollback reason, so it decides nothing here. */
+/** Ignores the message of a failure, because that can be a user's own rollback reason. */
 export function subcodeOfTransaction(reply: FailureReply | ErrorReply): Subcode | undefined {
   if (reply.kind === 'failure')
     return reply.detail?.startsWith(GID_TAKEN) === true ? 'GID_TAKEN' : undefined;
@@ -40,7 +41,10 @@ export function subcodeOfTransaction(reply: FailureReply | ErrorReply): Subcode 
   return isUnknown ? 'NOT_FOUND' : undefined;
 }
 
-/** On the routes of durable workflows, every message begins with the cluster's own words. */
+/**
+ * Here the message can be matched: on the routes of typed (durable) workflows, it always begins
+ * with text from the cluster, never from a user.
+ */
 export function subcodeOfWorkflow(reply: FailureReply | ErrorReply): Subcode | undefined {
   return (
     subcodeOfTransaction(reply) ?? WORKFLOW_SUBCODES.find(([form]) => form.test(reply.message))?.[1]

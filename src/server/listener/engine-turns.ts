@@ -1,10 +1,16 @@
-// A semaphore for the commits of waiting requests. They hold no slot, so a burst of them would
-// otherwise exceed the operations that the engine keeps open, and crowd all other requests out.
+// A semaphore, whose permits are called turns. A request that waits for its transaction to end
+// (such as `wait_result`) takes one while the engine commits or reads for it. Such requests do not
+// count against the limit on requests in flight (admission.ts), so a burst of them would otherwise
+// exceed the engine's limit on open operations, and crowd out all other requests.
+//
 // Invariant: turns are given in the order of arrival, and none is free while a request is queued.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 
-/** The rest of a request's time is for its commit, as in the leader's own queue. */
+/**
+ * The share of its timeout for which a request may queue. The rest is for its commit, as in the
+ * leader's own queue.
+ */
 const QUEUED_SHARE = 0.8;
 
 interface QueuedRequest {
@@ -23,7 +29,7 @@ export class EngineTurns {
     this.#freeCount = count;
   }
 
-  /** After true, `give` must follow. */
+  /** Takes a turn if one is free. The caller must then return it with `give`. */
   takeFree(): boolean {
     if (this.#freeCount === 0) return false;
     this.#freeCount -= 1;
@@ -31,8 +37,8 @@ export class EngineTurns {
   }
 
   /**
-   * Queues for a turn. Resolves to the time left, and `give` must follow, or to undefined on
-   * timeout.
+   * Queues for a turn, which the caller must return with `give`. Resolves to the time left, or to
+   * undefined, without a turn, on timeout.
    */
   take(timeoutMs: number): Promise<number | undefined> {
     return new Promise((resolve) => {

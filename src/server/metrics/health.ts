@@ -1,9 +1,9 @@
 // Liveness, startup and readiness of this node, for probes.
 //
-// `livez` says that the process makes progress, and nothing of leaders, peers or disk space: a
+// `livez` says that the process makes progress. It ignores leaders, peers and disk space, because a
 // restart helps none of those. `readyz` says that a client's write can be served now, here or by
-// forwarding. A lost leader keeps it at ready for a while: otherwise every election would empty the
-// load balancers of all nodes at the same instant.
+// forwarding. A node that has lost its leader stays ready for a while: otherwise every election
+// would take all nodes out of the load balancer at the same instant.
 
 import type { NodeStatusSource } from './status-source.ts';
 
@@ -16,8 +16,8 @@ const LAG_ENTRIES_MAX = 10_000;
 
 export class Health {
   /**
-   * Set on a learner of a managed cluster. It still serves clients, but reports that it is not
-   * ready.
+   * Set on a learner (a non-voting member) of a managed cluster. It still serves clients, but
+   * reports that it is not ready.
    */
   isStandby = false;
   readonly #source: NodeStatusSource;
@@ -38,7 +38,7 @@ export class Health {
     return this.#drain.signal;
   }
 
-  /** From here on the node is not ready; it does not become so again. */
+  /** Marks the node as not ready, permanently. */
   drain(): void {
     this.#draining = true;
     this.#drain.abort();
@@ -61,7 +61,9 @@ export class Health {
       },
       ...(this.isStandby ? [{ name: 'voter', ok: false }] : []),
       { name: 'applied_lag', ok: lag <= LAG_ENTRIES_MAX },
+      // The cluster accepts requests from this node only once the node's session is open.
       { name: 'session', ok: operations?.sessionOpen === true },
+      // A recovering node may have lost log entries that it had acknowledged.
       { name: 'log_whole', ok: this.#source.log()?.recovering === undefined },
       // A node with a hung disk gets no entries, so it cannot learn a request's outcome.
       {

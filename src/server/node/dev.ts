@@ -45,14 +45,14 @@ export function devDefaults({ skipsTime }: DevOptions = {}): ReadonlyMap<string,
     ['node.dataDir', join(tmpdir(), `assent-dev-${randomId()}`)],
     ['listen.host', '127.0.0.1'],
     ['logging.level', 'warn'],
-    // Only Linux tells who owns a connection, and the console of a developer should open
-    // everywhere.
+    // Only Linux reveals which user owns a connection. Elsewhere all local users are admins, so
+    // that the web console still opens without a login.
     ['security.localAdmins', process.platform === 'linux' ? 'owner' : 'all'],
-    // Segments are small, because two are zero-filled before the first start.
+    // Log segments are small, because two are zero-filled before the first start.
     ['log.segmentBytes', 16 * MIB],
     // A higher limit would cause a warning under many shells' open-file limit.
     ['api.connectionsMax', 1_000],
-    // Results must outlive a time skip, because a test reads them afterwards.
+    // Keep finished transactions across a time skip, because a test reads them afterwards.
     ...(skipsTime === true ? [['retention.finishedMs', 10 * YEAR_MS] as const] : []),
   ]);
 }
@@ -115,7 +115,8 @@ function makeTemporary(directory: string): void {
 
 export function withAdvice(error: unknown): never {
   if (!(error instanceof ListenError) || error.code !== 'ADDRESS_IN_USE') throw error;
-  // The advice is for the ports that are open by default. The message already names this one.
+  // The advice covers only the ports that are open by default. For the monitoring port, the message
+  // already names the setting.
   if (error.message.endsWith('listen.monitoringPort')) throw error;
   const advice = `Perhaps another node, or dtm, runs on this machine. To run beside it, choose three other ports:
   assent-node --dev --listen.httpPort 26789 --listen.grpcPort 26790 --listen.peerPort 26791`;

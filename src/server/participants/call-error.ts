@@ -3,7 +3,7 @@
 
 import type { CallOutcome } from '../../engine/targets/index.ts';
 
-/** A path may be very long. In a sentence it is cut (P8). */
+/** Longer paths are truncated in a message, to bound its size (architecture.md P8). */
 const PATH_LENGTH_MAX = 200;
 
 /** Descriptions of network errors, by the code in their message. */
@@ -36,7 +36,7 @@ export function unknownOutcome(reason: string, cause: string, durationMs: number
   return { kind: 'unknown', reason, detail, durationMs };
 }
 
-/** Why a complete response decides no outcome. */
+/** Why a complete response means neither success, failure nor "still in progress". */
 export function unusableResponse(status: number): string {
   if (status === 200) return 'answered 200, but without a result of JSON-RPC';
   const redirect = status >= 300 && status < 400 && status !== 304;
@@ -44,14 +44,20 @@ export function unusableResponse(status: number): string {
   return `answered ${status}${where}; only 200 means done`;
 }
 
-/** Why a response decides nothing under an outcome rule. `lacksField`: its status means success. */
+/**
+ * Why a response does not match the step's outcome rule, which maps responses to results.
+ * `lacksField`: the status means success, but the body has none of the values that the rule lists.
+ */
 export function unmatchedResponse(status: number, lacksField: boolean): string {
   return lacksField
     ? `sent an answer (${status}) without a value that the outcome rule lists`
     : `answered ${status}, which is no result by the outcome rule`;
 }
 
-/** Workers use the same message (client/durable/attempt.ts). */
+/**
+ * For a status that counts as a rejection only on the first attempt, because the retry of a
+ * successful call can get it too. Workers use the same message (client/durable/attempt.ts).
+ */
 export function refusalOfRepeat(status: number): string {
   return `answered ${status}, which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")`;
 }

@@ -1,9 +1,11 @@
 // The outbound connection for one peer and lane: reconnects with backoff, and reports failures.
+// Each lane (control, append, forward, snapshot) has its own connection, so that heartbeats do not
+// wait behind large messages.
 //
-// Invariants: at most one connection or attempt at a time; after a connection that was in use
-// breaks the next attempt starts at once, so that a dead process shows as refused within
-// milliseconds (docs/architecture.md §Consensus); the pause between attempts is capped well below
-// half an election timeout, so that a healed peer hears of its leader before it campaigns.
+// Invariants: at most one connection or attempt at a time. After a connection that was in use
+// breaks, the next attempt starts at once, so that a dead process shows as refused within
+// milliseconds (docs/architecture.md §Consensus). The backoff is capped well below half an election
+// timeout, so that a peer that is reachable again hears from its leader before it campaigns.
 
 import type { Buffer } from 'node:buffer';
 import { backoffMs } from '../../base/backoff.ts';
@@ -30,11 +32,17 @@ export interface OutboundDeps {
   readonly frame: (type: number, payload: Buffer) => void;
 }
 
-/** The first attempts after a loss; then exponential backoff up to the limit. */
+/**
+ * The delays before the first attempts after a loss. Then the backoff is exponential, up to the
+ * cap.
+ */
 const FIRST_PAUSES_MS = [0, 4, 10, 20, 40] as const;
 /** A connection that breaks sooner counts as a failed attempt, so that backoff applies. */
 const STABLE_MS = 50;
-/** A wrong certificate costs both nodes milliseconds per attempt, until an operator fixes it. */
+/**
+ * The minimum backoff after a TLS rejection. A wrong certificate costs both nodes milliseconds per
+ * attempt, until an operator fixes it.
+ */
 const REJECTED_PAUSE_MS = 500;
 
 export class OutboundLane {
@@ -62,12 +70,14 @@ export class OutboundLane {
     this.#attempt();
   }
 
-  /** False: not taken, because there is no connection or the queue is full. */
+  /**
+   * Returns false if the frame was dropped, because there is no connection or the queue is full.
+   */
   send(frame: Buffer, written?: () => void): boolean {
     return this.#link?.send(frame, written) ?? false;
   }
 
-  /** As `send`, without waiting for the other frames of this turn. */
+  /** Like `send`, but without batching the frame with others of this event loop iteration. */
   sendNow(frame: Buffer): boolean {
     return this.#link?.sendNow(frame) ?? false;
   }
@@ -77,7 +87,7 @@ export class OutboundLane {
     if (this.#cancelPause !== undefined) this.#attempt();
   }
 
-  /** Drops the connection, which leads to a process that is gone, and reconnects. */
+  /** Drops the connection and reconnects. For when the peer process at its other end is gone. */
   renew(): void {
     this.#link?.close();
   }

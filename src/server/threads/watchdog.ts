@@ -1,17 +1,18 @@
 // Decides that a thread is stuck: it has not responded to a probe for `STUCK_MS`, during which it
 // could have.
 //
-// Invariant: time in which the process was frozen, or the thread waited for a core, is no evidence.
+// Invariant: time in which the process was frozen, or the thread waited for a core, does not count.
 
 import { readFileSync } from 'node:fs';
 
 export const STUCK_MS = 5_000;
 export const CHECK_MS = 250;
 /**
- * The weight of time in which a thread starts, or waits for the disk, as on a machine that swaps.
+ * Time counts only by this fraction while a thread starts, or waits for the disk, as on a machine
+ * that swaps.
  */
 const WEAK_EVIDENCE = 1 / 12;
-/** The unit of /proc, on every architecture that Node runs on. */
+/** The unit of CPU times in /proc, on every architecture that Node runs on. */
 const CLOCK_TICK_MS = 10;
 
 export type ThreadState =

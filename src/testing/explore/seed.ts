@@ -1,8 +1,9 @@
-// A plan of failures, and its short form. Pure.
+// The failures to inject into one run of a test scenario, and the seed that encodes them, such as
+// `2l-3r`, so that a user can reproduce the run. Pure.
 
 import type { FailureKind } from '../types.ts';
 
-/** `at` counts the points of a run from 1. */
+/** `at` numbers the run's injection points, such as calls to services (point.ts), from 1. */
 export interface PlannedFailure {
   readonly at: number;
   readonly kind: FailureKind;

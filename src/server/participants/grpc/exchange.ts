@@ -68,7 +68,7 @@ export class GrpcExchange implements StreamReader {
     this.#owner.headArrived();
     this.#httpStatus = Number(headers[':status']);
     const type = headers['content-type'];
-    // A gateway's error page has no messages, and decides no outcome.
+    // Abort if this is not gRPC, such as a gateway's error page: it says nothing about the outcome.
     if (type === undefined ? this.#httpStatus !== HTTP_OK : !/^application\/grpc/i.test(type)) {
       this.#abort(this.#noGrpc());
     }
@@ -88,7 +88,7 @@ export class GrpcExchange implements StreamReader {
     this.#abort({ kind: 'unusable', how: `answered more than ${answerBytesMax} bytes` });
   }
 
-  /** A status counts only where the response ends. */
+  /** Reads the gRPC status, which counts only in the headers or trailers that end the response. */
   end(last: Headers | undefined): void {
     this.#result = last && this.#statusOf(last);
     // A service may respond before it has read the whole request.

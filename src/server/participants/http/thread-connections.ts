@@ -1,5 +1,7 @@
-// Connections to services that worker threads read and write (threads/socket-thread.ts), as
-// plaintext streams. Invariant: `connect` reports once, and a connection fails if its thread does.
+// Connections to services whose sockets live in worker threads (threads/socket-thread.ts). The main
+// thread sees each as a plaintext stream.
+//
+// Invariant: `connect` calls back once, and a connection fails if its thread does.
 
 import { isIP, type LookupFunction, type Socket } from 'node:net';
 import { type buildConnector, errors } from 'undici';
@@ -35,7 +37,8 @@ interface TlsDestination {
   /** Default: the host, unless it is an address. */
   readonly servername?: string | null | undefined;
   /**
-   * The target that slow handshakes are attributed to. Default: host and port. See `ioThreadsOf`.
+   * The target service that slow handshakes are attributed to. Default: host and port. An http://
+   * origin selects an I/O thread instead of a TLS thread (`ioThreadsOf`).
    */
   readonly target?: string;
   /** For HTTP/2, with these certificates. The caller then enforces `connectTimeoutMs`. */
@@ -44,7 +47,7 @@ interface TlsDestination {
   readonly tls?: Credentials | undefined;
   /** The proxy to tunnel through. `lookup` then resolves the proxy's name. */
   readonly proxy?: HttpProxy | undefined;
-  /** Without TLS, although no I/O thread serves the target. */
+  /** Connects without TLS even on a TLS thread, as for plaintext gRPC through a proxy. */
   readonly isPlain?: boolean;
 }
 
@@ -52,7 +55,8 @@ const HTTPS_PORT = 443;
 /** A longer write goes to the thread in pieces, so a service that does not read holds no copy of it. */
 const PIECE_BYTES = 256 * 1024;
 /**
- * Bounds unconfirmed HTTP/2 writes, because a service can provoke short frames and not read them.
+ * Bounds the HTTP/2 bytes that the thread has not confirmed as written, because a service can
+ * provoke many short frames and never read them.
  */
 const UNCHECKED_BYTES_MAX = 64 * 1024;
 
@@ -91,7 +95,7 @@ export class ThreadConnections {
           : new errors.ConnectTimeoutError(`Connect Timeout Error (${attempted})`),
       );
     };
-    // After a stall the connection may be up already, so let the thread report first.
+    // After an event loop stall the connection may be up already, so let the thread report first.
     if (http2 === undefined)
       attempt.cancelTimeout = clock.after(connectTimeoutMs, () =>
         plain === undefined ? clock.defer(timedOut) : plain.afterReading(timedOut),
@@ -115,14 +119,14 @@ export class ThreadConnections {
           ...(tls && { tls }),
         });
       } catch (cause) {
-        // The system may allow no further thread.
+        // Sending may start the thread, which fails if the system allows no more threads.
         stream.destroy(asError(cause));
       }
     });
     return stream;
   }
 
-  /** Whether a connection of the target waits, or has just waited, for those of other targets. */
+  /** Whether a connection of the target is, or just was, delayed by other targets' handshakes. */
   isHeldUp(target: string): boolean {
     return this.#threads.isHeldUp(target);
   }
@@ -169,7 +173,7 @@ class Attempt {
   }
 
   succeeded(stream: ThreadStream): void {
-    // Its users only need what every stream has, and the few functions of a socket below.
+    // The cast is safe: callers use only stream methods, and the few socket methods defined below.
     this.#end()?.(null, stream as unknown as Socket);
   }
 
@@ -208,7 +212,7 @@ export class ThreadStream extends ThreadDuplex {
    * whole request, and the next request then waits here.
    */
   #earlyResponseAtMs: number | undefined;
-  /** The write gate's policy version at the time when the next request was allowed. */
+  /** The version of the egress policy that allowed the next request (threads/write-gate.ts). */
   #policyVersion = 0;
   #written: (() => void) | undefined;
 
@@ -216,17 +220,18 @@ export class ThreadStream extends ThreadDuplex {
     super(thread, id, false);
     this.#isMultiplexed = isMultiplexed;
     this.#attempt = attempt;
-    // The connection's owner listens too. Before it has one, the attempt fails.
+    // Until the connection has an owner that listens for errors, an error fails the attempt.
     this.on('error', (error) => attempt.failed(error));
   }
 
   /**
-   * HTTP/2: the write that is due in this tick has a request. The result tells whether it was
-   * certainly never sent.
+   * HTTP/2 only: announces that this tick's write contains a request. Returns a function that tells
+   * whether the request was certainly never sent.
    */
   beginRequest(): () => boolean {
     if (this.writableLength > 0) {
-      // Otherwise a write that waits could leave first, and be checked in place of the request.
+      // Batch the request with the buffered writes. Otherwise one of those could leave first, and
+      // get the thread's check of whether the request may still be sent.
       this.cork();
       process.nextTick(() => this.uncork());
     }
@@ -244,7 +249,8 @@ export class ThreadStream extends ThreadDuplex {
         this.#attempt.succeeded(this);
         return;
       case 'read':
-        // The thread will notice and not send the request. This would pass as its response.
+        // Bytes that arrive before the request was sent would be mistaken for its response. The
+        // thread sees them too, and does not send the request.
         if (
           !this.#isMultiplexed &&
           (message.requestsSent !== this.#requestsWritten || this.#isRequestQueued())
@@ -280,14 +286,14 @@ export class ThreadStream extends ThreadDuplex {
       case 'closed':
         if (message.error?.code === 'HELD_UP') this.#requestsSent = message.requestsSent;
         this.#confirm();
-        // What arrived before a proper end is still to be read.
+        // After a clean end, keep the stream, because its buffered data is still to be read.
         if (message.error !== undefined)
           this.destroy(this.#errorOf(message.error, message.requestsSent));
         else if (!this.#hasEnded) this.destroy(new errors.SocketError('closed'));
     }
   }
 
-  /** Like `write`, without its tick where nothing has to wait. */
+  /** Like `write`, but bypasses the stream and its `nextTick` if nothing is buffered. */
   send(bytes: Uint8Array): void {
     const isFree = this.writable && this.writableLength === 0 && this.readableLength === 0;
     if (isFree && bytes.length < LONG_WRITE_BYTES) this.#send(bytes, false);
@@ -298,7 +304,7 @@ export class ThreadStream extends ThreadDuplex {
     this._writev([{ chunk }], done);
   }
 
-  /** What is written at once is sent or refused together. */
+  /** Chunks that are written together are sent or refused together. */
   override _writev(chunks: readonly { chunk: Uint8Array }[], done: (error?: Error) => void): void {
     if (!this.#isMultiplexed && this.#isBetweenRequests && this.readableLength > 0) {
       done(new errors.SocketError('bytes that nobody asked for'));
@@ -357,7 +363,10 @@ export class ThreadStream extends ThreadDuplex {
     return this;
   }
 
-  /** The next request counts as allowed at this moment, which is returned. */
+  /**
+   * Records the egress policy version that allows the next request, and returns the time from which
+   * the request's wait is measured.
+   */
   #beginWait(): number {
     this.#policyVersion = this.thread.policyVersion;
     return sharedNowMs();
@@ -368,7 +377,10 @@ export class ThreadStream extends ThreadDuplex {
     return this.#earlyResponseAtMs !== undefined && this.writableLength > this.#unconfirmedBytes;
   }
 
-  /** A connection that had worked ended before its last request was sent: no service fault. */
+  /**
+   * Whether a connection that had worked ended before its last request was sent. That is not the
+   * service's fault.
+   */
   #endedBeforeSend(requestsSent: number): boolean {
     return !this.#isMultiplexed && requestsSent > 0 && requestsSent < this.#requestsWritten;
   }
