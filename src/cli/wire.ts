@@ -1,7 +1,7 @@
-// One request to one node.
+// Sends one HTTP request to one node.
 //
 // Each request has its own connection, so a failed connect proves that the request was not sent. A
-// reused connection could not prove that, so only reads may ask for one.
+// reused connection could not prove that, so only reads may set `keepsAlive`.
 
 import type { IncomingMessage } from 'node:http';
 import { Failure, fileFailure, messageOf, usageFailure } from './failure.ts';
@@ -90,7 +90,8 @@ export function send(
   const { method, path, body, idleTimeoutMs, keepsAlive = false } = wireRequest;
   const { token, tls } = credentials;
   const isTls = endpoint.startsWith('https:');
-  // An import of node:http would load all that fetch needs, which takes longer than most commands.
+  // Not imported: an ESM import of node:http also loads Node's fetch implementation, which takes
+  // longer than most commands.
   const { request } = isTls
     ? process.getBuiltinModule('node:https')
     : process.getBuiltinModule('node:http');

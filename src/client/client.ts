@@ -63,9 +63,12 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    * gRPC credentials for branches, and for `endpoints` unless `tls` is set. Default: plain text.
    */
   readonly credentials?: Credentials;
-  /** A JWKS whose first key signs the branch calls that this client makes itself. */
+  /** A JSON Web Key Set whose first key signs the branch calls that this client makes itself. */
   readonly signingKeys?: SecretSource;
-  /** Credentials for the branch calls that this client makes itself. They are never stored. */
+  /**
+   * Credentials by target service, for the branch calls that this client makes itself. They are
+   * never stored.
+   */
   readonly targets?: readonly TargetCredentials[];
   /**
    * Receives an error that no caller gets, because another error masks it. Default: a process
@@ -92,7 +95,7 @@ const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
 };
 
 const BRANCH_TIMEOUT_MS = 10_000;
-/** How many coordinators named by incoming calls are cached. */
+/** The size of the cache of foreign coordinators: those that only an incoming call names. */
 const FOREIGN_MAX = 16;
 
 export class DtmClient {
@@ -197,7 +200,7 @@ export class DtmClient {
     return await replayWorkflows(new WorkflowWire(this.#context.coordinator), workflows, options);
   }
 
-  /** Runs dtm's kind of workflow, whose steps are identified by their position. */
+  /** Runs dtm-style (untyped) workflows, whose steps are identified by their position. */
   workflows(options: WorkflowEngineOptions): WorkflowEngine {
     return new WorkflowEngine(this.#context, options);
   }
@@ -262,8 +265,8 @@ export class DtmClient {
   }
 
   /**
-   * The context for the initiator's coordinator: this client's own if `dtm` is one of its
-   * endpoints.
+   * The context for the coordinator at `dtm`, the address that an incoming branch call names. It is
+   * this client's own context if `dtm` is one of its endpoints.
    */
   #contextOf(dtm: string): Context {
     const { endpoints, protocol = 'http' } = this.#options;

@@ -1,6 +1,6 @@
-// Follows a saga that was submitted, until it ends or the caller's time is up.
+// Polls a submitted saga until it ends or the caller's `waitMs` has passed.
 //
-// Invariant: once the saga is accepted, no error says that nothing was done.
+// Invariant: once the saga is accepted, no error claims that the request had no effect.
 
 import type { Context } from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
@@ -24,7 +24,10 @@ export type SagaResult =
        */
       readonly status: 'rolling-back' | 'rolled-back' | 'stopped';
       readonly reason: string;
-      /** Undefined if no service refused, as after a timeout. */
+      /**
+       * The response of the service that rejected its step. Undefined if none did, as after a
+       * timeout.
+       */
       readonly refusal: StepRefusal | undefined;
       readonly transaction: TransactionRecord;
     };

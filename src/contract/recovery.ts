@@ -1,4 +1,6 @@
-// The endpoints for backups and the quarantine (docs/operations/restore.md).
+// The endpoints for backups and the post-restore quarantine (docs/operations/restore.md), in which
+// a restored cluster calls no service until an operator releases it. An "uncertain" transaction may
+// have progressed after the backup was taken, and needs a release of its own.
 
 import { z } from 'zod';
 import { type Endpoints, limit, reason } from './endpoint.ts';
@@ -74,6 +76,7 @@ export const RECOVERY_ENDPOINTS = {
     }),
     response: z.object({
       quarantined: z.boolean(),
+      /** The restore point: the cluster, Raft index and time that the data came from. */
       origin: z.object({ clusterId: z.string(), index: z.int(), time: z.string() }).optional(),
       copied: z.boolean().optional().describe('Its cause is a quorum of copied data directories.'),
       clusterTime: z.string().describe('In RFC 3339 format.'),

@@ -1,4 +1,5 @@
-// assent backup status and assent archive status.
+// `assent backup status` and `assent archive status`. A destination is the folder or S3 bucket to
+// which scheduled backups, or expired transactions (the archive), are written.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -7,8 +8,9 @@ import { counted, durationText, timeText } from '../text.ts';
 type Status = ResponseOf<'GET /v1/backup/status'>;
 type DestinationKind = 'archive' | 'backup';
 
-/** The same grace period as in the alert rules. */
+/** The same grace period as in the Prometheus alert rules. */
 const OVERDUE_MS_MAX = 3_600_000;
+/** Why writing is suspended, by the status's `hold`. A restored cluster starts in quarantine. */
 const HOLD_MESSAGES = {
   upgrade: 'Nothing is written before the upgrade is finalized.',
   quarantine: 'Nothing is written during the quarantine.',
@@ -18,7 +20,7 @@ const DISABLED_MESSAGES = {
   backup: 'No backups are scheduled, because backup.destination is not set.',
 };
 
-/** Returns undefined if no destination is set. */
+/** Summarizes a destination's health. Returns undefined if no destination is set. */
 export function conditionOf(status: Status, use: DestinationKind) {
   const { nowMs, hold, [use]: destinationStatus } = status;
   if (destinationStatus === null) return undefined;

@@ -1,4 +1,8 @@
 // What `assent txn show` says about a typed workflow, beyond what other transactions have.
+//
+// A row records one operation of the workflow, such as a call, a sleep or a child. Continue-as-new
+// ends one run of a workflow and starts the next. A commit point (`flow.commit()`) makes the steps
+// before it final: they are "committed", and no rollback compensates them.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { numberText, operand } from '../text.ts';
@@ -8,6 +12,7 @@ type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 type Row = Detail['rows'][number];
 
 const AWAITED = { signal: 'a signal', child: 'a child', parent: 'its parent' };
+/** The status to show for an unfinished row, by its op. */
 const OPEN_STATES: Readonly<Record<string, string>> = {
   action: 'running',
   child: 'running',
@@ -29,7 +34,10 @@ export function lineageFacts(detail: Detail) {
   };
 }
 
-/** A child that was rolled back is marked as committed if it has a commit point of its own. */
+/**
+ * Whether the row is a child that was rolled back only to a commit point of its own. A `join` row
+ * links the parent to a child, and is `wanted` once the parent has decided to cancel that child.
+ */
 function isPartlyCommitted({ op, committed, status, branchId }: Row, { rows }: Detail): boolean {
   if (op !== 'child' || !committed) return false;
   const isCancel = (one: Row) => one.op === 'join' && one.wanted && one.branchId === branchId;

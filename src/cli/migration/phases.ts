@@ -1,4 +1,5 @@
-// Sets the phase of a migration, and waits for the router to follow.
+// Sets the phase of a migration from dtm (contract/migration.ts lists the phases), and waits for
+// the router to enter it. The router is the proxy that sends each request to dtm or to Assent.
 
 import type { InputOf, ResponseOf } from '../../contract/index.ts';
 import type { Cluster } from '../cluster.ts';
@@ -9,7 +10,10 @@ export type Phase = Migration['phase'];
 
 const POLL_MS = 25;
 
-/** The phase that has taken effect. A router may lag, but an import does not need one. */
+/**
+ * The phase that has taken effect: the router's, which may lag behind the cluster's. But `import`
+ * and `assent` count at once, because an import also works without a router.
+ */
 export function reachedPhase({ phase, router }: Migration): Phase {
   return phase === 'import' || phase === 'assent' ? phase : (router?.phase ?? 'dtm');
 }

@@ -1,7 +1,8 @@
-// A secret in a file or an environment variable. It is read again, so that it can be rotated.
+// A secret in a file or an environment variable. It is re-read on use, at most once a second, so
+// that it can be rotated.
 //
-// Invariants: an unusable secret fails at startup. Later, the last good value stays in use. An
-// error never quotes the content.
+// Invariants: an unusable secret fails at startup. If it becomes unusable later, the last good
+// value stays in use. An error never quotes the content.
 
 import { readFileSync, statSync } from 'node:fs';
 import { messageOf, UsageError } from '../errors.ts';
@@ -52,7 +53,7 @@ export class Secret<T> {
     }
   }
 
-  /** The same value for as long as the text stays the same. */
+  /** Returns the parsed secret. It is parsed again only when its text has changed. */
   get(): T {
     const nowMs = this.#deps.nowMs();
     if (nowMs - this.#readAtMs < READ_INTERVAL_MS) return this.#value;

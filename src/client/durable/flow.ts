@@ -1,4 +1,5 @@
-// The `flow` that a workflow's function gets. It turns each call into a step for the execution.
+// The `flow` object that is passed to a workflow's function. It turns each method call into a step,
+// and hands that to the execution (execution.ts), which runs it or replays its recorded result.
 
 import { failureIn, NondeterminismError, UsageError } from '../errors.ts';
 import { hasOtherContent, shiftOfItems } from './changes.ts';
@@ -33,20 +34,27 @@ import { canonical, type JournalRow, toJson } from './wire.ts';
 export interface FlowHost extends Parent {
   readonly clock: ReplayClock;
   /**
-   * Takes the step that `make` builds. If `make` throws, the execution stops and the promise never
-   * settles. A continuation, such as the next slice of a fan-out, is taken even after the function
-   * has returned.
+   * Adds the step that `make` builds to the execution, and resolves to its result. If `make`
+   * throws, the execution stops and the promise never settles. A continuation, such as the next
+   * slice (batch of items) of a fan-out, is accepted even after the function has returned.
    */
   take(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown>;
-  /** Like `take`, for a call that is not a step. It also throws the error. */
+  /**
+   * Runs `compute` for a `flow` method that is not a step. If it throws, the execution stops, as
+   * with `take`, and the error is also thrown to the caller.
+   */
   guarded<Value>(name: string, compute: () => Value): Value;
   commit(options: CommitOptions | undefined): Promise<void>;
   patched(id: string): boolean;
   end(ending: Ending): void;
-  /** The error for a branch that continue-as-new would abandon (CM5). */
+  /**
+   * The error to report if continue-as-new would abandon a concurrent branch of the function that
+   * is half done (commit-points.ts CM5).
+   */
   abandonedBranch(): Error | undefined;
+  /** The step of this name in the journal, the workflow's recorded steps. */
   recorded(name: string): JournalRow | undefined;
-  /** Whether the function has taken the step, and has not received its result. */
+  /** Whether the function has started the step, and has not received its result. */
   isPending(name: string): boolean;
 }
 
@@ -91,7 +99,10 @@ export function flowOf(host: FlowHost): Flow {
   };
 }
 
-/** `slots`: the number of waits so far, for each repeatable signal. */
+/**
+ * `waitCounts`: the number of waits so far, for each repeatable signal (one that can be sent many
+ * times). A wait that consumes an invalid signal yields `REJECTED`, and is repeated.
+ */
 function waitFor(
   host: FlowHost,
   slots: Map<string, number>,
@@ -116,6 +127,7 @@ function waitFor(
   return taken.then((data) => (data === REJECTED ? waitFor(host, slots, signal, options) : data));
 }
 
+/** Runs one child workflow per item. The items are split into slices, each of which is one step. */
 async function fanOut(
   host: FlowHost,
   name: string,
@@ -144,12 +156,13 @@ async function fanOut(
     for (const [at, slice] of slices.entries()) {
       const step = `${name}:${at}`;
       const values = await host.take(step, () => stepOf(step, slice), at > 0);
-      // Results that were too large to record must not shift the later ones.
+      // A slice whose results were too large to record yields nulls, so later results keep their
+      // positions.
       results.push((values as unknown[] | undefined) ?? slice.items.map(() => null));
     }
   } catch (error) {
-    // If the function could catch this, the earlier slices would remain in effect and this one
-    // would not.
+    // Fail the workflow instead of throwing. If the function could catch the failure, the earlier
+    // slices would remain in effect and this one would not.
     const failure = failureIn(error);
     if (failure === undefined) throw error;
     host.end({ kind: 'failed', reason: reasonOf(failure), isEarly: true });

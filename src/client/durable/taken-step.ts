@@ -1,4 +1,4 @@
-// A step that the function has taken, and the promise that it got for it.
+// A step that a workflow's function has started ("taken"), and the promise of its result.
 
 import { WatchedPromise } from '../calls.ts';
 import type { FailureError } from '../errors.ts';
@@ -12,8 +12,11 @@ export interface Deferred<Value> {
 
 export interface TakenStep extends Deferred<unknown> {
   readonly step: Step;
+  /** The step's start is recorded, or is queued to be sent to the cluster. */
   isBegun: boolean;
+  /** The function has received the result, or does not wait for one. */
   isDelivered: boolean;
+  /** The business failure with which the promise was rejected. */
   refusal?: FailureError;
 }
 

@@ -1,5 +1,6 @@
-// Checks a callback URL with a workflow that is created and left to the coordinator's callback. So
-// the check takes the real path: the cluster's network, its egress policy, and the application's routing.
+// Verifies the callback URL of a workflow engine: creates a probe workflow without running it, and
+// waits for the coordinator to call back and have it run. So the check takes the real path: the
+// cluster's network, its egress policy, and the application's routing.
 
 import { pause } from '../clock.ts';
 import type { Context } from '../context.ts';
@@ -8,19 +9,32 @@ import type { TransactionRequest } from '../transaction.ts';
 
 export const PROBE = {
   name: 'assent.verify-engine',
-  /** JSON that does not survive being parsed and written again. */
+  /**
+   * JSON that changes if it is parsed and serialized again, which exposes a handler that does so.
+   */
   data: new TextEncoder().encode('{ "exact": 1.0 }'),
   options: { transaction: { retryIntervalSeconds: 1 } },
 };
 
-/** What an engine of an earlier version responds, which shows that the URL is right. */
+/**
+ * The response of an older engine, which lacks the probe workflow. It shows that the URL is right.
+ */
 const OLDER_ENGINE = new RegExp(`${PROBE.name}\\W+is not registered`);
-/** Time for three callbacks, because one may reach an instance that is shutting down. */
+/**
+ * How long to wait while callbacks fail: enough for three, because one may reach an instance that
+ * is shutting down.
+ */
 const FAILING_MS_MAX = 8_000;
-/** A leader election, a slow disk or a paused target gives no error to report. */
+/**
+ * How long to wait while no error is reported, as during a leader election, on a slow disk, or
+ * while an operator has paused calls to the service.
+ */
 const SILENT_MS_MAX = 30_000;
 const QUERY_PAUSE_MS = 100;
-/** gRPC has no query. A prepareWorkflow postpones the callback, so it must leave time for one. */
+/**
+ * gRPC has no query method, so it polls with prepareWorkflow. Each such request postpones the
+ * callback, so the interval must leave time for one.
+ */
 const PREPARE_PAUSE_MS = 3_000;
 
 /** Creates the probe and watches it. Resolves to what is wrong with its callback, if anything. */

@@ -1,5 +1,5 @@
-// Cluster-wide settings and their history. The server validates all values together, so a change
-// applies only if the version that it read is still current (optimistic concurrency).
+// Cluster-wide settings and their past versions. The server validates all values together, so a
+// change applies only if the version that it is based on is still current (optimistic concurrency).
 
 import { type AdminOutcome, refuse, settingsDenial } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
@@ -26,6 +26,7 @@ export interface SettingChange {
   readonly after: SettingValues[string] | null;
 }
 
+/** The latest 100 versions, in the replicated state. */
 export const SETTINGS_HISTORY = new Journal<SettingsVersion>('settings', 100);
 
 export function settingChanges(
@@ -69,7 +70,10 @@ export const changeSettings = adminCommand({
   },
 });
 
-/** While this holds, retention deletes nothing: the archive deletes what it has written. */
+/**
+ * Whether an archive is configured. If so, retention deletes no expired transactions: the archive
+ * task deletes them after it has written them out.
+ */
 export function hasArchive(state: ReadableState): boolean {
   return (SETTINGS_HISTORY.newest(state)?.values['archive.destination'] ?? '') !== '';
 }

@@ -1,5 +1,5 @@
-// Compresses a backup with gzip and encrypts it with age (https://age-encryption.org/v1), and
-// undoes both. So `age --decrypt | gunzip` gives the format of backup-file.ts.
+// Packs a backup: compresses it with gzip and encrypts it with age (https://age-encryption.org/v1).
+// Unpacking undoes both, so `age --decrypt | gunzip` gives the format of backup-file.ts.
 //
 // Invariant: the work is done in slices, one per event loop iteration, and only as fast as the
 // result is consumed.
@@ -55,7 +55,7 @@ export function packed(pieces: Chunks, packing: Packing, onKey?: (key: BackupKey
   return packing.recipients.length === 0 ? inner : encrypted(inner, packing.recipients, onKey);
 }
 
-/** A gzip file may consist of any number of members. */
+/** Compresses each slice separately: concatenated gzip members form a valid gzip file. */
 async function* compressed(pieces: Chunks): AsyncGenerator<Uint8Array, void> {
   for await (const slice of sliced(pieces)) yield await compress(slice, GZIP);
 }
@@ -84,7 +84,7 @@ export async function* unpacked(
   pieces: Chunks,
   keys: readonly BackupKey[],
 ): AsyncGenerator<Uint8Array, void> {
-  // A file that cannot be fetched must not be mistaken for a damaged one.
+  // Keep the input's errors apart, so that a failed download is not reported as a damaged file.
   const inputErrors: unknown[] = [];
   async function* input(): AsyncGenerator<Uint8Array, void> {
     try {

@@ -1,15 +1,21 @@
-// A very large transaction stays live when it ends, and the leader's migration moves it into the
-// history later. Its record would otherwise turn the small command that ends it into a large entry,
-// and nothing paces those: a few dozen together use up the log's preallocated space.
+// Defers moving a very large finished transaction into the history (the immutable files of finished
+// transactions). It stays in the live state (LevelDB) until the leader's background migration moves
+// it (replica/history-task.ts).
+//
+// Otherwise its history record would turn the small command that ends it into a large log entry.
+// Such entries are not throttled, and a few dozen together use up the log's preallocated space.
 
 import { Catalog, type MutableState, type ReadableState, variableBytesOf } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 
 const DEFERRED_BYTES_MIN = 256 * 1024;
-/** The estimated size of a row with its attempts. */
+/** The estimated size of a branch row (one op of one branch) with its attempts. */
 const ROW_BYTES = 256;
 
-/** The earliest expiry of the deferred transactions. 0.16.0 wrote `true`. */
+/**
+ * One replicated document, with the earliest expiry of the deferred transactions. Version 0.16.0
+ * wrote `true` instead.
+ */
 const DEFERRED = new Catalog<number | true>('deferredHistory', 1);
 const NAME = 'any';
 

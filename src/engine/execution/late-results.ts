@@ -1,6 +1,7 @@
-// The result of a call that started before its row was edited. It is recorded as usual. A success
-// used the old payload, so the row and its compensation revert to it. If the row stays open, the
-// edited call is made at once.
+// Handles the result of a call that started before an operator edited its branch row (one op of one
+// branch). The result is recorded as usual. If it is a success, the call used the old payload, so
+// the row and its compensation revert to that. If the row is still unfinished, the edited call is
+// made at once.
 
 import type {
   BranchResult,
@@ -10,7 +11,7 @@ import type {
   TransactionState,
 } from '../transaction/index.ts';
 
-/** The first correction of the row that was made after the call began. */
+/** The first edit of the result's row that was made after the call began. */
 export function missedCorrection(
   { repairs }: TransactionState,
   result: BranchResult,
@@ -48,8 +49,8 @@ export function withLateResults(
 }
 
 /**
- * A compensation follows its action's payload (rows.ts RR2), unless it was edited separately or has
- * ended: its row then shows what was sent.
+ * Sets the payload of `row`. Its compensation, the row before it, gets the same payload
+ * (repairs/rows.ts RR2), unless it was edited separately, or has ended and must show what was sent.
  */
 export function withPayloadAt(
   { definition, state }: Transaction,

@@ -1,7 +1,7 @@
-// The sizes of history files and of their parts.
+// Size limits for the history: the immutable files that hold finished transactions.
 
 export interface HistoryConfig {
-  /** The block size before compression. Blocks of indexes without records are a quarter of it. */
+  /** The uncompressed size of a block of transaction records. Index blocks are a quarter of it. */
   readonly blockBytes: number;
   /** The bytes that merges, snapshots and backups read or write at a time. */
   readonly runBytes: number;
@@ -10,16 +10,16 @@ export interface HistoryConfig {
   /** The number of small files with similar expiry that triggers a merge (merge-policy.ts). */
   readonly mergeCount: number;
   /**
-   * Files are bucketed by expiry time. This is the width of the buckets that expire soonest; later
-   * ones span up to a 16th of the time until they begin.
+   * Files are bucketed by expiry time. This is the width of the buckets that expire soonest. A
+   * later bucket is wider: up to a 16th of the time from now to its start.
    */
   readonly fileSpanMs: number;
   readonly cacheBytesMax: number;
 }
 
 /**
- * A block with more content is stored uncompressed: deflating or inflating it would hold up the
- * event loop, and its size in the index tells a reader how much memory it takes.
+ * The largest block that is compressed. Deflating or inflating a larger one would block the event
+ * loop. Also, its size in the index then tells a reader how much memory it takes.
  */
 export function deflatedBytesMax({ blockBytes }: HistoryConfig): number {
   return 8 * blockBytes;

@@ -1,5 +1,6 @@
-// The results of calls and the decisions that a leader of 0.2 recorded. As in 0.2, a decision takes
-// effect only if the recorded rows justify it.
+// Replays an `advance` command from a log that version 0.2 wrote: the results of calls to services,
+// and perhaps a decision (a change of the transaction's status). As in 0.2, a decision takes effect
+// only if the branch rows justify it. A row is the record of one op of one branch.
 
 import { OWN_CALL_ROW, twoPhaseOf } from '../patterns/index.ts';
 import {
@@ -45,7 +46,8 @@ function withResult(transaction: Transaction, result: BranchResult, timeMs: numb
   );
   if (isRepeat) return transaction;
   const status = statusAfter(state.type, op, result.outcome);
-  // A step that was registered during the callback may have postponed the next one further.
+  // Keep the later retry time: a workflow step that was registered during this callback may have
+  // postponed the next callback.
   const postponedMs = op === 'callback' ? progress.retryAtMs : undefined;
   const retryAtMs =
     postponedMs === undefined ? result.retryAtMs : Math.max(postponedMs, result.retryAtMs ?? 0);
@@ -98,6 +100,7 @@ function withAttempt(
   };
 }
 
+/** Marks these rows as `wanted`: they must be called to undo their branches. */
 function withWanted(
   branches: readonly BranchProgress[],
   rows: readonly number[],
@@ -127,7 +130,8 @@ function isJustified(transaction: Transaction, to: Decision['to'], timeMs: numbe
     if (change !== 'aborting to failed') return change === 'submitted to aborting';
     return state.branches.every(({ wanted, status }) => !wanted || status === 'succeed');
   }
-  // A message's check-back decides. A workflow's callback row never ends.
+  // For a message, the result of the check-back (asking the sender whether it committed) decides.
+  // For a workflow, this row is its callback, which never gets a final status.
   const checkBack = state.branches[OWN_CALL_ROW]?.status;
   if (change === 'prepared to submitted') return checkBack === 'succeed';
   return change === 'prepared to failed' && checkBack === 'failed';
@@ -153,7 +157,10 @@ function decide(transaction: Transaction, decision: Decision, timeMs: number): T
   }
 }
 
-/** A saga compensates what the leader named, and every action that has an attempt on record. */
+/**
+ * The rows that a rollback must call. TCC and XA undo every branch. A saga compensates the rows
+ * that the leader named, and every action that has a recorded attempt.
+ */
 function rowsToUndo(
   { definition, state }: Transaction,
   namedRows: readonly number[],

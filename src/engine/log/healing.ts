@@ -1,5 +1,10 @@
-// Recovers a corrupt log by continuing it in a new segment, whose header says where the readable
-// part ends. Nothing is overwritten: a partly readable file stays, later ones are set aside.
+// Recovers a corrupt write-ahead log by continuing it in a new segment file, whose header says
+// where the readable part ends. Nothing is overwritten: a partly readable file stays, and later
+// ones are set aside. The log is marked `recovering`: the node does not vote until it has caught
+// up.
+//
+// `slots` is the two-slot file (slots.ts) that keeps Raft's term and vote (HardState) outside the
+// log. `generation` numbers the directory that holds the state machine's data.
 
 import type { RecoveringInfo } from '../../raft/index.ts';
 import { putAside } from './aside.ts';
@@ -51,7 +56,7 @@ async function assess(
   state.adoptHardState(salvage.hardState);
   const { installed, flushMark } = salvage;
   if (installed !== undefined && installed.generation > state.generation) {
-    // The state is this snapshot, so the log begins after it, whatever else was lost.
+    // The state machine holds this snapshot, so the log begins after it, whatever else was lost.
     state.install(installed);
     lostFromIndex = Math.max(lostFromIndex, installed.meta.index + 1);
   }
@@ -76,6 +81,7 @@ function emptyState({ identity, slots }: WriterContext): LogState {
   });
 }
 
+/** Preallocates a segment. On a full disk, first deletes the ballast file (reserved space). */
 async function createBlank(context: HealingContext, sequence: number): Promise<BlankSegment> {
   const { directory, segmentBytes } = context.supply;
   const path = `${directory}/${segmentName(sequence)}`;
@@ -91,7 +97,7 @@ async function createBlank(context: HealingContext, sequence: number): Promise<B
 
 /**
  * Continues the log in a new segment, as `recovering`.
- * @throws {IDENTITY_LOST} if a slot is corrupt too: the newest vote may be lost.
+ * @throws {IDENTITY_LOST} if the slot file is damaged too: the newest vote may be lost.
  */
 export async function heal(
   context: HealingContext,
@@ -146,7 +152,8 @@ async function continueInNewSegment(
   const segments = replay?.segments ?? [];
   const chain = replay?.chain ?? context.seed;
   const last = segments.at(-1);
-  // Before the slots name another first segment, because opening deletes all earlier ones.
+  // Move the old segments aside before the slot file names a new first segment, because opening the
+  // log deletes all segments before that one.
   if (last === undefined) await putAside(context.writer, [...found.path, ...found.unlinked]);
   const writer = new LogWriter(context.writer, state, segments, chain);
   const blank = await createBlank(context, found.highestSequence + 1);

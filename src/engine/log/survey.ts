@@ -1,8 +1,9 @@
-// Determines which segment files form the log. Each header names the segment and offset that it
-// continues, so a segment started after corruption invalidates whatever it does not continue.
+// Determines which segment files form the write-ahead log. Each header names the segment and offset
+// that it continues, so a segment started after corruption invalidates whatever it does not
+// continue.
 //
-// A header may be incomplete only in a file without batches that is newer than the slots say
-// (log-writer.ts LW2).
+// A torn header is harmless only if its file has no batch of records, and is newer than the active
+// segment that the slot file (slots.ts) names. Otherwise it is corrupt (log-writer.ts LW2).
 
 import type { Logger } from '../../base/ports.ts';
 import { parseBatchHeader } from './batch.ts';
@@ -31,7 +32,7 @@ export interface Survey {
   readonly unlinked: readonly SurveyedFile[];
   /** Preallocated segments that were never used. */
   readonly blanks: readonly BlankSegment[];
-  /** The segment that must continue the path and is missing or unreadable. */
+  /** The segment that should come next in `path`, but is missing or unreadable. */
   readonly brokenAt: number | undefined;
   readonly highestSequence: number;
 }
@@ -49,7 +50,8 @@ interface FoundFile extends SurveyedFile {
 }
 
 /**
- * Looks for a batch header. The slots cannot prove that there is none: the newer slot may be lost.
+ * Whether the start of a file contains a batch header. The slot file cannot prove that the segment
+ * is unused, because the newer of its two slots may be lost.
  */
 function hasBatch(head: Uint8Array, segment: number, identity: Identity): boolean {
   const seed = identitySeed(identity);

@@ -1,18 +1,19 @@
-// What a saga compensates: every step whose action may have run
-// (docs/architecture.md §Transactions, "What may have run"; docs/protocol.md §5.7.5, §5.7.6).
+// What a saga compensates: every step whose action may have run (docs/architecture.md
+// §Transactions, "What may have run"; docs/protocol.md §5.7.5, §5.7.6). Each step has two branch
+// rows (records of one op): its compensation, then its action.
 //
 // Invariants
-//   SA1. Every action on record is compensated, the failed one included.
+//   SA1. Every action with a recorded attempt is compensated, the failed one included.
 //   SA2. Every action that this leader started is compensated, whatever its response
 //        (docs/protocol.md §12.20).
 //   SA3. If another leader may have worked on the saga, we do not know which actions it has
 //        started. It can have started every step whose predecessors have succeeded in the committed
 //        state, and the steps that could start directly after these. It cannot have started more.
-//        All of them are compensated. A saga that was submitted with `commitEachResult` binds every
-//        leader, so there only the first of the two sets counts.
+//        All of them are compensated. If the saga was submitted with `commitEachResult`, every
+//        leader commits each result before the next step, so only the first set counts.
 //
-// Without SA3, money would be lost after a change of leader. The simulator has a mutant that proves
-// it.
+// Without SA3, money would be lost after a change of leader. A mutation test in the simulator
+// proves it.
 
 import type { Transaction } from '../transaction/index.ts';
 import {
@@ -53,8 +54,8 @@ export function compensationsWanted(view: SagaView): readonly number[] {
 }
 
 /**
- * As `compensationsWanted`, for a leader that knows of no call, and so must assume all that are
- * possible (SA3).
+ * As `compensationsWanted`, for a leader that does not know which actions were called, and so must
+ * assume every call that was possible (SA3).
  */
 export function compensationsOfAnyLeader(transaction: Transaction): readonly number[] {
   return compensationsWanted(viewOf(transaction, NO_UNCOMMITTED_RESULTS));
@@ -69,8 +70,10 @@ function startedByEarlierLeader(view: SagaView): ReadonlySet<number> {
     const succeeded = (step: number): boolean =>
       progressOf(view, actionRow(step)).status === 'succeed' || (level > 0 && before.has(step));
     for (let step = 0; step < view.stepCount; step += 1) {
-      // A service may refuse the repeat of a call whose success an earlier leader has held and
-      // built on. While the saga is parked, that refusal is recorded before the decision.
+      // A failed step counts too. An earlier leader may have seen it succeed and started the next
+      // step, without committing that result, and the service may then reject the repeated call.
+      // While the saga is parked (suspended), that failure is recorded before the decision to
+      // abort.
       const open = progressOf(view, actionRow(step)).status !== 'succeed';
       if (open && isRunnable(view, step, succeeded)) reached.add(step);
     }

@@ -1,10 +1,11 @@
-// The rates and the stuck count of the last day, in this node's memory. A timer fills it, so it adds
-// nothing to the hot path.
+// Statistics of the last 24 hours, in this node's memory: transaction rates and the number of stuck
+// transactions. A timer collects them, so they add nothing to the hot path.
 //
 // Invariants
-//   HI1. What was not counted is null, never zero: the time before the node's start, and any in which
-//        no quorum confirmed that its state was current.
-//   HI2. At most a day of buckets is kept, and at most one sample of the stuck count runs.
+//   HI1. A period without data is null, never zero: the time before the node's start, and any time
+//        in which no quorum confirmed that the node's state was current.
+//   HI2. At most a day of buckets is kept, and at most one count of stuck transactions runs at a
+//        time.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { Flow } from './flow.ts';
@@ -13,6 +14,7 @@ import type { StuckSample } from './stuck-sample.ts';
 export interface HistoryDeps {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly nowMs: () => number;
+  /** The transactions begun, succeeded and failed in each recent second. */
   readonly seconds: Flow['history'];
   /** Whether this node has applied all earlier commits. Neither this nor `sampleStuck` rejects. */
   readonly isCurrent: () => Promise<boolean>;
@@ -31,7 +33,7 @@ interface Bucket {
 const STEP_MS = 10_000;
 const SPAN_MS_MAX = 86_400_000;
 const POINTS_MAX = 360;
-/** An entry gets its time before it is committed, so the last seconds may still grow. */
+/** A log entry is timestamped before it commits, so the latest seconds' counts may still grow. */
 const UNSETTLED_SECONDS = 3;
 /** After a sample, the next one waits this many times as long as it took. */
 const COOLDOWN_FACTOR = 9;
@@ -39,7 +41,10 @@ const COOLDOWN_FACTOR = 9;
 export class History {
   /** The buckets by their start time. */
   readonly #buckets = new Map<number, Bucket>();
-  /** A node does not know the cluster's time when it starts. */
+  /**
+   * Kept as a duration, because a starting node does not know the cluster time (the time in log
+   * entries) yet.
+   */
   #uptimeMs = (): number => 0;
   #countedMs = 0;
   #nextSampleMs = Number.NEGATIVE_INFINITY;

@@ -1,5 +1,6 @@
-// An operator records the outcome of a step of a durable workflow. For a step with an idempotency
-// key, keyed.ts does that.
+// The repair with which an operator records the outcome of a step of a durable (typed) workflow.
+// keyed.ts does that for a step with an idempotency key. A row is the stored record of one op of a
+// step, such as its action or its result.
 
 import {
   attributionText,
@@ -20,7 +21,10 @@ import {
   type Transaction,
 } from '../transaction/index.ts';
 
-/** Each pending outcome is stored with its response until a checkpoint takes it (P8). */
+/**
+ * Bounds the outcomes that wait for the worker's next checkpoint (its request that records
+ * progress), because each is stored with its response (architecture.md P8).
+ */
 const PENDING_MAX = 16;
 
 const LATE_ATTEMPT_WARNING =
@@ -34,7 +38,10 @@ export function hasStepOutcomes({ clusterVersion = 0 }: RepairContext): boolean 
   return clusterVersion >= LONG_WORKFLOWS_VERSION;
 }
 
-/** The steps that can still be given a result. A keyed step counts only if it was never sent. */
+/**
+ * The action rows of the steps that can still be given a result. A step with an idempotency key
+ * counts only if its call was never sent.
+ */
 export function openStepRows(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (!isDurable(transaction) || isFinal(state.status)) return [];
@@ -71,7 +78,7 @@ export function planStepOutcome(
   if (typeof resolution === 'string') return impossible(`the ${name} ${resolution}`);
   const draft = new WorkflowDraft(stored, { timeMs, aheadMs, term: 0 });
   resolveStep(draft, row, resolution);
-  // The row of a result is allowed beyond the limit, as that of a timer is.
+  // No limit on the number of rows applies here: like a timer's result, this result may exceed it.
   const excess = draft.excess(draft.rows.length);
   if (excess !== undefined) return impossible(excess);
   const isSuccess = resolution.status === 'succeed';
@@ -89,7 +96,8 @@ export function planStepOutcome(
     if (draft.state.status === 'prepared') draft.planCallback(timeMs);
     return { ...plan, after: draft.transaction };
   }
-  // An operator's outcome stays pending until a checkpoint appends it (resolutions.ts RS1).
+  // A worker holds the workflow's lease, so the outcome stays pending until that worker's next
+  // checkpoint appends it (execution/durable/resolutions.ts RS1).
   const pending = stored.state.branches.filter(({ details }) => details?.resolution !== undefined);
   if (pending.length >= PENDING_MAX && !pending.includes(progress))
     return impossible(`${PENDING_MAX} outcomes wait for its program already; try again shortly`);
@@ -116,7 +124,8 @@ function resolutionOf(
       ? { status: 'failed', data: JSON.stringify({ body: detail }), detail }
       : 'takes a response only if it has succeeded';
   }
-  // The cluster cannot tell whether the function uses the result.
+  // A success needs a response, because the cluster cannot tell whether the workflow's function
+  // uses the result.
   return response !== undefined && isReadableJson(response)
     ? { status: 'succeed', data: response, detail: attributionText('marked as done', context) }
     : 'needs its result, as JSON in response; give null if it has none';
@@ -132,7 +141,10 @@ function effectText({ definition, state }: Transaction, row: number, isSuccess: 
   return `${counts} Unless the function catches the refusal, the workflow is rolled back. ${undo}`;
 }
 
-/** A retry by an operator or a pause changes the row's time, and then an attempt may be running. */
+/**
+ * Whether the step is still waiting out the backoff of its last attempt. An operator's retry or a
+ * pause changes the row's `retryAtMs`, and then an attempt may be running.
+ */
 function isInBackoff(progress: BranchProgress, timeMs: number): boolean {
   const { retryAtMs = 0 } = progress;
   return retryAtMs > timeMs && lastAttempt(progress)?.retryAtMs === retryAtMs;

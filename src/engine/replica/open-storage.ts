@@ -1,10 +1,11 @@
-// Opens what a replica has on disk: the log, and then the state, which is checked against the log.
+// Opens what a replica has on disk: the Raft log, and then the state (the state machine's store),
+// which is checked against the log. Marker files (marks.ts) carry findings from the last run.
 //
-// Owns: what is done when the state on disk is too old or damaged. If the log still has every
-// entry, the state is rebuilt from it. Otherwise the log is restarted, as `recovering`: a leader
-// then sends a snapshot and the entries after it, and this node does not vote before that. So no
-// entry is lost that a majority has acknowledged (docs/architecture.md §Storage). The only voter
-// never restarts its log, because nobody could refill it.
+// If the state on disk is too old or damaged, and the log still has every entry, the state is
+// rebuilt from the log. Otherwise the log is restarted, as `recovering`: a leader then sends a
+// snapshot and the entries after it, and this node does not vote before that. So no entry is lost
+// that a majority has acknowledged (docs/architecture.md §Storage). A cluster's only voter never
+// restarts its log, because nobody could refill it.
 
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
 import { assertThat } from '../../raft/index.ts';
@@ -58,9 +59,11 @@ export interface StorageOwner {
    * is not written yet.
    */
   durableIndex(): number;
-  /** A flush mark is on disk: old log entries may be deleted. */
+  /** The log has recorded that the state is flushed up to this index, so older entries may go. */
   flushed(appliedIndex: number): void;
+  /** A transaction's definition or state has vanished from LevelDB (store/lost-records.ts). */
   lostRecord?(record: LostRecord): void;
+  /** Reads finished transactions from a peer. */
   readonly fetchHistory?: FetchHistory;
 }
 
@@ -68,21 +71,23 @@ export interface Storage extends OpenedSegmentedLog {
   readonly store: Store;
   /** The state on disk was discarded, because it was corrupt or differed from the majority's. */
   readonly wasStateDamaged: boolean;
-  /** The directory may be an older copy of itself. */
+  /** The data directory may have been replaced by an older copy, such as a disk snapshot. */
   readonly isCopy: boolean;
 }
 
 const FOUND_WHILE_RUNNING = { reason: 'damaged', detail: 'found while it ran' } as const;
 
 /**
- * The least boot id increment for a copied directory, which may have missed many boots of its
- * original. If it has missed more, it is detected as a copy again.
+ * The least increment of the boot id (the node's count of its starts) for a copied directory, which
+ * may have missed many boots of its original. If it has missed more, it is detected as a copy
+ * again.
  */
 const COPY_BOOT_STEP = 1_000;
 
 /**
- * Varies with the time. If the same copy is restored twice and gets the same boot id again, the
- * leader sees no restart, keeps its match index, and never sends the entries that the node lacks.
+ * The increment varies with wall-clock time, so that a copy that is restored twice gets different
+ * boot ids. Otherwise the leader would see no restart, keep its match index, and never send the
+ * entries that the node lacks.
  */
 function copyBootStep(clock: Clock): number {
   return COPY_BOOT_STEP + (Math.floor(Math.abs(clock.wallMs())) % COPY_BOOT_STEP);
@@ -133,7 +138,8 @@ export async function openStorage(
       { ...storeDeps(deps, directory, () => opened, node), spaceLow },
       config.store,
     );
-  // The read that caused the rebuild mark may have been wrong, so the only copy is verified again.
+  // With a rebuild marker, the state is opened only if it cannot be rebuilt. It is then verified
+  // again, because the read error that set the marker may have been transient.
   if (!marked || !canRebuild) result = await withSpaceFreed(opened, () => tryStore(false));
   if (result?.kind === 'open' && marked) await clearMark(files, directory, REBUILD_MARK);
   if (result?.kind === 'stale' && !canRebuild) {
@@ -202,8 +208,8 @@ function hasOtherVoter({ opened: { recovered } }: OpenedSegmentedLog): boolean {
 }
 
 /**
- * A rebuild that a crash has interrupted continues. Its log has started over, and knows only the
- * voters that the node was formatted with, which may be itself alone.
+ * Also true if a crash has interrupted a rebuild, so that it continues. The log has then started
+ * over, and knows only the voters that the node was formatted with, which may be itself alone.
  */
 function canRebuildFromPeer(log: OpenedSegmentedLog): boolean {
   const { recovering, recovered } = log.opened;
@@ -228,9 +234,10 @@ async function withSpaceFreed<T>({ log }: OpenedSegmentedLog, open: () => Promis
 }
 
 /**
- * Restarts the log at the applied index. If an old part of the log is corrupt, the log can end
- * before that index, or have another entry there because a truncation record is lost. The state is
- * committed and audited, so the log may begin after it, as after a snapshot. It stays `recovering`.
+ * Restarts the log at the applied index, if it lacks that entry. If an old part of the log is
+ * corrupt, the log can end before that index, or have another entry there because a truncation
+ * record is lost. The state is committed and has passed its integrity check, so the log may begin
+ * after it, as after a snapshot. The log stays `recovering`.
  */
 async function alignLogWithState(
   { log }: OpenedSegmentedLog,

@@ -1,10 +1,12 @@
 // A run is a transaction that the leader is working on: its committed state, and what this leader
-// knows beyond it.
+// knows beyond it. The leader evaluates a run after each event, to find what to call or propose
+// next. A row is the index of a branch row (one op of one branch), and a target is a called
+// service.
 //
-// Nothing is ever removed from `started`. A run leaves memory only when all its calls have ended
-// and their results are committed. So a new run for the same transaction can begin with an empty
-// `started`: the state says what was called (docs/architecture.md §Transactions, "What may have
-// run").
+// Nothing is ever removed from `started`, the rows that this run has called. A run leaves memory
+// only when all its calls have ended and their results are committed. So a new run for the same
+// transaction can begin with an empty `started`: the state says what was called
+// (docs/architecture.md §Transactions, "What may have run").
 
 import type { Command } from '../commands/index.ts';
 import { isSuperseded, type NextActions, type UncommittedResults } from '../patterns/index.ts';
@@ -26,7 +28,7 @@ interface Destination {
   readonly path: string;
 }
 
-/** From this many rows on, evaluating a transaction after every event would take too long. */
+/** A run with at least this many rows is "wide": too slow to evaluate after every event. */
 const WIDE_ROWS_MIN = 64;
 
 /** What a leader proposes about a transaction that it drives. */
@@ -51,25 +53,35 @@ export class Run implements UncommittedResults {
   readonly resumed: boolean;
   readonly started = new Set<number>();
   readonly inflight = new Set<number>();
+  /** Results that have arrived and are not committed yet, by row. */
   readonly held = new Map<number, BranchResult>();
 
   outstanding: PendingCommand | undefined;
   /** Nothing is proposed before this time: the last proposal was refused. */
   proposeNotBeforeMs = Number.NEGATIVE_INFINITY;
   refusedCount = 0;
-  /** Calls in progress, by target, and the bytes with which the transaction is counted there. */
+  /** By target: the calls in progress, and the memory that this transaction is charged there. */
   readonly callsAt = new Map<string, { count: number; readonly bytes: number }>();
   /** Targets that did not accept a call, and when to try them again. */
   deferred: Map<string, number> | undefined;
-  /** The routes at which the throttle held back a call in the last evaluation. They wake it. */
+  /**
+   * The routes (URL paths of a target) whose rate or concurrency limit delayed a call in the last
+   * evaluation. They wake the run when they have capacity.
+   */
   heldBackAt: Set<Route> | undefined;
-  /** In the last evaluation, a call waited for one of `deferred`. */
+  /** In the last evaluation, a call had to wait because its target is in `deferred`. */
   isDeferred = false;
-  /** Calls wait for the dispatch lease. */
+  /**
+   * Calls wait for the dispatch lease: the leader may call services only for a short time after a
+   * quorum has acknowledged its heartbeat.
+   */
   waitsForLease = false;
-  /** The pattern's last actions, or undefined if this leader does not know the pattern. */
+  /** What the pattern (saga, TCC, …) last said to do. Undefined if this leader does not know it. */
   actions: NextActions | undefined;
-  /** The error that driving threw. The run will be parked, and its pattern is not called again. */
+  /**
+   * An internal error thrown while the run was driven. The transaction will be parked (suspended
+   * for a while), and its pattern is not called again.
+   */
   fault: string | undefined;
   wakeAtMs: number | undefined;
   memoryBytes: number;
@@ -116,7 +128,7 @@ export class Run implements UncommittedResults {
     return this.rowCount >= WIDE_ROWS_MIN;
   }
 
-  /** A decision is in progress: no call is started until it is committed (P2). */
+  /** A decision is proposed: no call is started until it is committed (architecture.md P2). */
   get isDeciding(): boolean {
     const command = this.outstanding?.command;
     return command?.kind === 'advance' && command.decision !== undefined;
@@ -134,12 +146,14 @@ export class Run implements UncommittedResults {
   }
 
   /**
-   * Since when the run has made no progress, excluding planned waits. Infinite after a new result.
+   * Since when the run has made no progress, excluding planned waits. Infinity while it has an
+   * uncommitted result.
    */
   get stalledSinceMs(): number {
     if (this.held.size > 0) return Number.POSITIVE_INFINITY;
     const { definition, state } = this.transaction;
-    // A transaction that could continue at once is due a base interval later.
+    // Subtract the base retry interval: `dueMs` is that far ahead even for a transaction that could
+    // continue at once.
     return Math.max(state.updateTimeMs, (state.dueMs ?? 0) - definition.baseIntervalMs);
   }
 
@@ -159,7 +173,7 @@ export class Run implements UncommittedResults {
     return this.inflight.size === 0 && this.held.size === 0 && this.outstanding === undefined;
   }
 
-  /** Drops held results that are on record, or whose row is closed. */
+  /** Drops the results in `held` that have been committed, or whose row has ended. */
   forgetRecorded(): void {
     for (const [row, result] of this.held) {
       if (needsNoRecording(this.transaction, result)) {
@@ -196,7 +210,7 @@ export function needsNoRecording(transaction: Transaction, result: BranchResult)
 const TRANSACTION_BYTES = 1000;
 const ROW_BYTES = 300;
 const ATTEMPT_BYTES = 150;
-/** A step that waits for another one: once in the definition, twice in the graph made of it. */
+/** One dependency between two steps: stored once in the definition, and twice in its graph. */
 const ORDER_BYTES = 24;
 
 export function memoryBytesOf({ definition, state }: Transaction): number {

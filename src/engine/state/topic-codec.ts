@@ -1,5 +1,5 @@
-// A topic as stored under its name: version, times, and URLs and remarks in the order of
-// subscription.
+// Encodes a message topic, which is stored under its name: its version, its timestamps, and each
+// subscriber's URL and remark, in the order of subscription.
 
 import { packVersioned, unpackVersioned } from './format.ts';
 
@@ -17,8 +17,8 @@ interface Subscriber {
   readonly url: string;
   readonly remark: string;
   /**
-   * Who has subscribed it (execution/principals.ts). Absent: not known. Requires cluster version
-   * 12.
+   * The authenticated identity that subscribed the URL (execution/principals.ts), if known.
+   * Requires cluster version 12.
    */
   readonly by?: string;
 }

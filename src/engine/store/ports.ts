@@ -1,6 +1,7 @@
-// The store's ports: an ordered key-value store (keys compare as unsigned bytes), directories, and
-// the log's flush marks. The simulator's store loses writes as LevelDB does: after a full disk, a
-// bit flip or a crash.
+// The interfaces that the state store depends on: an ordered key-value store (keys compare as
+// unsigned bytes), directories, and the Raft log's records of flushes. LevelDB implements the
+// first. The simulator's version loses writes as LevelDB does: after a full disk, a bit flip or a
+// crash.
 
 export type KvOperation =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
@@ -28,21 +29,24 @@ export interface OrderedKv {
   /** Sees all acknowledged writes. For command execution, which is synchronous. */
   getSync(key: Uint8Array): Uint8Array | undefined;
   range(range: KvRange): Promise<readonly KvPair[]>;
-  /** For short reads: the second batch after it waits until it is closed (snapshot-fence.ts). */
+  /**
+   * For short reads only: while it is open, one more batch may be written, and the next one waits
+   * (snapshot-fence.ts).
+   */
   snapshot(): KvSnapshot;
   /** A long-lived view of exactly the batches that were submitted before the call. */
   checkpoint(): Promise<KvSnapshot>;
   /** Atomic. `sync`: resolves after it is on stable storage. Errors carry a `KvErrorCode`. */
   batch(operations: readonly KvOperation[], options: { readonly sync: boolean }): Promise<void>;
   /**
-   * Checks the next of the store's own files, in order of name, against the checksums in it, for
-   * damage that no read of a key shows. `after`: the file checked last; undefined: from the start.
-   * Rejects with `KV_CORRUPT`. Absent where there are no files.
+   * Verifies the checksums of the store's next file, in order of name, to find damage that no read
+   * of a key shows. `after`: the file checked last; undefined: from the start. Rejects with
+   * `KV_CORRUPT`. Absent in implementations without files.
    */
   checkFile?(after: string | undefined): Promise<KvFileCheck>;
   /**
-   * Frees the space of deleted keys, unless the directory's last compaction had the same tag.
-   * `mayContinue` is awaited before each step. Absent where there are no files.
+   * Frees the space of deleted keys, unless the directory's last compaction had the same `tag`.
+   * `mayContinue` is awaited before each step. Absent in implementations without files.
    */
   compactOnce?(compaction: KvCompaction, mayContinue: () => Promise<boolean>): Promise<void>;
   close(): Promise<void>;
@@ -60,7 +64,7 @@ export type KvFileCheck =
  */
 export type KvErrorCode = 'ENOSPC' | 'EIO' | 'KV_CORRUPT' | 'KV_LOCKED' | 'KV_NO_RESOURCES';
 
-/** Opens the LevelDB directory of a generation; creates it when absent. */
+/** Opens a LevelDB directory; creates it when absent. */
 export interface KvOpener {
   open(directory: string): Promise<OrderedKv>;
 }
@@ -70,20 +74,23 @@ export interface CopyingKvOpener extends KvOpener {
   openCopy(directory: string): Promise<OrderedKv>;
 }
 
-/** The part of `Files` (src/engine/log) that generations need; `Files` satisfies it. */
+/** The part of `Files` (src/engine/log) that is needed to manage the state's directories. */
 export interface Directories {
   /** Names in a directory, sorted; empty when it does not exist. */
   list(path: string): Promise<readonly string[]>;
-  /** Recursively; absent is no error. */
+  /** Removes recursively. A missing directory is no error. */
   removeDirectory(path: string): Promise<void>;
   /** Makes the names in a directory durable. */
   syncDirectory(path: string): Promise<void>;
 }
 
-/** Logged after a durable flush. At the next start it proves that the last flush is not lost. */
+/**
+ * Written to the Raft log after a durable flush of the state. The next start compares it with the
+ * state, to detect a lost flush.
+ */
 export interface FlushMark {
   readonly appliedIndex: number;
-  /** The flush's sequence number within its generation (ledger.ts). */
+  /** The flush's sequence number within the current state directory (ledger.ts). */
   readonly ledger: number;
   /** State digest at `appliedIndex`. */
   readonly digest: bigint;

@@ -1,8 +1,11 @@
-// A target's call statistics over a sliding minute, in slices. Counting allocates nothing.
+// A target service's call statistics over a sliding minute, kept in ten-second slices. Counting a
+// call allocates nothing.
 
 const SLICE_MS = 10_000;
 const SLICE_COUNT = 6;
-/** Durations are counted in steps that grow by a fifth, from a millisecond to more than an hour. */
+/**
+ * The latency histogram's buckets each grow by a fifth, from a millisecond to more than an hour.
+ */
 const STEPS_PER_DOUBLING = 4;
 const STEP_COUNT = 90;
 /** The number of error kinds is bounded, because a service chooses its status codes. */
@@ -10,6 +13,7 @@ const KINDS_MAX = 8;
 
 interface Slice {
   readonly startMs: number;
+  /** The number of calls in each bucket of the latency histogram. */
   readonly steps: Uint32Array;
   readonly errors: Map<string, number>;
   longestMs: number;
@@ -20,6 +24,7 @@ export interface HealthStats {
   readonly errors: number;
   readonly errorsByKind: Readonly<Record<string, number>>;
   readonly latencyMs: { readonly p50: number; readonly p99: number; readonly max: number } | null;
+  /** When the last usable response arrived. */
   readonly lastAnswerMs: number | null;
   readonly lastErrorMs: number | null;
 }

@@ -1,20 +1,23 @@
-// Calls to a provider: a service that has idempotency keys and no barrier (docs/protocol.md §15).
+// Calls to a provider, such as a payment API: a service that deduplicates by idempotency key, and
+// has no branch barrier (docs/protocol.md §15). "Key" means that idempotency key. `row` is the
+// index of a branch row: one op of one branch.
 
 import { hashPayload } from './payloads.ts';
 import type { IdempotencyKey, Transaction } from './types.ts';
 
 export const KEY_HEADER = 'Idempotency-Key';
 export const KEY_LIFETIME_MS = 86_400_000;
+/** By default, a lookup's "not found" counts only after this long: the action may be in transit. */
 export const LOOKUP_SETTLE_MS = 5 * 60_000;
-/** The placeholder for the action's key in the URL of a lookup. */
+/** The placeholder for the action's key in a lookup URL, which asks for the action's outcome. */
 export const KEY_PLACEHOLDER = 'idempotency_key';
 export const PLACEHOLDERS = /\{(\w+)\}/g;
 
-/** The values of `IdempotencyKey.sender` that are no term. */
+/** Who may have sent a key. `IdempotencyKey.sender` is one of these, or a leader's Raft term. */
 export const SENDER = {
   /** A call may have been sent. */
   anybody: 0,
-  /** The run that holds the lease, which has reported no attempt so far. */
+  /** Only the worker that holds the workflow's lease. It has reported no attempt so far. */
   worker: -1,
   /** This cluster has not sent it, but the cluster from which it was restored may have. */
   oldCluster: -2,
@@ -23,11 +26,15 @@ export const SENDER = {
 /** A safety margin for network delay and the provider's clock skew. */
 const MARGIN_SHARE = 0.1;
 const MARGIN_MS_MAX = 60 * 60_000;
-/** The slowest that cluster time runs (raft/core/cluster-time.ts). */
+/**
+ * The slowest rate of cluster time (the time in log entries), relative to real time, while it is
+ * being corrected (raft/core/cluster-time.ts).
+ */
 const SLEWED_RATE = 0.9;
 
 /**
- * The time from which the provider may take a repeat for a new request. Infinite: nothing was sent.
+ * The time from which the provider may have forgotten the key, and treat a retry as a new request.
+ * Infinity if nothing was sent.
  */
 export function keyExpiresMs({ call, sinceMs, behindMs = 0 }: IdempotencyKey): number {
   if (sinceMs === undefined) return Number.POSITIVE_INFINITY;
@@ -36,10 +43,10 @@ export function keyExpiresMs({ call, sinceMs, behindMs = 0 }: IdempotencyKey): n
   return sinceMs + Math.floor(SLEWED_RATE * usableMs) - behindMs;
 }
 
-/** A UUID. Providers store it, so its derivation must never change. */
+/** The row's idempotency key, a UUID. Providers store it, so its derivation must never change. */
 export function keyTextOf({ definition, state }: Transaction, row: number): string {
   const { branchId, op } = definition.branches[row] ?? {};
-  // A workflow that was started before seeds existed has none.
+  // A workflow that was started before `keySeed` was introduced has none.
   const seed =
     definition.options.extensions?.keySeed ?? `${state.createTimeMs} ${definition.queryPrepared}`;
   const parts = [seed, definition.gid, branchId, op, state.branches[row]?.key?.generation ?? 0];
@@ -60,7 +67,10 @@ export function actionRowOf({ definition: { branches } }: Transaction, row: numb
     : branches.findIndex((one) => one.op === 'action' && one.branchId === branchId);
 }
 
-/** The payload of a workflow's keyed step is its fingerprint, a line break, and its body. */
+/**
+ * The payload of a workflow step with an idempotency key is the step's fingerprint (a hash that
+ * detects changed code), a line break, and the request body.
+ */
 export function splitStepPayload(text: string): {
   readonly fingerprint: string;
   readonly body: string;

@@ -1,7 +1,8 @@
-// A destination in the file system. Only the user of this process can read what is written there.
+// A destination for backups or the archive in the file system. Only the user of this process can
+// read what is written there.
 //
-// The folder that the operator names is never made. If it is missing, so is probably the volume
-// that was meant.
+// The root folder that the operator names is never created: if it is missing, the intended volume
+// is probably not mounted.
 
 import { randomUUID } from 'node:crypto';
 import { link, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
@@ -13,8 +14,8 @@ import { type Destination, DestinationError, PROBE_NAME, type StoredFile } from 
 
 const TEMP_PREFIX = '.part-';
 /**
- * Flush this often. If the Raft log is on the same disk, its flushes may wait for our unflushed
- * data.
+ * Sync the file after this many bytes. If the Raft log is on the same disk, its fsyncs may wait for
+ * our unsynced data.
  */
 const UNFLUSHED_BYTES_MAX = 8 * 1_024 * 1_024;
 const CALL_MS_MAX = 60_000;
@@ -41,7 +42,7 @@ export class Folder implements Destination {
     try {
       const bytes = await this.#write(part, content);
       this.#signal.throwIfAborted();
-      // A link fails if the name is taken. But some file systems have no links.
+      // Unlike a rename, a hard link fails if the name is taken. But some file systems have none.
       await this.#io(() =>
         link(part, path).catch(async () => {
           if ((await lstat(path).catch(() => undefined)) === undefined) return rename(part, path);
@@ -91,8 +92,8 @@ export class Folder implements Destination {
   }
 
   /**
-   * Removes all partial files, not just the last one: the leaders in between may have written to
-   * this path on other machines.
+   * Removes all partial files, not just that of the last write. If the folder is local to each
+   * node, this node's partial file may be older, because other leaders have written since.
    */
   async cleanUp(): Promise<void> {
     for (const name of await this.#io(() => files.list(this.location))) {

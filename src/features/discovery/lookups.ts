@@ -1,10 +1,13 @@
-// Finds the instances of a service in the registry that its URL names.
+// Service discovery: finds the instances of a service in the registry (etcd, Consul, Nacos or
+// Kubernetes) that its URL names. This node's "own" registry is the one in `discovery.target`, and
+// a registry's members are its servers.
 //
-// Does not own: when to query, the last good list, and the health of the instances
-// (server/participants/discovery/directory.ts).
+// server/participants/discovery/directory.ts decides when to query, caches the last good list, and
+// tracks the health of the instances.
+//
 // Invariant: a URL that names one member of this node's own registry is looked up there, and its
-// other hosts are not contacted. So a client cannot put a host of its own beside it to get the
-// password.
+// other hosts are not contacted. So a client cannot add its own host to the URL to get the
+// registry's password.
 
 import { messageOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -40,7 +43,7 @@ export interface LookupDeps {
 const REGISTRIES = { etcd: Etcd, consul: Consul, nacos: Nacos } as const;
 /**
  * The limit on concurrent lookups. It applies separately to this node's registry, to Kubernetes,
- * and to all others together, so that none starves another (P8).
+ * and to all others together, so that none starves another (architecture.md P8).
  */
 const RUNNING_MAX = 128;
 const OTHERS_MAX = 64;
@@ -75,7 +78,7 @@ export class Lookups {
     });
   }
 
-  /** Returns undefined if this node has no registry. */
+  /** This node's entry in its own registry. Undefined if it has no registry. */
   listing(): Listing | undefined {
     return this.#settings && this.#own?.listing(this.#settings);
   }
@@ -140,7 +143,7 @@ export class Lookups {
     return ['others', this.#other(kind, hosts)];
   }
 
-  /** Another registry gets no credentials. */
+  /** The cached client for a registry other than this node's own. It gets no credentials. */
   #other(kind: RegistryKind, members: readonly string[]): Registry {
     const { egress, clock } = this.#deps;
     const key = `${kind} ${members.join()}`;

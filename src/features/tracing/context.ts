@@ -23,8 +23,8 @@ export function readContext(traceparent: unknown, tracestate?: unknown): SpanCon
 }
 
 /**
- * Keeps the members that are well-formed and fit. So the result can be sent over HTTP and gRPC
- * alike.
+ * Keeps the `tracestate` entries that are well-formed and fit the size limit, so that the result
+ * can be sent over both HTTP and gRPC.
  */
 function boundedState(text: string): string {
   let kept = '';
@@ -48,9 +48,10 @@ export function newSpanId(): string {
 }
 
 /**
- * Returns the trace that is stored with a new transaction. Sampling uses `roll`, a random number in
- * [0, 1), and not the trace id, because a client can choose that. If nothing is recorded, the
- * client's context is still propagated to the services.
+ * Returns the trace that is stored with a new transaction. Its `anchor` is the parent span of all
+ * the transaction's other spans. Sampling uses `roll`, a random number in [0, 1), and not the trace
+ * id, because a client can choose that. If the transaction is not sampled, the client's context is
+ * still propagated to the services.
  */
 export function traceFor(
   client: SpanContext | undefined,
@@ -59,7 +60,7 @@ export function traceFor(
 ): TransactionTrace | undefined {
   const isRecorded = client !== undefined && followClients ? isSampled(client) : roll < sampleRatio;
   if (!isRecorded) return client && { context: client, anchor: undefined };
-  // A span that its client does not record would be a root that never arrives.
+  // Start a new trace if the client's span is not sampled: that parent would never be exported.
   const parent = isSampled(client) ? client : undefined;
   return {
     context: {

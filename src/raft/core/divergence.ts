@@ -1,9 +1,9 @@
 // Detects that the leader's log contradicts what this node knows to be committed. Raft rules that
-// out (paper §5.4.3), unless a quorum has forgotten entries: their disks were rolled back.
+// out (paper §5.4.3), unless a quorum has lost entries because its disks were rolled back.
 //
 // Invariant
-//   DV1. Such a follower stops before it acknowledges or changes anything. Its log may hold the
-//        only copy of what clients were promised.
+//   DV1. A follower that detects this stops before it acknowledges or changes anything. Its log may
+//        hold the only copy of writes that were acknowledged to clients.
 
 import type { CoreState } from './state.ts';
 import type { AppendEntries, LogIndex, Term } from './types.ts';
@@ -22,7 +22,10 @@ export function checkAgainstCommitted(state: CoreState, index: LogIndex, term: T
   throw new DivergedLogError(`the leader has another entry at the committed index ${index}`);
 }
 
-/** If two logs agree at an index, they agree before it, so the last committed entry decides. */
+/**
+ * If two logs agree at an index, they agree before it. So of the message's entries, only the last
+ * one that this node has committed is checked.
+ */
 export function checkAppend(state: CoreState, message: AppendEntries): void {
   const { prevLogIndex, entries } = message;
   checkAgainstCommitted(state, message.commitIndex, message.commitTerm);

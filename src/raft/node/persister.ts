@@ -1,9 +1,11 @@
-// The only writer of the log, with group commit. Messages that imply durability are sent after the
-// write (Raft paper Fig. 2: "updated on stable storage before responding").
+// The only writer of the Raft log, with group commit. The Raft core emits persist effects: each has
+// something to write, and messages that may be sent only after it is durable (Raft paper Fig. 2:
+// "updated on stable storage before responding").
 //
 // Invariants: writes are reported in the order of their effects. A message of an effect is sent
-// only after the write of that effect. A barrier runs while nothing is being written, after
-// everything that was queued before it and before everything that was queued after it.
+// only after the write of that effect. A barrier (an exclusive operation on the log) runs while
+// nothing is being written, after everything that was queued before it and before everything that
+// was queued after it.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';
@@ -29,6 +31,7 @@ export interface PersisterDeps {
   readonly clock: Clock;
   readonly fatal: Fatal;
   readonly observer: RaftObserver;
+  /** Sends the messages that waited for a write. */
   readonly release: (messages: readonly Message[]) => void;
   /** These effects are on disk, and their messages have been sent. */
   readonly persisted: (writeIds: readonly number[]) => void;
@@ -67,7 +70,7 @@ export class Persister {
     return this.#totalBytes;
   }
 
-  /** Queues an effect; `kick` starts it, so that the effects of one turn share a write. */
+  /** Queues an effect. Only `kick` starts writing, so effects queued together share one write. */
   enqueue(effect: PersistEffect): void {
     let bytes = 0;
     for (const entry of effect.entries) bytes += encodeEntry(entry).length;
@@ -76,7 +79,7 @@ export class Persister {
     this.#totalBytes += bytes;
   }
 
-  /** Runs an operation on the log alone. A rejection is fatal; `done` runs after success. */
+  /** Queues an exclusive operation on the log. A rejection is fatal; `done` runs after success. */
   barrier(run: () => Promise<void>, done: () => void): void {
     this.#queue.push({ kind: 'barrier', run, done });
   }
@@ -126,7 +129,7 @@ export class Persister {
       fatal(asError(cause), { writeIds: effects.map((effect) => effect.writeId) });
       return;
     }
-    // This effect only holds its messages until earlier writes are durable, as they now are.
+    // An empty effect only delays its messages until earlier writes are durable, as they now are.
     if (isEmpty(batch)) {
       this.#complete(effects);
       return;

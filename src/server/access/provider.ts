@@ -1,8 +1,9 @@
-// Fetches and caches the identity provider's discovery document and JWKS, and asks for UserInfo.
+// Fetches and caches the OpenID Connect provider's discovery document and signing keys (JWKS), and
+// queries its UserInfo endpoint.
 //
 // Invariants
 //   IP1. Only the settings and the provider itself name the URLs. Nothing in a JWT does.
-//   IP2. Whatever clients send, each cached document is asked for at most once in 30 seconds.
+//   IP2. Whatever clients send, each cached document is fetched at most once in 30 seconds.
 
 import type { JSONWebKeySet } from 'jose';
 import { createLocalJWKSet } from 'jose/jwks/local';

@@ -1,4 +1,5 @@
-// `compat.formatWhenEmpty`: starts on an empty directory as a new single node, as dtm does on bolt.
+// `compat.formatWhenEmpty`: initializes an empty data directory as a new single-node cluster, as
+// dtm does with its embedded BoltDB store. `birthId` is the data directory's random id.
 
 import { randomBytes } from 'node:crypto';
 import { readdir } from 'node:fs/promises';

@@ -1,4 +1,5 @@
-// Validates `refused_by` of a step with an idempotency key (docs/protocol.md §15). A refusal ends
+// Validates `refused_by` of a step with an idempotency key (docs/protocol.md §15): the responses
+// that mean that the provider, such as a payment API, has refused the step for good. A refusal ends
 // the step without a compensation, so it must prove that no earlier attempt has succeeded either.
 
 import type { ProviderRefusal } from '../../engine/transaction/index.ts';
@@ -7,7 +8,7 @@ import { objectOf, wrongType } from './json-body.ts';
 import { fieldValuesOf, pointerOf } from './outcome-input.ts';
 
 const REFUSALS_MAX = 32;
-/** A provider can send these statuses before it has checked the key. */
+/** A provider can send these statuses before it has checked the idempotency key. */
 const INCONCLUSIVE_STATUSES: readonly unknown[] = [401, 407, 408, 409, 425, 429];
 const RULE = `a list of at most ${REFUSALS_MAX} statuses from 400 to 499, except ${INCONCLUSIVE_STATUSES.join(', ')}, which say nothing about an earlier attempt`;
 

@@ -1,5 +1,5 @@
-// One client's connection to the gRPC port: its HTTP/2 session, its streams, age and keepalive, and
-// what it reports to the guards that all connections share.
+// One client's connection to the gRPC port: its HTTP/2 session, streams, maximum age and keepalive.
+// It reports its activity to the overload and flood protections that all connections share.
 
 import type { Socket } from 'node:net';
 import type { Cancel, Clock, Random } from '../../base/ports.ts';
@@ -26,23 +26,25 @@ export interface PortDeps {
   readonly limits: ClientConnectionLimits;
   readonly admission: Admission;
   readonly connections: Connections<CallStream>;
+  /** Closes connections that flood the port with frames outside any call. */
   readonly emptyFrames: EmptyFrames;
+  /** Starts the calls of all connections fairly, a few in each event loop iteration. */
   readonly callTurns: CallTurns;
   readonly unfinished: UnfinishedCalls;
   readonly openSession: OpenSession;
   /** Ends a call whose headers are beyond the limits. */
   readonly oversized: (stream: CallStream) => void;
-  /** Runs in the call's turn, if its stream is still open. */
+  /** Runs when `callTurns` starts the call, if its stream is still open. */
   readonly arrived: (head: CallHead) => void;
 }
 
 /**
- * A client queues the calls beyond this limit, so a burst is paced rather than refused. Calls that
- * wait for their transactions would block that queue, so the limit grows with them, in steps of
- * this size.
+ * The initial limit of concurrent streams. A client queues the calls beyond it, so a burst is paced
+ * rather than refused. Calls that wait for their transaction's result would block that queue, so
+ * the limit grows with their number, in steps of this size.
  */
 const STREAMS_MAX = 500;
-/** With the default of `headerBytesMax`, more would not fit anyway. */
+/** The maximum number of headers. With the default `headerBytesMax`, more would not fit anyway. */
 export const HEADERS_MAX = 512;
 const KEEPALIVE_MS = 60_000;
 const KEEPALIVE_TIMEOUT_MS = 20_000;
@@ -142,6 +144,9 @@ export class ClientConnection implements TransferHost, WaitObserver {
     this.#deps.emptyFrames.contentArrived(this.#socket, bytes);
   }
 
+  /**
+   * Reports a stream that closed mid-request: the client may still send bytes that nobody reads.
+   */
   cutShort(): void {
     this.#deps.emptyFrames.callCutShort(this.#socket);
   }

@@ -1,11 +1,11 @@
-// Bounds the gRPC calls whose request is incomplete or whose response is not taken, and chooses the
-// connection to close when there are too many (P8).
+// Bounds the gRPC calls whose request is incomplete or whose response the client has not read, and
+// chooses the connection to close when there are too many (architecture.md P8).
 
 import type { Clock } from '../../base/ports.ts';
 
 /**
- * Each call takes up to 20 KiB, and costs a client a few bytes. Beyond this, a connection is
- * closed.
+ * Beyond this many calls, a connection is closed. Each takes up to 20 KiB of the server's memory,
+ * and costs a client only a few bytes.
  */
 const UNFINISHED_MAX = 4_096;
 const STALLED_MS = 1_000;
@@ -35,14 +35,16 @@ export class UnfinishedCalls {
   }
 
   /**
-   * A client that may open more streams may also send all their headers before the first message.
-   * Negative when its connection has closed.
+   * Raises the bound when a connection is allowed `count` more streams, because its client may send
+   * the headers of all of them before the first message. `count` is negative when it has closed.
    */
   streamsAdded(count: number): void {
     this.#extraCount += count;
   }
 
-  /** Returns what is to be called when the message has arrived, or never will. */
+  /**
+   * Counts a call. Call the returned function when its message has been transferred, or never will.
+   */
   began(connection: Connection): () => void {
     const calls = this.#connections.get(connection) ?? {
       connection,

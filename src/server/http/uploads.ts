@@ -1,5 +1,6 @@
-// Admits uploads so that one address cannot hold all slots with bodies that never arrive
-// (Slowloris).
+// Admission control for HTTP requests, each of which holds a concurrency slot. If none is free, an
+// unfinished upload of the address that has the most is evicted. So one address cannot hold all
+// slots with bodies that never arrive (Slowloris).
 
 import { networkOf } from '../../base/ip.ts';
 import type { Admission } from '../listener/admission.ts';
@@ -10,14 +11,21 @@ import type { Route } from './route.ts';
 
 export class Uploads {
   readonly admission: Admission;
-  /** Uploads in progress. Only the upper half of the slots is tracked: the usual case is cheap. */
+  /**
+   * Uploads in progress. They are tracked only while at least half of the slots are in use, which
+   * keeps the usual case cheap.
+   */
   readonly #arriving = new FairShare<Incoming>();
 
   constructor(admission: Admission) {
     this.admission = admission;
   }
 
-  /** Undefined: refused. Otherwise `arrived` and the ticket's `leave` must follow. */
+  /**
+   * Returns a ticket for the request's slot, or undefined if it is refused. The caller must later
+   * call `arrived` and the ticket's `leave`. A request that may wait for a transaction's result
+   * can get an overflow slot instead of a regular one (listener/admission.ts).
+   */
   enter(route: Route, request: Incoming, address: string): AdmissionTicket | undefined {
     const { admission } = this;
     if (!admission.enter(route.priority)) {

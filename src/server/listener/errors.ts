@@ -1,8 +1,8 @@
 // Every error code of the API, in one place. docs/errors.md is tested against it.
 //
-// Invariant (P7): FAILURE and ONGOING, HTTP 409 and 425, gRPC ABORTED (10) and FAILED_PRECONDITION
-// (9) are outcomes of transactions. No code of this catalogue uses them: a client would take a
-// condition of the cluster for a business result.
+// Invariant (architecture.md P7): FAILURE and ONGOING, HTTP 409 and 425, gRPC ABORTED (10) and
+// FAILED_PRECONDITION (9) are outcomes of transactions. No error code here uses them: a client
+// would mistake a problem of the cluster for a business result.
 
 export interface ErrorSpec {
   readonly http: number;

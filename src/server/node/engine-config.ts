@@ -1,4 +1,5 @@
-// Maps a node's settings to the configuration of its replica.
+// Maps a node's settings to the configuration of its replica (the Raft node and the engine on it),
+// and of its calls to services.
 
 import type { AlertsConfig } from '../../engine/alerts/index.ts';
 import type { Zones } from '../../engine/members/index.ts';
@@ -10,15 +11,21 @@ import type { Config, LiveSettings } from '../config/index.ts';
 import { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from '../participants/index.ts';
 import type { Certificates } from '../tls/index.ts';
 
-/** dtm responds to a waited-for submit within RequestTimeout + 4 s (docs/protocol.md §5.4). */
+/** dtm responds to a `wait_result` submit within RequestTimeout + 4 s (docs/protocol.md §5.4). */
 const WAIT_GRACE_MS = 4_000;
 const RETRY_MS = 20;
-/** The rest of a request's timeout is left for the commit and the response. */
+/**
+ * The share of a request's timeout for which it may wait to be admitted to the Raft log. The rest
+ * is left for the commit and the response.
+ */
 const ADMISSION_WAIT_SHARE = 0.8;
 /** Overhead around the largest body or entry: headers, lengths, options. */
 const ENTRY_OVERHEAD_BYTES = 1024 * 1024;
 
-/** The scheduler, the alerts and the coordinator read live settings on each use. */
+/**
+ * The scheduler, the alerts and the coordinator read the live settings (those that can change at
+ * runtime) on each use.
+ */
 export function liveReplicaConfig(
   settings: LiveSettings,
   fixed: Partial<ReplicaConfig['scheduler']>,
@@ -114,8 +121,9 @@ function alertsConfig({ alerts, transactions }: Config): AlertsConfig {
 }
 
 /**
- * A leader's dispatch lease lasts four fifths of the shortest election timeout. The send delay must
- * fit in the remaining fifth.
+ * How long a request to a service may be delayed before it is sent, as a share of the election
+ * timeout. A leader may call services for 0.8 of the shortest election timeout after an
+ * acknowledged heartbeat (its dispatch lease), and the delay must fit in the remaining 0.2.
  */
 const SEND_DELAY_SHARE = 0.15;
 
@@ -141,7 +149,7 @@ export function participantsConfig(config: Config, certificates: Certificates): 
     addressRefreshMs: participants.addressRefreshMs,
     grpcIdleMs: participants.grpcIdleMs,
     grpcTls: certificates.participants?.material.pem,
-    // A variable of dtm. It is set inside a container whose host runs the services
+    // dtm's IS_DOCKER variable is set inside a container whose host runs the services
     // (docs/protocol.md §4.2).
     dockerHost: isDocker(),
   };

@@ -1,5 +1,5 @@
-// The calls of one target that wait for a connection. Its routes take turns, so that a burst on one
-// does not delay the others. Each route is FIFO.
+// The calls to one target service that wait for a connection. Each route (URL path or gRPC method)
+// has a FIFO queue, and the queues take turns, so that a burst on one does not delay the others.
 
 interface RouteQueue<Call> {
   calls: Call[];
@@ -9,9 +9,9 @@ interface RouteQueue<Call> {
 const COMPACT_AT = 1024;
 
 export class CallQueue<Call> {
-  /** Most calls find the queue empty and leave it at once. They need no lane. */
+  /** Most calls find the queue empty and leave it at once, so the first needs no `RouteQueue`. */
   #first: Call | undefined;
-  /** The non-empty lanes by route, in round-robin order. */
+  /** The non-empty queues by route, in round-robin order. */
   readonly #lanes = new Map<string | undefined, RouteQueue<Call>>();
   #size = 0;
 

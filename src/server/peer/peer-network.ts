@@ -1,11 +1,16 @@
-// The peer network over framed TCP: Raft's Transport and the engine's ForwardTransport.
+// The network between the nodes, over framed TCP: Raft's Transport, and the engine's
+// ForwardTransport for requests that are forwarded to the leader.
 //
-// A node dials each peer once per lane. Raft responses use the responder's own connections, and
-// forwarded requests are answered on the same one. Heartbeats, votes and reads never wait behind
-// appends, nor appends behind forwarded bodies or snapshots (docs/architecture.md §Consensus).
+// A node dials each peer once per lane (class of traffic). So heartbeats, votes and
+// reads never wait behind appends, nor appends behind forwarded bodies or snapshots
+// (docs/architecture.md §Consensus). Raft responses use the responder's own connections, and a
+// forwarded request gets its response on the connection that it came on.
 //
-// Invariants: every queue is bounded; a boot that is older than the newest seen has no connection;
-// `close` ends every request and resolves in bounded time.
+// A connection begins with a hello, the handshake message. It carries the sender's birth id (the
+// random id of its data directory) and boot id (its count of starts).
+//
+// Invariants: every queue is bounded; no connection stays open from an older boot of a peer than
+// the newest seen; `close` ends every request and resolves in bounded time.
 
 import type { Buffer } from 'node:buffer';
 import type { AddressInfo, Server, Socket } from 'node:net';
@@ -48,7 +53,10 @@ import { type SnapshotSending, sendSnapshot } from './snapshot-sender.ts';
 export interface PeerNetworkDeps {
   readonly self: SelfIdentity;
   readonly roster: RosterSettings;
-  /** Whether a member may have run before. If so, an empty node does not get its id again. */
+  /**
+   * Whether a member may have run before. If so, its node id is not given to a node with an empty
+   * data directory.
+   */
   readonly hasRun?: (id: NodeId) => boolean;
   /** A peer reports that this node was removed from the cluster. */
   readonly removed: () => void;
@@ -74,7 +82,10 @@ export interface PeerConnectivity {
 }
 
 const WARN_EVERY_MS = 1_000;
-/** The normal response to a probe (join-listener.ts), so it is neither logged nor counted. */
+/**
+ * The normal response to a probe, a hello without a cluster id (join-listener.ts).
+ * So it is neither logged nor counted.
+ */
 const PROBE_REFUSAL: Refusal = {
   code: 'foreignCluster',
   message: 'this node belongs to a cluster',
@@ -92,6 +103,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
   readonly #inbound = new Set<InboundConnection>();
   /** The inbound connections whose handshake is not complete. */
   readonly #unauthenticated = new FairShare<InboundConnection>();
+  /** Checks that a peer's TLS certificate belongs to that peer. */
   readonly #bindings: Bindings;
   readonly #snapshots = new Set<SnapshotSending>();
   #server: Server | undefined;
@@ -110,7 +122,10 @@ export class PeerNetwork implements Transport, ForwardTransport {
     this.#bindings = new Bindings(deps.self.nodeId, deps.trust?.isBindingRequired === true);
   }
 
-  /** The secrets that this node proves to members, and requires of them. */
+  /**
+   * The secrets that this node proves to members, and requires of them. `emptyBirthId` is the other
+   * node's birth id, if it may still be waiting to join.
+   */
   secrets(emptyBirthId?: string): Secrets {
     const { self, roster, trust = DEFAULT_TRUST } = this.#deps;
     const { clusterVersion } = this.#roster;
@@ -141,8 +156,8 @@ export class PeerNetwork implements Transport, ForwardTransport {
     this.#updatePeers();
     const { address } = this.#self();
     if (before === undefined || address === undefined || address === before) return;
-    // A node that is unreachable at its old address gets no entries, so peers must learn the new
-    // one from a hello.
+    // This node's address has changed. Peers cannot reach it at the old one, so they must learn the
+    // new one from a hello.
     for (const peer of this.#peers.values()) peer.resendHello();
   }
 
@@ -153,7 +168,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   send(messages: readonly Message[]): void {
     if (this.#closed) return;
-    // For a while, the leader still sends to a removed node that was dropped here.
+    // Messages to unknown peers are discarded: for a while, Raft still sends to a removed node.
     for (const message of messages) this.#peers.get(message.to)?.send(message);
   }
 
@@ -197,6 +212,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     return this.#peers.get(to)?.clusterVersionMax;
   }
 
+  /** Whether the last dial found a node with an empty data directory at the member's address. */
   isEmpty(id: NodeId): boolean {
     return this.#peers.get(id)?.isEmpty === true;
   }
@@ -210,7 +226,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     }));
   }
 
-  /** Writes what is queued, ends every request and connection. Bounded. */
+  /** Writes what is queued, and ends every request and connection, in bounded time. */
   close(): Promise<void> {
     if (this.#closed) return Promise.resolve();
     this.#closed = true;
@@ -400,7 +416,9 @@ export class PeerNetwork implements Transport, ForwardTransport {
     );
   }
 
-  /** Anyone who reaches the port can cause these: one line per code and second. */
+  /**
+   * Logs at most one line per code and second, because anyone who reaches the port can cause these.
+   */
   #warn(code: string, fields: Readonly<Record<string, unknown>>, message: string): void {
     const now = this.#deps.clock.monotonicMs();
     if (now - (this.#warnedAtMs.get(code) ?? Number.NEGATIVE_INFINITY) < WARN_EVERY_MS) return;

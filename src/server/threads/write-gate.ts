@@ -1,11 +1,15 @@
-// Tells the threads, in shared memory, whether a request to a service may still be written: the
-// dispatch lease holds, and the egress policy is the one that allowed the request.
+// Tells the socket threads, through shared memory, whether a request to a service may still be
+// written. Two things must hold: the leader's dispatch lease (the time for which it may call
+// services) has not expired, and the egress policy is still the one that allowed the request.
 
 import { performance } from 'node:perf_hooks';
 
 const POLICY_VERSION = 0;
 const UNTIL_MS = 1;
-/** The monotonic clock stops while a VM is suspended (raft/node/lease.ts). */
+/**
+ * The lease's end in wall-clock time too, because the monotonic clock stops while a VM is suspended
+ * (raft/node/lease.ts).
+ */
 const UNTIL_WALL_MS = 2;
 
 /** Monotonic, and the same in all threads. */
@@ -28,7 +32,7 @@ export class WriteGate {
 
   /** `untilMs`: by the monotonic clock of the calling thread. */
   leaseChanged(untilMs: number): void {
-    // In this order, a stall between the readings shortens the lease.
+    // The clocks are read in this order so that a stall in between can only shorten the lease.
     const nowMs = sharedNowMs();
     const wallMs = Date.now();
     const leftMs = Math.min(untilMs - performance.now(), Number.MAX_SAFE_INTEGER);

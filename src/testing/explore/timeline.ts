@@ -1,4 +1,4 @@
-// The timeline of one run, line by line. Pure.
+// Formats the events of one run of a fault-injection test as the lines of a timeline. No I/O.
 
 import { durationText } from '../durations.ts';
 import { pluralize } from './words.ts';
@@ -11,7 +11,7 @@ export interface Line {
   text: string;
 }
 
-/** Lines that repeat become one. */
+/** Merges consecutive equal lines into one, with their count. */
 export function timelineOf(lines: readonly Line[], startMs: number): readonly string[] {
   const groups: { readonly first: Line; last: Line; count: number }[] = [];
   for (const line of lines) {

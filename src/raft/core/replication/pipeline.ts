@@ -1,28 +1,29 @@
-// How many appends may be in flight to a follower, and when the next may leave.
+// How many appends (AppendEntries messages) may be in flight to a follower, and when the next may
+// be sent.
 //
-// A nearby follower gets `inflightAppendsMax`. More would only wait in its queue, while entries
-// that wait here share an append, whose cost hardly depends on its size. A distant one gets further
-// appends to fill its round trip, so that an entry does not wait for the response to an earlier
-// one. These are paced: otherwise a burst would use them all up, and the rest of the round trip
-// would pass without any.
+// A nearby follower gets at most `inflightAppendsMax`. More would only wait in its queue, whereas
+// entries that wait at the leader are batched into one append, whose cost hardly depends on its
+// size. A distant follower gets extra appends to fill its round trip, so that an entry does not
+// wait for the response to an earlier one. The extra appends are paced: otherwise a burst would use
+// them all up, and the rest of the round trip would pass without any.
 //
 // Example: at 60 ms, 2 + 30 appends may be in flight, and from the third on they leave 2 ms apart.
 //
 // Invariant
-//   PI1. Below a round trip of SPACING_MS_MIN, a follower gets no further append.
+//   PI1. Below a round trip of SPACING_MS_MIN, a follower gets no extra append.
 //
 // Source: thesis §10.2.2.
 
 import type { MonotonicMs, RaftConfig } from '../types.ts';
 
-/** Bounds the cost of further appends. Timers are not much finer. */
+/** The least interval between extra appends, which bounds their cost. Timers are not much finer. */
 const SPACING_MS_MIN = 2;
-/** A sample counts for one or two of these periods. */
+/** The minimum round trip is taken over the current and the previous period of this length. */
 const PERIOD_MS = 10_000;
 
 /**
- * The round trip of heartbeats, which wait for no disk. It is the recent minimum, because a busy
- * process responds late too, and more appends would make it busier.
+ * The round-trip time of heartbeats, which involve no disk write. It is the recent minimum, because
+ * a busy follower also responds late, and more appends would make it busier.
  */
 export class RoundTrip {
   #currentMs = Number.POSITIVE_INFINITY;

@@ -1,4 +1,5 @@
-// The settings of the archive, of scheduled backups, and of the store to which both can go.
+// The settings of the archive of expired transactions, of scheduled backups, and of the S3 store to
+// which both can be written. A `live` setting can be changed cluster-wide at runtime.
 
 import { choice, count, DAY_MS, flag, live, ms, secret, text } from '../values.ts';
 

@@ -1,7 +1,9 @@
-// The nine methods of dtmgimp.Dtm: from a message to a request and from its reply to a message.
+// The nine methods of dtm's gRPC service, dtmgimp.Dtm. Each converts its protobuf message into a
+// protocol-neutral request, and the reply back. Under load, methods of priority `admission` (new
+// work) are refused before those of `progress`. A `ticket` is the request's concurrency slot.
 //
 // Source: docs/protocol.md §3.1–§3.3. If a caller disconnects or reaches its deadline, no call of a
-// branch is cancelled (§12.22).
+// branch is cancelled (docs/protocol.md §12.22).
 
 import { status as Status } from '@grpc/grpc-js';
 import type { Priority } from '../../../base/priority.ts';
@@ -44,7 +46,10 @@ export const newGidMethod: StandaloneMethod = {
 
 const asInternal = (): InvalidStatus => Status.INTERNAL;
 const asUnknown = (): InvalidStatus => Status.UNKNOWN;
-/** A workflow conflict must not look like a service's failure (docs/protocol.md §12.11). */
+/**
+ * The status for an invalid RegisterBranch. A workflow gets INTERNAL, because a conflict must not
+ * look like a service's failure (docs/protocol.md §12.11).
+ */
 const asRegistration = ({ TransType }: DtmBranchRequest): InvalidStatus =>
   TransType === 'workflow' ? Status.INTERNAL : Status.UNKNOWN;
 

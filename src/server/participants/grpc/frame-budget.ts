@@ -1,5 +1,5 @@
-// Flood protection against a gRPC service that sends many frames outside any call. They are
-// measured by the bytes read, whatever their kind.
+// Flood protection against a gRPC service that sends many HTTP/2 frames outside any call. Such
+// frames, of whatever kind, are measured as the bytes read that no call accounts for.
 
 import type { Cancel, Clock } from '../../../base/ports.ts';
 

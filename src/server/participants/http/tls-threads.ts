@@ -1,6 +1,7 @@
-// Assigns targets to lazily started TLS threads, so that slow certificates do not delay others. A
-// connection cannot move, so the target's last handshake decides: fast ones share a thread, and so
-// do slow ones. Unknown targets get their own thread while one is free.
+// Assigns target services to lazily started TLS threads, so that a certificate that is slow to
+// verify does not delay calls to other targets. A connection cannot move between threads, so the
+// target's last handshake decides: fast targets share one thread, and slow ones another. A target
+// that is not classified yet gets one of the trial threads, to itself if one is free.
 
 import type { Clock } from '../../../base/ports.ts';
 import {
@@ -15,7 +16,10 @@ export interface ThreadDeps extends ThreadOptions {
   readonly clock: Clock;
 }
 
-/** The extension of a call's deadline, and its limit, while its TLS thread is busy with others. */
+/**
+ * While its TLS thread is busy with other targets, a call's deadline is extended by this much, at
+ * most `EXTENSIONS_MAX` times.
+ */
 export const EXTENSION_MS = 100;
 export const EXTENSIONS_MAX = 100;
 const TRIAL_THREADS = 3;
@@ -33,7 +37,7 @@ export class TlsThreads {
 
   constructor(deps: ThreadDeps) {
     const classify = (target: string, verdict: Verdict | undefined): void => {
-      // A slow target is cleared only by a quick handshake.
+      // A target stays classified as slow until one of its handshakes is quick.
       if (verdict === undefined && this.#verdicts.get(target) === 'slow') return;
       if (this.#verdicts.size >= VERDICTS_MAX) this.#verdicts.clear();
       if (verdict === undefined) this.#verdicts.delete(target);
@@ -51,7 +55,7 @@ export class TlsThreads {
     return this.#choose(target).thread;
   }
 
-  /** Follows a connection in the thread that was chosen for it. */
+  /** Tracks a connection in the thread that was chosen for it. */
   watch(chosen: SocketThread, id: number, target: string, stream: ThreadEnd): void {
     this.#all.find(({ thread }) => thread === chosen)?.watch(id, target, stream);
   }
@@ -68,6 +72,7 @@ export class TlsThreads {
     );
   }
 
+  /** Whether the target's calls may be late because their thread is busy with other work. */
   isHeldUp(target: string): boolean {
     if (this.#verdicts.get(target) === 'slow') return false;
     return [this.#shared, ...this.#trials].some((thread) => thread.isHeldUp(target));
