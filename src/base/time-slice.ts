@@ -3,7 +3,7 @@
 // A scan works for a few milliseconds and then yields. The waiting scans resume one at a time, each
 // followed by its pause, so their shares of the event loop do not add up.
 //
-// Invariant: requests and background tasks alternate, so neither starves the other.
+// Invariant: scans for client requests and background scans alternate, so neither kind starves.
 
 import type { Clock } from './ports.ts';
 
@@ -16,10 +16,12 @@ export interface Pace {
   readonly isRequest?: boolean;
 }
 
-/** Short slices, because a saga takes tens of event loop iterations and each may wait for one. */
+/**
+ * Slices are short, because a saga takes tens of event loop iterations, and a slice can delay each.
+ */
 export const REQUEST_PACE: Pace = { workMs: 2, restMs: 8, isRequest: true };
 
-/** A request that has had this many slices counts as long. */
+/** Requests with fewer slices so far resume first. From this many on, they all rank the same. */
 const LONG_SLICES = 4;
 
 /** Each scan uses one instance from start to end. */

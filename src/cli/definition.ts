@@ -1,4 +1,4 @@
-// A command's definition, from which the parser, help, completion and docs/cli.md are generated.
+// Defines CLI commands. The parser, help, completion and docs/cli.md are generated from these.
 
 import type { OutputName, OutputOf } from '../contract/command.ts';
 import type { Parameter, Parameters, Values } from './parameters.ts';

@@ -17,6 +17,7 @@ export interface Context {
   readonly coordinator: Coordinator;
   readonly caller: BranchCaller;
   readonly clock: Clock;
+  /** Returns a unique id for one execution of a workflow. */
   readonly newRunId: () => string;
   /** Receives an error that another one masks, such as a failed abort after a failure. */
   readonly onHiddenError: (error: unknown, doing: string) => void;
@@ -132,7 +133,8 @@ export async function runAndSubmit<T>(
   try {
     await context.coordinator.submit(transaction, options);
   } catch (error) {
-    // Only a RefusedError says whether the branches were rolled back.
+    // Only a RefusedError says whether the branches were rolled back. They have already run, so any
+    // other error must not claim that nothing took effect.
     throw error instanceof RefusedError ? error : afterEffect(error);
   }
   return value;

@@ -58,7 +58,7 @@ export async function validate<S extends Schema>(
   return { problem: problemOf(validated.issues) };
 }
 
-/** Validates synchronously. It also returns undefined if the schema is asynchronous. */
+/** Returns what is wrong, or undefined if the value is valid or the schema is asynchronous. */
 export function validateSync(schema: Schema, value: unknown): string | undefined {
   const validated = schema['~standard'].validate(value);
   if (!isPromise(validated)) return validated.issues && problemOf(validated.issues);

@@ -14,7 +14,7 @@ type ClusterEvent = ResponseOf<'GET /v1/events'>;
 const IDLE_TIMEOUT_MS = 30_000;
 const RECONNECT_MS = 500;
 
-/** A node puts the data of an event on one line. */
+/** Parses server-sent events. A node puts each event's data on one line. */
 async function* eventsIn(pieces: AsyncIterable<Buffer>): AsyncGenerator<ClusterEvent> {
   const decoder = new TextDecoder();
   let rest = '';

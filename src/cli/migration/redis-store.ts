@@ -1,6 +1,9 @@
-// dtm's keys on Redis: PREFIX_g_GID is a transaction, _b_GID its rows, _s_GID a copy of its status,
-// and _u the schedule. Fencing moves a gid from the schedule into the set _moving. The key _assent
-// holds the pairing mark (pairing.ts).
+// dtm's store on Redis, for a migration. PREFIX_g_GID is a transaction, _b_GID its branch rows (one
+// per op of a branch), _s_GID a copy of its status, and _u dtm's retry schedule.
+//
+// Fencing gives a transaction a status that makes dtm leave it alone (store.ts), and moves its gid
+// from the schedule into the set _moving. The key _assent holds the marker that pairs this store
+// with one cluster (pairing.ts).
 
 import type { StoreSettings } from './dtm-config.ts';
 import { headOf, recordOf, topicOfJson } from './json-records.ts';
@@ -103,8 +106,8 @@ export class RedisStore implements DtmStore {
       const [json, rows, hasStatus] = replies.slice(3 * at) as [string | null, string[], number];
       if (json === null) return [];
       const record = recordOf(gid, json, rows);
-      // dtm's retries extend only the transaction's own TTL, so its rows can expire. Without them
-      // it would succeed at once.
+      // dtm's retries extend only the transaction's own TTL, so its branch rows can expire first.
+      // Imported without them, the transaction would succeed at once.
       const hasLostRows =
         rows.length === 0 && (hasStatus === 0 || ['saga', 'msg'].includes(record.type));
       const isLost = hasLostRows && stageOf(record.status) !== 'finished';

@@ -1,4 +1,5 @@
-// What the barriers on databases with asynchronous transactions share.
+// The base of the branch barriers (deduplication tables that make a service's handlers idempotent)
+// for databases with asynchronous transactions.
 
 import type { Branch } from '../branch.ts';
 import { parseResult, resultText, type StoredRow, storedResult, undoneRow } from './results.ts';
@@ -30,19 +31,20 @@ export interface Barrier<Connection> {
     business: (connection: Connection, result: Result) => Promise<unknown>,
   ): Promise<BarrierResult<unknown>>;
   /**
-   * Serves a message's check-back. Throws a FailureError if the local transaction did not commit.
+   * Serves a two-phase message's check-back: the coordinator asks whether the sender's local
+   * transaction committed. Throws a FailureError if it did not.
    */
   queryPrepared(branch: Branch): Promise<void>;
 }
 
-/** The barrier's rows, within one transaction. */
+/** Access to the results in the barrier table, within one database transaction. */
 export interface ResultRows<Connection> {
   readonly connection: Connection;
   readStored(row: BarrierRow): Promise<StoredRow | null | undefined>;
   storeResult(row: BarrierRow, text: string): Promise<void>;
 }
 
-/** An open transaction in which the rows of a call were inserted. */
+/** An open database transaction in which a call's barrier rows were inserted. */
 export interface OpenCall<Connection> extends BarrierRows {
   /** Why the handler is skipped, or undefined if it must run. */
   readonly why: SkipReason | undefined;
@@ -59,7 +61,10 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     work: (call: OpenCall<Connection>) => Promise<T>,
   ): Promise<T>;
 
-  /** Stores the call's refusal. Returns false if the call has taken effect, or was compensated. */
+  /**
+   * Records in the call's own row that its handler threw a FailureError, so that a redelivery
+   * cannot run it (sequence.ts). Returns false if the call has taken effect, or was compensated.
+   */
   protected abstract storeRefusal(own: BarrierRow): Promise<boolean>;
 
   call<T>(

@@ -1,5 +1,6 @@
-// Checks a callback URL with a workflow that can only end by a callback. So the check takes the
-// real path: the cluster's network, its egress policy, and the application's routing.
+// Checks a worker's callback URL, at which the cluster resumes workflows. It starts a probe
+// workflow that can only end through a callback, so the check takes the real path: the cluster's
+// network, its egress policy, and the application's routing.
 
 import { type Clock, pause } from '../clock.ts';
 import { UsageError } from '../errors.ts';
@@ -14,9 +15,15 @@ export const PROBE: Workflow = defineWorkflow({
   run: (flow) => flow.sleep('callback', 1),
 });
 
-/** Time for three callbacks, because one may reach an instance that is shutting down. */
+/**
+ * The timeout if callbacks fail. It allows three, because one may reach an instance that is
+ * shutting down.
+ */
 const FAILING_MS_MAX = 8_000;
-/** A leader election, a slow disk or a paused target gives no error to report. */
+/**
+ * The timeout if no error is reported. It is longer, because an election, a slow disk or a paused
+ * target service can delay the callback.
+ */
 const SILENT_MS_MAX = 30_000;
 const POLL_MS_MIN = 5;
 const POLL_MS_MAX = 500;

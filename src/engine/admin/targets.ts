@@ -1,8 +1,10 @@
-// The admin commands that change the record of a target, and the history of those changes.
+// The admin commands that change the record of a target service (its pause, its rate and
+// concurrency limits, and whether it is down), and the event history of those changes.
 //
 // Invariants
-//   TR1. Clients choose the URLs, so there can be any number of targets. When the catalog is full,
-//        an old record is evicted, but never one that has a pause or a limit.
+//   TR1. Clients choose the URLs, so there can be any number of targets. When the catalog (the
+//        replicated collection of records) is full, an old record is evicted, but never one that
+//        has a pause or a limit.
 
 import { type AdminOutcome, CLUSTER_ACTOR, ROUTES_VERSION, refuse } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
@@ -35,7 +37,7 @@ export type TargetChange =
       readonly limits: { readonly [K in keyof TargetLimits]?: TargetLimits[K] | undefined };
     };
 
-/** Histories are stored separately, because every node keeps all target records in memory. */
+/** The event histories are stored separately, because nodes keep all target records in memory. */
 const HISTORIES = new Catalog<readonly TargetEvent[]>('target-histories', TARGETS.countMax);
 const EVENTS_MAX = 50;
 const PATHS_MAX = 16;
@@ -66,7 +68,10 @@ function withPath(path: string | undefined, detail: string): string {
 
 type ChangeContext = Pick<AdminContext, 'timeMs' | 'actor' | 'reason'>;
 
-/** Returns `before` itself if nothing changes. Undefined: it has rules for too many paths. */
+/**
+ * Returns `before` itself if nothing changes, and undefined if it would have rules for too many
+ * paths.
+ */
 export function changedTarget(
   before: TargetRecord,
   change: TargetChange,
@@ -78,7 +83,8 @@ export function changedTarget(
   const after = changedRules(pathRules, change, context);
   if (after === pathRules) return before;
   const others = (before.paths ?? []).filter((one) => one !== pathRules);
-  // A rule that is not in force is kept while there is capacity, because it paces its backlog.
+  // A path's rule without a pause or limit is kept while there is room, because it still paces the
+  // backlog of calls that built up during its pause.
   const kept = others.length < PATHS_MAX ? others : others.filter(isInForce);
   return kept.length < PATHS_MAX ? { ...before, paths: [...kept, after] } : undefined;
 }
@@ -159,7 +165,10 @@ export const changeTarget = adminCommand({
   run: runChange,
 });
 
-/** A command of its own, because an older leader would apply the change to the whole target. */
+/**
+ * Changes the rules for one path. It is a separate command, because an older leader would ignore
+ * `path` and change the whole target.
+ */
 export const changeTargetPath = adminCommand({
   name: 'changeTargetPath',
   needs: 'txn:operate',
@@ -174,9 +183,13 @@ export interface ReachabilityChange {
   readonly sinceMs: number;
 }
 
-/** Admin commands are retried at the next leader, but an observation holds only in its term. */
+/**
+ * Refuses a leader's observation in a later Raft term. Admin commands are retried at the next
+ * leader, where the observation may no longer hold.
+ */
 export const OTHER_TERM = refuse('NOT_POSSIBLE', 'another leader has taken over');
 
+/** Records the changes in the reachability of targets that the leader has observed. */
 export const recordReaches = adminCommand({
   name: 'recordReaches',
   needs: 'cluster:admin',
@@ -220,7 +233,7 @@ function load({ state, timeMs }: WriteContext, target: string): TargetRecord {
   return targetAsOf(TARGETS.get(state, target) ?? defaultTargetRecord(target), timeMs);
 }
 
-/** False: the limit is reached, and nothing was written. */
+/** Returns false, and writes nothing, if the catalog is full and no record can be evicted. */
 function save(
   context: WriteContext,
   record: TargetRecord,

@@ -1,12 +1,16 @@
-// Disaster recovery on a running node: taking a backup, and releasing a quarantine.
+// Disaster recovery on a running node: taking a backup, and releasing the post-restore quarantine,
+// in which the cluster calls no service.
+//
+// An unfinished transaction from the restored data is *uncertain*, because the old cluster may have
+// advanced it. It is put on *hold* until an operator releases it (execution/uncertain.ts).
 //
 // Invariants
 //   RY1. A backup contains everything that was committed before it was requested, at whichever
 //        node.
 //   RY2. A node makes one backup at a time, because LevelDB keeps old values on disk for each.
-//   RY3. A quarantine ends only when every uncertain transaction is held. The search for them is
-//        ordered by the time of their creation, which no repair changes, and nothing is created
-//        meanwhile.
+//   RY3. A quarantine ends only when every uncertain transaction is on hold. The search misses
+//        none: it is ordered by creation time, which no operator's repair changes, and nothing is
+//        created meanwhile.
 
 import { Buffer } from 'node:buffer';
 import type { TimeSlice } from '../../base/time-slice.ts';
@@ -34,7 +38,7 @@ import { encodeIncremental, type IncrementalBackup } from './incremental.ts';
 export interface Backup {
   readonly index: number;
   readonly pieces: AsyncIterable<Uint8Array>;
-  /** An alternative to `pieces`. */
+  /** The same backup in incremental form, to be read instead of `pieces` (incremental.ts). */
   incremental(series?: string): IncrementalBackup;
   /** Must be called, even if nothing was read. */
   close(): Promise<void>;
@@ -42,16 +46,19 @@ export interface Backup {
 
 export interface InheritedTransaction extends Forecast {
   readonly uncertain: boolean;
+  /** The old cluster may not have committed the transaction's last change. */
   readonly uncommitted: boolean;
 }
 
 const HOLD_BATCH_SIZE = 200;
 
 export interface QuarantineReport {
+  /** The restore point: where the old cluster's data ends. Undefined if there was no restore. */
   readonly origin: Origin | undefined;
   readonly nowMs: number;
   /**
-   * The unfinished transactions, earliest due first. After the quarantine, only those still held.
+   * The unfinished transactions, earliest due first. After the quarantine, only those still on
+   * hold.
    */
   readonly unfinished: readonly InheritedTransaction[];
   /** The cursor of the next page. Empty after the last page. */
@@ -111,7 +118,10 @@ export class Recovery {
     });
   }
 
-  /** Records a submit that came after the backup. No service is called before the release. */
+  /**
+   * Lets an operator record a submit that the old cluster received after the backup. No service is
+   * called until the quarantine is released.
+   */
   submit(
     gid: string,
     defaults: TransactionDefaults,
@@ -128,7 +138,10 @@ export class Recovery {
     });
   }
 
-  /** Records the old cluster's rollback. A timeout could lose the race with a retried submit. */
+  /**
+   * Lets an operator record a rollback that the old cluster decided. Leaving that to the timeout is
+   * unsafe, because a retried submit could come first.
+   */
   abort(gid: string, timeoutMs: number, requester: Requester): Promise<OperationOutcome> {
     return this.#decideManually(gid, requester, async (stored) => {
       const { type, status } = stored.state;
@@ -141,8 +154,8 @@ export class Recovery {
   }
 
   /**
-   * Resolves to undefined if there is no quarantine. Nothing is proposed then, because the leader
-   * may predate the command.
+   * Releases the quarantine. If there is none, resolves to undefined and proposes nothing, because
+   * the leader may be too old to know the command.
    */
   async release(timeoutMs: number, requester: Requester): Promise<OperationOutcome | undefined> {
     const { coordinator, quarantine } = this.#replica;
@@ -167,8 +180,8 @@ export class Recovery {
   }
 
   /**
-   * Holds every uncertain transaction (RY3), and resolves to undefined on success. Holds persist,
-   * so a retried release continues from there.
+   * Puts every uncertain transaction on hold (RY3), and resolves to undefined on success. Holds
+   * persist, so a retried release continues where this one stopped.
    */
   async #holdUncertain(requester: Requester): Promise<OperationOutcome | undefined> {
     const { coordinator, admin, store, raft } = this.#replica;

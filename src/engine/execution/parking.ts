@@ -2,11 +2,11 @@
 // that it stops neither a node nor other transactions.
 //
 // Invariants
-//   PK1. Parking changes when the transaction is due. The error may also have lost the result of a
-//       call. So from then on the transaction is treated as if another leader had worked on it: if
-//       it is rolled back, everything that this leader may have started is compensated.
-//   PK2. Parking ends with the first result or decision that is recorded after its time is over. It
-//        ends at once when a retry is requested, or when the status of the transaction changes.
+//   PK1. Parking postpones the transaction's due time. The error may also have lost the result of a
+//        call. So from then on the transaction is treated as if another leader had worked on it: if
+//        it is rolled back, everything that this leader may have started is compensated.
+//   PK2. Parking ends with the first result or decision that is recorded after `untilMs`. It ends
+//        at once when a retry is requested, or when the status of the transaction changes.
 
 import { type Pattern, type Patterns, withKeyInDoubt } from '../patterns/index.ts';
 import {
@@ -57,7 +57,7 @@ export function withParked(
   };
 }
 
-/** A change of the status ends a parking that was there before. */
+/** Unparks the transaction if its status has changed, unless this same change has parked it. */
 export function unparkedOnStatusChange(
   before: Transaction | undefined,
   after: Transaction,
@@ -67,8 +67,9 @@ export function unparkedOnStatusChange(
 }
 
 // ------------------------------------------------------------------------------------------------
-// Distinguishes a pattern's errors from all others. If a command throws, it is rolled back, and its
-// transaction is parked or its request fails. If the state is unreadable, the node stops.
+// Distinguishes errors in the code of a pattern (saga, TCC and so on) from all others. If a command
+// throws, it is rolled back, and its transaction is parked or its request fails. If the state is
+// unreadable, the node stops.
 
 export class PatternFault extends Error {
   /** The reason is stored, so it omits the cause's text, which differs between Node versions. */
@@ -82,7 +83,10 @@ export class PatternFault extends Error {
   }
 }
 
-/** Wraps the functions that commands call. The scheduler calls the others. */
+/**
+ * Wraps the pattern functions that commands call, so that they throw PatternFault. The others are
+ * called by the scheduler.
+ */
 export function guardPatterns(patterns: Patterns): Patterns {
   return {
     saga: guard('saga', patterns.saga),

@@ -1,4 +1,4 @@
-// Decodes the commands in the log of 0.1 and 0.2.
+// Decodes the commands in Raft logs that versions 0.1 and 0.2 wrote.
 
 import {
   enumValueOf,

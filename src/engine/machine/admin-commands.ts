@@ -1,4 +1,4 @@
-// The engine's own admin commands. Features bring theirs (machine.ts).
+// The engine's built-in admin commands. Optional features add their own (machine.ts).
 
 import type { AdminCommand, AdminCommands } from '../admin/index.ts';
 import {

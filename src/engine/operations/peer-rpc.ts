@@ -1,8 +1,9 @@
-// RPCs between nodes, for node-local information. They share the forwarding channel, and are
-// distinguished by their first byte. They are rare, so the rest is JSON.
+// RPCs between nodes, for node-local information. They share the channel that forwards client
+// requests to the leader, and are distinguished by their first byte. They are rare, so the rest is
+// JSON.
 //
-// Invariant: no RPC is sent to a node of 0.3 or 0.4, whose process would exit at an unknown first
-// byte. Later versions refuse an unknown RPC, and keep running.
+// Invariant: no RPC is sent to a node of version 0.3 or 0.4, whose process would exit at an unknown
+// first byte. Later versions refuse an unknown RPC, and keep running.
 
 import { Buffer } from 'node:buffer';
 import type { Clock } from '../../base/ports.ts';

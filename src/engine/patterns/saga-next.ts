@@ -1,19 +1,22 @@
 // What a saga does next: forward while `submitted`, backward while `aborting`
 // (docs/protocol.md §5.7).
 //
+// Each step has two branch rows: its action and its compensation. A *held* result is the result of
+// a call that the leader has in memory, and has not yet committed to the Raft log.
+//
 // Invariants (SA1 to SA3 are in saga-compensation.ts)
 //   SX4. A step starts only when all steps that it waits for have succeeded. These successes need
 //       not be committed yet, but then everything before them must be. With `commitEachResult`, all
-//       must be committed. What may have run after a change of leader follows from this
+//       must be committed. This bounds which steps may have run after a change of leader
 //       (saga-compensation.ts SA3).
 //   SX5. A failure and every decision are proposed at once, in one command with all held results.
-//       After a decision, no call is started until it is committed (P2). One that waits in the
-//       queue of its service may still be made.
+//       After a decision, no call is started until it is committed (architecture.md P2). A call
+//       that already waits in the queue of its service may still be made.
 //   SX6. A compensation waits until the call of its own action has ended, if that call was made by
 //       this leader. The request timeout bounds this wait. dtm does not wait, and relies on the
-//       barrier alone. We still need the barrier for calls of a leader that died.
-//   SX7. Held results are proposed at the time that attempts.ts gives, or at once if a step can
-//        only start after they are committed.
+//       service's branch barrier alone. We still need the barrier for calls of a leader that died.
+//   SX7. Held results are proposed by their deadline (attempts.ts), or at once if a step can only
+//        start after they are committed.
 
 import {
   actionFailedReason,
@@ -91,8 +94,8 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
   for (let step = 0; step < view.stepCount; step += 1) {
     if (isRolledBack(step)) continue;
     open += 1;
-    // After a correction, the result of the action says which payload is to be undone
-    // (execution/late-results.ts).
+    // If an operator has edited a payload, the action's result decides which payload is
+    // compensated, so it must be committed first (execution/late-results.ts).
     const awaitsRecord = repairs !== undefined && isHeld(view, actionRow(step));
     const ownActionEnded = !view.pending.inflight.has(actionRow(step)) && !awaitsRecord;
     if (ownActionEnded && (followers[step] ?? []).every(isRolledBack)) {
@@ -108,7 +111,7 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
   });
 }
 
-/** Only records late results, as after a forced stop (docs/protocol.md §12.25). */
+/** A finished saga only records late results, as after a forced stop (docs/protocol.md §12.25). */
 export function nextFinished(view: SagaView): NextActions {
   const record = view.held.length === 0 ? undefined : recordOf(view, undefined);
   return { call: [], record, waitUntilMs: undefined, waitingFor: () => 'nothing: it is finished' };
@@ -132,7 +135,7 @@ function abortReason(view: SagaView, nowMs: number): string | undefined {
 }
 
 interface Direction {
-  /** Rows whose predecessors are done. */
+  /** The branch rows whose predecessors are done. */
   readonly candidates: readonly number[];
   /** What each step waits for in this direction. */
   readonly adjacency: readonly (readonly number[])[];
@@ -141,7 +144,7 @@ interface Direction {
   readonly deadlineMs: number | undefined;
 }
 
-/** Calls what may be called now, and proposes held results when their time has come. */
+/** Returns the calls that may start now, and the held results if they are due to be proposed. */
 function drive(view: SagaView, nowMs: number, direction: Direction): NextActions {
   const { pending, transaction } = view;
   const commitsEach = pending.commitEachResult || transaction.definition.options.commitEachResult;
@@ -201,7 +204,7 @@ function describeWait(
   call: readonly number[],
   waitUntilMs: number | undefined,
 ): string {
-  // By the time this is evaluated, those in `call` may be in flight.
+  // This runs lazily, so the rows in `call` may be in flight by now.
   const running = [...new Set([...call, ...view.pending.inflight])];
   if (running.length > 0) return `the response of ${rowNames(view, running)}`;
   if (view.held.length > 0) return 'the commit of results';
@@ -227,7 +230,10 @@ function rowNames(view: SagaView, rows: readonly number[]): string {
   return more > 0 ? `${shown.join(', ')} and ${more} more` : shown.join(', ');
 }
 
-/** With thousands of rows, sorting all of them would take longer than everything else. */
+/**
+ * Returns the `count` lowest rows. It avoids a full sort, which with thousands of rows would take
+ * longer than everything else.
+ */
 function lowest(rows: readonly number[], count: number): readonly number[] {
   let found: readonly number[] = [];
   for (const row of rows) {

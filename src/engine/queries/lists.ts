@@ -21,7 +21,7 @@ import {
 import { readListed, readTransaction } from '../store/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 
-/** Later than any cluster time that a due key can hold. */
+/** Later than any timestamp in the index of transactions by due time. */
 const END_OF_TIME_MS = 2 ** 48 - 1;
 
 export class StateQueries implements TransactionReads {
@@ -63,7 +63,7 @@ export class StateQueries implements TransactionReads {
     };
   }
 
-  /** Skips the payloads that are stored separately, because no list shows them. */
+  /** Skips the payloads that are stored out of line, because no list shows them. */
   async #readListed(gid: string): Promise<SizedValue<Transaction | undefined>> {
     const reader = this.#reader();
     let bytes = 0;
@@ -76,7 +76,7 @@ export class StateQueries implements TransactionReads {
     return { value, bytes };
   }
 
-  /** Returns one more than `limit` if more remain. */
+  /** The gids that are due after `dueMs`. Returns one more than `limit` if more remain. */
   async dueAfter(dueMs: number, limit: number): Promise<readonly string[]> {
     const range = dueRange(dueMs + 1, END_OF_TIME_MS);
     const pairs = await this.#reader().range({ ...range, limit: limit + 1 });
@@ -109,9 +109,10 @@ export class StateQueries implements TransactionReads {
 }
 
 // ------------------------------------------------------------------------------------------------
-// Reads values of unknown size with bounded memory, in slices sized by the previous values.
+// Reads values of unknown size with bounded memory, in slices. The size of the values read so far
+// determines the length of the next slice.
 
-/** The longest slice. This many large values may be read after small ones before it shrinks. */
+/** The longest slice. It bounds the large values that are read at once after small ones. */
 const SLICE_LENGTH_MAX = 16;
 const SLICE_BYTES = 1024 * 1024;
 
@@ -120,7 +121,10 @@ interface SizedValue<T> {
   readonly bytes: number;
 }
 
-/** Reads up to `limit` values or `bytesMax`, but at least one. `next` is short only at the end. */
+/**
+ * Reads up to `limit` values or `bytesMax`, but at least one. `next` must return fewer values than
+ * requested only at the end.
+ */
 async function readBounded<T>(
   { limit, bytesMax }: { readonly limit: number; readonly bytesMax: number },
   next: (length: number) => Promise<readonly SizedValue<T>[]>,

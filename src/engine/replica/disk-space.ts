@@ -1,6 +1,9 @@
-// Keeps the log from filling the disk: deletes segments by size, and releases the ballast. Only a
-// flush lets segments and finished transactions be deleted, so flushes continue below the
-// free-space floor as long as they fit.
+// Keeps the Raft log from filling the disk: deletes segments beyond the log's size limit, and frees
+// the ballast (a file that reserves space for this case).
+//
+// Segments and finished transactions can only be deleted after a flush, which writes the applied
+// changes from memory (the overlay) to LevelDB. So flushes continue below the configured minimum of
+// free space, as long as they fit.
 
 import type { Logger } from '../../base/ports.ts';
 import type { LogIndex } from '../../raft/index.ts';
@@ -8,7 +11,8 @@ import type { SegmentedLog } from '../log/index.ts';
 import type { Store, StoreConfig } from '../store/index.ts';
 
 /**
- * LevelDB compacts four write buffers with the level below, before it deletes any of the inputs.
+ * The space to keep for a LevelDB compaction, in write buffers. A compaction merges four buffers
+ * with the level below before it deletes any of its inputs.
  */
 const MERGED_WRITE_BUFFERS = 6;
 
@@ -45,13 +49,14 @@ export function manageDiskSpace(
   logger: Logger,
 ): void {
   const freeSpace = async (): Promise<void> => {
-    // While a state is being rebuilt, the last flush mark still belongs to the previous state.
+    // The flush mark is the log's record of how far the state is on disk. While the state is being
+    // rebuilt, the last one still describes the previous state, so no segment may be deleted.
     const isMarked = (log.marks().flushMark?.appliedIndex ?? 0) <= store.flushedIndex;
     const index = isMarked ? log.surplusIndex(store.flushedIndex) : undefined;
     if (index !== undefined) {
       await compact(index);
     } else if (store.appliedIndex > store.flushedIndex) {
-      // Keep a ballast that is too small for a flush: the node may need it to start again.
+      // Free the ballast only if that makes room for a flush: the node may need it to start again.
       const lackingBytes = bytesLackingToFlush({ log, store }, config);
       if (lackingBytes > 0 && lackingBytes <= log.ballastBytes) await log.releaseBallast();
     }

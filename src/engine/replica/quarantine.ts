@@ -1,4 +1,5 @@
-// The quarantine keeps a restored or copied cluster from acting until an operator releases it.
+// Tracks the post-restore quarantine: a cluster that runs on restored or copied data calls no
+// service until an operator releases it.
 
 import { asError } from '../../base/errors.ts';
 import type { Fatal, Logger } from '../../base/ports.ts';
@@ -9,6 +10,7 @@ interface QuarantineDeps {
   readonly store: Store;
   /** Whether this leader is about to begin a quarantine (copies.ts). */
   readonly isPending?: () => boolean;
+  /** Called when an operator has released the quarantine. */
   readonly released: () => void;
   readonly logger: Logger;
   readonly fatal: Fatal;
@@ -17,7 +19,7 @@ interface QuarantineDeps {
 export class Quarantine {
   readonly #deps: QuarantineDeps;
   #isActive = false;
-  /** The generation of the state that was read last. */
+  /** The store's generation at the last `read`. It changes when the whole state is replaced. */
   #generation: number | undefined;
 
   constructor(deps: QuarantineDeps) {
@@ -34,8 +36,8 @@ export class Quarantine {
   }
 
   /**
-   * To be called when an entry has written the record of where the cluster's data came from.
-   * `refresh` does not detect a new quarantine.
+   * To be called when a log entry has written the restore point: the record of where the cluster's
+   * data came from. `refresh` does not detect a quarantine that begins this way.
    */
   read(): void {
     const { store, logger, fatal } = this.#deps;

@@ -48,7 +48,7 @@ export class StateTransactionSource implements TransactionSource {
     limit: number,
     itemOf: (key: string) => T,
   ): Promise<Page<T>> {
-    // The smallest key after another one is that key and a zero byte.
+    // The smallest key after a given one is that key plus a zero byte.
     const gte = after === undefined || after < range.gte ? range.gte : `${after}\x00`;
     const pairs = gte < range.lt ? await this.#read().range({ gte, lt: range.lt, limit }) : [];
     return {

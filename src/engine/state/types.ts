@@ -10,8 +10,9 @@ export interface MutableState {
   put(key: Key, value: Uint8Array, isNew?: boolean): void;
   delete(key: Key): void;
   /**
-   * Replaces the valueless index keys `prefix + name`: deletes `before`, adds `after`. Both lists
-   * must be complete, because the store coalesces the calls for one name.
+   * Moves `name`, such as a gid, between indexes, whose keys are `prefix + name` without a value.
+   * Deletes the keys with the prefixes in `before`, and adds those with the prefixes in `after`.
+   * Both lists must be complete, because the store coalesces the calls for one name.
    */
   reindex(name: string, before: readonly string[], after: readonly string[]): void;
   /** Returns a function that rolls back to this point. Absent: no rollback is possible. */

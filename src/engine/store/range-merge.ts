@@ -1,5 +1,6 @@
-// Range scans: merges the overlays, newest first, with an image of LevelDB. The caller must take
-// all images at the same applied index (state-reader.ts).
+// Range scans: merges the overlays (in-memory layers of changes that are not yet flushed), newest
+// first, with a LevelDB snapshot. The caller must capture all layers at the same applied index
+// (state-reader.ts).
 
 import type { Key } from '../state/index.ts';
 import { toBytes, toKey } from './layout.ts';
@@ -20,10 +21,10 @@ export interface PageBounds {
 }
 
 export interface RangeLayers {
-  /** Images of the overlays, newest first. */
+  /** Snapshots of the overlays, newest first. */
   readonly overlays: readonly SortedMap<OverlayEntry>[];
   readonly snapshot: KvSnapshot;
-  /** The value of a pair of LevelDB; throws when it is damaged. */
+  /** Extracts the value from a LevelDB key-value pair. Throws if it is damaged. */
   readonly open: (pair: KvPair) => Uint8Array;
 }
 

@@ -1,4 +1,7 @@
-// The leader's statistics of a target, and how long its calls wait for which limit. Pure.
+// The leader's live statistics of a target service, including how long its calls wait and for what:
+// a pause, the circuit breaker, or a rate or concurrency limit. Pure.
+//
+// A route is one path or gRPC method of the target, with its own queue (route-queue.ts).
 
 import type { HealthStats } from './health.ts';
 import type { Route, TargetQueue } from './queue.ts';
@@ -14,8 +17,10 @@ export interface CallWait {
 
 export interface LiveRoute {
   readonly route: string;
+  /** This is the route's separate queue for retries after an overload. */
   readonly isOfRetries: boolean;
   readonly inflight: number;
+  /** The adaptive concurrency limit. Null if none is in force. */
   readonly adaptiveLimit: number | null;
   readonly waits: readonly CallWait[];
 }
@@ -24,6 +29,7 @@ export interface LiveTarget extends HealthStats {
   readonly circuit: 'closed' | 'open' | 'halfOpen';
   readonly inflight: number;
   readonly waiting: number;
+  /** A backlog from a pause or an outage is being drained at a limited rate. */
   readonly isReleasing: boolean;
   /** The waits, the longest first. A leader before 0.16 does not report them. */
   readonly waits?: readonly CallWait[];
@@ -94,6 +100,7 @@ export function transactionWaitAt(
   };
 }
 
+/** Whether the transaction is subject to the rate at which a backlog is drained. */
 function isPaced({ backlog, invited }: Route, gid: string): boolean {
   return backlog.has(gid) || invited.get(gid) === true;
 }
@@ -103,7 +110,7 @@ function adaptiveLimitOf(route: Route): number | null {
   return Number.isFinite(limit) ? limit : null;
 }
 
-/** All held transactions count under the limit that holds the oldest. */
+/** All transactions in the route's queue (`held`) count under the limit that blocks the oldest. */
 function waitsOf(route: Route, nowMs: number): CallWait[] {
   const waitOf = (since: ReadonlyMap<string, number>, limit?: WaitLimit): CallWait[] => {
     const [oldest] = since;

@@ -1,6 +1,7 @@
 // URLs that name a service instead of one address, as dtm's drivers spell them
 // (docs/operations/registries.md). Pure. The meaning depends on the URL alone, never on a setting,
-// because all nodes must derive the same target name.
+// because all nodes must derive the same target name: the canonical name under which calls to the
+// service are limited and paused.
 //
 // Invariant: a target name has no credentials, and parses to the same service as its URLs.
 
@@ -8,14 +9,13 @@ export type Framework = 'gozero' | 'kratos' | 'ego' | 'springcloud';
 export type RegistryKind = 'etcd' | 'consul' | 'nacos';
 
 export interface ServiceUrl {
-  /**
-   * `own`: whichever registry this node's settings name. `direct`: the members are the instances.
-   */
+  /** `own`: the registry in this node's settings. `direct`: none; `members` lists the instances. */
   readonly registry: RegistryKind | 'own' | 'k8s' | 'direct' | 'dapr';
   readonly framework: Framework;
   readonly transport: 'grpc' | 'http';
   /**
-   * Addresses as `host:port`. Empty: the registry or the sidecar of this node's settings is meant.
+   * The servers of the registry, or Dapr's sidecar, as `host:port`. If empty, this node's settings
+   * name them.
    */
   readonly members: readonly string[];
   readonly service: string;
@@ -28,7 +28,7 @@ export interface ServiceUrl {
   readonly isProxied?: boolean;
 }
 
-/** What narrows the instances of a service down. */
+/** The filters that select among a service's instances. */
 export type Scope = Readonly<
   Partial<Record<'namespace' | 'group' | 'clusters' | 'dc' | 'tag' | 'port', string>>
 >;
@@ -53,11 +53,13 @@ const DIRECT = form(`direct:///([^/]+)(${METHOD})?`);
 const DAPR = form(String.raw`dapr(p?)(http|grpc)://([^/]+)/(\w[\w.-]*)(/.*)?`);
 const SPRING = form(String.raw`(?:discovery|nacos|lb)://(\w[\w.-]*)(/[^?#]*)?(\?[^#]*)?(?:#.*)?`);
 /**
- * Tells `discovery://default/pay/shop.Pay/In` of kratos from Spring's `discovery://pay/api/v1/in`.
+ * Matches a path that looks like a gRPC method. It distinguishes kratos's
+ * `discovery://default/pay/shop.Pay/In` from Spring's `discovery://pay/api/v1/in`.
  */
 const LIKE_GRPC = /^\/(?:[a-zA-Z_]\w*(?:\.[a-zA-Z_]\w*)+\/\w+|[A-Z]\w*\/[A-Z]\w*)$/;
 /**
- * With a dot segment, a client could leave its application and reach the other APIs of the sidecar.
+ * Matches `..` in a Dapr path, with which a client could leave its application and reach the
+ * sidecar's other APIs.
  */
 const DOT_SEGMENT = /^[^?#]*[/\\](?:\.|%2e){2}(?:[/\\?# ]|%2f|%5c|$)|^[^?#]*%2f(?:\.|%2e){2}/i;
 const KEY = /^[\w/][\w.:/-]*$/;
@@ -70,8 +72,8 @@ const REGISTRY_PORTS: Readonly<Record<RegistryKind, number>> = {
   nacos: 8848,
 };
 /**
- * Each member may have to be queried in turn (P8). Consul has one agent, which keeps the
- * registration.
+ * Bounded, because each registry server may have to be queried in turn (architecture.md P8). Consul
+ * allows only one, because a registration is kept by one agent.
  */
 const MEMBERS_MAX: Readonly<Record<RegistryKind, number>> = { etcd: 7, consul: 1, nacos: 7 };
 const DIRECT_MAX = 32;
@@ -170,7 +172,7 @@ const spring: Parser = (text) => {
 
 const GRPC_PARSERS = [etcd, etcdByKey, withQuery, kubernetes, direct];
 
-/** The usual case, for which trying every form would cost more than parsing the URL. */
+/** A fast path for the usual HTTP URL, where trying every form would cost more than parsing. */
 function isPlain(text: string): boolean {
   return text.startsWith('http://') || text.startsWith('https://');
 }
@@ -196,7 +198,7 @@ export function parseServiceUrl(text: string): ServiceUrl | undefined {
   return byHttp ?? byGrpc ?? bounded(dapr(text));
 }
 
-/** Reads `host1:port,host2`, and sorts it. */
+/** Parses `host1:port,host2` into a sorted list of `host:port`. */
 export function parseMembers(kind: RegistryKind, authority: string): readonly string[] | undefined {
   return parseHosts(authority, REGISTRY_PORTS[kind], MEMBERS_MAX[kind]);
 }
@@ -212,7 +214,7 @@ function parseHosts(list: string, defaultPort: number, countMax: number): string
   return [...members].sort();
 }
 
-/** Undefined: a value is malformed. To drop it would widen the scope. */
+/** Returns undefined if a value is malformed, because ignoring it would widen the scope. */
 function scopeOf(query: string, keys: Readonly<Record<string, keyof Scope>>): Scope | undefined {
   const scope: { -readonly [K in keyof Scope]: string } = {};
   for (const [param, value] of new URLSearchParams(query)) {

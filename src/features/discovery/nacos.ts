@@ -1,6 +1,7 @@
-// Nacos, through its HTTP Open API: version 1, or version 3 where a server no longer has that.
+// A client of the Nacos service registry, through its HTTP Open API: version 1, or version 3 where
+// a server no longer has that. A `member` is one Nacos server.
 //
-// Owns: authentication, which is done only when a server requires it.
+// The client signs in only when a server requires it.
 
 import type { ServiceUrl } from '../../engine/transaction/index.ts';
 import type { OwnRegistry } from '../../server/config/index.ts';
@@ -49,7 +50,10 @@ const NO_INSTANCE: readonly unknown[] = [20_404, 21_003];
 const SUCCESS: readonly unknown[] = [undefined, 0, 10_200];
 const DEFAULTS = { namespace: 'public', group: 'DEFAULT_GROUP', cluster: 'DEFAULT' };
 
-/** An empty list, which filters nothing. Nacos 3.0 takes a missing or blank one for `DEFAULT`. */
+/**
+ * An empty list of clusters, which filters nothing. Nacos 3.0 treats a missing or blank value as
+ * `DEFAULT`.
+ */
 const ALL_CLUSTERS = ',';
 
 const isDenied = ({ status }: RegistryResponse): boolean => status === 401 || status === 403;
@@ -83,7 +87,7 @@ export class Nacos implements Registry {
     return this.#transport.withFailover(async (member) => {
       const clusterName = clusters?.join() ?? ALL_CLUSTERS;
       let listed = await this.#list(member, { ...parameters, clusterName });
-      // The API does not promise how it reads an empty list.
+      // The API does not document how it treats ALL_CLUSTERS, so try again without it.
       if (listed.length === 0 && clusters === undefined && this.#isV3) {
         listed = await this.#list(member, parameters);
       }
@@ -236,7 +240,8 @@ function instanceIn(entry: Fields, { framework }: ServiceUrl): Instance | undefi
   const { ip, port, weight } = entry;
   const { kind = 'grpc', gRPC_port: grpcPort } = fieldsOf(entry['metadata']);
   if (framework === 'kratos' && kind !== 'grpc') return undefined;
-  // A Spring service with both protocols registers its HTTP port, and notes the other.
+  // A Spring service with both protocols registers its HTTP port, and has its gRPC port in the
+  // metadata.
   return instanceOn(ip, (framework === 'gozero' && grpcPort) || port, weight);
 }
 

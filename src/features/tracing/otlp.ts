@@ -1,7 +1,7 @@
-// A collector that is reached by OTLP over HTTP. This file is loaded only if tracing is on.
+// Exports spans to a collector by OTLP over HTTP. This file is loaded only if tracing is on.
 //
-// OpenTelemetry's library encodes the spans. The request is our own, so that it obeys the egress
-// policy and can be ended at a stop.
+// OpenTelemetry's library encodes the spans. We send the request ourselves, so that it obeys the
+// egress policy and can be aborted at shutdown.
 
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';

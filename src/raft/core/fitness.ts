@@ -16,8 +16,8 @@ import { mostCaughtUp } from './transfer.ts';
 import type { MonotonicMs, Unfitness } from './types.ts';
 
 /**
- * In election timeouts: how long a problem must last, and the pause between two attempts. A log may
- * briefly lack space while its next segment is created, and a wrong clock is not urgent.
+ * In election timeouts: how long a problem must last, and the pause between two transfer attempts.
+ * A log may briefly lack space while its next segment is created, and a wrong clock is not urgent.
  */
 const TIMING: Readonly<Record<Unfitness, { readonly lasts: number; readonly pause: number }>> = {
   diskHangs: { lasts: 1, pause: 3 },
@@ -31,7 +31,8 @@ export function handOverIfUnfit(state: CoreState, leader: LeaderState): void {
   const earlierCommitIndex = leader.commitIndexAtHeartbeat;
   leader.commitIndexAtHeartbeat = state.commitIndex;
   if (state.transfer !== undefined) return;
-  // Nothing is appended while a transfer waits for its target, so it must be one that keeps up.
+  // The transfer's target must keep up with the log, because nothing is appended while the transfer
+  // waits for it.
   const isFit = (peer: Progress): boolean =>
     hasDiskSpace(peer) && peer.matchIndex >= earlierCommitIndex;
   const { configuration, nodeId, now, writes } = state;

@@ -1,9 +1,13 @@
-// Batches proposals while a write is in flight, so that many share an entry, and sheds load.
+// Batches proposals while a write is in flight, so that many share a log entry, and sheds load.
+//
+// There is a queue for each priority: `admission` commands start new work, and `progress` commands
+// finish or repair running work.
 //
 // Invariants: `done` runs exactly once for each command, and never from inside `propose`. The
 // commands of a queue keep their order, except that small ones pass large ones in the admission
 // queue. Only the admission queue is refused because of load or space. A command of the progress
-// queue waits until the core has capacity, and is refused only when its own queue is full (P8).
+// queue waits until the Raft core has capacity, and is refused only when its own queue is full
+// (architecture.md P8).
 //
 // Load shedding: a command that has waited too long in the admission queue is refused. Its client
 // has probably timed out, and the result would mostly be "outcome unknown", so the time goes to
@@ -54,6 +58,7 @@ export interface ProposalsDeps<Command> {
   readonly refusal: (reason: DropReason) => ProposeResult;
   /** Only a leader checks load and space. Other nodes refuse with the leader's id. */
   readonly leads: () => boolean;
+  /** False if disk space is low or the log may soon stall. Admission commands are then refused. */
   readonly admissionOpen: () => boolean;
   /** Whether large commands wait for the next log segment. */
   readonly isPreallocating: () => boolean;
@@ -61,7 +66,7 @@ export interface ProposalsDeps<Command> {
   readonly admissionCapacityBytes: () => number;
   /** Whether an entry that this leader appended still waits for its commit. */
   readonly isUncommitted: (index: LogIndex) => boolean;
-  /** The part of a commit that the network takes. */
+  /** The network's share of a commit's latency. */
   readonly roundTripMs: () => number;
   readonly limits: {
     readonly entryBytesMax: number;
@@ -71,7 +76,7 @@ export interface ProposalsDeps<Command> {
     /** How long a command of the admission queue may wait. */
     readonly admissionWaitMsMax: number;
     readonly largeCommandBytesMin: number;
-    /** Entries are made for this long at a time; what is left then goes into the next write. */
+    /** The time limit of one `flush`. The remaining commands go into the next write. */
     readonly appendSliceMsMax: number;
   };
 }
@@ -164,7 +169,10 @@ export class Proposals<Command> {
     });
   }
 
-  /** Appends waiting commands, progress first, then due large ones. Leftovers go first later. */
+  /**
+   * Appends the waiting commands: progress, admission, then large ones that are due. Those that the
+   * time limit cuts off go first in the next flush.
+   */
   flush(): void {
     if (this.empty || !this.#deps.isReady()) return;
     const { clock, limits } = this.#deps;
@@ -194,7 +202,7 @@ export class Proposals<Command> {
     this.#appendLarge();
   }
 
-  /** Refuses everything that waits, because nothing of it was appended. */
+  /** Refuses all waiting commands, which is safe because none of them was appended. */
   stop(): void {
     this.#stopped = true;
     this.#cancelLargeTimer?.();
@@ -241,7 +249,7 @@ export class Proposals<Command> {
     this.#lastLargeAtMs = result.accepted ? this.#deps.clock.monotonicMs() : undefined;
   }
 
-  /** The first commands, as many as share an entry, but at least one. */
+  /** The longest prefix of `proposals` that fits into one log entry, but at least one. */
   #firstEntryOf(proposals: readonly Proposal<Command>[]): readonly Proposal<Command>[] {
     const { entryBytesMax, entryCommandsMax } = this.#deps.limits;
     let count = 0;
@@ -269,7 +277,7 @@ export class Proposals<Command> {
     return isLarge ? this.#large : this.#queues[priority];
   }
 
-  /** The core is at its limit. Progress commands wait until more is committed. */
+  /** The Raft core is at its limit. Progress commands wait for commits; the others are refused. */
   #waitForCapacity(proposals: readonly Proposal<Command>[], refusal: ProposeResult): void {
     this.#putBack(proposals.filter(({ priority }) => priority === 'progress'));
     for (const { priority, done } of proposals) if (priority === 'admission') done(refusal);
@@ -316,7 +324,7 @@ export class Proposals<Command> {
     for (const proposal of proposals) proposal.done(refusal);
   }
 
-  /** If the core is at its limit, no callback runs yet. */
+  /** Appends one entry. If the Raft core is at its limit, no `done` callback runs yet. */
   #append(entry: readonly Proposal<Command>[]): AppendResult {
     const commands = entry.map(({ command }) => command);
     const appended = this.#deps.append(

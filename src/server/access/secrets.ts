@@ -5,7 +5,7 @@ import { createHmac, hash, randomBytes } from 'node:crypto';
 import type { Arrival } from '../listener/access-control.ts';
 import { isSecure } from './arrival.ts';
 
-/** Tells a token from a proxy's credentials, and lets secret scanners find a leaked one. */
+/** Distinguishes a token from a proxy's credentials, and lets secret scanners find a leaked one. */
 export const TOKEN_PREFIX = 'assent_';
 
 export function newSecret(): string {
@@ -48,7 +48,7 @@ export function secretOfCookie(arrival: Arrival, kind: CookieKind): string | und
   return value === '' ? undefined : value;
 }
 
-/** The value of a header Set-Cookie. */
+/** The value of a Set-Cookie header. */
 export function cookieOf(
   arrival: Arrival,
   kind: CookieKind,

@@ -1,5 +1,5 @@
-// The OpenAPI file of /v1 and of the workflow routes. It is made of the contract's schemas, the table
-// of permissions, and the list of errors.
+// Generates the OpenAPI document of /v1 and the workflow routes, from the contract's schemas, the
+// table of permissions, and the list of errors.
 
 import { z } from 'zod';
 import {
@@ -149,7 +149,10 @@ function referenceTo(id: string): string {
   return `#/components/schemas/${id}`;
 }
 
-/** All are described as outputs, because a node ignores unknown fields in these requests. */
+/**
+ * Requests are also described in `output` mode, which allows unknown fields, because a node ignores
+ * those in workflow requests.
+ */
 function workflowSchemas(): Json {
   const { schemas } = z.toJSONSchema(WORKFLOW_SCHEMAS, {
     uri: referenceTo,
@@ -198,7 +201,7 @@ function schemaOf(type: z.ZodType, io: 'input' | 'output'): z.core.JSONSchema.Ba
 function tidy(schema: z.core.JSONSchema.BaseSchema, io: 'input' | 'output'): void {
   if (schema.minimum === Number.MIN_SAFE_INTEGER) delete schema.minimum;
   if (schema.maximum === Number.MAX_SAFE_INTEGER) delete schema.maximum;
-  // A client that was made from this file must go on working when a response gets another field.
+  // A client generated from this document must keep working when a response gets another field.
   if (io === 'output' && schema.additionalProperties === false) delete schema.additionalProperties;
 }
 

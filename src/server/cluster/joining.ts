@@ -1,8 +1,10 @@
-// Joining a cluster without `--format`.
+// Joining a cluster without `--format`: the node waits until a cluster admits it, or until it
+// bootstraps one with the nodes in `cluster.seeds`. Meanwhile it is known by its birth id, a random
+// id of its data directory that is kept in the file `birth`.
 //
-// Invariants: only an empty directory waits, or that of a removed node (removal.ts). It is formatted
-// once, for the first identity that it gets. The file `birth` is deleted before the node runs, so a
-// node that loses its data cannot be admitted as the one that it was.
+// Invariants: only a node with an empty directory waits, or a removed node (removal.ts). The
+// directory is formatted once, for the first identity that it gets. The file `birth` is deleted
+// before the node runs, so a node that loses its data cannot be admitted as the one that it was.
 
 import { randomBytes } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
@@ -57,7 +59,7 @@ export interface JoiningDeps {
   readonly dialing: DialDeps;
   /** The removed member whose data is still in the directory. */
   readonly former?: Identity | undefined;
-  /** Receives what the node waits for, whenever that changes. */
+  /** Called with what the node is waiting for, whenever that changes. */
   readonly waitsFor: (reason: string) => void;
 }
 
@@ -68,7 +70,7 @@ export class Joining {
   #listener: JoinListener | undefined;
   #cancelPause: Cancel | undefined;
   #isOver = false;
-  /** Present once this node has met a cluster. Resolves when that is on disk. */
+  /** Set once this node has had contact with an existing cluster. Resolves when that is on disk. */
   #metCluster: Promise<void> | undefined;
 
   constructor(deps: JoiningDeps) {
@@ -193,7 +195,10 @@ export class Joining {
     }
   }
 
-  /** Without a secret, only a seed may admit this node, and its address can change. */
+  /**
+   * Keeps resolving the seeds' host names. Without a cluster secret, only a seed may admit this
+   * node, and a seed's address can change.
+   */
   async #followSeeds(): Promise<void> {
     while (!this.#isOver) {
       await Promise.all(seedsOf(this.#deps.config).map(({ host }) => this.#resolve(host)));
@@ -238,7 +243,10 @@ function randomId(): string {
   return randomBytes(16).toString('hex');
 }
 
-/** `bootstrapFile` may lie in the directory, which may be the whole disk. @throws ForeignDataError */
+/**
+ * Checks that the directory is empty, and returns its birth id. `bootstrapFile` may be inside it,
+ * and it may be the root of a disk. @throws ForeignDataError
+ */
 export async function birthIdOf(directory: string, bootstrapFile = ''): Promise<string> {
   const names = await readdir(directory);
   const allowed = [
@@ -253,7 +261,8 @@ export async function birthIdOf(directory: string, bootstrapFile = ''): Promise<
       `${directory} is neither formatted nor empty (it holds ${others.slice(0, 3).join(', ')}); only a node with an empty directory can join a cluster`,
     );
   }
-  // Formatting for a join makes no state, so an empty cluster would replace the restored one.
+  // Refuse the state of an interrupted restore: formatting for a join creates no state, so an empty
+  // cluster would replace the restored one.
   if (names.some((name) => name.startsWith('state-'))) {
     throw new ForeignDataError(
       `${directory} holds what an interrupted "data restore", "data recover" or "data migrate" has left; run that command again, or empty the directory with "data reset"`,
@@ -266,7 +275,7 @@ async function loadOrCreateBirthId(directory: string): Promise<string> {
   const kept = (await readdir(directory)).includes(BIRTH_NAME)
     ? await readFile(join(directory, BIRTH_NAME), 'utf8')
     : '';
-  // If it is incomplete, the node exited before it announced the id.
+  // An incomplete id can be replaced, because the node exited before it announced that id.
   if (/^[0-9a-f]{32}$/.test(kept)) return kept;
   const birthId = randomId();
   await writeDurably(directory, BIRTH_NAME, birthId);

@@ -1,5 +1,6 @@
-// Rows that the engine keeps for its own calls and dtm does not have: the check-back of a message,
-// and the callback of a workflow. No client ever sees them.
+// Selects the branch rows (one per op of a branch) that clients see. It hides the rows of the
+// engine's own calls, which dtm does not have: the check-back that asks a message's sender whether
+// it committed, and the callback that resumes a workflow.
 
 import { isOwnCall, leaseMsOf } from '../../engine/patterns/index.ts';
 import { payloadBytes, type Transaction } from '../../engine/transaction/index.ts';
@@ -11,7 +12,8 @@ export function isShownRow(row: Row): boolean {
 }
 
 // ------------------------------------------------------------------------------------------------
-// What a workflow's client recorded: the steps that it need not run again (docs/protocol.md §1.4, §5.10).
+// What a workflow's client recorded: the steps that it need not run again
+// (docs/protocol.md §1.4, §5.10).
 
 export interface WorkflowProgress {
   readonly branchId: string;
@@ -20,7 +22,10 @@ export interface WorkflowProgress {
   readonly data: Uint8Array;
 }
 
-/** Who may run the workflow, and for how long without renewal. Undefined: no lease requested. */
+/**
+ * The workflow's lease: which run (one execution in a client) may proceed, and for how long without
+ * renewal. Undefined if no lease was requested.
+ */
 export function shownLease({
   definition,
   state,
@@ -30,7 +35,7 @@ export function shownLease({
 
 const NOTHING = new Uint8Array();
 
-/** In the order of arrival. */
+/** The recorded steps, in the order of their arrival. */
 export function workflowProgresses({
   definition,
   state,

@@ -1,14 +1,19 @@
-// Flood protection: closes connections that send many frames outside any call (P8).
+// Flood protection: closes connections that send many HTTP/2 frames outside any gRPC call
+// (architecture.md P8).
 //
-// Whatever their kind, they show in the number of bytes read. Each connection, each address and the
-// port have a budget. An address that exceeded one gets only one new connection per check for a while,
-// because each can send at full speed until the next check.
+// Such frames are not parsed here. They show as "empty" bytes: bytes read from the socket that no
+// call accounts for. Each connection, each client address and the whole port have a budget of them.
+// An address that exceeded one gets only one new connection per check for a while, because each
+// connection can send at full speed until the next check.
 
 import { clientOf, FairShare } from '../listener/fair-share.ts';
 
-/** Twenty flooding connections are closed at the first check. Rarer checks let more frames in. */
+/**
+ * At this interval, the first check closes twenty flooding connections. A longer one would let more
+ * frames in.
+ */
 const CHECK_MS = 100;
-/** Twice what a client sends that reads 100 MB/s and acknowledges every frame. */
+/** The allowed rate: twice what a client sends if it reads 100 MB/s and acknowledges each frame. */
 const EMPTY_BYTES_PER_CHECK = 32 * 1024;
 /** The burst allowed beyond that rate. */
 const EMPTY_BYTES_MAX = 256 * 1024;
@@ -29,7 +34,7 @@ interface WatchedSocket {
 
 interface Traffic {
   readonly client: string;
-  /** The socket below TLS, whose records can be empty as well. */
+  /** The raw socket below TLS. Its bytes are counted, because TLS records can be empty as well. */
   readonly wire: WatchedSocket;
   /** Bytes read up to the last check. */
   readBytes: number;
@@ -81,8 +86,8 @@ export class EmptyFrames {
 
   /**
    * Each call is credited with the maximum header size, which also covers the frames that its
-   * response causes. A client that fills this up with empty frames gains little: the call itself
-   * costs about as much.
+   * response causes. A client that spends this credit on empty frames gains little, because the
+   * call itself costs about as much.
    */
   callBegan(socket: WatchedSocket): void {
     this.contentArrived(socket, this.#headerBytesMax);

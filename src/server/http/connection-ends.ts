@@ -6,8 +6,8 @@ import type { Socket } from 'node:net';
 import type { TurnQueue } from '../../base/turn-queue.ts';
 
 /**
- * Node creates an error for each pending request of a closed connection. With thousands pipelined,
- * most of the time would go into unread stack traces.
+ * Disables stack traces while the socket closes. Node creates an error for each pending request,
+ * and with thousands pipelined, most of the time would go into traces that nobody reads.
  */
 export function closeCheaply(socket: Socket): void {
   let { stackTraceLimit } = Error;
@@ -22,15 +22,16 @@ export function closeCheaply(socket: Socket): void {
 }
 
 /**
- * A disconnect in mid-request costs Node 0.25 ms, so 4,000 at once would stall it for a second.
- * When there are many, the listeners are called in later turns.
+ * Runs the socket's `end` listeners through `turns`, which defers them to later event loop
+ * iterations when there are many. A disconnect in mid-request costs Node 0.25 ms, so 4,000 at once
+ * would stall it for a second.
  */
 export function endInTurn(socket: Socket, turns: TurnQueue): void {
   const listeners = socket.listeners('end');
   socket.removeAllListeners('end');
   socket.on('end', () => {
     turns.take(() => {
-      // Node reuses a closed connection's parser, which must not be told of this end.
+      // Skip a closed connection: Node reuses its HTTP parser, which must not get this event.
       if (socket.destroyed) return;
       for (const listener of listeners) listener.call(socket);
     });

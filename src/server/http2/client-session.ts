@@ -15,7 +15,7 @@ export interface ClientSessionDeps extends SessionDeps {
   readonly streamClosed: () => void;
 }
 
-/** A longer block could make the server end the connection, and all other requests with it. */
+/** A longer header block could make the server end the connection, with all its other requests. */
 const SENT_HEADER_BYTES_MAX = 64 * 1024;
 
 export class ClientSession extends Http2Session {

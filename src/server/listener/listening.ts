@@ -30,8 +30,8 @@ export const BACKLOG = 4_096;
 type Listen<T> = (address: { readonly host: string; readonly port: number }) => Promise<T>;
 
 /**
- * dtm's ports lie in the ephemeral range, so an outgoing connection may hold one, and for a minute
- * after it has ended (TIME_WAIT).
+ * How long to wait for a port that an outgoing connection holds. dtm's ports lie in the ephemeral
+ * range, so that can happen, and lasts a minute after the connection has ended (TIME_WAIT).
  */
 const OUTGOING_MS_MAX = 70_000;
 const RETRY_MS = 100;
@@ -98,7 +98,7 @@ export async function listening<T>(
   }
 }
 
-/** `::` also stands for all addresses where the kernel has no IPv6. */
+/** Falls back from `::` to `0.0.0.0` if the kernel has no IPv6. */
 async function listenOnEitherStack<T>(
   address: Parameters<Listen<T>>[0],
   listen: Listen<T>,
@@ -138,7 +138,8 @@ function codeOf(error: unknown): unknown {
 // Limits a port's connections, and evicts idle or slow ones.
 //
 // Invariant: a connection with a request in progress is closed only if its client does not read
-// (P8), or if the port is full and its address exceeds its share.
+// (architecture.md P8), or if the port is full and the client's address has more than its fair
+// share of the connections.
 
 export interface ConnectionLimits {
   readonly connectionsMax: number;
@@ -218,7 +219,7 @@ export class Connections<Request> {
     this.#idle.delete(socket);
   }
 
-  /** Restarts `sendTimeoutMs`: the client has read a piece. */
+  /** Restarts `sendTimeoutMs`, because the client has read a chunk of a streamed response. */
   pieceTaken(socket: Socket): void {
     const connection = this.#all.get(socket);
     if (connection !== undefined) connection.unreadSinceMs = undefined;
@@ -255,8 +256,8 @@ export class Connections<Request> {
   }
 
   /**
-   * Calls `done` when the request or its connection has ended, at once if it already has. The
-   * server reports nothing for a queued response whose client left.
+   * Calls `done` when the request or its connection has ended, at once if it already has. Node's
+   * server emits no event for a queued response whose client has left.
    */
   onceEnded(socket: Socket, request: Request, done: () => void): void {
     const open = this.#all.get(socket)?.requests.find((one) => one.request === request);
@@ -292,7 +293,8 @@ export class Connections<Request> {
   }
 
   /**
-   * Closes connections that are between requests. A new one is about to send its first, and stays.
+   * Closes connections that are between requests. A new connection stays open, because it is about
+   * to send its first.
    */
   closeIdle(): void {
     for (const socket of this.#idle) {

@@ -23,7 +23,7 @@ import { TargetMetrics } from './target-metrics.ts';
 import { TlsMetrics } from './tls-metrics.ts';
 import { TransactionMetrics } from './transaction-metrics.ts';
 
-/** One completed request. `api` comes from the table of routes. */
+/** One completed HTTP request. `api` is the route's name, from the table of routes. */
 export interface ApiObservation {
   readonly api: string;
   readonly status: number;
@@ -41,7 +41,7 @@ export interface CallObservation {
   readonly code: string | undefined;
 }
 
-/** One call of a participant that ended. */
+/** One completed call to a participant service. */
 export interface BranchObservation {
   readonly type: string;
   readonly branchId: string;
@@ -67,7 +67,7 @@ const WATCHED_CODES = [
 ];
 const EGRESS_CHECKS = ['form', 'cluster', 'dangerous', 'deny', 'loopback', 'allow'];
 const BRANCH_IDS_MAX = 100;
-/** The default of 10 ms wakes an idle node a hundred times a second. */
+/** The sampling interval of event loop delay. The default, 10 ms, keeps waking an idle node. */
 const EVENT_LOOP_SAMPLE_MS = 100;
 
 export class Metrics {
@@ -338,7 +338,7 @@ export class Metrics {
     return this.registry.metrics();
   }
 
-  /** Prometheus sees no increase in a series that begins with 1. */
+  /** Creates series at 0, because Prometheus sees no increase in one that begins at 1. */
   #startAtZero(): void {
     for (const code of WATCHED_CODES) this.#rejected.add([code], 0);
     for (const type of TRANSACTION_TYPES) this.#parked.add([type], 0);

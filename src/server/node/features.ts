@@ -1,10 +1,11 @@
-// Makes the features of a node from their list.
+// Creates a node's optional features, which features/index.ts lists.
 
 import { FEATURE_PATHS } from '../../contract/index.ts';
 import * as FEATURES from '../../features/index.ts';
 import type { Feature, FeatureDeps } from '../admin/feature.ts';
 import type { RequestWrapper } from '../listener/request-wrapper.ts';
 
+/** The API path prefixes of the features that were removed from that list. */
 export const REMOVED_PATHS = Object.entries(FEATURE_PATHS).flatMap(([name, path]) =>
   name in FEATURES ? [] : path,
 );

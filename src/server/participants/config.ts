@@ -1,4 +1,5 @@
-// The limits for calls to participants. Every queue, body and cache here has one.
+// The settings for calls to participant services. Every queue, body and cache has a limit. A target
+// is the scheme, host and port of a service's URL.
 
 export interface ParticipantsConfig {
   /** Requests in flight to one target, and so HTTP connections. */
@@ -7,27 +8,30 @@ export interface ParticipantsConfig {
   readonly queuePerTargetMax: number;
   /** Calls waiting for a free connection to any target, HTTP and gRPC each. */
   readonly queueTotalMax: number;
-  /** The limit for HTTP and gRPC each. Beyond it, an idle or unresponsive target is evicted. */
+  /** The most targets, HTTP and gRPC each. Beyond it, an idle or unresponsive one is evicted. */
   readonly targetsMax: number;
   /** Requests in flight to all targets, HTTP and gRPC each. A target may always have a few. */
   readonly inflightTotalMax: number;
   /** Distinct branch URLs whose parsed form is remembered. */
   readonly parsedUrlsMax: number;
-  /** A longer response is an unknown outcome. */
+  /** The size limit of one response. A longer one gives the call an unknown outcome. */
   readonly answerBytesMax: number;
-  /** Memory for the responses over HTTP that are arriving, all together. */
+  /** The total memory for the HTTP responses that are being received. */
   readonly answersBytesMax: number;
   /** The bytes of a response that an outcome keeps as its detail. */
   readonly detailBytesMax: number;
   readonly redirectsMax: number;
   readonly connectTimeoutMs: number;
-  /** A request that a thread delays longer is not sent, because another node may lead by then. */
+  /** A request that an I/O thread delays for longer is not sent: another node may lead by then. */
   readonly sendDelayMsMax: number;
   /** The idle timeout, unless the service announces a shorter one. 0: no connection reuse. */
   readonly keepAliveMs: number;
-  /** How long a path's first connections are watched for a second response, unused. 0: never. */
+  /**
+   * How long the first connections for a path are left idle, to detect a service that responds
+   * twice to one request (http/reuse-policy.ts). 0: never.
+   */
   readonly watchMs: number;
-  /** Error pages and pages behind redirects are read like any response, as dtm does. */
+  /** As in dtm, a gateway's error page or a page behind a redirect can decide a call's outcome. */
   readonly trustAnyPage: boolean;
   /** Consecutive failures to connect that open a target's circuit. */
   readonly circuitFailuresMax: number;

@@ -1,16 +1,17 @@
-// Recognizes an incoming request as a branch call made by a node, whatever route it took. Pure.
+// Detects call loops: an incoming request that is really a node's own branch call, whatever route
+// it took. Pure.
 //
-// The egress policy cannot see that a load balancer leads back to the cluster. Headers alone do not
-// show it either: a service may pass all that it was called with on to the coordinator, when it
-// registers a branch of its own. But it does not pass on the query, which every call has
-// (docs/protocol.md §4.2, §4.3). A redirect can drop the query, so one that seems to lead to a
-// coordinator is marked.
+// The egress policy cannot see that a load balancer leads back to the cluster. The call's headers
+// alone do not show it either: a service may forward all headers that it received to the
+// coordinator, when it registers a branch of its own. But it does not forward the query string,
+// which every branch call has (docs/protocol.md §4.2, §4.3). A redirect can drop the query string,
+// so a redirect that seems to lead to a coordinator gets a marker header.
 
 import { unescape as percentDecoded } from 'node:querystring';
 import { isCallOfNode } from './http/call-headers.ts';
 
 const REDIRECT_MARK = 'assent-redirected';
-/** Anywhere in a path, because a proxy may take a prefix away or normalize the path. */
+/** Matched anywhere in a path, because a proxy may strip a prefix or normalize the path. */
 const COORDINATOR_WORDS = /dtmsvr|json-rpc/i;
 const ROUTES_OF_SERVICES = /^\/api\/(?:dtmsvr\/|json-rpc)/;
 
@@ -20,7 +21,10 @@ export function markedForRedirect(headers: string[], url: URL): string[] {
   return isSuspect ? [REDIRECT_MARK, '1', ...headers] : headers;
 }
 
-/** Whether a request must be refused as a transaction's step. `target`: its path and query. */
+/**
+ * Whether to refuse a request, because it is a node's branch call that has looped back. `target` is
+ * its path and query.
+ */
 export function isCallLoop(headers: Readonly<Record<string, unknown>>, target: string): boolean {
   if (!isCallOfNode(headers)) return false;
   const [path = ''] = target.split('?', 1);

@@ -1,10 +1,11 @@
 // The peers of this node, and their addresses. Pure.
 //
-// The roster follows the configurations in the log. But a lagging node does not know the newest
-// members, nor their newest addresses, and one of them may be the leader. So each node announces
-// its address when it connects, and a node that is too new for the committed configuration is
-// trusted. That is safe because a directory gets its id only when the configuration that adds it is
-// committed (join-listener.ts): a node with an id of this cluster is a member, or has been one.
+// The roster follows the Raft configurations in the log. But a lagging node does not know the
+// newest members, nor their newest addresses, and one of them may be the leader. So each node
+// announces its address when it connects, and a node that is too new for the committed
+// configuration is trusted. That is safe because a data directory gets its node id only when the
+// configuration that adds it is committed (join-listener.ts): a node with an id of this cluster is
+// a member, or has been one.
 
 import { crc32 } from 'node:zlib';
 import { type HostPort, parseAddress } from '../../base/addresses.ts';
@@ -22,6 +23,7 @@ import type { Listeners, MemberAddresses } from '../network/members.ts';
 import type { InitialConfig, Refusal, SelfIdentity } from './handshake.ts';
 
 export interface RosterSettings {
+  /** The configuration with which the cluster was bootstrapped. */
   readonly founding: InitialConfig;
   /** The addresses from `cluster.peers`. They are tried last. Cluster version 1 has no others. */
   readonly fallbacks: ReadonlyMap<NodeId, string>;
@@ -34,7 +36,10 @@ export interface Contact {
   readonly birthId: string;
   /** The addresses to try, in order. */
   readonly addresses: readonly [HostPort, ...HostPort[]];
-  /** What the peer needs to format its directory. Undefined: it must not do so. */
+  /**
+   * The initial configuration, with which an empty peer formats its data directory. Undefined: it
+   * must not do so.
+   */
   readonly founding: InitialConfig | undefined;
 }
 
@@ -42,11 +47,11 @@ export interface Contact {
 const ANNOUNCED_MAX = 32;
 
 export class Roster {
-  /** A checksum of the initial members. It tells clusters apart that were given the same name. */
+  /** A checksum of the initial members. It distinguishes clusters that have the same name. */
   readonly origin: number;
   readonly #nodeId: NodeId;
   readonly #settings: RosterSettings;
-  /** The identities and addresses that peers have announced in their hellos. */
+  /** The identities and addresses that peers have announced in their handshakes. */
   readonly #announced = new Map<NodeId, Member>();
   readonly #listeners = new Map<NodeId, Listeners | undefined>();
   #view: MembersView | undefined;
@@ -88,7 +93,7 @@ export class Roster {
     }
   }
 
-  /** Why a node of this cluster cannot take part any more, whomever it has dialled. */
+  /** Why a node of this cluster is refused by every member: it was removed, or is too old. */
   exclusionOf({ nodeId, origin, clusterVersionMax = 1 }: SelfIdentity): Refusal | undefined {
     if (this.#view === undefined) return undefined;
     const { committed } = this.#view;
@@ -101,7 +106,10 @@ export class Roster {
     return { code: 'unknownVersion', message };
   }
 
-  /** The birth id that a node must have to be accepted. Undefined: it does not belong here. */
+  /**
+   * The birth id (the random id of its data directory) that a node must have to be accepted.
+   * Undefined: it does not belong here.
+   */
   birthIdFor({ nodeId, birthId, origin, address }: SelfIdentity): string | undefined {
     if (this.#view === undefined) return undefined;
     const isNewer = nodeId > highestId(this.#view.committed) && origin === this.origin;
@@ -154,7 +162,11 @@ export class Roster {
     return contacts;
   }
 
-  /** A node that became a voter by catching up has had data, so its id is never formatted again. */
+  /**
+   * Whether the node may still have to format its data directory: only an initial voter or a
+   * learner. A node that became a voter by catching up has had data, so its id is never formatted
+   * again.
+   */
   #mayBeEmpty(id: NodeId): boolean {
     if (this.#view === undefined || !isMember(this.#view.committed, id)) return false;
     const isInitialVoter = this.#settings.founding.voters.some(({ nodeId }) => nodeId === id);

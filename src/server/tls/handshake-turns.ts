@@ -1,9 +1,9 @@
 // Paces the TLS handshakes of a port, because they use CPU on the thread that also sends
 // heartbeats.
 //
-// Invariants: only a few begin in one event loop iteration, and addresses take turns. The number in
-// progress is bounded for each address and in total, because a client can hold its last messages
-// back and then send them all at once.
+// Invariants: only a few begin in one event loop iteration, and client addresses are served round
+// robin. The number in progress is bounded for each address and in total, because a client can hold
+// its last handshake messages back and then send them all at once.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { FairShare } from '../listener/fair-share.ts';
@@ -11,7 +11,7 @@ import { FairShare } from '../listener/fair-share.ts';
 const STARTS_PER_TURN = 4;
 const RUNNING_PER_ADDRESS_MAX = 64;
 const RUNNING_MAX = 256;
-/** An older handshake is evicted for one that waits. */
+/** A handshake that has run this long is evicted if another is waiting for capacity. */
 const STALLED_MS = 1_000;
 const RETRY_MS = 100;
 
@@ -63,7 +63,7 @@ export class HandshakeTurns<T> {
   }
 
   #startWaiting(): void {
-    // An address that has had its turn is added again, and so is visited again.
+    // Round robin: an address that has had its turn is re-added, so this loop visits it again.
     for (const client of this.#clients) {
       if (this.#starts === STARTS_PER_TURN) break;
       const [next] = this.#waiting.of(client);

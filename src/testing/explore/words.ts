@@ -1,4 +1,4 @@
-// Says in plain words what happened in a run. Pure.
+// Describes the calls and injected failures of a test run in plain words, for reports. Pure.
 
 import { jsonOf } from '../../client/coordinator/http-response.ts';
 import { durationText } from '../durations.ts';

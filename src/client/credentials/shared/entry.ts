@@ -1,6 +1,5 @@
-// Validates the credentials of one target, for nodes and workers. Pure.
-//
-// Invariant: an error names a field and never quotes a value, which may be a secret.
+// Validates a credentials entry: the credentials for calls to one target service. Cluster nodes and
+// workflow workers share this code. Pure.
 
 import type { OAuth2Client } from './access-tokens.ts';
 import { HEADER_VALUE } from './rules.ts';
@@ -33,7 +32,7 @@ export interface TargetCredentials {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** What nodes and workers do differently. */
+/** How the entries of cluster nodes and of workflow workers differ. */
 export interface Dialect {
   readonly moreFields: readonly string[];
   /** Normalizes a target for comparison with calls. Returns undefined if it is invalid. */
@@ -58,8 +57,8 @@ export const GRPC_TARGET = /^[^/\\?#@*\s]+:\d+$/;
 const PREFIX = /^(?:\/[\w.~:@=+,-]+)*\/?$/;
 const HEADER_NAME = /^[\w.-]{1,128}$/;
 /**
- * Headers that the caller sets, or that describe the body. With a fixed idempotency key, all
- * charges would be one.
+ * Headers that an entry must not set, because Assent sets them or they describe the body. A fixed
+ * idempotency key would make a provider treat all charges as the same one.
  */
 const RESERVED_HEADER =
   /^(?:(?:assent|dtm|grpc|proxy|content)-.*|.*-bin|user-agent|accept-encoding|http2-settings|dapr-app-id|idempotency-key|__proto__)$/i;

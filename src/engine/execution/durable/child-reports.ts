@@ -1,5 +1,10 @@
-// What the change of a durable workflow means for its parent and its children. Their changes are
-// saved by the same command, because a transaction that has ended is never looked at again.
+// Propagates the change of a typed (durable) workflow to its relatives. A child that ends or
+// returns reports its outcome to its parent, and a parent that is stopped by force orphans its
+// children. The same command saves all these changes, because a finished transaction is never
+// processed again.
+//
+// A parent has two branch rows for each child: `child` is the step that gets the report, and `join`
+// stays open until the child has finished.
 
 import { bytesOfBase64 } from '../../commands/index.ts';
 import {
@@ -10,7 +15,10 @@ import {
 import { isFinal, stepNameOf, type Transaction } from '../../transaction/index.ts';
 import { WorkflowDraft } from './draft.ts';
 
-/** The text with which clients record a result that was too large (docs/workflow-protocol.md). */
+/**
+ * Replaces a result that is too large to record. Clients use the same text
+ * (docs/workflow-protocol.md).
+ */
 const UNRECORDED = '!unrecorded: the results of a workflow have at most 4 MiB together';
 const REASON_CHARS_MAX = 1_024;
 const COMMITTED_NAMED_MAX = 20;
@@ -18,7 +26,7 @@ const COMMITTED_NAMED_MAX = 20;
 type Load = (gid: string) => Transaction | undefined;
 type Change = readonly [before: Transaction, after: Transaction];
 
-/** Each change must be saved before the next is taken. */
+/** The caller must save each change before it reads the next from the generator. */
 export function* changesOfRelatives(
   before: Transaction | undefined,
   after: Transaction,
@@ -70,7 +78,8 @@ function withReport(parent: Transaction, child: Transaction, timeMs: number): Tr
     );
   const step = rowOf('child');
   if (isFinal(status)) draft.close(rowOf('join'), 'succeed');
-  // What the child leaves behind also outlasts a rollback of its parent.
+  // The failed child has left effects that a rollback of the parent cannot undo, so its step is
+  // marked as never to be compensated.
   if (status === 'failed' && leavesEffects(child)) draft.change(step, { isCommitted: true });
   if (draft.isOpen(step) && draft.progressOf(step)?.details?.report === undefined) {
     const isFailed = status === 'failed';
@@ -96,7 +105,7 @@ function bounded(draft: WorkflowDraft, result: Uint8Array): Uint8Array | string 
   return fits ? result : UNRECORDED;
 }
 
-/** A child's failure as JSON, with the fields of a failed workflow's view. */
+/** A child's failure as JSON, with the fields that the API shows for a failed workflow. */
 function failureOf(child: Transaction): string {
   const { gid, rollbackReason, forced, lineage } = child.state;
   const committed = committedSteps(child).slice(-COMMITTED_NAMED_MAX).map(stepNameOf);

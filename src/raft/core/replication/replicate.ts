@@ -22,7 +22,7 @@ export function replicateToAll(state: CoreState, leader: LeaderState): void {
   for (const peer of leader.peers) replicateTo(state, peer);
 }
 
-/** Sends what the peer lacks, as far as its bounds allow. */
+/** Sends the entries that the peer lacks, as far as flow control allows (R2). */
 export function replicateTo(state: CoreState, peer: Progress): void {
   peer.pacedUntilMs = Number.POSITIVE_INFINITY;
   if (peer.state === 'probe') {
@@ -55,7 +55,7 @@ export function replicateTo(state: CoreState, peer: Progress): void {
   }
 }
 
-/** When the next paced append is due; Infinity if none waits. */
+/** When the next append that is delayed by pacing (pipeline.ts) is due; Infinity if none is. */
 export function pacingDeadlineMs(leader: LeaderState): MonotonicMs {
   let deadlineMs = Number.POSITIVE_INFINITY;
   for (const peer of leader.peers) deadlineMs = Math.min(deadlineMs, peer.pacedUntilMs);
@@ -92,11 +92,11 @@ export function resume(state: CoreState, peer: Progress): void {
     return;
   }
   replicateTo(state, peer);
-  // Sent entries may be lost silently. The node then rejects an empty append.
+  // Sent entries may be lost silently. An empty append reveals that: the peer then rejects it.
   if (peer.matchIndex < state.lastIndex) sendEmptyAppend(state, peer);
 }
 
-/** Entries for a peer were read from disk. Late ones are dropped. */
+/** Sends a peer the entries that were read from disk for it. A stale read is ignored. */
 export function onFetched(
   state: CoreState,
   leader: LeaderState,
@@ -176,7 +176,10 @@ function sendProbe(state: CoreState, peer: Progress): void {
   sendEntries(state, peer, state.window.slice(peer.nextIndex, to) ?? []);
 }
 
-/** The end of the entries from `from` on that fit into `bytes`; at least one if it is cached. */
+/**
+ * The exclusive end of the cached entries that start at `from` and fit into `bytes`. The first
+ * always counts, if it is cached.
+ */
 function packTo(state: CoreState, from: LogIndex, bytes: number): LogIndex {
   const { window } = state;
   if (from < window.firstIndex || from >= window.nextIndex) return from;

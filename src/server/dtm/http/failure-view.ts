@@ -1,10 +1,12 @@
-// Why a durable workflow has failed, derived from what is stored so that no SDK parses a reason
-// (docs/workflow-protocol.md). Pure.
+// Why a typed (durable) workflow has failed, as structured fields. They are derived from the stored
+// reason, so that no SDK has to parse it (docs/workflow-protocol.md). Pure.
 
 interface StoredFailure {
   readonly reason: string;
   readonly forced?: true | undefined;
+  /** The steps that a commit point made final, and that were therefore not compensated. */
   readonly committed?: readonly string[] | undefined;
+  /** The number of the workflow's run, from 1. Continue-as-new starts the next. */
   readonly generation?: number | undefined;
 }
 
@@ -12,6 +14,7 @@ export interface FailureView {
   readonly kind: string;
   readonly step: string | undefined;
   readonly reason: string;
+  /** `none`: everything was rolled back. `unknown`: some of its effects may remain. */
   readonly outcome: 'none' | 'unknown';
 }
 
@@ -34,7 +37,10 @@ export function failureView(stored: StoredFailure): FailureView {
   };
 }
 
-/** `data`: the report of a failed child (engine/execution/durable/child-reports.ts). */
+/**
+ * Adds the view to `data`, the JSON that a failed child workflow has reported to its parent
+ * (engine/execution/durable/child-reports.ts).
+ */
 export function withFailureView(data: string): string {
   const report = JSON.parse(data) as StoredFailure;
   return JSON.stringify({ ...report, failure: failureView(report) });

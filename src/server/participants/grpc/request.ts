@@ -20,15 +20,15 @@ import {
 import type { DaprInvocation } from './messages.ts';
 
 export interface GrpcUrl {
-  /** What is dialled. Limits, circuit breaker and channel are per target. */
+  /** The target service to dial. Call limits, circuit breaker and channel are per target. */
   readonly target: string;
-  /** The `:authority` header. Undefined: the instance's name, from its connection. */
+  /** The `:authority` header. If undefined, the name of the connected instance is used. */
   readonly authority: string | undefined;
   /** The method's path, with a leading slash. */
   readonly method: string;
   /** The URL that the egress policy checks. */
   readonly url: URL;
-  /** The value of `DAPR_APP_KEY`. */
+  /** The id of the Dapr application, sent in the header `DAPR_APP_KEY`. */
   readonly daprApp?: string | undefined;
   /** The fields to set in the payload of a Dapr call that is not proxied. */
   readonly invocation?: DaprInvocation | undefined;
@@ -65,7 +65,8 @@ export function parseGrpcUrl(raw: string, dockerHost: boolean): GrpcUrl | string
 }
 
 function serviceGrpcUrl({ registry, target, service, path, isProxied }: ServiceUrl): GrpcUrl {
-  // With the service's name as authority, a client could reach any host behind a proxy.
+  // The service's name is not sent as `:authority`, because that would let a client reach any host
+  // behind a proxy.
   const listed = { target, authority: undefined, url: new URL(`${DISCOVERY_PROTOCOL}//service`) };
   if (registry !== 'dapr') return { ...listed, method: path };
   if (isProxied === true) return { ...listed, method: path, daprApp: service };
@@ -86,7 +87,8 @@ export class GrpcUrlCache extends ParseCache<GrpcUrl | string> {
 //
 // Metadata must be printable ASCII, so gRPC transactions refuse other values, which dtm retries
 // forever (§12.33). Branch headers of mixed-protocol transactions are encoded by RFC 8187 instead
-// (UTF-8''%C3%BC for ü). Ids never are: a check-back would find nothing, and drop the message.
+// (UTF-8''%C3%BC for ü). Ids are never encoded: the sender of a two-phase message, asked whether it
+// committed, would not find the encoded gid, and the message would be dropped.
 
 const LEGAL_KEY = /^[0-9a-z_.-]+$/;
 /** Headers that belong to the connection, or to gRPC itself. */
@@ -139,6 +141,7 @@ export interface GrpcRequest {
   readonly timeoutMs: number;
   /** Signs the call with the current time. Undefined: calls are not signed. */
   readonly signature?: (() => string) | undefined;
+  /** The credentials that the call carries (../grant.ts). */
   readonly grant?: Grant | undefined;
 }
 
@@ -147,7 +150,7 @@ type BranchHeaders = readonly (readonly [name: string, value: string])[];
 export class CallMetadata {
   readonly #userAgent: string;
   readonly #clusterId: (() => string) | undefined;
-  // A transaction's calls share one options object, and so what is prepared from it.
+  // Caches the converted branch headers. A transaction's calls share one headers object.
   readonly #prepared = new WeakMap<Readonly<Record<string, string>>, BranchHeaders | string>();
 
   constructor(userAgent: string, clusterId?: () => string) {
