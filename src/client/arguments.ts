@@ -33,7 +33,10 @@ export function checkText(value: unknown, option: string, allowed = 'text'): voi
   if (typeof value !== 'string') throw invalidOption(option, allowed, value);
 }
 
-/** An empty URL succeeds without a call, so it must be explicit. */
+/**
+ * Rejects a missing URL. A branch with an empty URL succeeds without a call, so the caller must
+ * pass `''` explicitly.
+ */
 export function checkUrl(
   value: unknown,
   option: string,
@@ -45,7 +48,10 @@ export function checkUrl(
   }
 }
 
-/** The coordinator would also reject such a URL, but only the client can name the option to set. */
+/**
+ * Requires an HTTP URL for an HTTP branch. The coordinator would reject any other too, but only the
+ * client can name the option to set.
+ */
 export function checkCallable(url: string, option: string, protocol: string | undefined): void {
   if (url === '' || protocol !== 'http' || /^https?:\/\//.test(url)) return;
   throw invalidOption(
@@ -90,7 +96,7 @@ function checkCount(value: unknown, option: string): void {
   throw invalidOption(option, 'a non-negative integer', value);
 }
 
-/** Zero is valid only for a backoff (`isPause`), not for a timeout. */
+/** `allowsZero` is for a delay, such as a backoff. A timeout must be positive. */
 export function checkDuration(value: unknown, option: string, isPause = false): void {
   if (value === undefined || (isPause && value === 0)) return;
   if (typeof value === 'number' && value > 0 && Number.isFinite(value)) return;
@@ -173,7 +179,7 @@ export function checkClientOptions(input: unknown, fields: Readonly<Record<strin
   if (typeof options['headers'] !== 'function') checkTexts(options['headers'], 'headers');
   const { tls } = options;
   if (tls === undefined) return;
-  // The value is not shown, because it may be a key.
+  // The error omits the value, because it may be a private key.
   if (!isObject(tls))
     throw new UsageError('tls must be an object, which may have ca, cert and key');
   checkFields(tls, 'tls', { ca: true, cert: true, key: true });

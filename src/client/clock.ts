@@ -1,9 +1,9 @@
 // The client's view of time, which the test kit replaces.
 
 /**
- * `timeout` only guards a request to the coordinator. `heartbeat` repeats in the background, and
- * keeps no process alive. `poll` is a pause that may also be longer. Without a kind, the caller
- * waits for exactly this time.
+ * A timer's purpose. `timeout` only limits a request to the coordinator. `heartbeat` repeats in the
+ * background, and does not keep the process alive. `poll` is a delay between polls, which may
+ * safely run late. Without a kind, the caller needs exactly this delay.
  */
 export type TimerKind = 'timeout' | 'heartbeat' | 'poll';
 
@@ -21,7 +21,7 @@ export interface Clock {
   wallMs(): number;
   /** Returns a function that cancels the timer. */
   after(delayMs: number, fire: () => void, kind?: TimerKind): () => void;
-  /** Runs the application's code. A virtual clock stands still while that does real I/O. */
+  /** Runs the application's code. The test kit's virtual clock pauses while that does real I/O. */
   working<T>(work: () => Promise<T>, step?: CodeStep): Promise<T>;
 }
 

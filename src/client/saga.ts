@@ -95,12 +95,14 @@ export class Saga {
     const request = this.#request();
     let known: TransactionRecord | undefined;
     try {
-      // A submit that waits cannot tell a slow service from a cluster that is down.
+      // Submits without waiting, and then polls: a waiting submit that times out cannot distinguish
+      // a slow service from a cluster that is down.
       const unwaited = { ...request, options: { ...request.options, waitResult: false } };
       await coordinator.submit(unwaited, { signal: options.signal });
     } catch (error) {
       known = error instanceof RefusedError ? error.transaction : undefined;
-      // With any other status, the record may be that of another saga.
+      // A refusal is this saga's result only if the stored transaction is rolling back or has
+      // failed. With any other status, the gid may belong to another saga.
       if (known?.status !== 'aborting' && known?.status !== 'failed') throw error;
     }
     return await awaitSaga(

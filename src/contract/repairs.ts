@@ -1,4 +1,8 @@
 // The endpoints that repair one transaction (docs/operations/repair.md).
+//
+// A parked transaction is suspended, such as after its retry limit. After a restore from a backup
+// or a recovery from a surviving node, each unfinished transaction waits until an operator releases
+// it, because the old cluster may have advanced it.
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, raftIndex, reason, text } from './endpoint.ts';
@@ -125,8 +129,8 @@ export const REPAIR_ENDPOINTS = {
     response: repairResult,
   },
   'POST /v1/transactions/{gid}/edit-branch': {
-    // A new URL would receive the payload, and a dry run reveals whether a guessed payload is
-    // right.
+    // Needs this permission because a new URL would receive the payload, and a dry run reveals
+    // whether a guessed payload is right.
     needs: 'payload:read',
     summary: 'Change the URL or payload of a pending call, and retry it.',
     input: z.strictObject({
@@ -145,7 +149,7 @@ export const REPAIR_ENDPOINTS = {
     response: repairResult,
   },
   'POST /v1/transactions/{gid}/edit-headers': {
-    // A dry run reveals whether a guessed header value is right.
+    // Needs this permission because a dry run reveals whether a guessed header value is right.
     needs: 'payload:read',
     summary: 'Change the headers that are stored with a transaction, and retry it.',
     input: z.strictObject({

@@ -1,4 +1,5 @@
-// assent txn discard: removes a transaction with missing records.
+// assent txn discard: removes a transaction that cannot be loaded because some of its stored
+// records are missing, together with its other storage keys, such as index entries.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';

@@ -42,10 +42,10 @@ export async function connectRedis(settings: StoreSettings): Promise<RedisClient
   return redis;
 }
 
-/** The server that has dtm's keys. SCAN, unlike other commands, does not find it by itself. */
+/** The server that has dtm's keys. The client does not route SCAN to it, unlike other commands. */
 export async function serverOf(redis: RedisClient, prefix: string): Promise<Redis> {
   if (!('slots' in redis)) return redis;
-  // A redirection corrects the map of slots.
+  // Reads dtm's schedule key, so that a MOVED redirection updates the client's map of hash slots.
   await redis.exists(`${prefix}_u`);
   const [address] = redis.slots[await redis.cluster('KEYSLOT', `${prefix}_u`)] ?? [];
   const master = redis
@@ -56,7 +56,7 @@ export async function serverOf(redis: RedisClient, prefix: string): Promise<Redi
 }
 
 function seedsOf({ host, redisPrefix }: StoreSettings): { host: string; port: number }[] {
-  // dtm's scripts use many keys at once, so they need one slot too.
+  // dtm's Lua scripts access several keys at once, so all its keys must share one hash slot.
   if (!/^[^{]*\{[^}]+\}/.test(redisPrefix))
     throw usageFailure('on a Redis Cluster, Store.RedisPrefix must have a hash tag, such as {a}');
   const texts = host.split(',').map((text) => text.trim());

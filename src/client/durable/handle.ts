@@ -1,4 +1,5 @@
-// A client's view of one durable workflow: signal it, cancel it, and get its status or result.
+// A client's view of one typed (durable) workflow: signal it, cancel it, and get its status or
+// result. A worker executes the workflow's function in runs, each under a lease from the cluster.
 
 import { checkText } from '../arguments.ts';
 import { type Clock, pause } from '../clock.ts';
@@ -20,19 +21,19 @@ export interface WorkflowStatus {
   /** The last error of the step, compensation or callback that is being retried. */
   readonly error: string | undefined;
   readonly rollbackReason: string | undefined;
-  /** The steps that `flow.commit()` has made final. Absent if there are none. */
+  /** The steps that `flow.commit()` has excluded from any rollback. Absent if there are none. */
   readonly committed?: readonly string[];
   /**
-   * The number of the run, if the workflow has continued as new. The steps of earlier runs are
-   * final.
+   * The number of the current generation, if the workflow has used continue-as-new, which starts
+   * the next. The steps of earlier generations are never rolled back.
    */
   readonly generation?: number;
 }
 
-/** Resolves with the last response that a run in this process got. */
+/** Resolves when a run in this process ends, with the cluster's last response to it. */
 export type LocalRun = Promise<WorkflowView | undefined>;
 
-/** What a worker adds to a handle. */
+/** The worker in this process that can run the workflow. A plain client's handle has none. */
 export interface Host {
   /**
    * Calls `send` with the id of a new run if the worker has capacity, and drives the run if it gets
@@ -42,7 +43,10 @@ export interface Host {
     gid: string,
     send: (run: string | undefined) => Promise<WorkflowView>,
   ): Promise<{ readonly ended: LocalRun } | undefined>;
-  /** Replays a suspended workflow without running a step, which records what a deploy has added. */
+  /**
+   * Replays a suspended workflow without running a step, to record compensations that a deploy has
+   * added since.
+   */
   replay(gid: string, options: CallOptions): Promise<void>;
   liveRun(gid: string): Pick<Run, 'refresh' | 'signalled'> | undefined;
 }
@@ -57,7 +61,8 @@ interface HandleDeps {
 }
 
 /**
- * `result` long-polls. After a minute it also pauses between polls, for a share of the time waited.
+ * `result` long-polls. After a minute, its delay between polls grows to a fraction of the time
+ * waited so far.
  */
 const PAUSE_AFTER_MS = 60_000;
 const PAUSE_SHARE = 0.02;
@@ -77,9 +82,9 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
   }
 
   /**
-   * Resolves when the signal is durable. It may come before the workflow waits for it, and may be
-   * repeated, a repeatable one with its `id`. Throws a RefusedError if it comes too late, or after
-   * one with other data.
+   * Resolves when the signal is stored durably. It may be sent before the workflow waits for it.
+   * Retrying is safe; for a repeatable signal, pass the same `id`. Throws a RefusedError if the
+   * signal comes too late, or was already sent with other data.
    */
   async signal<Name extends keyof Declared & string>(
     signal: Name,
@@ -91,7 +96,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
     if (options.id !== undefined) checkText(options.id, 'id');
     if (options.id !== undefined && !isRepeatable)
       throw new UsageError(`the signal ${name} arrives only once, so it takes no id`);
-    // The client's own retries must not send it twice.
+    // A repeatable signal always gets an id, so that the cluster deduplicates our own retries.
     const named = isRepeatable ? { name: `${name}#`, id: options.id ?? newId() } : { name };
     const json = canonical(toJson(data ?? null));
     const checked = await validateTwice(schema, json);
@@ -115,7 +120,8 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
   async cancel(reason = '', options: CallOptions = {}): Promise<void> {
     checkText(reason, 'reason');
     const { status } = await this.#query(false, options);
-    // The cluster rolls back by what is recorded, and may never call a worker.
+    // Replays first, to record any new compensations: the cluster rolls back only what is recorded,
+    // and may never call a worker.
     if (status === 'prepared') await this.#deps.host?.replay(this.gid, options);
     await this.#deps.wire.cancel(this.gid, reason, options);
     this.#deps.host?.liveRun(this.gid)?.refresh();
@@ -146,7 +152,8 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
         ageMs < PAUSE_AFTER_MS ? PAUSE_MS_MIN : Math.min(PAUSE_MS_MAX, ageMs * PAUSE_SHARE);
       if (polls > 0) await pause(clock, pauseMs, options.signal, 'poll');
       view = await this.#query(true, options).catch((error: unknown) => {
-        // The query did nothing, but its caller asks about the workflow, which goes on.
+        // A failed query has no effect, but the caller asks about the workflow, which goes on. So
+        // the error's outcome is `unknown`, unless the workflow was never found.
         const isAbsent = error instanceof GidTakenError || error instanceof WorkflowNotFoundError;
         throw isAbsent && view === undefined ? error : afterEffect(error);
       });

@@ -1,5 +1,8 @@
-// Every replay validates the recorded JSON again, so a schema that draws a random default would
-// give each run another value, such as another idempotency key. Two validations reveal that.
+// Validates a typed workflow's data against its schemas.
+//
+// `validateTwice` detects a nondeterministic schema, such as one with a random default. Every
+// replay validates the recorded JSON again, and would get another value, such as another
+// idempotency key.
 
 import { messageOf, UsageError } from '../errors.ts';
 import { type Schema, validate, validateSync } from '../schema.ts';
@@ -14,7 +17,7 @@ export async function validateTwice(schema: Schema, json: string): ReturnType<ty
   return { problem: 'its schema gives another value each time. Make random values in a step' };
 }
 
-/** Empty for what JSON cannot hold, which is then not compared. */
+/** Returns '' for a value that JSON cannot serialize, so two such values count as equal. */
 function textOf(value: unknown): string | undefined {
   try {
     return JSON.stringify(value);
@@ -29,7 +32,8 @@ export function safeValidate(...args: Parameters<typeof validate>): ReturnType<t
 }
 
 /**
- * Validates an input that the function has built. The workflow that gets it validates it again.
+ * Validates an input that a workflow has built for a child workflow or for continue-as-new. The
+ * workflow that receives it validates it again.
  * @throws UsageError
  */
 export function checkInputSync({ name, input }: Workflow, json: string, what = 'the input'): void {

@@ -1,4 +1,4 @@
-// An operator's signal for a durable workflow, which is audited.
+// The admin command with which an operator signals a typed (durable) workflow. It is audited.
 
 import { type AdminOutcome, AUTHORING_VERSION, refuse } from '../commands/index.ts';
 import {
@@ -19,6 +19,7 @@ interface SignalInput {
   readonly gid: string;
   readonly name: string;
   readonly data: string;
+  /** The limit on the records (branch rows) of one workflow. */
   readonly rowsMax: number;
 }
 
@@ -35,6 +36,8 @@ export const signalWorkflow = adminCommand({
       return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
     if (!isDurable(stored)) return refuse('NOT_POSSIBLE', NOT_DURABLE);
     const { state, timeMs, term } = context;
+    // In a restored workflow that an operator has not released yet, a wait still accepts the signal
+    // after its deadline, until the timeout is recorded.
     const isRescue = isUncertain(originOf(state), stored);
     const recorded = recordSignal(stored, { name, data }, { timeMs, term, rowsMax, isRescue });
     const result = applyOutcome(context, stored, recorded);
@@ -45,7 +48,7 @@ export const signalWorkflow = adminCommand({
     );
     const receipt = { changed, awaited };
     if (!changed) return { kind: 'done', result: receipt };
-    // The data is a payload, which stays out of the audit log.
+    // The audit event omits the signal's data, because payloads stay out of the audit log.
     return {
       kind: 'done',
       result: receipt,

@@ -1,7 +1,11 @@
 // Client operations on transactions, with dtm's exact response texts (docs/protocol.md §1.4).
 //
-// All are idempotent (P6). A conflicting request gets dtm's 409 with the stored reason. With
-// `strict`, a repeated submit or abort gets the same response as from dtm.
+// All are idempotent (architecture.md P6). A conflicting request gets dtm's 409 with the stored
+// reason. With `strict`, a repeated submit or abort gets the same response as from dtm.
+//
+// A row is a branch row: one op of one branch. A held transaction comes from restored data, and
+// clients cannot change it until an operator releases it (uncertain.ts). `isRescue` marks an
+// operator's submit or abort on behalf of a client, which is allowed even then.
 
 import type { DtmOperation, OperationRequest } from '../commands/index.ts';
 import {
@@ -127,8 +131,9 @@ function cannotPrepare({ state }: Transaction, differsIn: string | undefined): O
 }
 
 /**
- * Refuses a repeat with another schedule. That is no success, as the request is ignored, and no
- * failure, as its work may be done (P7).
+ * Rejects a repeated request whose schedule differs from the stored one. The result is an error:
+ * not a success, as the request is ignored, and not dtm's FAILURE, as the work may still be done
+ * (architecture.md P7).
  */
 function refusalIfRescheduled(
   input: TransactionInput,
@@ -161,7 +166,8 @@ function submit(
     case 'prepared':
       return submitPrepared(context, stored, input, defaults, requester?.isRescue === true);
     case 'submitted': {
-      // The rows are the stored ones, never generated again (docs/protocol.md §12.1).
+      // A repeated submit keeps the stored rows, and never regenerates them (docs/protocol.md
+      // §12.1).
       const refused = strict ? undefined : refusalOfRepeat(input, stored);
       return refused ?? tryAgain(context, stored);
     }
@@ -175,7 +181,8 @@ function submit(
 }
 
 /**
- * A submit without steps would succeed as a no-op, although a restore may have lost the prepare.
+ * On a restored cluster, rejects a submit without steps for an unknown gid. It would succeed as a
+ * no-op, although the restore may have lost its prepare.
  */
 function refusalIfPrepareLost(
   { state }: OperationContext,
@@ -210,7 +217,8 @@ function submitPrepared(
   const { definition, state } = stored;
   const strict = defaults.strictResubmit;
   // The submit must state the prepared type, also with `strict` (docs/protocol.md §12.12).
-  // Otherwise a 200 could be followed by other steps than the request's, or none (P1).
+  // Otherwise a 200 could be followed by other steps than the request's, or none (architecture.md
+  // P1).
   const differsIn = differingWork(input, definition);
   if (differsIn === 'trans_type' || (!strict && differsIn !== undefined)) {
     return cannotSubmit(stored, strict, differsIn);
@@ -226,8 +234,8 @@ function submitPrepared(
   const { subscribedBy } = definition.options;
   const { term } = context;
   const at = { timeMs: state.createTimeMs, term, submitted: true, principals, subscribedBy };
-  // An imported transaction keeps its retention, because a resumed import must still find it
-  // (features/migration/commands.ts MG2).
+  // A transaction imported from dtm keeps its retention, because a resumed import must still find
+  // it (features/migration/commands.ts MG2).
   const { retentionMs } = definition.options.isImported ? definition : defaults;
   const limits = retentionMs === defaults.retentionMs ? defaults : { ...defaults, retentionMs };
   const created = pattern.create(merged, limits, at);
@@ -251,7 +259,10 @@ function submitPrepared(
   );
 }
 
-/** The rows were validated for the prepared protocol. With another, they might never succeed. */
+/**
+ * Checks the stored rows against the submit's protocol. They were validated for that of the
+ * prepare, and might never succeed with another.
+ */
 function protocolProblem(
   { branches, protocol: stored }: TransactionDefinition,
   requested: Protocol | undefined,
@@ -260,7 +271,7 @@ function protocolProblem(
   for (const { url } of branches) {
     const problem = urlProblem(requested, url);
     if (problem !== undefined) return error(`protocol: ${problem}`);
-    // The payload was never checked for being JSON.
+    // Rejects a switch to JSON-RPC, because the payload was never validated as JSON.
     if (
       url !== '' &&
       requested === 'json-rpc' &&
@@ -289,7 +300,8 @@ function abort(context: OperationContext, request: Request<'abort'>): OperationR
   if (stored === undefined) return unknownGid(request.gid);
   if (isHeld(stored) && request.requester?.isRescue !== true) return HELD_BACK;
   const { definition, state } = stored;
-  // The client of another transaction must not drop a message whose sender may have committed.
+  // The type must match: a client of another transaction with the same gid must not abort a message
+  // whose sender may have committed.
   const isOther = request.type !== '' && request.type !== definition.type;
   const outcome = isOther
     ? undefined
@@ -319,7 +331,8 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
       ? undefined
       : pattern?.register?.(stored, request, context.timeMs, context.clusterVersion);
   if (outcome === undefined) return failure(`no trans with gid: ${gid} status: prepared found`);
-  // The steps of a workflow only record what its client has done, and are never called.
+  // The limits on a target service's load do not apply to a workflow's branches: they only record
+  // what its client has done, and are never called.
   const isCounted = context.fullTargets !== undefined && registration.kind !== 'workflow';
   const counted = isCounted ? outcome.after?.definition : undefined;
   const refusal =
@@ -345,7 +358,8 @@ function prepareWorkflow(
 }
 
 /**
- * Ends a transaction at once (even against its decision, P3), and records who did it and why.
+ * Ends a transaction at once, and records who did it and why. It may override the commit or
+ * rollback decision, as an exception to architecture.md P3.
  */
 function forceStop(context: OperationContext, request: Request<'forceStop'>): OperationResult {
   const stored = load(context, request.gid);

@@ -1,4 +1,5 @@
-// A damaged history file, and what can still be read of it.
+// A damaged history file, and what can still be read of it. History files are immutable, and hold
+// finished transactions, sorted by the time at which their retention expires.
 
 import {
   HISTORY_INDEXES,
@@ -47,8 +48,10 @@ export type SalvagedBlock =
   | { readonly kind: 'gap'; readonly range: KeyRange };
 
 /**
- * The unexpired records, block by block. The other indexes are made from the records, so damage in
- * them leaves no gap. @throws what reading throws, except for damage.
+ * Yields the unexpired records, block by block. Records have expired up to the time `watermarkMs`.
+ * The other indexes are derived from the records, so damage in them leaves no gap.
+ *
+ * @throws any read error other than `HistoryDamage`.
  */
 export async function* salvage(
   { file, stats }: DamagedFile,

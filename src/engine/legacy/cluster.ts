@@ -1,4 +1,5 @@
-// The data of a stopped cluster of 0.1 or 0.2, from the directories of some of its nodes.
+// Reads the data of a stopped cluster that ran Assent 0.1 or 0.2, from the directories of some of
+// its nodes.
 //
 // Every committed entry is in the logs of a majority. So among any majority, the most up-to-date
 // log has all of them (Raft paper §5.4.1). Its node could have won the next election and committed
@@ -29,7 +30,7 @@ interface Node {
   readonly log: InspectedLog;
 }
 
-/** Changes no file. @throws {DATA_REFUSED}; what reading a log or a state throws. */
+/** Changes no file. @throws {DATA_REFUSED}, or any error from reading a log or a stored state. */
 export async function openLegacyCluster(
   deps: DataDeps,
   directories: readonly string[],
@@ -52,7 +53,8 @@ function requireDistinctPeers(one: Node, other: Node): void {
   const [left, right] = [one.log.identity, other.log.identity];
   const refuse = (what: string): BackupError =>
     new BackupError('DATA_REFUSED', `${one.directory} and ${other.directory} belong to ${what}`);
-  // Operators choose cluster ids, so two clusters may share one. Birth ids are random.
+  // Also compares birth ids, the random ids that data directories get when they are formatted.
+  // Operators choose cluster ids, so two clusters may share one.
   const isSameCluster =
     left.clusterId === right.clusterId &&
     left.voters.some(({ birthId }) => birthId === right.birthId);
@@ -60,7 +62,10 @@ function requireDistinctPeers(one: Node, other: Node): void {
   if (left.nodeId === right.nodeId) throw refuse(`the same node, ${left.nodeId}`);
 }
 
-/** The end of a damaged log says nothing about how much its node has, so it cannot be ranked. */
+/**
+ * Rejects a damaged log. Its readable end does not show how many entries its node had, so it cannot
+ * be compared with the other logs.
+ */
 function requireIntactLog({ directory, log: { problems } }: Node): void {
   if (problems.length === 0) return;
   throw new BackupError(

@@ -13,13 +13,16 @@ import type { FileHandle } from './ports.ts';
 export interface Identity {
   readonly clusterId: string;
   readonly nodeId: NodeId;
-  /** A random id made by formatting. It tells a wiped directory from the one that has voted. */
+  /**
+   * A random id that the directory gets when it is formatted. It distinguishes a wiped and
+   * reformatted directory from the original, whose node may have voted.
+   */
   readonly birthId: string;
   /** The cluster's initial voters, with their birth ids. This node need not be one of them. */
   readonly voters: readonly Member[];
-  /** The initial cluster version. Absent means 1. */
+  /** The initial cluster version, which selects the formats that may be written. Absent means 1. */
   readonly version?: number;
-  /** The cluster has chosen `nodeId`, so the settings of the node need not know it. */
+  /** The cluster assigned `nodeId`, so the node's settings need not contain it. */
   readonly isIdAssigned?: true;
 }
 
@@ -29,7 +32,10 @@ const COPY_BYTES_MAX = 32 * 1024;
 const MIGRATION_ADVICE =
   '. It was written by 0.1 or 0.2: convert it with "assent-node data migrate" (see docs/operations/upgrade.md)';
 
-/** Seeds the checksums of batches and slots, so another directory's bytes are never valid. */
+/**
+ * Seeds the checksums of log batches and of the hard state (slots.ts), so that another directory's
+ * bytes are never valid.
+ */
 export function identitySeed(identity: Identity): number {
   return crc32(`${identity.clusterId}\n${identity.nodeId}\n${identity.birthId}`);
 }

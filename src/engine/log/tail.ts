@@ -3,11 +3,11 @@
 //
 //   clean      nothing follows
 //   torn       the last batch, with a sector that never reached the disk, or only in part
-//   damaged    something valid follows, so this was acknowledged
+//   damaged    a valid batch follows the unreadable one, which was therefore acknowledged
 //   ambiguous  the last batch, complete, and its checksums do not match
 //
-// A sector with a single bit counts as empty. The bit was flipped where nothing had been written,
-// and does no harm (layout.ts isThinSector).
+// Log segments are preallocated with zeroes. A *thin* sector, with at most one non-zero byte,
+// counts as empty, because a bit flip in unwritten space does no harm (layout.ts isThinSector).
 
 import { Buffer } from 'node:buffer';
 import type { RecoveringInfo } from '../../raft/index.ts';
@@ -112,6 +112,7 @@ export async function classifyLog(
   replay: Replay | undefined,
   seed: number,
 ): Promise<Verdict> {
+  // The number of a segment that should continue the log, but is missing or unreadable.
   const missing = found.brokenAt;
   const atBreak = (): Verdict => {
     const file = segmentName(missing ?? 0);

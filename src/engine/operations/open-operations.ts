@@ -1,9 +1,11 @@
 // This node's pending operations: assigns their ids and session, retries each at the leader until
-// its result is applied here, and merges the attempts into one outcome.
+// its result is applied here, and merges the attempts into one outcome. An operation is a client's
+// write request. The session is Raft's client session for deduplication, one for each boot id (a
+// count of this node's starts).
 //
 // Invariants
 //   OO1. A result is given only after this node has applied it. Otherwise the response is "refused"
-//       or "unknown" (P6).
+//       or "unknown" (architecture.md P6).
 //   OO2. The response is "refused" only if no attempt can be in a log. If one attempt ended as
 //       unknown, a later refusal changes nothing: the operation stays unknown until its result is
 //       read (docs/architecture.md §Consensus).
@@ -28,6 +30,7 @@ interface OpenOperation {
   readonly startedAtMs: number;
   readonly deadlineMs: number;
   readonly done: (outcome: OperationOutcome) => void;
+  /** `handedOver`: sent to a leader, which has not replied yet. */
   state: 'waiting' | 'handedOver' | 'appended';
   /** The current attempt. A reply to an earlier one only says whether it may be in a log. */
   attempt: number;
@@ -50,7 +53,10 @@ export class OpenOperations {
   readonly #config: OperationsConfig;
   readonly #open = new SlotMap<number, OpenOperation>();
   #nextSeq = 1;
-  /** Before `start`, an entry with this boot id may predate a restore of the directory. */
+  /**
+   * Stays `unverified` until `start`, and applied entries are ignored: one with this boot id may
+   * come from before the data directory was restored from a copy.
+   */
   #session: 'unverified' | 'closed' | 'opening' | 'open' | 'ended' = 'unverified';
   #sessionAttemptAtMs = Number.NEGATIVE_INFINITY;
   #pumpScheduled = false;
@@ -74,7 +80,10 @@ export class OpenOperations {
     this.#config = config;
   }
 
-  /** Opens the session. The boot id must be known to be unused (replica/start-check.ts). */
+  /**
+   * Opens the session. Call only once it is verified that no earlier process used this boot id
+   * (replica/start-check.ts).
+   */
   start(): void {
     this.#session = 'closed';
     this.#pump();
@@ -90,9 +99,10 @@ export class OpenOperations {
   }
 
   /**
-   * Resolves exactly once, at most SWEEP_MS later than `timeoutMs`. `isHeldBack` says whether a
-   * quarantine forbids the operation. It is checked only when the session is open, because before
-   * that a new node may not have the state that records the quarantine.
+   * Resolves exactly once, at most SWEEP_MS later than `timeoutMs`. `isHeldBack` says whether the
+   * post-restore quarantine, in which clients can change nothing, forbids the operation. It is
+   * checked only when the session is open, because before that a new node may not have the state
+   * that records the quarantine.
    */
   execute(
     request: OperationRequest,
@@ -165,7 +175,7 @@ export class OpenOperations {
     this.#schedulePump();
   }
 
-  /** A snapshot was installed. The results that it contains are not announced one by one. */
+  /** A snapshot was installed. `applied` is not called for the results that it contains. */
   snapshotInstalled(): void {
     for (const operation of [...this.#open.values()]) {
       // Propose it again. If it was executed, the new state's session has its result.
@@ -325,7 +335,10 @@ export class OpenOperations {
     }
   }
 
-  /** An idle node, with no open operation or session work, does not wake up for this. */
+  /**
+   * Schedules the next sweep for timeouts and retries. An idle node, with no open operation and no
+   * session to open, sets no timer.
+   */
   #sweepWhileNeeded(): void {
     const isSettled = this.#session === 'open' || this.#session === 'ended';
     if (this.#stopped || (isSettled && this.#open.size === 0)) return;
@@ -370,8 +383,9 @@ export class OpenOperations {
 }
 
 /**
- * Overload refuses only new transactions (docs/architecture.md §Transactions, priorities). A client
- * whose branch, abort or workflow end was refused could only wait for the timeout.
+ * Overload refuses only new work (`admission`), not requests that advance running work
+ * (`progress`). A client whose branch, abort or workflow end was refused could only wait for the
+ * timeout (docs/architecture.md §Transactions, priorities).
  */
 function priorityOf(request: OperationRequest): Priority {
   switch (request.kind) {
@@ -395,7 +409,10 @@ function priorityOf(request: OperationRequest): Priority {
   }
 }
 
-/** For other types, a submit follows a prepare, without which TCC and XA have no branches. */
+/**
+ * Whether a submit can create the transaction. For other types it follows a prepare, without which
+ * TCC and XA have no branches.
+ */
 function isNewBySubmit(type: TransactionType): boolean {
   return type === 'saga' || type === 'msg';
 }

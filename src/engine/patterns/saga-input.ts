@@ -1,5 +1,6 @@
 // Validates a saga's input, rejecting one that can never finish (docs/protocol.md §12.13). Errors
-// omit the JSON parser's text: they are stored, and it differs between Node versions (P3).
+// omit the JSON parser's message: it differs between Node versions, and errors are stored in the
+// state, which must be identical on all nodes (architecture.md P3).
 
 import type { OperationResult, TransactionInput } from '../transaction/index.ts';
 import { inputsProblem } from './saga-results.ts';
@@ -7,7 +8,7 @@ import { predecessorsOf } from './saga-view.ts';
 
 export interface SagaOrder {
   readonly concurrent: boolean;
-  /** Steps that must have succeeded first, by step number (both from 0). */
+  /** Each step's dependencies (dtm's `orders`): the steps that must succeed first, from 0. */
   readonly orders: ReadonlyMap<number, readonly number[]>;
 }
 
@@ -40,7 +41,7 @@ export function validateSaga(input: TransactionInput): OperationResult | undefin
 /** Cached, so that validation and creation parse `custom_data` only once. */
 const orders = new WeakMap<TransactionInput, SagaOrder | string>();
 
-/** The order given in `custom_data`, or what is wrong with the text. */
+/** The step dependencies and `concurrent` flag in `custom_data`, or why it is invalid. */
 export function sagaOrderOf(input: TransactionInput): SagaOrder | string {
   const { customData = '' } = input;
   // Most sagas have none.

@@ -1,14 +1,16 @@
-// Quarantines a cluster whose quorum runs on copied data directories. A commit is on a quorum of
-// the disks, so only a quorum of copies can have lost one. The cluster would then decide anew what
-// it has decided before.
+// Quarantines a cluster whose quorum runs on copied data directories, such as restored disk
+// snapshots: it then calls no service until an operator releases it. A commit is on a quorum of the
+// disks, so only a quorum of copies can have lost one. The cluster could then decide a transaction
+// a second time. A *copy* is a node with such a directory. It is *verified*, and deletes its marker
+// file, once it has caught up with a leader.
 //
 // Invariants
 //   CQ1. A copy queries every other voter before it votes (start-check.ts SK3), so it knows all
 //        copies. If they are a quorum, it votes only for a process that has confirmed that list.
-//   CQ2. A leader that knows a quorum of unverified copies begins the quarantine with its first
-//        entry, before any task starts.
-//   CQ3. Until that entry is applied it gives nobody a read index. So no copy is verified and loses
-//        its mark, and if the leader dies, the next one knows what this one knew.
+//   CQ2. A leader that knows of a quorum of unverified copies begins the quarantine with its first
+//        entry, before any leader task starts.
+//   CQ3. Until that entry is applied, the leader serves no ReadIndex, which verification needs. So
+//        no copy deletes its marker, and if the leader dies, the next one finds the same copies.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import {
@@ -26,7 +28,7 @@ import type { Consensus } from '../operations/index.ts';
 import { COPIES_VERSION, type CopiedState, originOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 
-/** One boot of a node whose data directory is marked as a copy. */
+/** One boot (process start) of a node whose data directory is marked as a copy. */
 export interface Copy {
   readonly nodeId: NodeId;
   readonly bootId: number;
@@ -41,10 +43,16 @@ export interface CopiesDeps {
   readonly electionTimeoutMs: number;
 }
 
-/** How many election timeouts a report stays current. A copy repeats it four times in each. */
+/**
+ * For how many election timeouts a node's report that it is a copy stays current. The node repeats
+ * it four times per timeout.
+ */
 const REPORT_VALID_TIMEOUTS = 2;
 
-/** In a joint configuration, either half may have lost a commit. */
+/**
+ * Whether the copies are a quorum. In a joint configuration, a majority of either the old or the
+ * new voters counts, as either may have lost a commit.
+ */
 export function areQuorum(copies: readonly Copy[], { voters, outgoing }: Configuration): boolean {
   return [voters, outgoing].some(
     (ids) => copies.filter(({ nodeId }) => ids.includes(nodeId)).length >= majorityOf(ids.length),
@@ -85,6 +93,7 @@ export class Copies {
     return this.isPending || areQuorum([...this.#reports.values()], this.#configuration);
   }
 
+  /** Records a report that these nodes are copies. */
   note(copies: readonly Copy[]): void {
     const atMs = this.#deps.clock.monotonicMs();
     for (const { nodeId, bootId } of copies) {
@@ -95,8 +104,8 @@ export class Copies {
   }
 
   /**
-   * Call once this leader's no-op is applied. Returns the quarantine that its first entry must
-   * begin, if any.
+   * Call once the no-op that begins this leader's term is applied. If its next entry must begin a
+   * quarantine, returns the state that was copied.
    */
   lead(term: Term): CopiedState | undefined {
     const { clusterId, store } = this.#deps;
@@ -114,7 +123,7 @@ export class Copies {
     return { clusterId, index, timeMs };
   }
 
-  /** Call when an entry has changed the record of where the cluster's data came from. */
+  /** Call when an entry has changed the restore point, which also records the quarantine. */
   originChanged(): void {
     const pending = this.#pending;
     if (pending === undefined || originOf(this.#deps.store.apply)?.index !== pending.index) return;
@@ -132,8 +141,9 @@ export class Copies {
   }
 
   /**
-   * A copy opens its session only when it is verified. A later session proves that too, unless the
-   * copy still reports: then it belongs to a boot that the copy has forgotten.
+   * Drops the reports of copies that have since been verified. A node opens its client session only
+   * after verification, so a session of the reported boot proves it. So does one of a later boot,
+   * unless the node still reports: then that session is of a boot that the copied data predates.
    */
   #forgetVerified(): void {
     const { store, clock, electionTimeoutMs } = this.#deps;

@@ -1,4 +1,4 @@
-// The dependencies and settings of a replica.
+// The dependencies and settings of a replica: one node's Raft log, state machine and scheduler.
 
 import type { Logger, Random } from '../../base/ports.ts';
 import type { NodeId, RaftNodeConfig, RaftObserver, Transport } from '../../raft/index.ts';
@@ -13,13 +13,16 @@ import type { ParticipantCaller } from '../targets/index.ts';
 import type { LeaderTask, LoggingPart } from './leader-tasks.ts';
 import type { StorageConfig, StorageDeps } from './open-storage.ts';
 
-/** Known once the log is open, and sent first on every peer connection. */
+/**
+ * The node's identity and boot id (a count of its starts). Known once the log is open, and sent
+ * first on every peer connection.
+ */
 export interface ReplicaSelf {
   readonly identity: Identity;
   readonly bootId: number;
 }
 
-/** The part of a feature that needs no sockets, and so runs in the simulator. */
+/** The part of a feature (src/features) that needs no sockets, and so runs in the simulator. */
 export interface EngineFeature extends MachineFeature {
   readonly leaderTasks?: readonly LeaderTask[];
   readonly observer?: TransactionObserver | undefined;
@@ -36,7 +39,10 @@ export interface ReplicaDeps extends StorageDeps {
     readonly forward: ForwardTransport;
   };
   readonly caller: ParticipantCaller;
-  /** Identifies the node at a declared address. If absent, the leader adds no members by itself. */
+  /**
+   * Identifies the node at an address of the declared (desired) membership. If absent, the leader
+   * adds no members by itself.
+   */
   readonly probe?: (address: string) => Promise<ProbeResult>;
   /** If absent, alerts are only recorded. */
   readonly alerts?: AlertSender;
@@ -55,19 +61,30 @@ export interface ReplicaConfig extends StorageConfig {
   /** If absent, there are no alerts. */
   readonly alerts?: AlertsConfig;
   readonly coordinator: CoordinatorConfig;
-  /** The configured addresses. A version 1 cluster records them when its upgrade is finalized. */
+  /**
+   * The configured peer addresses. A cluster at cluster version 1 stores them when its upgrade is
+   * finalized.
+   */
   readonly addresses?: ReadonlyMap<NodeId, string>;
   /** The setting `cluster.manage`. */
   readonly declaresInitialMembers?: boolean;
-  /** If absent, this node has no zone, and prefers none. */
+  /**
+   * This node's availability zone, and the one preferred for the leader. Absent: neither is set.
+   */
   readonly zones?: Zones;
-  /** For the simulator. */
+  /** For the simulator: the delays of automatic membership changes. */
   readonly membersTiming?: PlanTiming;
-  /** For the simulator: how long a node of the preferred zone must be fit before it leads. */
+  /** For the simulator: how long a node of the preferred zone must be healthy before it leads. */
   readonly candidateSteadyMs?: number;
-  /** For the simulator, whose runs are shorter than the default. */
+  /**
+   * How long wall-clock time must confirm the length of a full-cluster outage before it counts
+   * towards retention. For the simulator, whose runs are shorter than the default.
+   */
   readonly outageProbationMs?: number;
-  /** For the simulator: the cluster behaves like one below version 6. */
+  /**
+   * For the simulator: finished transactions do not move to immutable history files, as below
+   * cluster version 6.
+   */
   readonly isHistoryOff?: boolean;
   /** The release of Assent, which the list of members shows. */
   readonly version?: string;

@@ -1,6 +1,10 @@
 // The leader's loop. It decides which transactions are worked on now, which are evaluated later,
 // and what a new leader resumes (docs/architecture.md §Transactions).
 //
+// A transaction is *driven* while it is loaded, as a `Run`, and the driver makes its calls. The due
+// window is the in-memory timer queue. The takeover is a new leader's gradual resumption of all
+// unfinished transactions.
+//
 // Does not own: what is right to do next (the patterns), calls and proposals of one transaction
 // (driver.ts), wake-up times (due-window.ts), what a takeover resumes (takeover.ts).
 //
@@ -8,7 +12,8 @@
 //   1. The scheduler works only between `becomeLeader` and `stopLeading`.
 //   2. Every unfinished transaction is in exactly one of four states: being driven, being read from
 //      the state, queued to be driven, or idle. An idle one wakes at its due time (due-window.ts),
-//      when a command changes it, or when a target that has held it back wakes it.
+//      when a command changes it, or when the throttle that delayed its call to a target service
+//      wakes it.
 //   3. Everything in memory is limited. When a limit is reached, a transaction waits for its due
 //      time.
 
@@ -37,13 +42,14 @@ import type { Capacity } from './target-slots.ts';
 
 const RAMP_STEP_MS = 10;
 const SETTLE_POLL_MS = 5;
-/** A transaction that lacks records is read again after this time. */
+/** A transaction with missing stored records is read again after this time. */
 const INCOMPLETE_RETRY_MS = 60_000;
 /** If a due transaction finds the queue full, it is evaluated again after this time. */
 const READY_RETRY_MS = 1000;
 
 /**
- * A transaction whose state is being read. If commands change it meanwhile, the newer state counts.
+ * A transaction that is being read from the store. If commands change it meanwhile, `latest` has
+ * the newer state, which wins.
  */
 interface PendingLoad {
   latest: Transaction | undefined;
@@ -70,6 +76,7 @@ export class Scheduler {
   /** The transactions that are due. Only their gids are in memory. */
   readonly #toLoad = new GidQueue();
   readonly #resume = new GidQueue();
+  /** Call results from a former leader, for transactions that are not loaded yet. */
   // eslint-disable-next-line no-restricted-syntax -- Filled only after a change of leader.
   readonly #forwarded = new Map<string, BranchResult[]>();
   #forwardedCount = 0;
@@ -78,7 +85,7 @@ export class Scheduler {
   #takeover: Takeover | undefined;
   #cancelRamp: (() => void) | undefined;
   #pumping = false;
-  /** By this time, the transactions that the takeover left to the due window have been read. */
+  /** By this time, the due window has read the transactions that the takeover skipped. */
   #seenAllMs = 0;
 
   constructor(deps: SchedulerDeps, config: SchedulerConfig) {
@@ -129,7 +136,7 @@ export class Scheduler {
 
   /**
    * The earliest wake-up time in the due window. It is undefined before the takeover ends, and
-   * while a call waits for the lease.
+   * while a call waits for the leader lease, which a leader needs to call services.
    */
   get nextWakeMs(): number | undefined {
     const isKnown = this.#takeover === undefined && this.#driver.leaseWaitingCount === 0;
@@ -168,14 +175,14 @@ export class Scheduler {
     });
   }
 
-  /** Starts calls again: the hand-over has failed, and this node still leads. */
+  /** Starts calls again: the leadership transfer has failed, and this node still leads. */
   resume(): void {
     this.#driver.pauseCalls(false);
   }
 
   /**
-   * Running calls go on. Their results, and those that are held, are sent to the new leader, if it
-   * is known by then.
+   * Running calls go on. Their results, and the uncommitted ones in `run.held`, are sent to the new
+   * leader, if it is known by then.
    */
   stopLeading(): void {
     if (!this.#leading) {
@@ -238,8 +245,8 @@ export class Scheduler {
   }
 
   /**
-   * Takes the result of a call that a former leader has made. If this node does not lead, the
-   * result is lost, and the call is repeated (P5).
+   * Accepts the result of a call that a former leader has made. If this node does not lead, the
+   * result is lost, and the call is repeated: calls are at least once (architecture.md P5).
    */
   acceptResult(gid: string, result: BranchResult): void {
     if (!this.#leading) {
@@ -312,10 +319,12 @@ export class Scheduler {
   // ------------------------------------------------------------------------- taking up work
 
   #changedOutsideRun(gid: string, after: Transaction | undefined): void {
-    // Such a transaction is not evaluated now, so it would keep its slot at a target.
+    // Releases any concurrency slot that is reserved for the transaction at a target service. No
+    // evaluation follows that would release it.
     if (after === undefined || isFinal(after) || after.state.status === 'prepared')
       this.throttle.evaluated(gid);
-    // The workflow's worker may have recovered, and the workflow may now sleep for days.
+    // Removes a typed workflow from its target's backlog: its worker may have recovered, and the
+    // workflow may now sleep for days.
     if (after !== undefined && isDurable(after)) this.backlog.forget(gid);
     const loading = this.#loading.get(gid);
     if (loading !== undefined) {
@@ -386,8 +395,8 @@ export class Scheduler {
   }
 
   /**
-   * Starts as many transactions as the limits allow. It takes them in turn from those just applied,
-   * those due, and those to resume.
+   * Starts as many transactions as `runningMax` and `memoryBytesMax` allow. It takes them in turn
+   * from those just applied, those due, and those to resume.
    */
   #pump(): void {
     if (this.#pumping || !this.#leading) {
@@ -498,7 +507,8 @@ export class Scheduler {
   }
 
   /**
-   * Every leader would fail on this transaction, so it waits for an operator and blocks nothing.
+   * Skips a transaction with missing stored records, instead of stopping the node: every leader
+   * would fail on it. It waits for an operator, and blocks nothing.
    */
   #setAside(error: IncompleteTransactionError, resumed: boolean): void {
     const { gid } = error;

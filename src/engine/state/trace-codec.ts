@@ -1,5 +1,6 @@
-// The trace of a transaction as the last fields of a command or of a definition: none if it has no
-// context, one if the context is only passed on, and two if the transaction is recorded.
+// Encodes a transaction's OpenTelemetry trace as the trailing fields of a command or a transaction
+// definition. There is no field without a trace context, and one if the context is only propagated.
+// A sampled transaction has a second for its anchor, the parent span of all its other spans.
 
 import type { TransactionTrace } from '../transaction/index.ts';
 import { nilToUndefined } from './format.ts';

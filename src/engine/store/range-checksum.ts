@@ -1,9 +1,10 @@
-// A checksum of what a node has applied so far, and of what it holds in a key range.
+// A checksum of the changes that a node has applied so far, and of its data in a key range. Nodes
+// compare it to detect divergence.
 //
-// It must be equal on all healthy nodes at the same index, whatever each has flushed. So it is
-// computed from what a reader sees, and the end of its range depends on keys and values, not on
-// LevelDB's pages. Nodes of different versions compare it, so a change to the computation needs a
-// new request format.
+// It must be equal on all healthy nodes at the same log index, whatever each has flushed to disk.
+// So it is computed from what a reader sees, and the end of its range depends on keys and values,
+// not on LevelDB's pages. Nodes of different versions compare it, so a change to the computation
+// needs a new request format.
 
 import type { Comparison } from '../commands/index.ts';
 import type { Key } from '../state/index.ts';

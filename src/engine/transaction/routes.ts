@@ -1,8 +1,8 @@
-// The paths of a target's URLs, the prefixes that operators give, and the routes into which paths
-// are grouped. Pure.
+// Normalizes the URL paths of calls to a target service, and the path prefixes by which operators
+// pause or limit calls. Groups paths into routes, such as `/orders/*/pay`. Pure.
 //
 // Invariant: spellings of a path that most servers treat alike give the same path. Otherwise a call
-// could get past a pause.
+// could bypass an operator's pause.
 
 import { unambiguousUrl } from './calls.ts';
 import { parseServiceUrl } from './service-url.ts';
@@ -15,13 +15,16 @@ const SEGMENTS_MAX = 8;
 const SEGMENT_LENGTH_MAX = 100;
 const CACHED_MAX = 256;
 
-/** Most paths need no normalization, and parsing a URL takes many times as long as this. */
+/** Matches a path that needs no normalization, as most do. Parsing the URL is many times slower. */
 const PLAIN = /^https?:\/\/[\w.:-]+((?:\/[\w~-][\w.~-]{0,99}){1,8})(?:[?#]|$)/;
 
 /** Paths by URL. URLs whose path depends on the protocol are not cached. */
 const cache = new Map<string, string>();
 
-/** A URL's path, without the query, and cut to the longest prefix. For gRPC, `/service/method`. */
+/**
+ * A URL's path, without the query, and truncated to the maximum length of a prefix. For gRPC,
+ * `/service/method`.
+ */
 export function calledPathOf(protocol: Protocol, url: string): string {
   let path = cache.get(url) ?? PLAIN.exec(url)?.[1];
   if (path === undefined) {
@@ -48,7 +51,7 @@ function pathnameOf(url: string): string {
   }
 }
 
-/** Escapes are decoded, except for slashes, which ids contain. `;v=1` is no part of a segment. */
+/** Decodes escapes, except for slashes, which ids can contain. Drops parameters such as `;v=1`. */
 function segmentsOf(pathname: string): string[] {
   const plain = pathname.replace(/%[\da-f]{2}/gi, (escaped) => {
     const character = String.fromCodePoint(Number.parseInt(escaped.slice(1), 16));
@@ -74,10 +77,10 @@ function split(path: string): string[] {
 
 export const PREFIX_FORM = `a path such as /mail or /shop.Payments, without a query or .., with * only as a whole segment, and of at most ${SEGMENTS_MAX} segments of ${SEGMENT_LENGTH_MAX} characters`;
 
-/** An operator's prefix, spelled as paths are. Undefined: it is not of `PREFIX_FORM`. */
+/** Normalizes an operator's prefix like a path. Undefined if it does not match `PREFIX_FORM`. */
 export function prefixOf(text: string): string | undefined {
   if (text.trim() === '' || /[?#]|:\/\//.test(text)) return undefined;
-  // `/..` would pause everything, and `/mail*` nothing.
+  // Rejects likely mistakes: `/..` would pause everything, and `/mail*` nothing.
   const isMistaken = (one: string): boolean => /^(?:\.|%2e){1,2}(?:;|$)|.\*|\*./i.test(one);
   if (text.trim().split(/[/\\]/).some(isMistaken)) return undefined;
   const segments = segmentsOf(pathnameOf(`http://host/${text.trim()}`));
@@ -96,7 +99,7 @@ export function hasPrefix(path: string, prefix: string): boolean {
 
 // ------------------------------------------------------------------------------------------------
 // A route is a path with `*` in place of its ids. Ids that look like words are recognized by their
-// number: a position that has had many values gets no further names.
+// cardinality: once a position has had many distinct values, further ones become `*`.
 
 /** Numbers, UUIDs, hashes, `ord_8f3k21x9` and e-mail addresses, but not `v2` or `shop.v1.Pay`. */
 const ID = /^\d|^[\da-f-]{16,}$|\d{3}|(?:\d[a-z_-]+){2}\d|[^\w.~:-]|^.{65}/i;
@@ -105,19 +108,19 @@ const DEPTH_MAX = 6;
 
 type Children = Map<string, Children>;
 
-/** The routes of one target. */
+/** Derives the routes of one target service, from a trie of at most `namesMax` path segments. */
 export class RouteNames {
   readonly #root: Children = new Map();
   readonly #namesMax: () => number;
   count = 0;
-  /** Whether a path was given `*` because the limit on names was reached. */
+  /** Whether a segment that does not look like an id became `*` because a limit was reached. */
   isFull = false;
 
   constructor(namesMax: () => number) {
     this.#namesMax = namesMax;
   }
 
-  /** The route has exactly those of `prefixes` that the path has. */
+  /** The path's route. It keeps enough segments to match the same `prefixes` as the path. */
   routeOf(path: string, prefixes: readonly string[] = []): string {
     const names = this.#namesOf(split(path).slice(0, DEPTH_MAX));
     for (const prefix of prefixes.filter((one) => hasPrefix(path, one))) {

@@ -1,5 +1,5 @@
-// The archive of expired transactions, and scheduled backups, in a folder or in S3
-// (docs/operations/archive.md). In the code, both are called exports.
+// Archives transactions whose retention has expired, and takes scheduled backups, to a folder or to
+// S3 (docs/operations/archive.md). In the code, both are called exports.
 
 import { systemClock } from '../../base/system.ts';
 import { opened } from '../../server/admin/call.ts';

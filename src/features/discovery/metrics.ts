@@ -1,5 +1,5 @@
-// Whether this node is registered, and whether registries respond. The names date from when etcd
-// was the only one.
+// Metrics of service discovery: whether this node is registered, and whether the service registries
+// respond. The names have `etcd` because that was once the only supported registry.
 
 import { Counter, Gauge, type Registry } from 'prom-client';
 

@@ -11,7 +11,7 @@ export function tracing(deps: FeatureDeps): Feature {
     labelNames: ['outcome'],
     registers: [deps.registry],
   });
-  // Without a collector, nothing of it is on the hot path.
+  // Without a collector, no hooks are installed, so tracing adds nothing to the hot path.
   if (deps.settings.started.tracing.endpoint === '') return {};
   const tracer = new Tracing(deps, spans);
   return {

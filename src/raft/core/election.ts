@@ -10,10 +10,10 @@
 //       and a refused connection to the leader's port, which shows that its process is gone.
 //   E4. After a restart, a node may have forgotten such a promise. So it neither votes nor
 //       campaigns for one election timeout.
-//   E5. A node that is recovering, is installing a snapshot or is no voter never campaigns, and a
-//       recovering node never votes. But an outgoing voter campaigns until it knows that the end of
-//       the joint configuration is committed, because it may be the only one with that entry
-//       (thesis §4.2.2).
+//   E5. A recovering node (one that may have lost acknowledged entries) neither votes nor
+//       campaigns. A node that is installing a snapshot or is not a voter never campaigns. But an
+//       outgoing voter campaigns until it knows that the end of the joint configuration is
+//       committed, because it may be the only one with that entry (thesis §4.2.2).
 
 import { becomeFollower } from './become-follower.ts';
 import { becomeLeader } from './leader.ts';
@@ -40,7 +40,8 @@ export function initElectionTimer(state: CoreState): void {
     // This is the only voter, so there is no leader to wait for.
     state.electionDeadlineMs = state.nowMs;
   } else if (state.bootId > 1 && state.term > 0) {
-    // In its first boot, or before any term, a node has promised nothing (E4).
+    // After a restart, assume a promise to a leader (E4). In its first boot, or before any term, a
+    // node cannot have made one.
     state.promisedAtMs = state.nowMs;
   }
 }
@@ -60,7 +61,7 @@ export function onElectionTimeout(state: CoreState): void {
     becomeFollower(state, state.term, undefined);
     return;
   }
-  // A later term may have shortened the wait, but leader stickiness still holds.
+  // A higher term may have brought the deadline forward, but leader stickiness still holds.
   if (isSticky(state, state.nodeId)) {
     state.electionDeadlineMs = (state.promisedAtMs ?? 0) + state.config.electionTimeoutMs;
     return;
@@ -74,7 +75,8 @@ export function onElectionTimeout(state: CoreState): void {
 export function onRefused(state: CoreState, peer: NodeId): void {
   if (state.promisedTo === peer) state.promisedAtMs = undefined;
   if (state.role !== 'follower' || state.leaderId !== peer) return;
-  // `breakTie` resolves two simultaneous candidates. More could split the vote.
+  // Adds jitter with more than three voters: `breakTie` resolves two simultaneous candidates, but
+  // more could split the vote.
   const delayMsMax = voterIds(state.configuration).length > 3 ? state.config.refusedDelayMsMax : 0;
   const atMs = state.nowMs + state.random() * delayMsMax;
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, atMs);
@@ -213,8 +215,8 @@ export function retryLater(state: CoreState, term: Term): void {
 export function isSticky(state: CoreState, candidate: NodeId): boolean {
   if (state.role === 'leader') return true;
   if (state.promisedAtMs === undefined || state.promisedTo === candidate) return false;
-  // Uses the same sum as the timer. A difference could round down at the deadline, and the timer
-  // would then fire in a loop.
+  // Computes the deadline with the same sum as the timer. A floating-point difference could round
+  // down at the deadline, and the timer would then fire in a loop.
   return state.nowMs < state.promisedAtMs + state.config.electionTimeoutMs;
 }
 
@@ -247,7 +249,8 @@ function breakTie(state: CoreState, rival: PreVote, granted: boolean): void {
     if (!isEqual || rival.from < state.nodeId) retryLater(state, state.term);
     return;
   }
-  // The rival refused us while it followed the old leader. Its request shows that it stopped.
+  // Retries at once if the rival's log is behind and it has refused our pre-vote. It did so while
+  // it followed the old leader, and its own request shows that it no longer does.
   const isBehind = !isUpToDate(state, rival.lastLogIndex, rival.lastLogTerm);
   if (isBehind && state.ballot?.refused.has(rival.from) === true) startPreVote(state);
 }

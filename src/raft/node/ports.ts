@@ -1,5 +1,8 @@
 // The disk and network ports of a Raft node. Frequent calls (append, apply) complete by callback,
 // so that the simulator decides when; the rest use promises. A port never calls back synchronously.
+//
+// A generation is one numbered on-disk copy of the state machine's data. Each received snapshot is
+// written to a new one.
 
 import type {
   BootId,
@@ -18,6 +21,7 @@ export interface LogBatch {
   readonly hardState: HardState | undefined;
   readonly truncateFrom: LogIndex | undefined;
   readonly entries: readonly Entry[];
+  /** Records that this node again has every entry that it may have acknowledged and lost. */
   readonly recovered: boolean;
 }
 
@@ -38,13 +42,13 @@ export interface LogStorage {
   read(from: LogIndex, to: LogIndex, bytesMax: number): Promise<readonly Entry[]>;
   /** Deletes the segments with nothing above `index`. Resolves to the log's new start. */
   compact(index: LogIndex): Promise<{ readonly index: LogIndex; readonly term: Term }>;
-  /** Writes to disk that a received generation is the current one (the `Installed` record). */
+  /** Records on disk that a received state generation is now current (the `Installed` record). */
   installed(meta: SnapshotMeta, generation: number): Promise<void>;
   /** False if space is low or the log may soon stall. New transactions are then refused. */
   admissionOpen(): boolean;
-  /** True during preallocation: large new commands wait, to leave space for small ones. */
+  /** True while preallocating a segment: large new commands wait, leaving space for small ones. */
   isPreallocating(): boolean;
-  /** True if too little space is free. Then no entries are kept for receivers of snapshots. */
+  /** True if disk space is low. Then no entries are kept for followers receiving a snapshot. */
   isSpaceLow(): boolean;
 }
 
@@ -57,7 +61,7 @@ export interface SnapshotSource {
 
 /** What a leader puts into an entry. */
 export interface BuiltEntry {
-  /** The payloads to replicate, which are the effects of the commands. There is at least one. */
+  /** The payloads to replicate: the state changes that the commands made. There is at least one. */
   readonly content: readonly Uint8Array[];
   /** How many of the offered commands it holds, from the first. The rest go into a later entry. */
   readonly takenCount: number;
@@ -67,7 +71,7 @@ export interface BuiltEntry {
 export interface EntryBuilder<Command> {
   /** False while nothing can be built. The node checks again when more has been applied. */
   isReady(): boolean;
-  /** What it returns is appended at `at`, without fail. It must not throw: the node would stop. */
+  /** The result is always appended at `at`. It must not throw: the node would stop. */
   build(commands: readonly Command[], at: EntryPosition): BuiltEntry;
 }
 
@@ -77,14 +81,20 @@ export interface StateMachine {
   apply(entries: readonly Entry[], done: () => void): void;
   /** An image of the state at some applied index. Entries are applied meanwhile. */
   snapshot(): Promise<SnapshotSource>;
-  /** Writes a stream into a new, verified and synced generation. Rejects if corrupt or cut off. */
+  /**
+   * Writes a snapshot into a new generation, verifies and syncs it, and resolves to its number.
+   * Rejects if the stream is corrupt or cut off.
+   */
   receive(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<number>;
   discard(generation: number): Promise<void>;
   /** Switches to a received generation. Called while nothing is being applied. */
   install(meta: SnapshotMeta, generation: number): Promise<void>;
 }
 
-/** Messages between nodes. They may get lost, but within a lane they arrive in order. */
+/**
+ * Messages between nodes. They may get lost, but those on one lane (one of the connections to a
+ * peer) arrive in order.
+ */
 export interface Transport {
   /** Queues messages; those to an unreachable peer are dropped, and `unreachable` is called. */
   send(messages: readonly Message[]): void;
@@ -96,6 +106,7 @@ export interface Transport {
 export interface TransportReceiver {
   message(message: Message): void;
   unreachable(peer: NodeId): void;
+  /** The peer's port refused a connection, and its process is known to be gone. */
   refused(peer: NodeId): void;
   /** Resolves when the snapshot is durable here; rejects to make the sender give up. */
   snapshot(from: NodeId, meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void>;

@@ -1,4 +1,4 @@
-// Looks up the access rule of a route by the name that its server gives it.
+// Looks up the access rule of an API route by its method and path pattern.
 
 import type { RouteRule } from '../listener/access-control.ts';
 import { DEV_RULES, RULES, type Rule } from './table.ts';
@@ -9,7 +9,7 @@ const MUTATING_PERMISSIONS: readonly unknown[] = [
   'topic:write',
 ] satisfies Rule['needs'][];
 
-/** For a request that gets "not found" in any case. */
+/** The rule for a request that matches no route, and so gets "not found". */
 export const NO_ROUTE: RouteRule = {
   name: 'no route',
   needs: 'nothing',

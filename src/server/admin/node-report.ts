@@ -1,4 +1,4 @@
-// What one node puts into a debug bundle.
+// One node's part of a debug bundle, the diagnostics that an operator collects from a cluster.
 //
 // Invariant: it is the same for every requester, and has no secret and no payload. So the process
 // is described field by field: its environment, its command line and Node's own report would have
@@ -20,6 +20,7 @@ import { settingsView } from './settings.ts';
 export interface ReportDeps extends Pick<V1Deps, 'status' | 'health' | 'settings' | 'version'> {
   readonly logger: NodeLog;
   readonly metrics: Metrics;
+  /** Where each non-default setting came from, such as the environment. */
   readonly origins: LoadedConfig['origins'] | undefined;
 }
 

@@ -1,5 +1,5 @@
-// Prepares the data directory of a node, once. This needs only the log of the engine: loading all
-// of a node would take far longer than the work itself.
+// Formats a node's data directory, once. It imports only the engine's log module, because loading
+// all of a node's code would take far longer than the formatting.
 
 import { addressText, parseAddress } from '../../base/addresses.ts';
 import { formatDirectory, NodeFiles } from '../../engine/log/index.ts';
@@ -42,7 +42,7 @@ export function nodesOf(config: Config): readonly NodeId[] {
   return [...addressesOf(config).keys()];
 }
 
-/** Without `cluster.peers`, a node is alone. */
+/** The members' peer addresses. Without `cluster.peers`, this node is the only member. */
 export function addressesOf({ cluster, node, listen }: Config): ReadonlyMap<NodeId, string> {
   const advertised = parseAddress(listen.advertisedAddress);
   const alone = { id: node.id, host: listen.peerHost, port: listen.peerPort, ...advertised };
@@ -52,6 +52,6 @@ export function addressesOf({ cluster, node, listen }: Config): ReadonlyMap<Node
 
 export interface FormatIdentity {
   readonly clusterId: string;
-  /** The first voters, with the birth ids of their data directories. */
+  /** The initial voters, each with its birth id: the random id of its data directory. */
   readonly voters: readonly Member[];
 }

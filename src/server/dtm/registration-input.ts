@@ -1,4 +1,4 @@
-// A registerBranch as a client gave it: a flat map of texts in every protocol, checked here.
+// Validates a client's registerBranch request, which is a flat map of strings in every protocol.
 //
 // Source: docs/protocol.md §1.4, §3.2, §5.10.
 
@@ -25,7 +25,10 @@ export interface RawRegistration {
   /** Selects the fields to read, and must match the stored type (docs/protocol.md §12.12). */
   readonly type: string;
   readonly branchId: string;
-  /** confirm, cancel (tcc); url (xa); op, status, run (workflow). Absent ones are empty. */
+  /**
+   * The string fields: confirm, cancel (tcc); url (xa); op, status, run (workflow). `run`
+   * identifies the execution that holds the workflow's lease. Absent ones are empty.
+   */
   readonly texts: ReadonlyMap<string, string>;
   readonly payload: Uint8Array;
 }
@@ -51,7 +54,8 @@ export function registrationInput(raw: RawRegistration, limits: InputLimits): Re
     checkPrintable(gid, 'gid');
     checkPrintable(branchId, 'branch_id');
   }
-  // The transaction's protocol is unknown here, so a payload that may be parsed later is bounded.
+  // Applies the JSON limits if the call may use JSON-RPC, which parses the payload. The
+  // transaction's protocol is unknown here.
   if (urls.some(mayBeJsonRpc)) checkJsonBounds('data', textOf(raw.payload), limits);
   return { gid, branchId, registration, payload: raw.payload };
 }
@@ -81,7 +85,7 @@ function registrationOf(type: string, texts: ReadonlyMap<string, string>): Regis
     case 'workflow':
       return workflowRegistration(text('op'), text('status'), text('run'));
     default:
-      // dtm's own spelling.
+      // The typo is dtm's.
       throw new InvalidRequestError(`unknow trans type: ${type.slice(0, 60)}`);
   }
 }

@@ -1,5 +1,6 @@
-// Serves the methods of dtm's service: decodes a call's message, admits and executes it, and
-// responds.
+// Serves the methods of dtm's gRPC service: decodes a call's message, applies admission control,
+// executes the call, and responds. An admitted call holds a concurrency slot, which its ticket
+// tracks (listener/ticket.ts).
 
 import assert from 'node:assert';
 import type { MethodDefinition } from '@grpc/grpc-js';
@@ -114,7 +115,7 @@ export class DtmService {
     return this.#routes.get(path)?.priority;
   }
 
-  /** Reads the call from its stream. False: it is no call of these methods. */
+  /** Reads and serves the call from its stream. Returns false if its path is not one of `paths`. */
   serve({ headers, connection }: CallHead, permit: Permit, stream: Http2Stream): boolean {
     const route = this.#routes.get(headers[':path']);
     if (route === undefined) return false;
@@ -137,7 +138,7 @@ export class DtmService {
     const isTooLarge = hasTooManyFields(bytes, fieldLimits);
     let message: never;
     try {
-      // Only the method of this call knows its type.
+      // Typed `never`, because only the call's method knows the message's type.
       message = codec.requestDeserialize(isTooLarge ? NO_BYTES : bytes) as never;
     } catch {
       active.call.fail(UNDECODABLE);
@@ -160,12 +161,14 @@ export class DtmService {
     const { admission } = this.#pipeline;
     const { method, message, headers, permit } = request;
     const { priority } = method;
-    // A service that forwards its metadata cannot forward the user agent: its library overwrites
-    // it.
+    // Rejects a branch call that has looped back from a node. Checks only the user agent: a service
+    // may forward all other metadata that it was called with, but its library overwrites that.
     if (isCallOfNode({ 'user-agent': headers['user-agent'] })) {
       this.#respond(active, request, OWN_CALL);
       return;
     }
+    // Without a free slot, a small call is still read in an overflow slot, to see whether it will
+    // just wait for a transaction's result (listener/admission.ts).
     const hasSlot = admission.enter(priority);
     if (!hasSlot && !(method.mayWait === true && admission.enterOverflow(length))) {
       this.#respond(active, request, TOO_MANY_CALLS);

@@ -53,9 +53,11 @@ export interface ApiServerDeps extends PipelineDeps {
   readonly operator: OperatorRoutesOptions;
 }
 
-/** How late Node may notice that a request does not arrive. */
+/** How often Node checks for request timeouts, and so how late it may notice one. */
 const CONNECTIONS_CHECK_MS_MAX = 2_000;
-/** Connections beyond the limit that an I/O thread may hold. */
+/**
+ * Connections beyond the limit that an I/O thread may hold before the main thread knows of them.
+ */
 const UNREPORTED_MAX = 1_024;
 /** Idle connections are closed at once. The last responses have this long to be sent. */
 const CLOSE_GRACE_MS = 200;
@@ -69,7 +71,7 @@ const BROWSER_HEADERS = new Map([
 /** The limit for a path parameter. Fastify's default of 100 is too short for a topic's name. */
 const SEGMENT_LENGTH_MAX = 1_024;
 
-/** Pipelined requests per connection, so that one client cannot take all slots. */
+/** Pipelined requests per connection, so that one client cannot take all concurrency slots. */
 const PIPELINED_MAX = 32;
 /** Enough for the request that completes a login. */
 const UNAUTHENTICATED_BODY_BYTES_MAX = 16 * 1_024;
@@ -81,7 +83,10 @@ export class ApiServer {
   readonly #admission: Admission;
   readonly #permits = new WeakMap<FastifyRequest, Permit>();
   readonly #uploads: Uploads;
-  /** Anyone can start a login and withhold its body, which must not starve authorized clients. */
+  /**
+   * A separate admission limit. Anyone can start a login and withhold its body, which must not
+   * starve authorized clients.
+   */
   readonly #unauthenticatedUploads: Uploads;
   readonly #app: FastifyInstance;
   readonly #connections: Connections<Incoming>;
@@ -89,7 +94,10 @@ export class ApiServer {
   readonly #ioThreads: IoThreads | undefined;
   /** The routes that need no router, by path. */
   readonly #direct: ReadonlyMap<string, (exchange: Exchange) => void>;
-  /** A separate queue, so that requests do not wait behind disconnects. */
+  /**
+   * Spreads disconnects over event-loop turns. It is separate, so that requests do not wait behind
+   * them.
+   */
   readonly #endTurns = new TurnQueue(systemClock);
   #isTracking = false;
 
@@ -126,7 +134,7 @@ export class ApiServer {
   }
 
   async listen(address: { readonly host: string; readonly port: number }): Promise<AddressInfo> {
-    // For this name Fastify would also listen on ::1, without TLS or our limits.
+    // For `localhost`, Fastify would also listen on ::1, without TLS or our limits.
     const host = address.host === 'localhost' ? '127.0.0.1' : address.host;
     if (this.#ioThreads !== undefined) return this.#listenIn(this.#ioThreads, host, address.port);
     await this.#app.listen({ host, port: address.port, backlog: BACKLOG });
@@ -186,7 +194,7 @@ export class ApiServer {
       http: {
         IncomingMessage: FedMessage,
         maxHeaderSize: headerBytesMax,
-        // Node compares the two before Fastify has set its own.
+        // Also set here, because Node checks `headersTimeout` against it before Fastify sets it.
         requestTimeout: receiveTimeoutMs,
         headersTimeout: headersTimeoutMs,
         connectionsCheckingInterval: Math.min(
@@ -241,8 +249,8 @@ export class ApiServer {
   }
 
   /**
-   * On malformed bytes, earlier pipelined requests are answered first, and then the connection is
-   * closed. Otherwise their client would take our error for their response.
+   * On malformed bytes, earlier pipelined requests get their responses first, and then the
+   * connection is closed. Otherwise their client would take our error for their response.
    */
   #rejectBytes(error: { readonly code?: string }, socket: Socket): void {
     if (socket.writableFinished) {
@@ -259,7 +267,7 @@ export class ApiServer {
   }
 
   /**
-   * Covers every route of Fastify, whoever registers it.
+   * Authorizes the requests of every Fastify route, whoever registers it.
    *
    * A client may pipeline expensive requests without reading the responses, so those of one
    * connection are served in order. Each is authorized only in its turn, because its token may be
@@ -310,7 +318,7 @@ export class ApiServer {
       // A client can pipeline a thousand requests. Once the connection is closing, they are
       // dropped.
       if (this.#connections.isEnding(socket)) {
-        // Otherwise they would pile up until the last one is answered.
+        // Stops reading, or the requests would pile up until the last response is sent.
         this.#connections.pause(socket);
         return;
       }
@@ -374,7 +382,8 @@ export class ApiServer {
       bytes += count;
     };
     const enqueue = (body: Buffer | undefined): void => {
-      // Read now: by the request's turn, newer requests would make the node look crowded.
+      // Samples the load now: by the request's turn, newer requests would make the node look
+      // overloaded.
       const { isCrowded } = this.#admission;
       this.#pipeline.enqueue({ route, exchange, permit, body, ticket, hold, isCrowded }, finish);
     };
@@ -411,7 +420,10 @@ export class ApiServer {
     });
   }
 
-  /** A long response counts as in flight until its client has read it or disconnected. */
+  /**
+   * Counts a large response against the limit on bytes in flight, until its client has read it or
+   * disconnected.
+   */
   #reserveUntilSent(request: Incoming, apiResponse: ApiResponse, priority: Priority): ApiResponse {
     if (typeof apiResponse.body === 'string') return apiResponse;
     const { length } = apiResponse.body;
@@ -466,6 +478,7 @@ function isDtmPath(url: string): boolean {
   return url.startsWith('/api/');
 }
 
+/** Whether the request is a node's call of a branch that has looped back to the cluster. */
 function isOwnCall({ headers, url = '' }: Incoming): boolean {
   return isCallLoop(headers, url) || hasQueryOfCall(url);
 }

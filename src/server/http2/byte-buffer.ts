@@ -1,5 +1,5 @@
-// Bytes that are collected by copying: a slice would keep all of a socket's read alive, and many
-// small slices take a hundred times their size.
+// A growable byte buffer. It copies what is appended, because a slice would keep the socket's whole
+// read buffer alive, and many small slices take a hundred times their size in memory.
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
 

@@ -1,9 +1,9 @@
-// Tracks a limited number of slots by client address, so that a full port evicts from the address
-// that holds the most.
+// Tracks which client address holds each of a limited number of items, such as connections. At the
+// limit, the server can then evict from the client that holds the most.
 
 import { networkOf } from '../../base/ip.ts';
 
-/** What counts as one client. */
+/** The key that identifies a client: its IPv4 address, or its IPv6 /64. */
 export function clientOf({
   remoteAddress = '',
 }: {

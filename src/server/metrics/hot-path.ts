@@ -10,7 +10,10 @@ import {
   type Registry,
 } from 'prom-client';
 
-/** Looks up by label values. Joining them into one key would cost more than all the rest. */
+/**
+ * A map keyed by a list of label values. Joining them into one string would cost more than the rest
+ * of an observation.
+ */
 class LabelTrie<T> {
   readonly #next = new Map<string, LabelTrie<T>>();
   found: T | undefined;
@@ -51,8 +54,8 @@ interface Series<L extends string> {
 export class FastHistogram<L extends string = never> extends Histogram<L> {
   readonly #name: string;
   /**
-   * An empty histogram that supplies the metadata, because the inherited `get` calls
-   * `getForPromString`.
+   * An empty histogram that supplies the metadata. `super.get` cannot: it calls `getForPromString`,
+   * which would recurse.
    */
   readonly #blank: Histogram<L>;
   readonly #labelNames: readonly L[];

@@ -1,18 +1,18 @@
-// Exit codes, and the mapping from errors to them. Scripts and service units depend on them.
+// Exit codes, and the mapping from errors to them. Scripts and systemd units depend on them.
 
 export const EXIT = {
   ok: 0,
   /**
-   * The data directory is wiped, foreign, inaccessible, of a removed node, or damaged beyond what this node may
-   * decide alone.
+   * The data directory is wiped, inaccessible, another node's or a removed node's, or is so damaged
+   * that an operator must decide how to recover.
    */
   dataRefused: 65,
   /** Another process has the data directory or a port; an operator must say which one is to run. */
   inUse: 69,
   brokenInvariant: 70,
   /**
-   * Try again later: out of space or file descriptors, a failed read, or a replica that must be rebuilt. Launchers
-   * restart on it.
+   * Try again later: out of space or file descriptors, a failed read, or a stored state that must
+   * be rebuilt. Supervisors restart the node on this code.
    */
   temporary: 75,
   config: 78,
@@ -39,7 +39,7 @@ const BY_CODE: ReadonlyMap<unknown, ExitCode> = new Map<unknown, ExitCode>([
   ['IDENTITY_MISMATCH', EXIT.dataRefused],
   ['UNKNOWN_FORMAT', EXIT.dataRefused],
   ['STATE_FORMAT_UNKNOWN', EXIT.dataRefused],
-  // A file belongs to another user, or is not what its name says. A restart would not help.
+  // A file belongs to another user, or has the wrong type. A restart would not help.
   ...['EACCES', 'EPERM', 'EROFS', 'ENOTDIR', 'EISDIR', 'ELOOP'].map(
     (code) => [code, EXIT.dataRefused] as const,
   ),
@@ -55,7 +55,7 @@ const BY_CODE: ReadonlyMap<unknown, ExitCode> = new Map<unknown, ExitCode>([
   ['REBUILD', EXIT.temporary],
   // An I/O thread holds no state, so a restart is safe.
   ['THREAD_ENDED', EXIT.temporary],
-  // The next start takes what is missing from the other nodes.
+  // The next start fetches the missing entries from the other nodes.
   ['LOG_DAMAGED', EXIT.temporary],
 ]);
 
@@ -67,7 +67,7 @@ export function exitCodeOf(error: unknown): ExitCode {
     if (RESOURCE_EXHAUSTED.has(code)) return EXIT.temporary;
     const known = BY_CODE.get(code);
     if (known !== undefined) return known;
-    // Unless its cause says more, the next read may succeed.
+    // A failed read counts as temporary, unless one of its causes has a more specific code.
     if (code === 'STATE_UNREADABLE') fallback = EXIT.temporary;
     cause = (cause as { readonly cause?: unknown }).cause;
   }

@@ -1,4 +1,4 @@
-// Chooses the transport of each call (docs/protocol.md §4.1) and hands it over.
+// Routes each call of a service to its transport: HTTP, gRPC or JSON-RPC (docs/protocol.md §4.1).
 
 import type {
   BranchCall,

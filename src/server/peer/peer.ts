@@ -1,13 +1,14 @@
-// One other node: its three lanes, and what is known of it.
+// Another node of the cluster: what is known of it, and this node's three persistent connections to
+// it, called lanes (`control`, `append` and `forward`).
 //
-// A report of `refused` says that the process of the peer is gone. Consensus then elects another
-// leader without waiting for the dispatch lease of this one, so it must be true. A refused
-// connection alone is no proof, because a firewall can refuse for a living process. So the
-// connections that the peer had opened to us must all be over, too, and its own machine must have
+// Reporting `refused` to Raft means that the peer's process is gone. Raft then elects another
+// leader without waiting for the peer's leader lease to expire, so the report must be true. A
+// refused connection alone is no proof, because a firewall can refuse for a living process. So all
+// connections that the peer had opened to us must have ended too, and its own machine must have
 // closed at least one of them. Without this proof, the election timeout decides.
 //
-// Invariant: reports are deferred and at most one per kind in `reportMs`, so that a driver which
-// answers a report with a message to the same dead peer does not loop.
+// Invariant: reports are deferred, and at most one per kind is made in `reportMs`. Otherwise a
+// receiver that reacts to a report with a message to the same dead peer would loop.
 
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
@@ -38,9 +39,12 @@ import type { Secrets } from './sealing.ts';
 
 export interface PeerDeps {
   readonly self: () => SelfIdentity;
-  /** `emptyBirthId` is the peer's birth id, if it may still be waiting to be admitted. */
+  /**
+   * The secrets that authenticate a connection. `emptyBirthId` is the peer's birth id (the random
+   * id of its data directory), if it may still be empty and waiting to be admitted.
+   */
   readonly secrets: (emptyBirthId: string | undefined) => Secrets;
-  /** Refuses a node whose certificate is that of another. */
+  /** Checks the TLS binding: refuses a node that presents another node's certificate. */
   readonly bound: (validated: Validated<SelfIdentity>, socket: Socket) => Validated<SelfIdentity>;
   readonly sockets: SocketFactory;
   readonly clock: Clock;
@@ -52,7 +56,7 @@ export interface PeerDeps {
   readonly refused: (peer: NodeId) => void;
   /** The peer reports that this node was removed from the cluster. */
   readonly removed: () => void;
-  /** The peer has seen a newer boot id of this node. */
+  /** The peer has seen a higher boot id (count of starts) of this node, so our data is stale. */
   readonly outdated?: (() => void) | undefined;
   /** Whether the peer may have run before this process began. */
   readonly hasRun?: ((peer: NodeId) => boolean) | undefined;
@@ -79,20 +83,20 @@ export class Peer {
     refused: Number.NEGATIVE_INFINITY,
   };
   #bootId: BootId | undefined;
-  /** Connections from the peer, without those for snapshots, which end whenever one is complete. */
+  /** Connections from the peer, except those for snapshots, which end after each snapshot. */
   readonly #inbound = new Set<Hello>();
   /** The peer has closed an inbound connection, and has opened none since. */
   #hasClosedGracefully = false;
   /**
-   * The peer's highest cluster version. It is kept per lane, because for a moment after the peer's
-   * restart the lanes lead to different processes.
+   * The highest cluster version (format level) that the peer supports. It is kept per lane, because
+   * for a moment after the peer's restart the lanes lead to different processes.
    */
   readonly #versionMax = { control: 1, append: 1, forward: 1 };
   /** The address at which the peer last responded. */
   #lastAddress: HostPort | undefined;
   /** The peer has reported that it waits to be admitted. */
   #isWaiting = false;
-  /** Each refusal code is logged once, until a connection is established again. */
+  /** Each code of a refused handshake is logged once, until a connection is established again. */
   readonly #loggedRefusals = new Set<RefusalCode>();
   #closed = false;
 
@@ -179,7 +183,7 @@ export class Peer {
   inboundEnded(hello: Hello, wasEndedByPeer: boolean): void {
     if (!this.#inbound.delete(hello)) return;
     this.#hasClosedGracefully ||= wasEndedByPeer;
-    // Refusals that came before this moment were no proof. The next one is.
+    // Dials again now: earlier refused connections did not prove the peer gone, but the next will.
     if (this.#hasClosedGracefully && this.#inbound.size === 0) this.#lanes.control.retryNow();
   }
 
@@ -190,6 +194,7 @@ export class Peer {
       ...address,
       hello: () => {
         const { nodeId: toNodeId, birthId: toBirthId } = this.contact;
+        // A waiting node needs the cluster's initial configuration to format its directory.
         const founding = this.#isWaiting ? this.contact.founding : undefined;
         return encodeHello({ ...self(), lane, toNodeId, toBirthId, founding });
       },
@@ -254,7 +259,7 @@ export class Peer {
     this.#forwarding.reply(payload);
   }
 
-  /** A refusal at an address that the peer has left says nothing about its process. */
+  /** A refused connection at an address that the peer has left says nothing about its process. */
   #isGone(refusedAt: HostPort): boolean {
     const isItsPort = addressText(this.#lastAddress ?? refusedAt) === addressText(refusedAt);
     return isItsPort && this.#hasClosedGracefully && this.#inbound.size === 0;
@@ -276,7 +281,11 @@ export class Peer {
     }
   }
 
-  /** A former member that waits again was restored from a disk copy, and forgot its votes. */
+  /**
+   * Whether the peer is a new member that waits for its first admission. If a member that has run
+   * before waits again, it was restored from a disk copy and forgot its votes, so it does not
+   * count.
+   */
   #awaitsItsId({ newcomer }: Refusal): boolean {
     const { nodeId, birthId } = this.contact;
     if (newcomer?.birthId !== birthId || this.#bootId !== undefined) return false;
@@ -318,7 +327,7 @@ export class Peer {
 }
 
 // ------------------------------------------------------------------------------------------------
-// What the peer network counts.
+// Events for the peer network's metrics.
 
 export interface PeerObserver {
   connected(peer: NodeId, lane: Lane): void;

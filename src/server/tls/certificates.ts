@@ -1,6 +1,7 @@
-// The TLS configuration of a node: which port uses which files, and when they are reloaded.
+// The TLS configuration of a node: which port uses which files, and when they are reloaded. A
+// `Keyring` holds the current certificate, private key and CAs for one use.
 //
-// Invariant: files that cannot be used refuse the start, as a wrong setting does. Later they never
+// Invariant: unusable files make startup fail, as an invalid setting does. On a reload they never
 // stop the node.
 
 import { itemsOf } from '../../base/parse.ts';
@@ -20,9 +21,9 @@ interface CertificatesDeps {
   readonly metrics: Metrics;
 }
 
-/** The files are polled, because a watch misses a symlink that is pointed elsewhere. */
+/** The files are polled, because a file watcher misses a symlink that is pointed elsewhere. */
 const READ_EVERY_MS = 2_000;
-/** Rate-limited, because anyone who reaches a port can cause a rejection. */
+/** Warnings are rate-limited, because anyone who reaches a port can cause a rejection. */
 const WARN_EVERY_MS = 10_000;
 
 export class Certificates {
@@ -88,6 +89,7 @@ export class Certificates {
     this.#cancelReading?.();
   }
 
+  /** `whenSettled` takes a change only after two equal reads, as a file may be half written. */
   reload(when: 'now' | 'whenSettled' = 'now'): void {
     for (const files of [...this.keyrings, ...this.others]) files.reload(when);
     this.#report();

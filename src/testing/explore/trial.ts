@@ -1,4 +1,4 @@
-// One run of a scenario under one plan of failures, in a cluster of its own.
+// A trial: one run of a test scenario with one plan of injected failures, in a cluster of its own.
 
 import { durationMs } from '../../client/duration.ts';
 import { messageOf } from '../../client/errors.ts';
@@ -17,11 +17,14 @@ import { timelineOf } from './timeline.ts';
 import { nameOf, oneLine } from './words.ts';
 
 const ATTEMPTS_MAX = 100;
-/** The cluster's error text for a call whose key has expired. */
+/** The cluster's error text for a call whose idempotency key has expired. */
 const NOT_REPEATED = 'outcome unknown, and not repeated';
 /** Matches the cluster's text for a workflow that waits for its parent or children. */
 const RELATIVES = /^the (child |end of its (children|parent)$)/;
-/** The message of a WorkflowNotFoundError, whose class may be that of another `library`. */
+/**
+ * A WorkflowNotFoundError is recognized by this message, because its class may come from another
+ * copy of the client (the option `library`).
+ */
 const NOT_FOUND = 'there is no workflow with the gid';
 
 export interface Problem {
@@ -32,15 +35,23 @@ export interface Problem {
 }
 
 export interface Trial {
-  /** `strayed`: the plan did not fit the run. `long`: the run was given up. */
+  /**
+   * `strayed`: the run diverged, so not all planned failures were injected. `long`: the run was
+   * abandoned after too many operations.
+   */
   readonly course: 'followed' | 'strayed' | 'long';
   readonly problem: Problem | undefined;
   readonly transactionCount: number;
-  /** A key has expired, and the cluster has rightly stopped. No invariant can hold yet. */
+  /**
+   * An idempotency key has expired, so the cluster correctly waits for an operator. The invariant
+   * cannot be checked yet.
+   */
   readonly needsOperator: boolean;
   readonly outcome: keyof OutcomeCounts;
   readonly failures: readonly Failure[];
+  /** The timeline of the run, for the report. */
   readonly story: readonly string[];
+  /** The failures that could extend the plan. Collected only with `looksFurther`. */
   readonly further: readonly PlannedFailure[];
 }
 
@@ -79,7 +90,8 @@ export async function runTrial(
 }
 
 /**
- * Checks every stored version of a transaction, because the log keeps what a later one has dropped.
+ * Looks for secrets in every stored version of a transaction, because the Raft log keeps what a
+ * later version has dropped.
  */
 function watchSecrets(
   { node }: MemoryCluster,
@@ -171,8 +183,8 @@ class Run {
   }
 
   /**
-   * The client's errors are outcomes that an application must expect, unless it has misused the
-   * client.
+   * Whether the scenario's function threw an unexpected error. The client's errors are outcomes
+   * that an application must expect, unless it has misused the client.
    */
   #hasCrashedTest(): boolean {
     if (this.#thrown === undefined) return false;
@@ -182,7 +194,10 @@ class Run {
     return error.code === 'INVALID_REQUEST' && !this.#isAboutDeleted(error);
   }
 
-  /** A failure has ended a workflow early, and the test has skipped beyond its retention. */
+  /**
+   * Whether the error is "not found" for a workflow that has expired: an injected failure ended it
+   * early, and the test then skipped past its retention.
+   */
   #isAboutDeleted({ message }: Error): boolean {
     return this.#begun().some(({ gid, hasEnded }) => hasEnded && message === `${NOT_FOUND} ${gid}`);
   }

@@ -1,8 +1,9 @@
-// The access token of one OAuth 2 client, by the client credentials grant (RFC 6749 §4.4).
+// Fetches and caches the access token of one OAuth 2 client, with the client credentials grant (RFC
+// 6749 §4.4).
 //
 // Invariants: one request at a time, and at most one a second. A token is renewed in the background
-// before it expires, and is used until then even if that fails. A problem never quotes the response,
-// which may echo the secret.
+// before it expires, and is used until then even if that fails. An error text (`problem`) never
+// quotes the response, which may echo the secret.
 
 export interface OAuth2Client {
   readonly tokenUrl: string;
@@ -72,7 +73,7 @@ export class AccessTokens {
   #fetching: Promise<TokenResult> | undefined;
   #nextFetchAtMs = -Infinity;
 
-  /** `tls`: a client certificate is shown to the token endpoint too (RFC 8705). */
+  /** `tls`: a client certificate, which is presented to the token endpoint too (RFC 8705). */
   constructor(client: OAuth2Client, secret: string, tls: Tls | undefined, deps: TokenDeps) {
     this.#client = client;
     this.#deps = deps;
@@ -175,7 +176,8 @@ function tokenRequestOf(
 }
 
 /**
- * Encodes as Go does, so that a server which does not decode the pair accepts a secret with `~`.
+ * URL-encodes as Go does, which leaves `~` unescaped. A secret with `~` then also works with a
+ * server that does not URL-decode Basic credentials.
  */
 function formEncoded(text: string): string {
   const pair = new URLSearchParams({ '': text }).toString();

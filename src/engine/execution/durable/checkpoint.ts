@@ -1,4 +1,10 @@
-// Records a checkpoint of a durable workflow: all of its events, or none.
+// Records a checkpoint of a typed (durable) workflow: all of its events, or none. A checkpoint is
+// the request in which a worker reports its last results and its next steps.
+//
+// A run is one execution of the workflow's function by a worker, under a lease. The journal is the
+// workflow's list of branch rows: one for each step, compensation, timer and signal, and
+// `OWN_CALL_ROW` for the callback to the worker. Continue-as-new starts a new generation with a new
+// journal. A provider is a service that deduplicates by idempotency key, such as a payment API.
 //
 // Invariants
 //   CP1. Only the run that holds the lease records anything, and each of its checkpoints once.
@@ -7,8 +13,9 @@
 //   CP3. Results are appended only by checkpoints: first the run's own, then an operator's, then
 //        the timers that have ended. So their order is the one in which the function saw them.
 //   CP4. A run is not suspended while the journal has something that it has not seen.
-//   CP5. A checkpoint counts only for the generation whose journal it was made from. A late copy of
-//        a request for the lease can give that to an old run, and the names of its steps fit again.
+//   CP5. A checkpoint counts only for the generation whose journal it was made from. A delayed
+//        duplicate of a lease request can grant the lease to a run of an earlier generation, whose
+//        step names would be valid again.
 
 import { backoffMs } from '../../../base/backoff.ts';
 import {
@@ -56,7 +63,10 @@ const TIMER_MS_MAX = 3_650 * 86_400_000;
 
 type Event<Type extends WorkflowEvent['type']> = WorkflowEvent & { readonly type: Type };
 
-/** Whether the run got the lease shows in the state. Losing the race for it is no error. */
+/**
+ * The result does not say whether the run got the lease: the caller reads that from the state.
+ * Losing the race for the lease is not an error.
+ */
 export function recordCheckpoint(
   stored: Transaction,
   checkpoint: Checkpoint,
@@ -82,12 +92,13 @@ export function recordCheckpoint(
   const isResolved = applyResolutions(draft, events);
   const hasGivenUp = endExhaustedSteps(draft, events);
   const { length } = stored.definition.branches;
-  // A wait may have moved a signal into its slot.
+  // Whether the journal has rows that the run has not seen. Recording a wait can add one, by
+  // assigning an earlier signal to that wait (signal-slots.ts).
   const isBehind =
     isResolved ||
     length > checkpoint.known ||
     draft.rows.slice(length).some(({ op }) => op === 'signal');
-  // A run that ends in an error may not have got to its signals.
+  // A run that ends in an error may not have consumed its signals.
   const isCaughtUp = !isBehind && !hasGivenUp && events.at(-1)?.type !== 'error';
   const hasUnseenResults = fireTimers(draft, isCaughtUp) || isBehind || hasGivenUp;
   draft.alignCompensations();
@@ -101,7 +112,10 @@ function isStale(stored: Transaction, { run, seq, generation }: Checkpoint): boo
   return generation !== stored.state.lineage?.generation;
 }
 
-/** An older client would run a later run's steps under the branch ids of the first. */
+/**
+ * Only a client that knows generations may run a workflow that has continued as new. An older one
+ * would run a later generation's steps under the branch ids of the first.
+ */
 export function mayRun(
   { state }: Transaction,
   client: Pick<Checkpoint, 'knowsGenerations'>,
@@ -110,7 +124,8 @@ export function mayRun(
 }
 
 /**
- * Anyone can send a worker a callback with any gid. It must not run another application's workflow.
+ * Checks that the workflow has the name and callback URL that the worker expects. Anyone can send a
+ * worker a callback with any gid, which must not make it run another application's workflow.
  */
 function mismatchOf(
   { definition }: Transaction,
@@ -119,7 +134,8 @@ function mismatchOf(
   if (workflow !== undefined && workflow !== nameOfTransaction(definition))
     return `this is not a workflow named ${workflow}`;
   if (callbacks === undefined) return undefined;
-  // An operator may have corrected the row. A query may hold a secret that is rotated.
+  // Accepts the original URL and the callback row's, which an operator may have corrected. Ignores
+  // query strings, which may hold a secret that is rotated.
   const storedUrls = [definition.queryPrepared, definition.branches[OWN_CALL_ROW]?.url].map(
     withoutQuery,
   );
@@ -140,7 +156,8 @@ export function withRun(stored: Transaction, run: string, at: LogTime): Transact
   if (!isFree && requested.state.lease?.run !== run) return requested;
   const draft = new WorkflowDraft(stored, at);
   const untilMs = at.timeMs + leaseMsOf(stored.definition);
-  // Only the run that got a key knows that it has not sent it.
+  // Marks the idempotency keys that an earlier run was given as possibly sent: only that run knew
+  // whether it had sent them.
   for (const [row, progress] of stored.state.branches.entries())
     if (progress.key?.sender === SENDER.worker) draft.change(row, withKeyInDoubt(progress));
   draft.state.lease = { run, untilMs, term: at.term, seq: 0 };
@@ -154,7 +171,7 @@ export function withRun(stored: Transaction, run: string, at: LogTime): Transact
   return draft.transaction;
 }
 
-/** Returns what is wrong with the event. */
+/** Returns why the event is invalid, or undefined if it is valid. */
 function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined {
   switch (event.type) {
     case 'compensation':
@@ -204,7 +221,7 @@ function recordProgress(
       return undefined;
     case 'complete':
       state.result = event.result;
-      // A child stays `prepared` until its parent decides (patterns/children.ts CH1).
+      // A child workflow stays `prepared` until its parent decides (patterns/children.ts CH1).
       if (state.lineage?.parent === undefined) draft.succeed();
       else state.lineage = { ...state.lineage, hasReturned: true };
       return undefined;
@@ -251,7 +268,10 @@ function beginTimer(draft: WorkflowDraft, event: Event<'sleep' | 'wait'>): strin
   return op === 'wait' ? prepareWait(draft, name) : undefined;
 }
 
-/** Replaces a cleanup that an earlier run has registered. */
+/**
+ * Registers a cleanup: a compensation without a step (`flow.onRollback`). It replaces one of the
+ * same name that was inherited from an earlier generation.
+ */
 function addCleanup(draft: WorkflowDraft, event: Event<'cleanup'>): string | undefined {
   const { name, compensation } = event;
   const row = draft.find(name, 'action', 'sleep', 'wait', 'child', 'compensate', 'rollback');
@@ -271,7 +291,10 @@ function addCleanup(draft: WorkflowDraft, event: Event<'cleanup'>): string | und
   return undefined;
 }
 
-/** continuation.ts starts the next run, unless a compensation in code must run first. */
+/**
+ * Prepares for continue-as-new. continuation.ts then starts the next generation, unless the worker
+ * must first run a compensation that is code.
+ */
 function prepareToContinue(draft: WorkflowDraft): string | undefined {
   const open = draft.rows.find(({ op }, row) => isStep(op) && draft.isOpen(row));
   if (open !== undefined)
@@ -281,9 +304,9 @@ function prepareToContinue(draft: WorkflowDraft): string | undefined {
 }
 
 /**
- * Ends the optional steps whose attempts are used up, after the run's own results (CP3). One whose
- * key may have reached a provider is repeated instead, because no compensation can be sure to undo
- * it.
+ * Fails the optional steps whose attempts are used up, after the run's own results (CP3). A step
+ * whose idempotency key may have reached a provider is retried instead, because no compensation is
+ * sure to undo it.
  */
 function endExhaustedSteps(draft: WorkflowDraft, events: readonly WorkflowEvent[]): boolean {
   let hasGivenUp = false;
@@ -300,7 +323,10 @@ function endExhaustedSteps(draft: WorkflowDraft, events: readonly WorkflowEvent[
   return hasGivenUp;
 }
 
-/** Whoever makes the compensation must be able to resolve the action first. */
+/**
+ * Checks that a step and its compensation agree in having an idempotency key, and in being calls or
+ * code. Whoever runs the compensation must first be able to learn the action's outcome.
+ */
 function keyMismatchOf(
   name: string,
   action: ProviderCall | undefined,
@@ -359,8 +385,9 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
 }
 
 /**
- * Whether the rollback's repeat of the call may have reached the provider before the run's first
- * attempt. Then only the repeat shows the outcome (keyed-steps.ts IK6).
+ * Whether the run's first attempt may have reached the provider after the retry that a rollback
+ * sends. Its rejection may then only mean "duplicate", so only that retry shows the outcome
+ * (patterns/keyed-steps.ts IK6).
  */
 function mayFollowRetry(draft: WorkflowDraft, row: number): boolean {
   const { key } = draft.progressOf(row) ?? {};
@@ -382,7 +409,8 @@ function recordAttempt(
   else {
     const { outcome, detail, durationMs, retryInMs: intervalMs } = event;
     const { key } = draft.progressOf(row) ?? {};
-    // In a rollback, the cluster may have sent it too.
+    // Resets the idempotency key to "never sent", except in a rollback, where the cluster may have
+    // sent it too.
     if (event.isUnsent && key?.sender === SENDER.worker && draft.state.status === 'prepared')
       draft.change(row, { key: asUnsent(key) });
     draft.recordAttempt(row, { outcome, detail, durationMs, intervalMs });
@@ -412,6 +440,7 @@ function commit(draft: WorkflowDraft, { steps }: Event<'commit'>): string | unde
     : `step ${name} has not succeeded, so it cannot be committed`;
 }
 
+/** Renews or releases (`lease(0)`) the run's lease, and schedules the next callback. */
 function settleLease(
   draft: WorkflowDraft,
   checkpoint: Checkpoint,
@@ -430,9 +459,11 @@ function settleLease(
     lease(0);
     return;
   }
-  // A failed attempt is no progress: another step may still crash every run.
+  // Progress resets the callback's backoff. A failed attempt is not progress: another step may
+  // still crash every run.
   if (events.some(({ type }) => type !== 'attempt')) draft.planCallback(undefined);
-  // The replay that a rollback awaits (patterns/durable.ts DW6).
+  // This run was the replay that a rollback waits for, to learn of compensations that a deploy has
+  // added (patterns/durable.ts DW6).
   if (last?.type === 'suspend' && last.unchecked !== true && awaitsReplay(transaction))
     draft.change(OWN_CALL_ROW, { wanted: false });
   if (isFinal(state.status)) state.lease = undefined;
@@ -441,7 +472,8 @@ function settleLease(
     if (state.status === 'prepared') draft.planCallback(retryTimeOf(draft, last.retries));
     lease(0);
   } else if (isWorkersTurn(transaction)) lease(timeMs + leaseMsOf(transaction.definition));
-  // A step that hangs delays the cluster's compensations by one lease at most.
+  // Otherwise the lease is not extended, so a step that hangs delays the cluster's compensations by
+  // one lease at most.
   else lease(state.lease?.untilMs ?? 0);
   planForLoss(draft);
 }
@@ -454,7 +486,10 @@ function maySuspend(draft: WorkflowDraft, hasUnseenResults: boolean, isForced = 
   return (draft.progressOf(nextCompensation(transaction) ?? -1)?.retryAtMs ?? 0) > draft.at.timeMs;
 }
 
-/** With nothing to wait for, as when its worker shuts down, the workflow is due at once. */
+/**
+ * When to call the worker back for a retry. With nothing to wait for, as when its worker shuts
+ * down, the workflow is due at once.
+ */
 function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number | undefined {
   const { timeMs } = draft.at;
   const { transaction } = draft;

@@ -1,7 +1,7 @@
 // The leader's replication progress for one follower, since that follower's last start.
 //
-//   probe      the common prefix is being looked for; one append, then silence until a response or
-//              the next heartbeat response
+//   probe      the leader searches for the last matching entry; it sends one append, then waits for
+//              its response or the next heartbeat response
 //   replicate  nextIndex runs ahead of the acknowledgements, within the in-flight bounds
 //   snapshot   the peer needs entries that are compacted; no appends
 //
@@ -24,6 +24,7 @@ export class Progress {
   readonly nodeId: NodeId;
   readonly inflights = new Inflights();
   readonly roundTrip = new RoundTrip();
+  /** The peer's boot id: a count of its process starts. */
   bootId: BootId | undefined;
   matchIndex: LogIndex = 0;
   nextIndex: LogIndex;
@@ -32,28 +33,32 @@ export class Progress {
   paused = false;
   /** When the last append with entries was sent. */
   appendedAtMs: MonotonicMs = 0;
-  /** When an append that waits only for its spacing may leave (pipeline.ts). */
+  /** The earliest time for the next append, if only pacing delays it (pipeline.ts). */
   pacedUntilMs: MonotonicMs = Number.POSITIVE_INFINITY;
-  /** The `fetch` that must complete before more can be sent. */
+  /** The id of the read from the log on disk (`fetch`) that must complete before more is sent. */
   fetchId: number | undefined;
   /** The boot id to which a snapshot is being sent, even if the state has changed since. */
   streamingTo: BootId | undefined;
-  /** Last time anything of this term arrived; the start of the leadership before that. */
+  /** When a message of this term last arrived. Initially, the start of this leadership. */
   lastContactMs: MonotonicMs;
   hasResponded = false;
   /** Whether the peer's last heartbeat response reported no log space for new work. */
   isSpaceLow = false;
-  /** According to its last heartbeat response, the peer is recovering and does not vote. */
+  /** According to its last heartbeat response, the peer may have lost entries and does not vote. */
   isRecovering = false;
   /** The newest heartbeat round of this leadership that was acknowledged; 0 for none. */
   ackedRound = 0;
-  /** Clients of the peer wait for indexes within `[interestFrom, interestTo]`; 0 for none. */
+  /**
+   * The peer's clients wait for indexes in `[interestFrom, interestTo]`, so their commit is pushed
+   * to it at once. 0 for none.
+   */
   interestFrom: LogIndex = 0;
   interestTo: LogIndex = 0;
   /** The highest commit index that was sent to the peer in an append. */
   commitSent: LogIndex = 0;
   /**
-   * Set while commits do not need this peer: entries after this index may be delayed (spares.ts).
+   * Set while the peer is a spare: a follower that the commit quorum does not need. Entries after
+   * this index may be delayed and batched (spares.ts).
    */
   sparedAfterIndex: LogIndex | undefined;
   /** When a client of the node last waited for a commit or a read. */

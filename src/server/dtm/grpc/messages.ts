@@ -136,7 +136,8 @@ export function progressesReply(transaction: Transaction): DtmProgressesReply {
 }
 
 /**
- * Converts a protobuf map. The library decodes it to an object, on which `__proto__` is special.
+ * Converts a protobuf map. Rejects the key `__proto__`, because the library decodes the map to a
+ * plain object.
  */
 function textsOf(texts: Texts, field: string): ReadonlyMap<string, string> {
   if (Object.hasOwn(texts, '__proto__')) {

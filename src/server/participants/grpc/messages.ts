@@ -1,10 +1,13 @@
-// The two messages of protobuf that a node makes for its calls. Three fields are not worth a
-// library. Pure.
+// Encodes the two protobuf messages that a node builds for its calls of services. They have only
+// three fields, which is not worth a library. Pure.
 
 /** The wire type of bytes, strings and messages. */
 const LENGTH_DELIMITED = 2;
 
-/** A workflow callback's request, `WorkflowData{1 Data}` of proto/workflow.proto (docs/protocol.md §3.5). */
+/**
+ * A workflow callback's request, `WorkflowData{1 Data}` of proto/workflow.proto (docs/protocol.md
+ * §3.5).
+ */
 export function encodeWorkflowData(data: Uint8Array): Uint8Array {
   // proto3 leaves a default value out.
   return data.length === 0 ? data : bytesField(1, data);
@@ -16,8 +19,8 @@ export interface DaprInvocation {
 }
 
 /**
- * Dapr's `InvokeServiceRequest{1 id, 3 message{1 method}}`, in which clients leave the application
- * and the method to the coordinator. Undefined: the payload is no such request.
+ * Sets `id` and `method` in Dapr's `InvokeServiceRequest{1 id, 3 message{1 method}}`, because
+ * clients leave them to the coordinator. Undefined if the payload is not such a request.
  */
 export function withInvocation(
   payload: Uint8Array,
