@@ -92,7 +92,7 @@ export function refusalOf(
   message: string,
   hasToken = false,
 ): Failure {
-  // The CLI has flags instead of these fields.
+  // The node's message names API fields. Replace them with the CLI's flags.
   const text = message
     .replace(/^\w+(?= (must|of a job must) )/, (field) => OPTIONS_BY_FIELD.get(field) ?? field)
     .replace('repeat this with force', 'repeat this with --force')

@@ -1,4 +1,5 @@
-// The endpoints for targets and alerts (docs/operations/targets.md).
+// The API endpoints for targets and their alerts (docs/operations/targets.md). A target is a
+// service that the cluster calls, identified by the scheme, host and port of its URLs.
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, raftIndex, reason, text } from './endpoint.ts';

@@ -1,7 +1,8 @@
 // `assent/testing`: the real engine inside a test's process, with time that can be skipped.
 //
-// Another copy of the client (`library`) differs only in the identity of its classes, so the code
-// behind this file knows only one.
+// An application may pass its own copy of the client package (the option `library`). That copy
+// differs only in the identity of its classes, so this file casts its `Client` type away, and the
+// rest of the test kit uses `DtmClient`.
 
 import type { DtmClient } from '../client/index.ts';
 import { startMemoryCluster } from './cluster.ts';

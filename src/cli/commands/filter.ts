@@ -1,4 +1,4 @@
-// Transaction filter options, for lists and bulk repairs.
+// The CLI's options for filtering transactions, in lists and in bulk repairs by an operator.
 
 import type { InputOf } from '../../contract/index.ts';
 import { usageFailure } from '../failure.ts';
@@ -60,7 +60,8 @@ export async function filterOf(
 ): Promise<Omit<InputOf<'GET /v1/transactions'>, 'cursor' | 'limit'>> {
   const { status, type, gidPrefix, target, error, stuck, attempts, olderThan, newerThan } = options;
   if (stuck && options.notStuck) throw usageFailure('give --stuck or --not-stuck, but not both');
-  // Ages use cluster time, so that local clock skew cannot select the wrong transactions.
+  // Ages count from the cluster's clock, so that local clock skew cannot select the wrong
+  // transactions.
   const { nowMs } =
     (olderThan ?? newerThan) === undefined
       ? { nowMs: 0 }

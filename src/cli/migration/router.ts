@@ -1,7 +1,10 @@
-// `assent cutover serve`: a proxy at dtm's address, which follows the phase that the cluster keeps.
+// `assent cutover serve`: the router, a proxy at dtm's address that sends each request to dtm or to
+// Assent during a migration. It follows the migration phase that the cluster stores
+// (contract/migration.ts lists the phases). The "store" is dtm's database.
 //
-// Invariant: the router reports a phase before it acts on it, so it never starts again in an earlier
-// one. The exception is `hold`, which it reports when the last request to dtm has ended.
+// Invariant: the router reports a phase to the cluster before it acts on it, so it never restarts
+// in an earlier one. The exception is `hold` (nothing new goes to dtm), which it reports when the
+// last request to dtm has ended.
 
 import { hostname } from 'node:os';
 import type { Cluster } from '../cluster.ts';
@@ -83,7 +86,8 @@ export class Router {
       // Fails now if the store cannot be read.
       await this.#store.statusOf('-');
       const phase = await firstPhaseOf(this.#cluster, this.#store, this.#atStart);
-      // In this phase the router never reads its store, so it checks the fence first.
+      // In this phase the router no longer reads the store. So it first checks that all unfinished
+      // transactions there are fenced: changed so that dtm leaves them alone.
       if (phase === 'assent') await requireFenced(this.#store);
       if (phase !== 'dtm') await pair(this.#cluster, this.#store);
       this.#routing.enter(phase);
@@ -158,14 +162,14 @@ export class Router {
     }
   }
 
-  /** @throws unless the phase is that of this store's migration */
+  /** @throws unless the cluster's migration belongs to this store */
   async #checkStore(migration: Migration): Promise<void> {
     if (migration.phase === 'assent') await this.#reopenStore();
     await requirePairable(this.#cluster, this.#store, migration);
     if (migration.phase === 'assent') await requireFenced(this.#store);
   }
 
-  /** A bolt file changes its name with the fence, and a restarted dtm makes a new one. */
+  /** Reopens a BoltDB store: the import renames its file, and a restarted dtm creates a new one. */
   async #reopenStore(): Promise<void> {
     if (this.#config.store.driver !== 'boltdb') return;
     const [old, fresh] = [this.#store, await openStore(this.#config.store)];

@@ -1,6 +1,6 @@
-// The barrier on MongoDB, with `mongodb`. Transactions need a replica set.
-//
-// Source: docs/protocol.md §10.3.
+// The branch barrier on MongoDB, with the `mongodb` driver. Transactions need a replica set. A call
+// inserts its `own` barrier row, and a compensation also the `origin` row: that of the op which it
+// undoes (rules.ts).
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Branch } from '../branch.ts';
@@ -56,7 +56,7 @@ const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 250;
 const TRANSIENT = 'TransientTransactionError';
 const UNKNOWN_COMMIT = 'UnknownTransactionCommitResult';
-/** A row must survive a failover of the replica set. */
+/** A barrier row must survive a failover of the replica set. */
 const DURABLE = { writeConcern: { w: 'majority' } } as const;
 /** Transactions read from the primary, whatever the client's read preference. */
 const TRANSACTION = { ...DURABLE, readPreference: 'primary' } as const;
@@ -160,8 +160,8 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   }
 
   /**
-   * Without the index the barrier is slow, and safe only among clients that derive `_id` from the
-   * key.
+   * Tries to create the unique index, and only warns if that fails. Without the index the barrier
+   * is slow, and safe only among clients that derive `_id` from the row's key.
    */
   #ensureIndex(): Promise<void> {
     this.#indexed ??= this.createIndex().catch((error: unknown) => {
@@ -178,7 +178,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
     try {
       await this.#insert(row, undefined);
     } catch (error) {
-      // The sender committed between the read and the insert. Its row is read below.
+      // The message's sender committed between the read and the insert. Its row is read below.
       if (!hasCode(error, DUPLICATE_KEY)) throw error;
     }
     const found = await this.#collection.findOne(keyOf(row), MAJORITY_READ);

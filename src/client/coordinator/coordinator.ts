@@ -1,4 +1,4 @@
-// The transport-independent interface of a coordinator.
+// The transport-independent interface of a coordinator: the transaction manager, Assent or dtm.
 
 import type { BranchRegistration, TransactionRequest } from '../transaction.ts';
 
@@ -21,7 +21,10 @@ export interface WorkflowRecord {
   readonly transactionType: string;
   readonly customData: string;
   readonly progresses: readonly WorkflowProgress[];
-  /** Undefined if the coordinator grants no leases. `run` is empty if nobody holds the lease. */
+  /**
+   * The lease that lets one execution at a time run the workflow. `run` is the id of the execution
+   * that holds it, or empty if none does. Undefined if the coordinator grants no leases.
+   */
   readonly lease: { readonly run: string; readonly durationMs: number } | undefined;
 }
 

@@ -1,4 +1,6 @@
-// What an execution knows of its workflow: the cluster's rows, and the results of its own run. Pure.
+// A worker's copy of a typed workflow's journal, against which it replays the workflow function:
+// the rows (steps, timers, signals and results) that the cluster has recorded, plus the results of
+// the current run. A run is one execution by a worker, until the workflow suspends or ends. Pure.
 
 import type { JournalRow, RunView, WorkflowView } from './wire.ts';
 
@@ -13,15 +15,17 @@ export class Journal {
   readonly recorded = new Map<string, JournalRow>();
   readonly results = new Map<string, Result>();
   readonly signals = new Map<string, string>();
-  /** Recorded results that the function has not received yet. */
+  /** Recorded results that the workflow function has not received yet. */
   readonly undelivered: Result[] = [];
   /** The times of the recorded results. */
   readonly times = new Map<string, number>();
   readonly cleanups = new Set<string>();
+  /** Signals that must not be consumed yet, because a timer ended before they arrived. */
   lateSignals: ReadonlySet<string> = new Set();
   /** Whether the cluster has responded. */
   isCreated = false;
   isRollingBack = false;
+  /** Each continue-as-new starts the next generation, with an empty journal. */
   generation = 1;
   startMs: number | undefined;
   latestMs = 0;
@@ -50,9 +54,12 @@ export class Journal {
     this.undelivered.push(row);
   }
 
-  /** For another replay from the start. A result of this run may have no time yet. */
+  /**
+   * A copy for a second replay from the start, which checks changed code (deploy-check.ts). A
+   * result of this run that has no timestamp yet gets the latest known time.
+   */
   copy(): Journal {
-    // Every row claims a compensation, because the copy checks only the order of steps.
+    // Sets `has_compensation` on every row, so that the replay checks only the order of steps.
     const journal = Array.from(
       this.recorded.values(),
       (row): JournalRow => ({ ...row, has_compensation: true }),

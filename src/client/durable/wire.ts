@@ -1,4 +1,7 @@
-// The requests of durable workflows, and their responses (docs/workflow-protocol.md).
+// The requests of typed ("durable") workflows, and their responses (docs/workflow-protocol.md).
+//
+// A worker takes a workflow's lease, replays the function against the journal (its recorded rows),
+// and reports new steps and results as events, in requests called checkpoints. That is one "run".
 
 import type { AttemptOptions, Coordinator } from '../coordinator/coordinator.ts';
 import { transactionBody } from '../coordinator/http-body.ts';
@@ -20,7 +23,7 @@ import { inTermsOfStep } from './step-errors.ts';
 
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
 
-/** A compensation without a URL is code. */
+/** A compensation with an empty URL is a function that the worker runs. */
 export interface Compensation extends KeyedFields {
   readonly url: string;
   readonly inputs?: Headers | undefined;
@@ -28,7 +31,7 @@ export interface Compensation extends KeyedFields {
 
 type Headers = Readonly<Record<string, string>>;
 
-/** All fields but `payload` need `idempotency`. */
+/** The fields of a call with an idempotency key. All but `payload` require `idempotency`. */
 interface KeyedFields {
   readonly payload?: string;
   readonly idempotency?: IdempotencyOnWire;
@@ -46,7 +49,7 @@ export type BeginEvent =
       readonly fingerprint: string;
       readonly compensation: Compensation | undefined;
       readonly service?: string | undefined;
-      /** The event is then sent with the type `keyed_step`. */
+      /** For a step with an idempotency key. The event is then sent with the type `keyed_step`. */
       readonly keyed?: KeyedFields & { readonly refused_by?: readonly ProviderRefusal[] };
     }
   | {
@@ -73,7 +76,7 @@ export interface ResultEvent {
   readonly data?: string | undefined;
   /** Set by `flow.now()`. The event is then sent with the type `timed_result`. */
   now_ms?: number;
-  /** The cluster has rejected this result with a time, so it is sent without one. */
+  /** The cluster has rejected this result's timestamp, so it is sent again without one. */
   readonly isUntimed?: true;
 }
 
@@ -106,6 +109,7 @@ export type WorkflowEvent =
       readonly type: 'suspend';
       readonly retries: readonly string[];
       readonly force?: true;
+      /** The run has not checked whether recorded steps have gained a compensation since. */
       readonly unchecked?: true;
     };
 
@@ -116,7 +120,7 @@ export interface JournalRow {
   readonly data?: string | undefined;
   /** Whether an action has a compensation. Nodes before 0.15 do not send it. */
   readonly has_compensation?: boolean;
-  /** Set for an action that a commit point has made final. It then lacks `has_compensation`. */
+  /** Set for an action that a `commit` event has made final. It then lacks `has_compensation`. */
   readonly committed?: true;
   /** The time of a result. Nodes before 0.18 do not send it. */
   readonly now_ms?: number;
@@ -126,13 +130,16 @@ export interface OpenStep {
   readonly name: string;
   readonly attempts: number;
   readonly retry_in_ms: number;
-  /** Present if the step has a key, and may be sent now. */
+  /** Present if the step has an idempotency key, and may be sent now. */
   readonly idempotency?: IssuedKey;
   /** The compensation must wait until the outcome of its action is known. */
   readonly resolve?: true;
-  /** The step waits for a limit of its target. */
+  /** The step waits for a rate or concurrency limit of its target service. */
   readonly queued?: true;
-  /** An optional step is past its attempts, and is repeated because its key may have been sent. */
+  /**
+   * An optional step has used up its attempts, but must be repeated, because a request with its
+   * idempotency key may have been sent.
+   */
   readonly exhausted?: true;
 }
 
@@ -141,8 +148,8 @@ export interface IssuedKey {
   /** The key's remaining lifetime, counted from the request that this response belongs to. */
   readonly expires_in_ms: number;
   /**
-   * This field and the next three are for a call. The request is the recorded one, so that every
-   * attempt is the same.
+   * This field and the next three are only for a step that calls a URL. The request is the recorded
+   * one, so that every attempt is the same.
    */
   readonly header?: string;
   readonly refused_by?: readonly ProviderRefusal[];
@@ -160,17 +167,19 @@ export interface RunView {
   readonly lease_ms: number;
   readonly input?: string;
   readonly start_ms?: number;
-  /** The node's time, if a test has skipped time. */
+  /** The node's time, only after a test has advanced its clock. */
   readonly now_ms?: number;
   /** The names of the recorded cleanups. */
   readonly cleanups?: readonly string[];
+  /** The number of rows so far, to be sent as `known` in the next checkpoint. */
   readonly rows: number;
   readonly journal: readonly JournalRow[];
+  /** The steps that have no result yet. */
   readonly open: readonly OpenStep[];
   readonly timer_in_ms?: number;
   /** Signals that arrived after the end of a timer whose result is not in the journal yet. */
   readonly late_signals?: readonly string[];
-  /** The compensation in code that is due next, in a rollback or for an optional step. */
+  /** The compensation that the worker must run next, in a rollback or for an optional step. */
   readonly compensation?: OpenStep;
 }
 
@@ -199,8 +208,11 @@ interface Page {
 
 interface Checkpoint {
   readonly run: string;
+  /** Counts the run's checkpoints. 0 asks for the lease. */
   readonly seq: number;
+  /** How many rows the run has already. The response has the later ones. */
   readonly known: number;
+  /** Each continue-as-new starts the next generation. */
   readonly generation?: number | undefined;
   readonly events: readonly WorkflowEvent[];
   readonly workflow?: string;
@@ -231,8 +243,8 @@ export function canonical(json: string): string {
 }
 
 /**
- * New fields come with a new event type, because an older node rejects that, and would ignore a
- * field.
+ * Gives an event with newer fields a type of its own. An older node rejects an unknown type, but
+ * would silently ignore an unknown field.
  */
 function eventOnWire(event: WorkflowEvent): object {
   if (event.type === 'result')
@@ -304,7 +316,7 @@ export class WorkflowWire {
     throw new CoordinatorError('replayWorkflows needs Assent 0.17 or later', 200, 'none');
   }
 
-  /** The gids of the running workflows of both kinds, in pages. */
+  /** The gids of the running workflows, both typed ones and dtm's, in pages. */
   async *running(options: AttemptOptions): AsyncGenerator<readonly string[]> {
     let position = '';
     do {

@@ -1,5 +1,6 @@
-// Verifies the calls of a grpc-js service. It wraps the definition too, because the signature
-// covers the message's bytes, which a handler no longer has.
+// Verifies the coordinator's signature on calls to a grpc-js service. It wraps the service
+// definition as well as the handlers, because the signature covers the message's raw bytes, which a
+// handler no longer has.
 
 import type { MetadataSource } from '../branch.ts';
 import { type BranchGrpcStatus, grpcStatusOf } from '../branch-response.ts';

@@ -128,7 +128,10 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
   }
 }
 
-/** A locking read, because an orphaned branch shows only by the lock on its barrier row. */
+/**
+ * Reads the `reason` of the branch's barrier row: the op that inserted it. The read locks, because
+ * the lock on that row is the only sign of an orphaned branch.
+ */
 async function reasonAfterCommit<Connection extends MysqlConnection>(
   session: MysqlSession<Connection>,
   branch: XaBranchId,

@@ -1,12 +1,15 @@
-// A view of a data directory in which the log and state that a node has set aside (`*.damaged`)
-// appear under their original names.
+// A view of a data directory in which the log and state that a node has set aside (renamed to
+// `*.damaged`) appear under their original names.
 
 import { DAMAGED_SUFFIX, type Files } from '../log/index.ts';
 import type { DataDeps } from './types.ts';
 
 const SET_ASIDE_PREFIX = /^(segment-\d+[.]log|state-\d+)(?=$|[/.])/;
 
-/** Undefined if no state was set aside. Read-only: nothing must be written through it. */
+/**
+ * Undefined if no state was set aside. The view is read-only. `generation` is the number of the
+ * set-aside state directory.
+ */
 export async function setAsideView(
   deps: DataDeps,
   directory: string,

@@ -1,5 +1,5 @@
-// The last block of a history file, which stays in memory as it is stored: about four bytes for
-// each transaction.
+// The index of a history file (an immutable file of finished transactions). It is the file's last
+// block, and stays in memory in its stored form: about four bytes for each transaction.
 //
 //   index = format u8 · transactions u32 · first expiry u48 · last expiry u48 · blocks u32 ·
 //           a row for each block · their last keys · the Bloom filter
@@ -13,7 +13,7 @@ import { HistoryDamage } from './errors.ts';
 
 const FORMAT = 1;
 const HEAD_BYTES = 21;
-/** The hint is long enough to include the time in a listing key. */
+/** The hint is long enough to include the time in a key of the listing index. */
 const HINT_BYTES = 9;
 const ROW_BYTES = 19 + HINT_BYTES;
 
@@ -141,7 +141,7 @@ export class FileIndex implements FileStats {
     };
   }
 
-  /** The first block that has a key from `key` on, or `blockCount`. */
+  /** The first block that has a key at or after `key`, or `blockCount`. */
   seek(key: Key): number {
     let low = 0;
     for (let high = this.blockCount; low < high; ) {
@@ -156,7 +156,10 @@ export class FileIndex implements FileStats {
     return this.offsetOf(block + 1) - this.offsetOf(block);
   }
 
-  /** The end of a run of blocks from `from` that reaches `bytes`. A larger block is a run alone. */
+  /**
+   * The exclusive end of a batch of consecutive blocks that starts at `from` and has about `bytes`
+   * bytes. A block that is larger than `bytes` is a batch of its own.
+   */
   runEnd(from: number, bytes: number): number {
     const offsetMax = this.offsetOf(from) + bytes;
     let end = from + 1;

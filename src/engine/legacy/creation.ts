@@ -1,4 +1,5 @@
-// A new transaction, with the rows and limits that 0.2 gave it.
+// Builds a new transaction as Assent 0.2 did, with the same branch rows (one per op of each
+// branch), timeouts and retention. Used only to migrate old data directories.
 
 import type {
   BranchDefinition,

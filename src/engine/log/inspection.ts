@@ -1,4 +1,4 @@
-// Reads a stopped node's log like opening.ts, but repairs nothing: it may be the last copy.
+// Reads a stopped node's Raft log like opening.ts, but repairs nothing: it may be the last copy.
 
 import type { Logger } from '../../base/ports.ts';
 import type { Entry, LogIndex } from '../../raft/index.ts';
@@ -15,7 +15,7 @@ import { survey } from './survey.ts';
 
 export interface InspectedLog {
   readonly identity: Identity;
-  /** The generation of the current state. */
+  /** The number of the current state directory. */
   readonly generation: number;
   /** Undefined if not even the first file can be read. */
   readonly state: Pick<LogState, 'base' | 'end' | 'flushMark' | 'termAt'> | undefined;
@@ -32,8 +32,9 @@ const skip = (): Promise<void> => Promise.resolve();
 const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
 /**
- * `formerGeneration`: `disk` shows the segments from before the log started over, of which the
- * slots know nothing.
+ * Pass `formerGeneration` if `disk` shows a damaged log that was set aside (backup/set-aside.ts).
+ * It is the number of that log's state directory. The slot file (slots.ts), which normally has this
+ * number and the range of segments, describes only the current log.
  * @throws {NOT_FORMATTED, IDENTITY_LOST, IDENTITY_MISMATCH, UNKNOWN_FORMAT, LOG_INVARIANT}
  */
 export async function inspectLog(
@@ -61,7 +62,7 @@ export async function inspectLog(
     );
     const rest = all.verdict.kind === 'damage' ? await readAfterDamage(all, context) : undefined;
     const { replay } = rest ?? all;
-    // Files from an earlier damage may lie before a former log, so a gap there is no damage.
+    // Segments left by earlier damage may precede a set-aside log, so a gap there is not damage.
     const { verdict } = formerGeneration === undefined ? all : (rest ?? all);
     const damage = verdict.kind === 'damage' ? verdict.damage : undefined;
     const lostFromIndex = replay?.state.recovering?.lostFromIndex;

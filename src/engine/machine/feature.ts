@@ -1,4 +1,5 @@
-// What a feature adds to the state machine. All of it is deterministic (machine.ts SM1).
+// What an optional feature (src/features) adds to the replicated state machine. All of it must be
+// deterministic (machine.ts SM1).
 
 import type { AdminCommand } from '../admin/index.ts';
 import type { StatusListener } from '../commands/index.ts';

@@ -11,12 +11,15 @@ import type {
   TransactionType,
 } from '../transaction/index.ts';
 
-/** Why a request was not executed. A refusal says nothing about a transaction (P7). */
+/**
+ * Why a request was not executed. A refusal says nothing about the outcome of a transaction
+ * (architecture.md P7).
+ */
 export type RefusalCode =
   | 'NO_LEADER'
   | 'OVERLOADED'
   | 'NO_SPACE'
-  /** A transaction lacks records. */
+  /** Some of a transaction's stored records are missing. */
   | 'INTERNAL'
   | 'BODY_TOO_LARGE'
   | 'DRAINING'
@@ -38,12 +41,14 @@ export type OperationOutcome =
   /** May or may not have been done, or may still be. Repeat with the same gid, or query. */
   | { readonly kind: 'unknown'; readonly message: string };
 
-/** How far a transaction was when the wait for it ended (docs/protocol.md §5.4). */
+/** The state of a transaction when the wait for its result ended (docs/protocol.md §5.4). */
 export type WaitOutcome =
   | { readonly kind: 'final'; readonly transaction: Transaction }
   /** The transaction is unfinished: a call has ended without a result, and nothing is due yet. */
   | { readonly kind: 'notFinished'; readonly transaction: Transaction }
-  /** The wait has lasted RequestTimeout + 4 s, and a call is still running or was held back. */
+  /**
+   * The wait has lasted the request timeout plus 4 s, and a call is still running or was held back.
+   */
   | { readonly kind: 'timedOut'; readonly transaction: Transaction }
   /** There was no leader or no quorum at some time during the wait. */
   | { readonly kind: 'unknown'; readonly message: string };
@@ -85,7 +90,7 @@ export interface Coordinator {
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome>;
   /** Waits until this node has applied the transaction's end, across leader changes. */
   waitResult(gid: string): Promise<WaitOutcome>;
-  /** Shows the newest state (ReadIndex). */
+  /** A linearizable read, confirmed by Raft's ReadIndex. */
   query(gid: string): Promise<ReadOutcome<Transaction | undefined>>;
   /** Read-your-writes after `execute`. Local, because all earlier commits are applied here. */
   readBack(gid: string): Promise<ReadOutcome<Transaction | undefined>>;
@@ -121,6 +126,6 @@ export interface OperationsConfig {
   readonly openOperationsMax: number;
   /** How long an operation that was never handed to a leader waits for one. */
   readonly waitLeaderMs: number;
-  /** The pause between attempts to open the session of this node. */
+  /** The delay between attempts to open this node's Raft client session, for deduplication. */
   readonly retryMs: number;
 }

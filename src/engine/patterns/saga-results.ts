@@ -1,17 +1,19 @@
-// A step's result in the payload of a later step, or of its own compensation
-// (docs/protocol.md §13.4).
+// Inserts values from a saga step's response into the payload of a later step, or of its own
+// compensation (docs/protocol.md §13.4). A "row" is the record of a step's action or compensation.
+// "Committed" means committed in Raft.
 //
 // Invariants
-//   RV1. A response that lacks a value which some call needs is no success. The values are recorded
-//        with the success, and never change (execution/branch-progress.ts BP1).
+//   RV1. A response that lacks a value which some call needs is not a success. The values are
+//        recorded with the success, and never change (execution/branch-progress.ts BP1).
 //   RV2. A payload is made of committed values only. An action waits for the commit of all results
 //        that it or its compensation takes. A compensation waits while a call of one of these steps
-//        is running or held.
-//   RV3. During a rollback, a result from an earlier term is recorded without its values, because a
-//        compensation may have been sent without them. With RV2, every call of a row has the same
-//        bytes.
-//   RV4. Only a compensation is sent without a value. It gets null, which no recorded value is.
-//   RV5. A value is inserted as the JSON text that it was, and the payload is never searched for
+//        is running, or its result is held (uncommitted) in the leader's memory.
+//   RV3. During a rollback, a result from an earlier Raft term is recorded without its values,
+//        because a compensation may have been sent without them. With RV2, every call of a row has
+//        the same bytes.
+//   RV4. Only a compensation can be sent with a value missing. It gets null instead, and a recorded
+//        value is never null.
+//   RV5. A value is inserted as its original JSON text, and the payload is never searched for
 //        placeholders. So neither can change the structure of the other.
 
 import {
@@ -41,7 +43,7 @@ import {
   stepOfRow,
 } from './saga-view.ts';
 
-/** With `VALUE_BYTES_MAX`, this bounds what a saga records (P8). */
+/** With `VALUE_BYTES_MAX`, this bounds what a saga records (architecture.md P8). */
 const INPUTS_MAX = 64;
 const VALUE_BYTES_MAX = 4096;
 
@@ -87,13 +89,17 @@ function readInputs(steps: readonly StepOptions[]): Inputs {
   return inputs;
 }
 
-/** A compensation gets the payload of its action, and more, unless it has a payload of its own. */
+/**
+ * The inputs that a row's call takes. A compensation gets its own, and inherits those of its
+ * action. In a step with an idempotency key (`provider`), it inherits only some.
+ */
 function inputsOfRow(definition: TransactionDefinition, row: number): readonly Input[] {
   const all = inputsOf(definition).get(stepOfRow(row)) ?? [];
   if (isActionRow(row)) return all.filter(({ isForAction }) => isForAction);
   const step = definition.options.extensions?.steps?.[stepOfRow(row)];
   if (step?.provider === undefined) return all;
-  // What went into the action's URL is no part of its payload.
+  // It inherits the inputs that its URL names. Unless it has a payload of its own, it also inherits
+  // those in the action's payload, which excludes those that went into the action's URL.
   const { action = '', compensate = '' } = definition.steps[stepOfRow(row)] ?? {};
   const isInherited = ({ field }: Input): boolean =>
     placeholdersIn(compensate).includes(field) ||
@@ -112,7 +118,7 @@ export function hasSameInputs(input: TransactionInput, stored: TransactionDefini
 
 // ------------------------------------------------------------------------------------ validation
 
-/** What would keep a payload from ever being made, or undefined. */
+/** Why the inputs could never be filled in, or undefined if they are valid. */
 export function inputsProblem(
   input: TransactionInput,
   predecessors: readonly (readonly number[])[],
@@ -173,8 +179,8 @@ function objectText(payload: Uint8Array): string {
 }
 
 /**
- * The payload's field names in lower case, because Go matches keys in any case. Undefined: it is no
- * JSON object.
+ * The payload's field names in lower case, because Go matches JSON keys in any case. Undefined if
+ * the payload is not a JSON object.
  */
 function fieldsOf(payload: Uint8Array): Set<string> | undefined {
   const text = objectText(payload);
@@ -195,8 +201,8 @@ export function shadowedInput(payload: Uint8Array, inputs: readonly string[]): s
 // --------------------------------------------------------------------------------------- running
 
 /**
- * What other calls need of a row's response (RV1). Undefined: nothing. A string says what is wrong
- * with the response.
+ * Extracts the values that other calls need from a row's response (RV1). Returns undefined if they
+ * need none, or a string that says what is wrong with the response.
  */
 export function valuesIn(
   definition: TransactionDefinition,
@@ -230,7 +236,10 @@ export function valuesAt(
   return values;
 }
 
-/** RV2: the row must wait for a call that is `running`, or for the `commit` of a held result. */
+/**
+ * What the row must wait for before its payload can be built (RV2): a call that is `running`, or
+ * the Raft `commit` of a result that the leader holds in memory.
+ */
 export function awaitedResult(view: SagaView, row: number): 'running' | 'commit' | undefined {
   const step = stepOfRow(row);
   let awaited: 'running' | undefined;
@@ -243,7 +252,7 @@ export function awaitedResult(view: SagaView, row: number): 'running' | 'commit'
   return awaited;
 }
 
-/** JSON texts by field. Undefined: the value is not on record. */
+/** The row's input values as JSON texts, by field. Undefined for a value that was not recorded. */
 export function inputValuesOf(
   { definition, state }: Transaction,
   row: number,
@@ -271,8 +280,9 @@ function notOnRecord(field: string): Error {
 }
 
 /**
- * Fields that the payload has stay as they are: only an operator's correction can have set them.
- * `missing` makes the error for a value that is not on record. Without it, that becomes null.
+ * Adds the values to the payload. Fields that it already has stay as they are: only an operator's
+ * correction can have set them. `missing` makes the error for a value that was not recorded.
+ * Without `missing`, such a value becomes null.
  */
 export function withFields(
   payload: Uint8Array,

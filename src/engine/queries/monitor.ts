@@ -3,7 +3,8 @@
 //
 // Invariants
 //   MO1. Until a count is requested, applying an entry decodes and remembers no transaction for the
-//       statistics. Only the flow and the open workflows are counted, from the index keys.
+//       statistics. Only the flow (transactions begun and ended per second) and the running
+//       workflows are counted, from the index keys.
 
 import type { AppliedEntry } from '../commands/index.ts';
 import { allRulesOf, pauseOf, type TargetRecord } from '../execution/index.ts';
@@ -19,15 +20,19 @@ interface MonitorDeps {
   readonly store: SurveyDeps['store'] & { readonly apply: { readonly appliedTimeMs: number } };
   readonly clock: SurveyDeps['clock'];
   readonly nowMs: () => number;
+  /** In post-restore quarantine, the cluster calls no service. */
   readonly isQuarantined: () => boolean;
+  /** A target service's pauses, rate and concurrency limits, and whether it is down. */
   readonly conditionOf: (target: string) => TargetRecord | undefined;
 }
 
-/** The survey is dropped after it has been unused for this long. */
+/**
+ * The survey, which caches what `count` has read, is dropped after it has been unused this long.
+ */
 const IDLE_MS = 120_000;
 
 export class Monitor {
-  /** The history is empty unless the node records it. */
+  /** The statistics of the last 24 hours. Empty unless the node records them. */
   readonly longHistory = new History();
   readonly #deps: MonitorDeps;
   #flow: Flow;
@@ -35,7 +40,8 @@ export class Monitor {
   #survey: Survey | undefined;
   #lastUsedMs = 0;
   /**
-   * The transactions that the current entry ends. Most end between two counts, and are never read.
+   * The transactions that the current entry finishes or deletes. Most transactions begin and end
+   * between two counts, so the survey never needs to read them.
    */
   readonly #ended = new Set<string>();
 
@@ -87,7 +93,10 @@ export class Monitor {
     return this.#survey.count();
   }
 
-  /** Called while an entry is applied. */
+  /**
+   * Called while an entry is applied, when a transaction's index keys change. `name` is its gid in
+   * key encoding.
+   */
   reindexed(
     name: string,
     before: readonly string[],

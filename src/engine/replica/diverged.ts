@@ -16,7 +16,10 @@ class DivergedError extends Error {
   }
 }
 
-/** Persists a mark first: after a restart, the node could not tell which entries were committed. */
+/**
+ * Writes a marker file before it stops: after a restart, the node could not tell which entries were
+ * committed.
+ */
 export function stopAsDiverged(
   deps: { readonly files: Files; readonly fatal: Fatal },
   directory: string,

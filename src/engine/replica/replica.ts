@@ -1,11 +1,11 @@
 // Wires up one replica (log, state, consensus, scheduler, operations), and opens and closes it in
-// order. The server and the simulator differ only in the ports.
+// order. The server and the simulator differ only in the injected I/O (ports.ts).
 //
 // Invariants
 //   RA1. The scheduler, like every leader task, works only while this node leads (leader-tasks.ts).
-//   RA2. Old log entries are deleted only when the state on disk contains them and a flush mark on
-//        disk records that. The last `trailingEntries` of them are kept for followers that are
-//        behind, if there is disk space (disk-space.ts).
+//   RA2. Old log entries are deleted only when the state on disk contains them, and a durable log
+//        record (the flush mark) says so. The last `trailingEntries` of them are kept for followers
+//        that are behind, if there is disk space (disk-space.ts).
 
 import type { Fatal, Logger } from '../../base/ports.ts';
 import {
@@ -95,8 +95,10 @@ export class LocalReplica {
   readonly members: Members;
   readonly management: Management;
   readonly preference: LeaderPreference;
+  /** After a restore, keeps the cluster from calling services until an operator releases it. */
   readonly quarantine: Quarantine;
   readonly startCheck: StartCheck;
+  /** Watches the move of finished transactions from LevelDB to immutable history files. */
   readonly migration: MigrationWatch;
   readonly handOver: HandOver = new HandOver(this);
   readonly #deps: ReplicaDeps;
@@ -104,6 +106,7 @@ export class LocalReplica {
   readonly #execution: LeaderExecution;
   readonly #remoteWaits: RemoteWaits;
   readonly #lostRecords: LostRecordCheck;
+  /** Detects a quorum that runs on copied data directories, such as restored disk snapshots. */
   readonly #copies: Copies;
   readonly #historyPeers: HistoryPeers;
   readonly #tasks: LeaderTasks;
@@ -221,7 +224,10 @@ export class LocalReplica {
     this.comparison.start();
   }
 
-  /** True once another node leads. Calls get `settleTimeoutMs` to end, to avoid repeating them. */
+  /**
+   * True once another node leads. Calls in flight get `settleTimeoutMs` to end, so that the new
+   * leader need not repeat them.
+   */
   handOverLeadership(settleTimeoutMs: number, to?: NodeId): Promise<boolean> {
     return this.handOver.run(settleTimeoutMs, to);
   }
@@ -245,7 +251,7 @@ export class LocalReplica {
     return this.#stopping;
   }
 
-  /** Transactions whose expiry key is not later than this may be deleted. */
+  /** Finished transactions whose retention ends no later than this time may be deleted. */
   expiryHorizonMs(): Promise<number> {
     const now = { timeMs: this.raft.logTimeNowMs(), aheadMs: this.raft.timeAheadMs() };
     return expiryHorizonMs(this.store, now);
@@ -266,7 +272,7 @@ export class LocalReplica {
     });
   }
 
-  /** For a damaged state, writes a rebuild mark before the process ends. */
+  /** For a damaged state, first writes a marker file, so that the next start rebuilds it. */
   #fatal(error: Error, context: Readonly<Record<string, unknown>>): void {
     if (isStateLost(error)) restartWith(REBUILD_MARK, this.#deps, this.#config.directory, context);
     else if (error instanceof DivergedLogError)
@@ -298,8 +304,8 @@ export class LocalReplica {
       onApplied: (entry) => {
         this.#observe(() => this.#observer.beforeApplied(entry));
         for (const { gid, fault } of entry.faults) {
-          // Not logged: the store has reported the damaged file, and a lost file fails every new
-          // gid.
+          // Not logged: the store has reported the damaged history file (of finished transactions),
+          // and a lost file would log an error for every new gid.
           if (isHistoryDamaged(fault)) continue;
           this.#loggerOf('txn').error(
             { gid, error: fault },
@@ -318,6 +324,7 @@ export class LocalReplica {
       onReindexed: (name, before, after, timeMs) =>
         this.#observe(() => this.monitor.reindexed(name, before, after, timeMs)),
       onDocuments: (collections) => this.admin.changed(collections),
+      // An entry has written the restore point of a restored cluster.
       onOrigin: () => {
         this.quarantine.read();
         this.#copies.originChanged();

@@ -1,5 +1,5 @@
 // What a new leader resumes, and how fast. It resumes every unfinished transaction, the earliest
-// due first. So what is overdue, and what the earlier leader was working on, comes first.
+// due first. So overdue ones, and those that the previous leader was working on, come first.
 //
 // Slow start: only a few are resumed at first, and the rate ramps up. This avoids a thundering herd
 // on services that have just survived a failure.

@@ -1,4 +1,6 @@
-// Synchronous reads and writes of the state, for executing commands and applying entries.
+// Synchronous reads and writes of the state, for executing commands and applying Raft log
+// entries. Writes go to the overlay, a memtable of changes that are not flushed yet. Below it are
+// LevelDB and the history (immutable files of finished transactions).
 //
 // Invariants
 //   AS1. An entry is applied within one event loop iteration, from its first change to its end. So
@@ -27,7 +29,10 @@ import type { StateLayers } from './state-layers.ts';
 
 /** What entries are applied to: for each entry its changes, and then `commitBatch`. */
 export interface ApplyTarget extends MutableState {
-  /** Accounts for an entry of this size. The next values are views of it, and keep it in memory. */
+  /**
+   * Counts the memory of a log entry of this size. The values that are put next are views into its
+   * buffer, and keep it in memory.
+   */
   takeEntry(bytes: number): void;
   /** Ends an entry. Call it even without changes, so that the digest is known at each index. */
   commitBatch(applied: {
@@ -109,7 +114,7 @@ export class ApplyState implements ApplyTarget {
   get diskReadCount(): number {
     return this.#diskReadCount;
   }
-  /** True inside an entry: the overlay must not be frozen. */
+  /** True while an entry is being applied. The overlay must not be frozen for a flush then. */
   get isEntryOpen(): boolean {
     return this.#isEntryOpen;
   }
@@ -139,6 +144,7 @@ export class ApplyState implements ApplyTarget {
     } else {
       this.#mutate(key);
       this.#layers.put(key, value, isNew);
+      // The watermark is the time up to which the history has expired.
       if (key === WATERMARK_KEY) this.#layers.watermarkMs = expiryOfValue(value);
     }
     this.#digest.put(key, value);
@@ -168,7 +174,8 @@ export class ApplyState implements ApplyTarget {
   backpressure(): Promise<void> | undefined {
     const layers = this.#layers;
     if (layers.activeBytes < this.#overlayBytesMax) return undefined;
-    // When the same keys are overwritten, little of their entries stays in use.
+    // When the same keys are overwritten, little of the retained log entries is still in use. So
+    // copy the values out, which frees the entries, instead of waiting for a flush.
     if (layers.changedBytes < this.#overlayBytesMax / 2) {
       layers.detachFromEntries();
       return undefined;
@@ -181,7 +188,9 @@ export class ApplyState implements ApplyTarget {
     return this.#capacity.promise;
   }
 
-  /** The active overlay is empty again, or the store is closing: releases the waiters. */
+  /**
+   * Ends the backpressure: the overlay that takes writes is empty again, or the store is closing.
+   */
   admit(): void {
     this.#capacity?.resolve();
     this.#capacity = undefined;

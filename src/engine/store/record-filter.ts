@@ -1,11 +1,12 @@
-// Bloom filter over the keys of transaction records. Almost every gid that a leader looks up is
-// new, and LevelDB misses search several files and trigger seek compactions: a tenth of the
-// leader's CPU time. A false positive costs one read. There are no false negatives (RF1).
+// Bloom filter over the keys of each transaction's two records, its definition and state. Almost
+// every gid that a leader looks up is new, and LevelDB misses search several files and trigger seek
+// compactions: a tenth of the leader's CPU time. A false positive costs one read. There are no
+// false negatives (RF1).
 //
 // Invariants
 //   RF1. The filter is used only when it contains every record that LevelDB has. If one was
 //        missing, a finished transaction would run again when its client repeats the submit.
-//   RF2. What a flush has written is in the filter before the flushed overlay is dropped.
+//   RF2. What a flush has written is in the filter before the flushed memtable is dropped.
 //   RF3. A Bloom filter cannot delete keys. When it is full, a new one is filled in the background.
 //   RF4. `#stored` has no definition that a flush has deleted. Otherwise an expired gid could not
 //        be used again.
@@ -39,8 +40,8 @@ export class RecordFilter {
   readonly #config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>;
   readonly #onListed: ((key: Key) => void) | undefined;
   /**
-   * The definitions that LevelDB must have. Kept in memory, so that file corruption cannot affect
-   * it.
+   * The keys of the definitions that LevelDB must have, to detect lost ones. Kept in memory, so
+   * that file corruption cannot affect it.
    */
   readonly #stored = new FingerprintSet();
   /** For each page being read, the keys that were deleted since the read began (RF4). */
@@ -53,7 +54,10 @@ export class RecordFilter {
   #cancel: (() => void) | undefined;
   #isStopped = false;
 
-  /** After each fill, `onListed` gets all listing keys, to check that their records exist. */
+  /**
+   * After each fill, `onListed` gets every key of the listing index, to check that the
+   * transaction's records exist.
+   */
   constructor(
     clock: Clock,
     deps: { readonly lease: KvLease; readonly reader: SealedReader },

@@ -1,6 +1,6 @@
-// The leader's task that moves the queues of workflows at limited targets (execution/permits). All
-// its state is replicated, so the next leader goes on where it stopped. Without a queue it does
-// nothing.
+// The leader's task that wakes typed workflows which are queued for a target service's rate or
+// concurrency limit (execution/permits). All its state is replicated, so the next leader continues
+// where it stopped. Without a queue it does nothing.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { inviteWorkflows } from '../admin/index.ts';
@@ -17,12 +17,12 @@ interface PermitTaskDeps {
 }
 
 const TARGETS_AT_ONCE_MAX = 16;
-/** Bounds the commands and the reads in a second. */
+/** The minimum delay between polls, which bounds the rate of commands and reads. */
 const POLL_GAP_MS = 2;
 const POLL_GAP_MS_PER_TARGET = 0.5;
 /**
- * The longest interval, also used after a failed proposal. Cluster time can run faster than the
- * clock of this node.
+ * The longest delay between polls, also used after a failed proposal. It is capped because cluster
+ * time (the log's clock) can run faster than this node's clock.
  */
 const POLL_MS_MAX = 1_000;
 

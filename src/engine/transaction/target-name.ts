@@ -1,9 +1,9 @@
-// The name of the target that a URL belongs to: `scheme://host:port` for HTTP, and `host:port` for
-// gRPC. service-url.ts names those that a registry lists.
+// The name of the target service that a URL belongs to: `scheme://host:port` for HTTP, and
+// `host:port` for gRPC. service-url.ts names the targets that are found through a service registry.
 //
 // Invariant: URLs that lead to the same host and port have the same name, however they are spelled.
-// Otherwise a client could get past a pause. A name has no user, password, path or query, so it can
-// be shown to everybody.
+// Otherwise a client could bypass an operator's pause of the target. A name has no user, password,
+// path or query, so it can be shown to everybody.
 
 import { unambiguousUrl } from './calls.ts';
 import { parseGrpcServiceUrl, parseServiceUrl } from './service-url.ts';
@@ -34,7 +34,7 @@ export function targetNameOf(url: string): string {
   return name;
 }
 
-/** Matches Spring Cloud's target names. Only their URLs are ambiguous. */
+/** Matches Spring Cloud's target names. Only their URLs can name another service over gRPC. */
 const SPRING_NAME = /^discovery:\/\/\w/;
 
 /** The target that is called for the URL in a transaction of this protocol. */

@@ -1,5 +1,5 @@
-// The loop of a run: does what is due, retries after a failure, and records the result in the
-// cluster.
+// The leader's loop that exports either the archive of finished transactions or the scheduled
+// backups. It writes what is due, retries after a failure, and records the result in the cluster.
 
 import { backoffMs } from '../../base/backoff.ts';
 import { messageOf } from '../../base/errors.ts';
@@ -11,11 +11,11 @@ import { holdOf } from './status.ts';
 const STEPS = { archive: archiveIfDue, backup: backUpIfDue };
 const RETRY_MS_MIN = 500;
 const RETRY_MS_MAX = 300_000;
-/** Cluster time can jump, so no wait is scheduled far ahead. */
+/** Cluster time (the log's clock) can jump, so no wait is scheduled far ahead. */
 const POLL_MS_MAX = 10_000;
 const MESSAGE_LENGTH_MAX = 1_024;
 
-/** Resolves when the run is over. */
+/** Resolves after `signal` aborts: when this node stops leading, or the settings change. */
 export async function runExportLoop(deps: ExportDeps): Promise<void> {
   const context = new ExportContext(deps);
   const { signal, replica, use } = deps;
@@ -24,7 +24,8 @@ export async function runExportLoop(deps: ExportDeps): Promise<void> {
   while (!signal.aborted) {
     let waitMs = RETRY_MS_MIN;
     try {
-      // A new leader may not have applied yet what the one before it has recorded.
+      // `hold` says why exports are suspended, if they are. The read is linearizable, because a new
+      // leader may not have applied yet what the previous one recorded.
       const hold = await replica.coordinator.readNewest(async () => holdOf(replica));
       if (hold.kind === 'value' && hold.value === null) {
         waitMs = Math.min(await STEPS[use](context, needsProbe), POLL_MS_MAX);

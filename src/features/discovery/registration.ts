@@ -1,7 +1,7 @@
-// Keeps this node registered while it is ready.
+// Keeps this node registered in a service registry (etcd, Consul or Nacos) while it is ready.
 //
-// Invariants: a write that is under way at the stop is withdrawn too. Nothing here throws, and
-// nothing but the stop waits for the registry.
+// Invariants: `stop` also removes a registration whose write is still in flight. Nothing here
+// throws, and only `stop` waits for the registry.
 
 import { messageOf } from '../../base/errors.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';

@@ -6,13 +6,13 @@ import type { Cancel, Clock, Logger, Random } from '../../base/ports.ts';
 import type { Span } from './span.ts';
 
 const QUEUED_MAX = 8_192;
-/** A batch is encoded in one piece, and nothing else runs meanwhile. */
+/** Bounded, because encoding a batch blocks the event loop. */
 const BATCH_MAX = 512;
 /** Short, because a node that is killed loses the buffered spans. */
 const BATCH_DELAY_MS = 200;
 const PAUSE_MS_MAX = 10_000;
 const FLUSH_MS_MAX = 1_000;
-/** A backoff is longer by up to this share, so that nodes do not all retry at once. */
+/** A backoff grows by up to this fraction, so that nodes do not all retry at once. */
 const JITTER = 0.5;
 const REMARK_EVERY_MS = 60_000;
 

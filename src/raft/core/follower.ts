@@ -7,10 +7,10 @@
 //   F2. commitIndex never exceeds the leader's commit index, nor the last index that the message
 //       proves to match the leader's log.
 //   F3. Entries are acknowledged only when all of them are durable here.
-//   F4. A recovering node may vote again once its log is durable up to a commit index that it
-//       obtained with a ReadIndexRequest. That index is no older than this boot, and comes from a
-//       leader that has committed an entry of its own term. So it covers everything that this node
-//       may ever have acknowledged.
+//   F4. A recovering node (one that may have lost acknowledged entries) may vote again once its log
+//       is durable up to a commit index that it obtained with a ReadIndexRequest. That index is no
+//       older than this process, and comes from a leader that has committed an entry of its own
+//       term. So it covers everything that this node may ever have acknowledged.
 
 import { assertThat } from './assert.ts';
 import { becomeFollower } from './become-follower.ts';
@@ -37,7 +37,10 @@ const RECOVERING_FLAG_VERSION = 5;
 
 // ------------------------------------------------------------------------------------- the leader
 
-/** On a message from the current leader: follows it, and sticks to it for an election timeout. */
+/**
+ * On a message from the current leader: follows it, and helps elect no other node for an election
+ * timeout (leader stickiness).
+ */
 function follow(state: CoreState, leaderId: NodeId): void {
   assertThat(state.role !== 'leader', () => `node ${leaderId} also leads term ${state.term}`);
   assertThat(
@@ -172,14 +175,15 @@ function assertContiguous(entries: readonly Entry[], prevLogIndex: LogIndex): vo
 
 // -------------------------------------------------------------------------------------- snapshots
 
-/** Installs or discards a snapshot that was received into a new generation, one at a time. */
+/** Installs or discards a snapshot that was received into a new state directory, one at a time. */
 export function onSnapshotReceived(state: CoreState, from: NodeId, meta: SnapshotMeta): void {
   const known = state.termIndex.termAt(meta.index);
   const isWrong =
     state.role === 'leader' ||
     state.installing !== undefined ||
     !isMember(meta.configuration, state.nodeId) ||
-    // The sender was deposed while it flushed. No entry may be of a later term than this node.
+    // The sender was deposed while it flushed the snapshot. This node must not have an entry of a
+    // later term than its own.
     meta.term > state.term ||
     (meta.index <= state.commitIndex && known !== undefined && known !== meta.term);
   if (isWrong) {
@@ -240,7 +244,8 @@ function acknowledgeSnapshot(state: CoreState, to: NodeId | undefined, matchInde
 /** The log on disk now begins after `index`. */
 export function onCompacted(state: CoreState, index: LogIndex, term: Term): void {
   if (index <= state.termIndex.baseIndex) return;
-  // The snapshot's record has already moved the log's start. Its event does the rest.
+  // The snapshot being installed has already moved the log's start. `onSnapshotInstalled` does the
+  // rest.
   if (state.installing !== undefined && index >= state.installing.index) return;
   assertThat(index <= state.commitIndex, `compaction to ${index} beyond the commit`);
   assertThat(state.termIndex.termAt(index) === term, `compaction to ${index} at the wrong term`);

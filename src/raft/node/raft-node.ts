@@ -211,25 +211,31 @@ export class RaftNode<Command = Uint8Array> {
     if (!isQueued) this.#dispatch({ kind: 'commitInterest', peer, index });
   }
 
-  /** Whether a participant may be called at this moment. */
+  /** Whether the leader's lease is valid, so that it may call a service at this moment. */
   leaseValid(): boolean {
     return !this.#stopped && this.#lease.valid(this.#reading(), this.#core.leaseUntilMs());
   }
 
+  /** Cluster time: the clock that timestamps log entries. */
   logTimeNowMs(): LogTimeMs {
     return this.#core.logTimeNowMs({ monotonicMs: this.#deps.clock.monotonicMs() });
   }
 
+  /** How far cluster time is ahead of wall-clock time. 0 unless this node leads. */
   timeAheadMs(): number {
     return this.#core.timeAheadMs();
   }
 
+  /** How cluster time has deviated from wall-clock time. Undefined unless this node leads. */
   clockEvidence(): ClockEvidence | undefined {
     const { clock } = this.#deps;
     return this.#core.clockEvidence({ monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });
   }
 
-  /** Compacts up to `index`, if applied and not pinned. Callers keep some for slow followers. */
+  /**
+   * Compacts the log up to `index`, but keeps entries that are unapplied, or that a follower needs
+   * after its snapshot. Callers choose `index` so that some remain for slow followers.
+   */
   compact(index: LogIndex): Promise<void> {
     const run = this.#compacting.then(() => this.#compact(index));
     // The caller gets the rejection, which must not make later calls fail.
@@ -264,7 +270,7 @@ export class RaftNode<Command = Uint8Array> {
     this.#commitListeners.push(listener);
   }
 
-  /** A snapshot has replaced the state. Its results are not announced individually. */
+  /** A snapshot has replaced the state. The entries that it covers are not announced one by one. */
   onInstalled(listener: (index: LogIndex) => void): void {
     this.#installListeners.push(listener);
   }
@@ -305,7 +311,7 @@ export class RaftNode<Command = Uint8Array> {
     try {
       do {
         this.#drainEvents();
-        // A write without content ends at once, and causes further events.
+        // An empty write completes synchronously, and queues further events.
         this.#persister.kick();
       } while (this.#events.length > 0 || this.#flushDue());
       this.members.stepped();
@@ -411,7 +417,8 @@ export class RaftNode<Command = Uint8Array> {
       count += 1;
     }
     if (count > 0) this.#uncommitted.splice(0, count);
-    // A commit usually comes with the next entry, whose write the leader awaits, so write first.
+    // A follower usually learns of a commit together with the next entry. The leader is waiting for
+    // that entry's write, so start the write before applying.
     if (this.#role.role !== 'leader' && this.#persister.queuedBytes > 0) {
       this.#deps.clock.defer(() => this.#applier.commit(index));
     } else {
@@ -448,7 +455,8 @@ export class RaftNode<Command = Uint8Array> {
     const upTo = Math.min(index, this.#applier.appliedIndex, pinnedIndex);
     if (upTo <= 0) return;
     const base = await this.#deps.log.compact(upTo);
-    // An install may have moved the log's start further. The core learns that at its end.
+    // A snapshot install may have moved the log's start further. The core learns of that when the
+    // install ends.
     if (base.index > upTo) return;
     this.#dispatch({ kind: 'compacted', index: base.index, term: base.term });
   }
@@ -526,7 +534,7 @@ export class RaftNode<Command = Uint8Array> {
         applied: (index) => {
           this.#dispatch({ kind: 'applied', index });
           this.#waiters.applied(index);
-          // What could not be built before may be possible now.
+          // The entry builder may have been waiting for this entry to be applied.
           this.#proposals.schedule();
         },
         bytesMax: config.applyBytesMax,

@@ -1,4 +1,5 @@
-// Finds the owner of a loopback connection's other end, through /proc.
+// Finds the OS user who owns the client end of a loopback connection, through /proc. Root and the
+// node's own user are trusted.
 //
 // Invariants: a lookup that cannot determine the owner denies the client. One lookup runs at a time
 // and serves all waiting connections, so clients can occupy at most one thread of libuv's pool.
@@ -12,7 +13,7 @@ import { rowOf, SocketTable, socketAddressOf } from './socket-table.ts';
 /** Why the connection's owner is not trusted, or undefined if it is. Never rejects. */
 export type OwnerCheck = (socket: Socket) => Promise<string | undefined>;
 
-/** The kernel can skip a row while other connections come and go. */
+/** Lookups are retried, because /proc/net/tcp can skip a row while connections come and go. */
 const READS_MAX = 3;
 /** The most file descriptors that one lookup inspects, over all processes. */
 const DESCRIPTORS_MAX = 50_000;
@@ -86,8 +87,9 @@ export class SocketOwners {
   }
 
   /**
-   * Settles and removes the clients whose process is found. If a process cannot be inspected, only
-   * its user counts.
+   * Denies each client whose process has also accepted a connection from an untrusted peer, because
+   * it may be a proxy. Clients whose process is found are settled and removed from `clients`. If a
+   * process cannot be inspected, only its user counts.
    */
   async #refuseProxies(
     clients: Map<number, PendingLookup['done']>,

@@ -146,13 +146,14 @@ function stuckView(
     oldestAgeMs: ageOf(count.oldestStuckMs, nowMs),
     groupCount: count.groups.length,
     groups: count.groups.slice(0, limit).map(({ target, path, samples, nextTryMs, ...group }) => {
+      // What holds these calls back: a pause, an open circuit breaker or post-restore quarantine.
       const held = holdOf(target, path);
       const hold = held?.kind ?? null;
       const pausedPath = held?.kind === 'paused' ? held.path : undefined;
       return {
         target: target || null,
         ...group,
-        // This field needs payload:read, so only `exampleView` shows it.
+        // This field needs the permission payload:read, so only `exampleView` shows it.
         thrownAt: undefined,
         hold,
         ...(pausedPath !== undefined && { pausedPath }),

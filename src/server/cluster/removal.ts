@@ -1,10 +1,12 @@
-// The data directory of a removed node. The empty file `removed` marks a permanent removal.
+// The data directory of a node that was removed from its cluster. The empty marker file `removed`
+// records a permanent removal.
 //
-// With `cluster.manage`, such a node waits like an empty one, under a new birth id. Its data moves
-// aside only when its own cluster has added it again, and is deleted when it is a voter.
+// With `cluster.manage`, such a node waits to be added like an empty one, under a new birth id (the
+// random id of a data directory). Its old data moves to a subfolder only when its own cluster has
+// added it again, and is deleted once the node is a voter.
 //
-// Invariant: until `identity` has moved, the mark is there, so a directory that was half moved
-// never runs as the old member.
+// Invariant: the marker exists until the file `identity` has moved, so a directory that was half
+// moved never runs as the old member.
 
 import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -30,8 +32,9 @@ export async function isMarkedRemoved(directory: string): Promise<boolean> {
 }
 
 /**
- * Notes that an empty node has met a cluster (bootstrap.ts BT3). It shares the file of a removal,
- * because an older release refuses to wait in a directory with a name that it does not know.
+ * Records that an empty node has found an existing cluster, and so must never bootstrap a new one
+ * (bootstrap.ts BT3). It reuses the file `removed`, with content, because an older release refuses
+ * to wait in a directory that has a file name it does not know.
  */
 export function markMetCluster(directory: string): Promise<void> {
   const text = 'This empty node has met a cluster. It joins one, and bootstraps none.\n';

@@ -1,5 +1,6 @@
-// Bounds the stack trace that a run sends with an exception (docs/workflow-protocol.md). One that is too
-// long is cut, because a rejection would cost the attempt's record.
+// Bounds the stack trace that a typed workflow's worker sends with an exception
+// (docs/workflow-protocol.md). A long one is truncated, because rejecting the request would lose
+// the record of the attempt.
 
 import { type StackTrace, truncateText } from '../../engine/transaction/index.ts';
 

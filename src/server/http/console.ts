@@ -1,11 +1,11 @@
-// Serves the web console: one page under each of its addresses, and the files that this page names.
+// Serves the web console, a single-page app: the same HTML at each of its paths, and its assets.
 //
 // Invariants
-//   CO1. What a client sends is only ever a key of a map, and never a path on disk.
-//   CO2. It needs neither the engine nor a majority, because the console is wanted most when these
+//   CO1. A requested name is only ever used as a map key, and never as a path on disk.
+//   CO2. It needs neither the engine nor a quorum, because the console is wanted most when these
 //       are missing.
 //   CO3. The files are read at the first request for one of them. All responses share these bytes,
-//       so they need no admission.
+//       so the requests need no admission control.
 
 import { readdir, readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
@@ -66,7 +66,7 @@ interface Build {
 async function readBuild(directory: string): Promise<Build> {
   const page = await readFile(join(directory, 'index.html'));
   const assets = new Map<string, Buffer>();
-  // One after the other, because the log needs the same threads.
+  // Reads one file at a time, because the Raft log needs the same thread pool.
   for (const entry of await readdir(join(directory, 'assets'), { withFileTypes: true })) {
     if (entry.isFile())
       assets.set(entry.name, await readFile(join(directory, 'assets', entry.name)));

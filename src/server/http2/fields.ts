@@ -17,7 +17,7 @@ export interface Field {
 
 export type Section = 'request' | 'response' | 'trailers';
 
-/** What a field counts for beside its name and value (RFC 7541 §4.1). */
+/** The size that HPACK adds to a field's name and value (RFC 7541 §4.1). */
 const OVERHEAD_BYTES = 32;
 
 export function sizeOf(name: string, value: string): number {
@@ -48,7 +48,10 @@ const PSEUDO: Readonly<Record<Section, readonly string[]>> = {
 };
 const STATUS = /^[1-9]\d\d$/;
 
-/** Pass `nameKind` if it is known, because one byte can refer to a name of kilobytes. */
+/**
+ * Pass `nameKind` if it is known, to avoid scanning the name again: in HPACK, one byte can refer to
+ * a name of kilobytes.
+ */
 export function fieldOf(name: string, value: string, nameKind = kindOfName(name)): Field {
   return { name, value, nameKind, kind: kindOf(name, value, nameKind) };
 }

@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs';
 import type { Config } from '../config/index.ts';
 
-/** Descriptors for the state, the log, the history and the peer connections. */
+/** File descriptors for LevelDB, the Raft log, files of finished transactions, and peers. */
 const OTHER_FILES = 2_000;
 
 type Settings = Pick<Config, 'api' | 'participants'>;
@@ -23,7 +23,10 @@ export function openFilesWarning(config: Settings, limits: string): string | und
   return `the process may open ${limit} files and connections, and may need ${needed}: api.connectionsMax is ${api.connectionsMax} for each of two ports, and participants.callsMax is ${participants.callsMax}, of which it uses ${callsMaxOf(config, limits)}; raise the limit of open files, or lower these settings`;
 }
 
-/** Calls get the descriptors that clients leave, or half of all if that is more. */
+/**
+ * The limit of concurrent calls to services. They get the file descriptors that client connections
+ * leave, or half of all if that is more.
+ */
 export function callsMaxOf({ api, participants }: Settings, limits: string): number {
   const limit = openFilesMaxIn(limits);
   const left = limit - 2 * api.connectionsMax - OTHER_FILES;

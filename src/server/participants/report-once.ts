@@ -1,5 +1,5 @@
-// Reports the outcome of a call exactly once, and never synchronously from `call`. An error thrown
-// by the callback must not be swallowed by a library.
+// Reports the outcome of a call to a service exactly once, and never synchronously from the
+// transport's `call` method. An error thrown by the callback must not be swallowed by a library.
 
 import type { Clock } from '../../base/ports.ts';
 import type { CallOutcome } from '../../engine/targets/index.ts';
@@ -8,7 +8,7 @@ export type Done = (outcome: CallOutcome) => void;
 
 export class OutcomeReporter {
   readonly #clock: Clock;
-  /** True while `call` runs: an outcome that is already known waits for the next turn. */
+  /** True while `call` runs. An outcome that is known by then is deferred. */
   #calling = false;
 
   constructor(clock: Clock) {

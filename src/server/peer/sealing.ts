@@ -3,14 +3,15 @@
 //
 //   dialer    hello, with nothing but a nonce
 //   listener  challenge: a nonce of its own
-//   dialer    sealed: the real hello, encrypted with a new session key, and that key masked by HMAC(secret, nonces) for each secret
+//   dialer    sealed: the real hello, encrypted with a new session key, and that key XORed with
+//             HMAC(secret, nonces) for each secret
 //   listener  sealed: its welcome or refusal, encrypted with the session key
 //
 // The secret is never sent, and the nonces prevent replay. The proof and the hello are one message,
 // so a man in the middle who relays the nonces between two nodes can neither read nor replace the
 // hello.
 //
-// Does not own: which secrets a node has (secrets.ts), and what a hello says (handshake.ts).
+// secrets.ts says which secrets a node has, and handshake.ts what a hello contains.
 
 import { Buffer } from 'node:buffer';
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto';
@@ -21,7 +22,7 @@ import { encodeOpening, nonceOfOpening } from './handshake.ts';
 export interface Secrets {
   /** The two sides need one key in common. */
   readonly keys: readonly string[];
-  /** Whether to accept a node that proves no secret, because it has version 0.8 or older. */
+  /** Whether to accept a node that cannot prove a secret, because it runs version 0.8 or older. */
   readonly allowsUnsealed: boolean;
 }
 
@@ -58,7 +59,7 @@ export class DialerHandshake {
   readonly #nonce = randomBytes(NONCE_BYTES).toString('hex');
   #key: Buffer | undefined;
 
-  /** `unsealed`: the hello for a node that ignores the nonce. */
+  /** The first frame. `unsealed` is a plaintext hello, for an older node that ignores the nonce. */
   opening(unsealed: Buffer | undefined): Buffer {
     return makeFrame(FRAME.hello, encodeOpening(this.#nonce, unsealed));
   }

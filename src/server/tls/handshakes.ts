@@ -27,7 +27,10 @@ export interface HandshakesOptions {
    * connection limit applies.
    */
   readonly pendingMax?: number;
-  /** Takes over a connection. `wire` is the TCP socket below TLS. */
+  /**
+   * Takes over a connection, and returns a function that ends it gracefully. `wire` is the TCP
+   * socket below TLS.
+   */
   readonly secured: (socket: TLSSocket, wire: Socket) => Retire;
   /** Takes over a connection that does not begin with a handshake. Absent: it is rejected. */
   readonly plain?: ((socket: Socket) => void) | undefined;
@@ -113,7 +116,10 @@ export class Handshakes {
     }
   }
 
-  /** Never listens. One per set of TLS files, so that each handshake can be attributed to one. */
+  /**
+   * A TLS server that never listens. There is one per set of certificate files (`Material`), so
+   * that each handshake can be attributed to the set that it used.
+   */
   #server(): Server {
     const { material } = this.#tls.keyring;
     const known = this.#servers.get(material);
@@ -133,7 +139,7 @@ export class Handshakes {
   #onSecureConnection(socket: TLSSocket, material: Material): void {
     // Node has no public API for this. Every TLS test fails if a new version drops it.
     const { _parent: wire } = socket as unknown as { readonly _parent: Socket };
-    // Node only reports a record that was tampered with.
+    // On a TLS record that was tampered with, Node emits an error but does not close the socket.
     socket.on('error', () => socket.destroy());
     const presented = peerCertificateOf(socket);
     const reason = rejectionOf(socket, presented, this.#tls);

@@ -24,7 +24,10 @@ export function encodingsOf(secrets: readonly string[]): readonly string[] {
   return [...new Set(spellings)].sort((one, other) => other.length - one.length);
 }
 
-/** A service echoes a key without its scheme, and Basic credentials decoded. */
+/**
+ * The secret, and the parts of it that a service may echo: a token without its auth scheme (such as
+ * `Bearer`), and decoded Basic credentials.
+ */
 function partsOf(secret: string): readonly string[] {
   const [, basic] = /^basic +(\S+)$/i.exec(secret) ?? [];
   const [user = '', ...rest] = Buffer.from(basic ?? '', 'base64')
@@ -36,8 +39,8 @@ function partsOf(secret: string): readonly string[] {
 }
 
 /**
- * Replaces the secrets in `text`. A long response is truncated, so a partial secret at its end is
- * replaced too.
+ * Replaces the secrets in `text`. `spellings` are their encodings, from `encodingsOf`. A long
+ * response is truncated, so a partial secret at its end is replaced too.
  */
 export function redacted(text: string, spellings: readonly string[]): string {
   if (text.length < SECRET_LENGTH_MIN) return text;

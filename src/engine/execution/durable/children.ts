@@ -1,10 +1,11 @@
-// Starts the children of a durable workflow, and notifies them of its outcome
-// (patterns/children.ts). child-reports.ts has the other direction.
+// Starts the children of a typed ("durable") workflow, and notifies them of its outcome
+// (patterns/children.ts). child-reports.ts has the other direction. A "join" is the parent's branch
+// row (the record of one op of one step) that stays open until the child has ended for good.
 //
 // Invariants
 //   CS1. A child is created by the command that records its step. So it starts exactly once.
 //   CS2. A gid that is taken is an error, because the parent would adopt another's transaction.
-//   CS3. A child's idempotency keys follow from its parent's, so they are the same after a restore.
+//   CS3. A child's idempotency keys derive from its parent's, so they are the same after a restore.
 
 import { isOwnGid } from '../../commands/index.ts';
 import {
@@ -38,7 +39,8 @@ type ChildEvent = WorkflowEvent & { readonly type: 'child' };
 type Context = Pick<OperationContext, 'table' | 'timeMs' | 'term' | 'clusterVersion'>;
 
 /**
- * The children whose steps are the rows from `firstRow` on, not yet saved, or why one is refused.
+ * Builds the child workflows whose steps are in the parent's branch rows from `firstRow` on,
+ * without saving them. Returns an error if one is refused.
  */
 export function newChildren(
   context: OperationContext,
@@ -112,7 +114,8 @@ function newChild(
     timeoutToFailMs: 0,
     strictResubmit: false,
   };
-  // A full target must not fail the checkpoint, which also has the results of other steps.
+  // Skips the backlog limit of target services. It must not fail the worker's checkpoint request,
+  // which also carries the results of other steps.
   const anonymous = { ...context, fullTargets: undefined, actor: undefined };
   const created = buildTransaction(anonymous, input, defaults, false);
   if ('kind' in created) return created;
@@ -124,7 +127,8 @@ function newChild(
     restored: restoredStartOf(context.state, parent, row),
   };
   const { definition, state } = draft.transaction;
-  // Whoever has written the parent's calls may have chosen the child's input.
+  // The child inherits the identities that defined the parent's calls (`principals`), because they
+  // may have chosen its input.
   const { principals } = options;
   if (principals === undefined) return { definition, state };
   return { definition: { ...definition, options: { ...definition.options, principals } }, state };
@@ -132,7 +136,9 @@ function newChild(
 
 // ------------------------------------------------------------------------------------------------
 
-/** Notifies a bounded number of children, for an `advance` without results. */
+/**
+ * Notifies a bounded number of children. Runs for an `advance` command that has no call results.
+ */
 export function notifyChildren(context: Context, stored: Transaction): void {
   const { table, timeMs } = context;
   if (isParked(stored, timeMs)) return;
@@ -153,7 +159,8 @@ export function notifyChildren(context: Context, stored: Transaction): void {
       draft.close(row, 'succeed');
     else if (child.state.status === 'prepared') {
       const after = wanted ? cancelled(context, child, stored) : released(context, child);
-      // Closing the join now saves the child's own report, which would write the parent again.
+      // Close the join now. Otherwise the child's report would close it, and write the parent
+      // again.
       if (after.state.status === 'succeed') draft.close(row, 'succeed');
       changes.push([child, after]);
     }
@@ -175,7 +182,7 @@ function released(context: Context, child: Transaction): Transaction {
   return draft.transaction;
 }
 
-/** A force stop undoes nothing and calls nothing more, also in the children. */
+/** Ends a child whose parent was force-stopped: nothing is compensated or called any more. */
 function withoutParent(context: Context, child: Transaction): Transaction {
   const { hasReturned, parent } = child.state.lineage ?? {};
   if (hasReturned === true) return released(context, child);
@@ -183,8 +190,8 @@ function withoutParent(context: Context, child: Transaction): Transaction {
 }
 
 /**
- * A held child stays held (uncertain.ts U2), unless it had returned: then it can only follow its
- * parent, for which an operator has decided.
+ * A child that is on hold after a restore stays on hold (uncertain.ts U2), unless its function had
+ * returned: then it can only follow its parent, for which an operator has decided.
  */
 function withHoldKept(before: Transaction, after: Transaction, timeMs: number): Transaction {
   if (!isHeld(before) || before.state.lineage?.hasReturned === true) return after;

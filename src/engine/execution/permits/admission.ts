@@ -1,13 +1,17 @@
-// Applies an operator's rate and concurrency limits to the rows that a run is about to start.
+// Applies an operator's rate and concurrency limits on a target service to the steps of a typed
+// workflow. A "run" is one execution of the workflow by a worker, which holds its lease. A "row" is
+// the record of one op of one step. A "permit" allows one attempt of a row. `prefixes` are the URL
+// path prefixes whose limits apply.
 //
 // Invariants
 //   PA1. At a limited target, a run sees a row as due only while the row has a permit for this run
 //        and this attempt.
 //   PA2. Permits go only to the requesting run, which starts their rows on the response.
-//   PA3. A workflow that finds no capacity joins a queue, and costs nothing until its turn
-//        (invitations.ts). Nobody bypasses a queue, and after its turn a workflow goes to the back.
-//   PA4. A workflow's rows that have waited longest go first. So a row that the function no longer
-//        reaches cannot take every turn.
+//   PA3. A workflow that finds no capacity joins a queue, in which `ticket` is its position. It
+//        costs nothing until it is woken, with `invited` slots reserved (admin/invitations.ts).
+//        Nobody bypasses a queue, and after its turn a workflow goes to the back.
+//   PA4. A workflow's rows that have waited longest go first. So a row that the workflow function
+//        no longer reaches cannot take every turn.
 
 import { pathOfRow, targetOfRow } from '../../descriptions/index.ts';
 import { isWorkerFailing, leasedUntilMs, leaseHolder, OWN_CALL_ROW } from '../../patterns/index.ts';
@@ -19,7 +23,7 @@ import { limitedPrefixesOf, PermitLedger } from './ledger.ts';
 import { gidAt, lengthOf, push, type Queue, shift } from './queue.ts';
 import { callsService, setThrottle, throttleOf } from './rows.ts';
 
-/** A row that the holder of the lease may run, at a target that has a record. */
+/** A row that the current run may start, and the rules (pauses, limits) of its target service. */
 export interface RowWithRules {
   readonly row: number;
   readonly record: TargetRecord;
@@ -34,14 +38,17 @@ interface AdmissionContext {
   readonly untilMs: number;
 }
 
-/** A run cannot be called back while it is live, so near the front of a queue it polls briefly. */
+/** A live run cannot be called back, so near the front of a queue it polls briefly instead. */
 const POLL = { placesMax: 4, msMin: 25, msMax: 500 };
 /** The retry time of a queued row. It is a fallback, in case the queue has lost the workflow. */
 const QUEUED_RETRY_MS = 3_600_000;
 /** The poll interval of a workflow that has found all queues full: a share of its wait so far. */
 const UNQUEUED_POLL = { share: 0.25, msMin: 2_000, msMax: 5 * 60_000 };
 
-/** After a request of the run that holds the lease, or has just given it up (PA2). */
+/**
+ * Runs after a request from the run that holds the lease, or has just released it (PA2). `ruled`
+ * are those of the `runnable` rows whose target service has rules.
+ */
 export function withLimitsApplied(
   state: MutableState,
   transaction: Transaction,
@@ -98,7 +105,7 @@ function prefixesOf({ draft, ledger }: AdmissionContext, row: number): readonly 
   return limitedPrefixesOf(ledger.record, pathOfRow(transaction, row));
 }
 
-/** Renews the permit of an attempt that may be running, and clears what is outdated. */
+/** Renews the row's permit if this run has one, and returns true. Clears an outdated permit. */
 function keepsPermit(context: AdmissionContext, row: number): boolean {
   const { draft, ledger, gid, run, untilMs } = context;
   const throttle = draft.isOpen(row) ? throttleOf(draft, row) : undefined;
@@ -131,8 +138,8 @@ function admit(context: AdmissionContext, rows: readonly number[]): void {
 }
 
 /**
- * Grants permits to as many rows as may start, and queues the rest (PA3). `rows` are due, and have
- * the limits of this queue.
+ * Grants permits to as many rows as may start, and queues the rest (PA3). `rows` are due, and are
+ * subject to the limits of this queue.
  */
 function grantOrEnqueue(context: AdmissionContext, queue: Queue, rows: readonly number[]): void {
   const { state, draft, ledger, gid, run, untilMs } = context;
@@ -161,7 +168,7 @@ function grantOrEnqueue(context: AdmissionContext, queue: Queue, rows: readonly 
     wait(context, queue, rows.slice(count), { ticket, owed: Math.max(0, invited - count) });
 }
 
-/** `owed` counts the permits that were offered to the workflow but not yet granted. */
+/** Makes the rows wait. `owed` counts the reserved slots that have not become permits yet. */
 function wait(
   { state, draft, ledger, gid }: AdmissionContext,
   queue: Queue,
@@ -186,7 +193,7 @@ function wait(
   const paceMs = Math.max(1, ledger.paceMs(prefixes));
   const invited = Math.min(owed, rows.length, ledger.slots(prefixes, 'invited'));
   if (invited > 0 && paceMs <= POLL.msMax) {
-    // The workflow has arrived before the rate allows a call.
+    // The woken workflow has arrived before the rate limit allows a call: renew its reservation.
     ledger.invite(gid, queue, invited, paceMs);
     set(first, { invited }, paceMs);
     return;
@@ -205,7 +212,10 @@ function wait(
   set(first, { ticket: { seq, atMs } }, polls ? pollMs : undefined);
 }
 
-/** A run that suspends may not have seen its invitation. */
+/**
+ * Schedules a callback for the earliest retry time of the rows that wait for a permit, because a
+ * run that suspends may not have seen its reservation.
+ */
 function planPermitCallback(draft: WorkflowDraft, rows: ReadonlySet<number>): void {
   if (draft.state.status !== 'prepared' || isWorkerFailing(draft.transaction)) return;
   for (const row of rows) {

@@ -1,4 +1,5 @@
-// The settings that say where nodes may call.
+// The settings for outgoing calls: allowed addresses, proxies and trusted CAs. A `live` setting can
+// be changed without a restart.
 
 import { choice, live, secret, text } from '../values.ts';
 

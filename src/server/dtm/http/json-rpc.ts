@@ -47,13 +47,16 @@ const FAILURE = -32_901;
 const SHOWN_LENGTH_MAX = 60;
 /** Bounds the id's JSON text, because it is echoed. */
 const ID_LENGTH_MAX = 1_024;
-/** JSON text of the id where none could be read, as dtm has it. */
+/** The JSON text of the id if none could be read, as in dtm. */
 const NO_ID = '""';
 
-/** These methods have the same priority under overload as the routes of the same names. */
+/**
+ * Under overload these methods keep priority, like the HTTP routes of the same names, because they
+ * finish running work.
+ */
 const PROGRESS_METHODS: ReadonlySet<string> = new Set(['abort', 'registerBranch']);
 
-/** `params`: JSON text, read by the readers of the routes' bodies. */
+/** `params` is JSON text, parsed by the same readers as the bodies of the HTTP routes. */
 type Procedure = (
   coordinator: Coordinator,
   params: string,
@@ -101,7 +104,7 @@ function readCall(text: string, limits: JsonLimits): Call | InvalidCall {
   if (typeof version !== 'string' || typeof method !== 'string') {
     return invalidCall(NO_ID, PARSE_ERROR, 'jsonrpc and method must be strings');
   }
-  // A number is echoed as it was written: it may have more digits than ours.
+  // A numeric id is echoed as it was written, because a JavaScript number could lose digits.
   const echo =
     typeof id === 'string' ? jsonTextWithoutReservedWords(id) : (texts.get('id') ?? NO_ID).trim();
   if (id === '' || !texts.has('id') || version !== '2.0') {
@@ -112,7 +115,7 @@ function readCall(text: string, limits: JsonLimits): Call | InvalidCall {
 
 export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<string, Procedure> {
   return new Map<string, Procedure>([
-    // No dtm_result here, unlike the route (docs/protocol.md §11.37).
+    // No dtm_result here, unlike the HTTP route (docs/protocol.md §11.37).
     [
       'newGid',
       (_to, _params, { actor }) => Promise.resolve(successReply({ gid: newGidFor(actor) })),
@@ -161,7 +164,10 @@ function replyResponse(id: string, reply: Reply<unknown>): ApiResponse {
   }
 }
 
-/** Text quoted in `detail` must not be mistaken for another outcome of the transaction. */
+/**
+ * Escapes FAILURE and ONGOING in `detail`: dtm's clients search the body for these words, and would
+ * mistake quoted text for the transaction's outcome.
+ */
 function outcomeResponse(
   id: string,
   code: number,
@@ -199,7 +205,8 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
     );
     if (call.kind === 'noCall') return invalidCallResponse(call);
     if (PROGRESS_METHODS.has(call.method)) ticket.work('progress');
-    // What a submit needs depends on whether it waits.
+    // `ticket` is the request's concurrency slot. A submit takes its slot later, because the kind
+    // depends on whether it waits for the result. `isCrowded`: the node must refuse new work.
     else if (call.method !== 'submit') {
       if (isCrowded) throw new CrowdedError(TOO_MANY_REQUESTS);
       ticket.work('admission');

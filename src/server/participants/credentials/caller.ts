@@ -1,8 +1,9 @@
-// Gives each call the credentials of its target, and keeps them out of its outcome.
+// Adds the target service's credentials to each call, as a `Grant`, and redacts them from the
+// call's outcome. `spellings` are the encodings in which a response may echo a secret.
 //
 // Invariants
 //   CC4. No outcome contains a secret that its call was sent with.
-//   CC5. Missing or rejected credentials never refuse a step: an earlier attempt may have succeeded.
+//   CC5. Missing or rejected credentials never fail a step: an earlier attempt may have succeeded.
 
 import type { Clock } from '../../../base/ports.ts';
 import type { TokenResult } from '../../../client/credentials/shared/access-tokens.ts';
@@ -92,7 +93,7 @@ export class CredentialCaller implements ParticipantCaller {
     return scopes && chooseScope(scopes, path, call);
   }
 
-  /** The transaction may have credentials of its own, so the call is still made. */
+  /** Makes the call without the target's credentials, because the transaction may have its own. */
   #callWithout(why: string, call: BranchCall, mayWrite: () => boolean, done: Done): void {
     let isRejected = false;
     const rejected = (): void => {

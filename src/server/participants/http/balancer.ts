@@ -1,6 +1,8 @@
-// Load-balances the calls of one HTTP target over a connection pool for each of its addresses.
-// Invariant: a pool is made for the name, so Host and the certificate are those of the name. Only
-// its lookup is pinned.
+// Load-balances the calls to one HTTP service over its IP addresses ("endpoints"). A "route" is the
+// connection pool for one of them.
+//
+// Invariant: each pool is created for the host name, so the Host header and the certificate check
+// use that name. Only the pool's DNS lookup is pinned to one address.
 
 import { isIP, type LookupFunction } from 'node:net';
 import { errors } from 'undici';
