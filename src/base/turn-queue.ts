@@ -1,6 +1,6 @@
-// Handles a burst of requests a few milliseconds at a time. Node delivers all received data before
-// it runs timers, and 1,000 requests take half a second on a cold node: a leader would miss its
-// heartbeats and be replaced.
+// Spreads a burst of requests over event loop iterations ("turns"), a few milliseconds in each.
+// Node delivers all received data before it runs timers, and 1,000 requests take half a second on a
+// cold node: a leader would miss its heartbeats and be replaced.
 
 import type { Clock } from './ports.ts';
 

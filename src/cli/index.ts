@@ -89,12 +89,12 @@ function addOptions(parser: Command, options: Parameters): void {
   const names = [...Object.keys(options).map(optionName), '--help', '-h'];
   for (const [key, one] of Object.entries(options)) {
     const option = new Option(optionUsage(key, one), helpOf(one));
-    // Here `--no-wait` is a flag like any other, and not the opposite of one.
+    // Commander would treat `--no-wait` as the negation of `--wait`. Here it is a flag of its own.
     option.negate = false;
     if (option.required)
       option.argParser((word, before: string[] | undefined) => {
-        // With `--reason $EMPTY --dry-run`, "--dry-run" must not become the reason of a real
-        // change.
+        // Rejects an option's name as a value: with `--reason $EMPTY --dry-run`, "--dry-run" would
+        // become the reason of a real change.
         const [name = ''] = word.split('=');
         if (!names.includes(name)) return [...(before ?? []), word];
         throw usageFailure(
@@ -109,7 +109,7 @@ function addOptions(parser: Command, options: Parameters): void {
 function throwOnExit(parser: Command): Command {
   return parser.exitOverride((error) => {
     if (error.exitCode === 0 || error.code === 'commander.help') throw error;
-    // The value of an unknown option may be a secret, as in --token=….
+    // Strips the value from an unknown option, because it may be a secret, as in --token=….
     const message = error.message
       .replace(/^error: /, '')
       .replace(/(option '[^=']*)=.*'/, "$1'")
@@ -120,7 +120,7 @@ function throwOnExit(parser: Command): Command {
   });
 }
 
-/** Hints for common guesses. The parser only suggests similar spellings. */
+/** Hints for commands and options that users often guess. Commander only corrects spelling. */
 function adviceOn(message: string, parser: Command): string | undefined {
   if (message.startsWith("unknown option '--token'"))
     return 'Put the token into ASSENT_TOKEN, or use --token-file, because other users can see command lines.';
@@ -195,7 +195,7 @@ function report(
   const exitCode = EXIT[exit];
   const json: OutputOf<'error'> = { error: { code, message, hint, exitCode } };
   const lines = [`error: ${message} (${code})`, ...(hint === null ? [] : [`hint: ${hint}`])];
-  // After Ctrl-C, print only what continues in the cluster.
+  // After Ctrl-C, print only if a hint says that work continues in the cluster.
   if (isJson || exit !== 'interrupted' || hint !== null)
     stderr.write(`${isJson ? jsonLine(json) : sanitize(lines).join('\n')}\n`);
   return exitCode;

@@ -1,4 +1,4 @@
-// The messages between the application, the cluster and the services.
+// The test kit's simulated HTTP messages between the application, the cluster and the services.
 
 import type { Activity } from './work.ts';
 
@@ -8,12 +8,16 @@ export const CLUSTER_URL = 'http://assent.test';
 export interface Sender {
   /** The dependencies of the sender's client, which identify its process. */
   readonly deps: object;
+  /** The handler, step or test function that was running (work.ts). */
   readonly activity: Activity | undefined;
   /** Whether the sender has crashed since. */
   readonly isGone: () => boolean;
 }
 
-/** The branch that a call belongs to. A call with an idempotency key omits that from its query. */
+/**
+ * The branch that a call belongs to. It is carried separately, because a call with an idempotency
+ * key omits it from the query string.
+ */
 export interface BranchRef {
   readonly gid: string;
   readonly transactionType: string;
@@ -25,7 +29,9 @@ export interface SentRequest {
   readonly from: 'cluster' | 'program';
   readonly sender?: Sender;
   readonly branch?: BranchRef | undefined;
-  /** The fault that an exploration injects at a provider. */
+  /**
+   * The fault that the test kit injects into this call to a fake provider, such as for payments.
+   */
   readonly fault?: 'slow' | 'decline' | undefined;
   readonly method: string;
   readonly url: URL;

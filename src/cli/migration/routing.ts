@@ -1,8 +1,12 @@
-// Decides where the router sends a request: to dtm, to Assent, or nowhere yet.
+// During a migration from dtm, decides where the router (a proxy at dtm's address) sends a request:
+// to dtm, to Assent, or nowhere yet. contract/migration.ts describes the phases.
+//
+// In dtm's database, a transaction is `moving` from just before its import, and `moved` once the
+// whole import is verified (store.ts).
 //
 // Invariants
-//   RT1. All requests of a gid reach one coordinator. A gid that neither has stored yet stays with
-//        the one that got its first request, while that request may still take effect.
+//   RT1. All requests of a gid reach one coordinator. A gid that neither has stored yet is pinned
+//        to the one that got its first request, while that request may still take effect.
 //   RT2. From the phase `hold` on, nothing new is sent to dtm.
 //   RT3. A gid from dtm's store reaches Assent only when it is imported.
 
@@ -11,7 +15,7 @@ import { stageOf } from './store.ts';
 
 export type Side = 'dtm' | 'assent';
 
-/** What a request is about. */
+/** What a request is about: one transaction, the message topics, or neither. */
 export type Subject = { readonly gid: string } | 'topics' | 'nothing';
 
 export interface RoutingDeps {
@@ -64,7 +68,7 @@ export class Routing {
     this.holdTopics(false);
   }
 
-  /** Topic requests are held while the topics are copied. */
+  /** Makes topic requests wait while the topics are copied from dtm. */
   holdTopics(isHeld: boolean): void {
     this.#areTopicsHeld = isHeld;
     for (const wake of [...this.#waiting]) wake();

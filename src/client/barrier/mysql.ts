@@ -1,4 +1,4 @@
-// The barrier on MySQL and MariaDB, with `mysql2/promise`.
+// The branch barrier on MySQL and MariaDB, with `mysql2/promise`.
 
 import { UsageError } from '../errors.ts';
 import { isError } from '../realms.ts';
@@ -47,8 +47,8 @@ export async function lastColumn(connection: MysqlConnection, sql: string): Prom
 }
 
 /**
- * mysql2 interpolates parameters with backslash escapes, which are unsafe under
- * NO_BACKSLASH_ESCAPES.
+ * Encodes a string as a hex literal, because mysql2 interpolates parameters with backslash escapes,
+ * which are unsafe under NO_BACKSLASH_ESCAPES.
  */
 function literal(text: string): string {
   return `_utf8mb4 X'${Buffer.from(text).toString('hex')}'`;
@@ -111,8 +111,8 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   }
 
   /**
-   * dtm's own DDL creates a case-insensitive table, where step `Pay` looks like a duplicate of
-   * `pay`.
+   * Throws if the row is a duplicate only because of the table's collation. dtm's own DDL creates a
+   * case-insensitive table, where step `Pay` looks like a duplicate of `pay`.
    */
   async checkDuplicate(row: BarrierRow): Promise<void> {
     const ids = "HEX(CONVERT(CONCAT(gid, ' ', branch_id) USING utf8mb4))";
@@ -126,8 +126,8 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   }
 
   /**
-   * A plain read would start the snapshot, so the handler would miss commits that it then waits
-   * for.
+   * Reads with a shared lock. A plain read would start the transaction's MVCC snapshot, so the
+   * handler would not see the commits of transactions whose locks it later waits for.
    */
   async readLocking(row: BarrierRow, column: string): Promise<string | undefined> {
     const select = `${this.#statements(row).select(column)} LOCK IN SHARE MODE`;

@@ -65,8 +65,8 @@ export interface RunOptions {
   /** Shortens the timeout of each attempt. */
   readonly attemptTimeoutMs?: number | undefined;
   /**
-   * Lets the signal be reused. Set it if a successful attempt neither listens to nor reads it
-   * afterwards.
+   * Lets an attempt's AbortSignal be reused for later attempts. Set it if a successful attempt
+   * neither listens to nor reads the signal afterwards.
    */
   readonly releasesSignal?: boolean | undefined;
 }
@@ -131,8 +131,8 @@ export class Failover {
         // Concurrent failures at one endpoint advance only once.
         if (this.current === endpoint) this.#current += 1;
         const pauseMs = tried % endpoints.length === 0 ? this.#pauseMs(tried) : 0;
-        // A node without a leader waits for one before it responds, so a shorter attempt would be
-        // cut off.
+        // Gives up if less time is left than the next endpoint's last response took. A node without
+        // a leader waits for one before it responds, so a shorter attempt would be cut off.
         const neededMs = Math.max(LAST_ATTEMPT_MS_MIN, lastFailures.get(this.current)?.tookMs ?? 0);
         if (clock.nowMs() + pauseMs + neededMs >= giveUpAtMs) {
           const spentMs = Math.round(clock.nowMs() - startedAtMs);

@@ -1,7 +1,9 @@
-// Tells a renamed step from an inserted one, before the new step runs. Pure.
+// Decides, before a workflow's new step runs, whether a deploy has inserted it (safe) or has
+// renamed a recorded step (which would repeat that work). Pure.
 //
-// The function is replayed without effects, with a placeholder for each result that is not recorded.
-// After an insertion, some placeholder gets it to every recorded step. After a rename none does.
+// The workflow function is replayed without side effects, with a placeholder value for each result
+// that its journal (the recorded steps) lacks. After an insertion, some placeholder leads the
+// function to every recorded step. After a rename none does.
 
 import type { Workflow } from './definition.ts';
 import { placeholdersOf } from './placeholders.ts';
@@ -10,31 +12,36 @@ import type { JournalRow } from './wire.ts';
 
 /** How far one replay with placeholders has got. */
 export interface Lookahead {
+  /** The names of the recorded steps that the replay did not reach. */
   readonly unreached: ReadonlySet<string>;
+  /** The names of all steps that the function started. */
   readonly taken: readonly string[];
-  /** The function has returned, or goes on without end whatever the placeholders are. */
+  /** The function has returned, or loops forever whatever the placeholders are. */
   readonly isComplete: boolean;
-  /** A placeholder stood for a value, so the function may take another path with the real one. */
+  /** A placeholder replaced a result, so the function may take another path with the real one. */
   readonly isGuessed: boolean;
 }
 
 export interface LookaheadDeps {
   readonly workflow: Workflow;
-  /** The recorded steps that the function has not taken so far, in the order of the journal. */
+  /** The recorded steps that the function has not reached so far, in the order of the journal. */
   readonly unreached: readonly JournalRow[];
   /**
-   * The steps that are about to run. If there are none, nothing is stopped, so every step that may
-   * be skipped is reported.
+   * The new steps that are about to run. If there are none, a report blocks no step, so every
+   * recorded step that may be skipped is reported.
    */
   readonly newNames: readonly string[];
+  /** Recorded results of other steps, to try as placeholders. */
   readonly likelyResults: readonly (string | undefined)[];
   readonly replayWith: (placeholder: unknown) => Promise<Lookahead>;
 }
 
 /**
- * The first recorded step that the function skips. Suppose it ends before all recorded steps with
- * every placeholder, including that step's own result. Then the new step counts as an inserted
- * guard, provided that the old name is still in the code.
+ * Returns the first recorded step that the function skips, which suggests a rename.
+ *
+ * A function may end before it reaches any recorded step, with every placeholder, including the
+ * recorded step's own result. The new step then counts as an inserted guard (a check that exits
+ * early), provided that the recorded step's name is still in the source code.
  */
 export async function skippedStep(deps: LookaheadDeps): Promise<JournalRow | undefined> {
   const { workflow, unreached, likelyResults, replayWith } = deps;
@@ -59,13 +66,16 @@ export async function skippedStep(deps: LookaheadDeps): Promise<JournalRow | und
 
 interface StepState {
   readonly step: Step;
+  /** The step's start is recorded, or is about to be. */
   readonly isBegun: boolean;
+  /** The function has received the step's result, or does not wait for one. */
   readonly isDelivered: boolean;
 }
 
 /**
- * The step that gets the next placeholder. A deadline must not win its race against the recorded
- * steps, so new work goes first, then the newest timer, and last what was open in the journal.
+ * Chooses the pending step that gets the next placeholder. A timeout must not win its race against
+ * the recorded steps. So a new step that does work goes first, then the newest new timer, and last
+ * a step that the journal has as started.
  */
 export function nextToSkip<One extends StepState>(taken: readonly One[]): One | undefined {
   const pending = taken.filter(({ isDelivered }) => !isDelivered);
@@ -74,8 +84,8 @@ export function nextToSkip<One extends StepState>(taken: readonly One[]): One | 
 }
 
 /**
- * Whether the source still has the name or its prefix. A prefix that a new step shares does not
- * count.
+ * Whether the function's source still contains the step's name or a prefix of it. A prefix that a
+ * new step shares does not count.
  */
 function isStillInCode({ workflow, newNames }: LookaheadDeps, name: string): boolean {
   const isOwnPrefix = (prefix: string): boolean =>

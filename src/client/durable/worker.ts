@@ -1,5 +1,8 @@
 // Runs typed workflows in this process: it starts them, and resumes them when the cluster calls
 // back. Any number of workers may serve one callback URL.
+//
+// A run is one execution of a workflow's code, until it ends or suspends (run.ts). It needs the
+// workflow's lease, which the cluster grants to one run at a time.
 
 import { checkFields, checkObject, type FieldsOf, invalidOption } from '../arguments.ts';
 import { branchFromQuery, type QuerySource } from '../branch.ts';
@@ -40,9 +43,12 @@ export interface WorkerOptions {
   readonly serverless?: boolean;
   /** Whether the first `start` calls `verify`. Default: true, unless `serverless`. */
   readonly verifyCallback?: boolean;
-  /** With this many live runs, callbacks are deferred. Default: 1,000. */
+  /** With this many runs in progress, a callback gets "retry later". Default: 1,000. */
   readonly runsMax?: number;
-  /** Receives what has stopped a run. The workflow is resumed later. Default: a process warning. */
+  /**
+   * Receives the error that stopped a run. The workflow is resumed later. Default: a process
+   * warning.
+   */
   readonly onError?: (error: unknown, gid: string) => void;
 }
 
@@ -67,7 +73,8 @@ export class Worker {
   readonly #runs = new Map<Run, Promise<unknown>>();
   readonly #byGid = new Map<string, Run>();
   readonly #host: Host = {
-    // A serverless worker takes no lease for a signal (SL1).
+    // A serverless worker sends a signal without taking the lease, because it runs workflows only
+    // inside callbacks (serverless.ts SL1).
     resumeBy: (gid, send) =>
       this.#isServerless ? send(undefined).then(() => undefined) : this.#resumeBy(gid, send),
     replay: (gid, options) => this.#replay(gid, options),
@@ -144,7 +151,7 @@ export class Worker {
   verify(): Promise<void> {
     const { coordinator, clock } = this.#context;
     const probe = async (): Promise<WorkflowHandle> =>
-      // The cluster's gid has the prefix that the credentials may require.
+      // The cluster generates the gid, because the credentials may require a gid prefix.
       this.#create(PROBE, '', { gid: await coordinator.newGid() });
     const verified = verifyCallback(probe, clock, this.#options.callback);
     this.#verified = verified;
@@ -155,8 +162,8 @@ export class Worker {
   }
 
   /**
-   * Responds once the run has begun, or if `serverless` once it has ended. Nothing of the request
-   * but the gid is trusted.
+   * Handles the cluster's request to resume a workflow. Responds once the run has begun, or if
+   * `serverless` once it has ended. Nothing of the request but the gid is trusted.
    */
   async serveCallback(query: QuerySource): Promise<BranchHttpAnswer> {
     try {
@@ -232,7 +239,10 @@ export class Worker {
     });
   }
 
-  /** Never rejects, because a cancellation must not depend on it. */
+  /**
+   * Replays a workflow before its cancellation, without running a step, to record compensations
+   * that a deploy has added. Never rejects, because the cancellation must not depend on it.
+   */
   async #replay(gid: string, { signal }: CallOptions): Promise<void> {
     if (this.#byGid.has(gid)) return;
     const request = async (run: string | undefined): Promise<WorkflowView> =>
@@ -283,7 +293,7 @@ export class Worker {
         this.#byGid.set(gid, run);
         return run.drive();
       })
-      // The caller of `start` gets the error of a creation.
+      // Ignored here, because `start` throws a creation error to its caller.
       .catch(() => undefined)
       .finally(() => {
         this.#runs.delete(run);

@@ -1,11 +1,12 @@
-// HMAC-SHA256 (RFC 2104) from two one-shot hashes. `createHmac` takes twice as long for a token.
+// HMAC-SHA256 (RFC 2104) from two one-shot hashes, because `createHmac` takes twice as long for an
+// input as short as a signed token.
 
 import { createHmac, hash } from 'node:crypto';
 
 const BLOCK_BYTES = 64;
 const DIGEST_BYTES = 32;
 const INPUT_BYTES_MAX = 4_096;
-/** Shared, which is safe because signing is synchronous. */
+/** The input of the inner hash. All signers share it, which is safe as signing is synchronous. */
 const INNER = Buffer.allocUnsafeSlow(BLOCK_BYTES + INPUT_BYTES_MAX);
 
 /** For a key of at most 64 bytes. The MAC is in base64url. */

@@ -17,8 +17,8 @@ import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resourc
 const XID_BYTES_MAX = 199;
 const UNDEFINED_OBJECT = '42704';
 /**
- * Lock waiters hold pool connections that the second phase needs to release the lock, so they must
- * time out. They are retried.
+ * Bounds the wait for a barrier row's lock. Waiters hold pool connections that the second phase
+ * needs to release the lock, so they must time out. They are retried.
  */
 const LOCK_TIMEOUT = '2s';
 
@@ -102,7 +102,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
   }
 }
 
-/** The lock timeout applies only to this statement, not to the handler's. */
+/** Inserts the barrier row. The lock timeout applies only to this statement, not the handler's. */
 async function insertWithLockTimeout<Connection extends PgConnection>(
   session: PostgresSession<Connection>,
   row: BarrierRow,

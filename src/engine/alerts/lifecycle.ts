@@ -1,4 +1,5 @@
-// The lifecycle of one alert: its messages when it opens, updates and resolves. Pure.
+// The lifecycle of an alert about transactions that are stuck on one target service with one kind
+// of error (a `Group`): its notifications when it opens, updates and resolves. Pure.
 
 import type { Alert } from '../admin/index.ts';
 import { spanText } from '../queries/index.ts';
@@ -9,7 +10,10 @@ const SAMPLES_MAX = 5;
 /** Changed statistics are recorded at this interval, even when no message is due. */
 const REFRESH_MS = 10_000;
 
-/** `count` can exceed the group's size: held-back transactions have made no attempt. */
+/**
+ * `count` can exceed the group's size, because transactions that are queued for a target that is
+ * down have made no failed attempt.
+ */
 export function openedAlert(id: string, group: Group, count: number, nowMs: number): Alert {
   const { target, errorKind } = group;
   return {
@@ -35,7 +39,8 @@ export function advancedAlert(
   { quietMs, updateIntervalMs }: AlertsConfig,
 ): Alert | undefined {
   const { message, delivery } = alert;
-  // Waiting keeps the messages of an alert in order, and a resent message identical.
+  // Changes nothing while the last message is being sent. That keeps an alert's messages in order,
+  // and a resent message identical.
   if (delivery === 'pending') return undefined;
   const withMessage = (event: 'update' | 'end', changed: Alert): Alert => ({
     ...changed,
@@ -71,6 +76,7 @@ function endSummary(alert: Alert): string {
   return `No transaction is ${problemTextOf(alert)} any more; the highest count was ${alert.countMax}.`;
 }
 
+/** A "parked" transaction is suspended, after its retry limit or an internal error. */
 function problemTextOf({ target, errorKind }: Pick<Alert, 'target' | 'errorKind'>): string {
   if (errorKind === OVERFLOW_KIND) return 'stuck on targets that are too many for an alert each';
   if (errorKind !== 'parked') return `stuck on ${target} with ${errorKind}`;

@@ -2,12 +2,12 @@
 // rest of the log.
 //
 // The node does not know which of its last entries were committed. All are kept, because dropping a
-// committed one would break a promise (P1). But that is not harmless: a leader that was cut off may
-// have appended a decision, while the majority carried out the opposite. Only the services know, so
-// an operator is given these gids.
+// committed one would break durability (architecture.md P1). But that is not harmless: a leader
+// that was cut off may have appended a commit or rollback decision, while the majority carried out
+// the opposite. Only the services know, so an operator is given these gids.
 //
 // Invariants
-//   SV1. Entries are applied only to a state that they continue, by index and term.
+//   SV1. Entries are applied only if the log has the state's last entry, by index and term.
 //   SV2. No file of the directory is changed.
 
 import type { SnapshotMeta } from '../../raft/index.ts';
@@ -25,7 +25,7 @@ export interface Survivor extends Source {
   readonly storedIndex: number;
   /** The transactions that the entries after `storedIndex` change. */
   readonly uncertainGids: readonly string[];
-  /** One sentence for each problem found so far. Reading `pairs` may find more. */
+  /** One sentence for each problem found so far. Reading the key-value `pairs` may find more. */
   readonly problems: readonly string[];
 }
 
@@ -37,9 +37,11 @@ const SET_ASIDE_PROBLEM =
   'The node has set this state and its log aside, because it took the state for damaged.';
 
 /**
- * Opens the newer of the current and the set-aside data, because a node that waits for a snapshot
- * may have less than it has set aside. If `readsHistory` is false, only the position is read, and
- * `pairs` may then hit a damaged file.
+ * Opens the newer of the node's current data and the data that it has set aside as damaged
+ * (`*.damaged`), because a node that waits for a snapshot may have less than it has set aside.
+ *
+ * If `readsHistory` is false, the history (immutable files of finished transactions) is not
+ * checked. That suffices to learn the log position, but `pairs` may then hit a damaged file.
  *
  * @throws {DATA_REFUSED} if there is no state; what `inspectLog` and `openImage` throw.
  */
@@ -165,7 +167,8 @@ async function openStored(
 ): Promise<{ readonly image?: StoredImage; readonly problems: readonly string[] }> {
   const isMarked = await hasMark(files, directory, REBUILD_MARK);
   const problems = isMarked ? ['The node found its state to be wrong, and was to rebuild it.'] : [];
-  // Without a complete log, a doubtful state is better than none. Its values are checked when read.
+  // A state that is flagged for a rebuild is dropped only if the log is complete. Otherwise it is
+  // better than none, and its values are checked when read.
   if (isMarked && state?.base.index === 0) return { problems };
   const expected = { lastMark: state?.flushMark, logBase };
   const image = await openImage(

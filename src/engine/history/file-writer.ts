@@ -1,5 +1,9 @@
-// Writes one history file from pairs in key order. The file is in use only once a manifest names
-// it, so a crash in between leaves a file that is deleted unread.
+// Writes one file of the history (immutable files of finished transactions) from key-value pairs in
+// key order. The file is in use only once the manifest lists it, so a crash before that leaves a
+// file that is deleted unread.
+//
+// Keys by expiry hold the transactions' records. Keys of the other indexes hold only the expiry
+// time, with which every record begins (state/history.ts).
 
 import { Buffer } from 'node:buffer';
 import { KeyHash } from '../../base/key-hash.ts';
@@ -37,6 +41,7 @@ export class FileWriter {
   readonly #stats = { transactionCount: 0, firstExpiryMs: 2 ** 48 - 1, lastExpiryMs: 0 };
   /** The first key of the block that is being filled. */
   #firstKey: Key = '';
+  /** The prefix that all keys of that block must share. */
   #group = '';
   #lastKey: Key = '';
   #lastExpiryMs = 0;
@@ -62,11 +67,12 @@ export class FileWriter {
     return this.#bufferedBytes >= this.#config.runBytes;
   }
 
-  /** For an index without records, `value` may be the whole record. */
+  /** If the key's index holds only the expiry time, `value` may still be the whole record. */
   add(key: Key, value: Uint8Array): void {
     if (key <= this.#lastKey) throw new Error('the keys of a history file must ascend');
     const hasRecord = isKeyByExpiry(key);
-    // Otherwise reading a small record would cost as much as reading its large neighbour.
+    // A large record gets its own block, or reading a small neighbour would cost as much as reading
+    // the large one.
     const needsOwnBlock = hasRecord && value.length >= this.#config.blockBytes;
     if (needsOwnBlock || !key.startsWith(this.#group)) this.#endBlock();
     if (this.#pairs.length === 0) {
@@ -82,7 +88,8 @@ export class FileWriter {
   }
 
   /**
-   * Copies a block of another file unchanged. Not for blocks of gids, which the filter must see.
+   * Copies a block of another file unchanged. Not for blocks of the gid index, whose keys must be
+   * added to the Bloom filter.
    */
   copy(block: Uint8Array, stats: BlockStats): void {
     assertThat(stats.lastKey > this.#lastKey, 'the blocks of a history file ascend');

@@ -1,3 +1,4 @@
-// Reads the data directories of 0.1 and 0.2. Only `assent-node data migrate` loads this folder.
+// Reads the data directories of Assent 0.1 and 0.2. Only `assent-node data migrate` loads this
+// folder.
 
 export { type LegacyCluster, openLegacyCluster } from './cluster.ts';

@@ -1,16 +1,19 @@
-// Byte and sector layout shared by all formats of the log.
+// Byte and sector layout shared by all formats of the write-ahead log.
 //
-// A disk writes a 512-byte sector atomically. A segment is zero-filled and never reused, so a torn
-// write leaves whole sectors of zeros. That distinguishes a torn batch from a corrupt one
-// (docs/architecture.md §Storage, "When a node starts").
+// A disk writes a 512-byte sector atomically. A segment file is zero-filled and never reused, so a
+// torn write leaves whole sectors of zeros. That distinguishes a torn batch of entries from a
+// corrupt one (docs/architecture.md §Storage, "When a node starts").
 
 import { Buffer } from 'node:buffer';
 
 export const SECTOR_BYTES = 512;
-/** 2: entries carry effects. Format 1 (versions 0.1 and 0.2) needs a migration (engine/legacy). */
+/**
+ * In format 2, entries carry state changes instead of commands. Format 1 (Assent 0.1 and 0.2) needs
+ * a migration (engine/legacy).
+ */
 export const FORMAT_VERSION = 2;
 
-/** Fills the rest of the last sector. It is not zero, so it never looks as if it were missing. */
+/** Pads a batch's last sector. It is not zero, so the padding never looks like a torn write. */
 export const PAD_BYTE = 0x5a;
 
 const TWO_TO_32 = 0x1_0000_0000;
@@ -41,14 +44,14 @@ function nonZeroBytes(bytes: Uint8Array, from: number, to: number, enough: numbe
 }
 
 /**
- * A thin sector has at most one non-zero byte. It counts as empty, because one bit flip turns
- * either into the other. A header is never thin.
+ * A thin sector has at most one non-zero byte. It counts as empty, because one bit flip can turn an
+ * all-zero sector into such a one, or back. A sector with a header is never thin.
  */
 export function isThinSector(bytes: Uint8Array, offset: number): boolean {
   return nonZeroBytes(bytes, offset, Math.min(offset + SECTOR_BYTES, bytes.length), 2) < 2;
 }
 
-/** Sectors that are thin by their own content, announced in the batch header. */
+/** The batch header records this count. If more sectors are thin when read, the write was torn. */
 export function countThinSectors(bytes: Uint8Array): number {
   let count = 0;
   for (let at = 0; at < bytes.length; at += SECTOR_BYTES) if (isThinSector(bytes, at)) count += 1;
@@ -77,6 +80,9 @@ export function segmentSequence(name: string): number | undefined {
 
 export const DAMAGED_SUFFIX = '.damaged';
 export const IDENTITY_NAME = 'identity';
+/** The file with two copies of the Raft term and vote (slots.ts). */
 export const SLOTS_NAME = 'slots';
+/** A file of reserved space, which is freed when the disk is full (space.ts). */
 export const BALLAST_NAME = 'ballast';
+/** A marker file that exists while the directory is being formatted. */
 export const FORMATTING_NAME = 'formatting';

@@ -1,9 +1,11 @@
-// When a waiting client gets "not finished" (docs/protocol.md §5.4): a recorded call has left its
-// row open, and nothing is due within 500 ms, which covers the quick retries of `retry_limit`.
+// Decides when a client that waits with `wait_result` gets "not finished" (docs/protocol.md §5.4):
+// a recorded call has ended without a final result, and nothing is due within 500 ms, which covers
+// the quick retries of `retry_limit`.
 //
-// Any node can decide this, by asking the pattern what a leader with only the log would do. A
-// running call is not in the log, so it looks due, and the client keeps waiting. Nobody waits for a
-// delayed message. The client of a durable workflow waits only for its end.
+// Any node can decide this, by asking the transaction's pattern (saga, TCC, …) what a leader that
+// knew only the log would do next. A call in flight is not in the log, so it looks due, and the
+// client keeps waiting. A client never waits for a delayed message. The client of a typed
+// ("durable") workflow waits until the workflow ends.
 
 import { blocksTransaction } from '../descriptions/index.ts';
 import {
@@ -55,7 +57,7 @@ export function isNotFinishedButIdle(transaction: Transaction, nowMs: number): b
 export type UnfinishedReason =
   /** A message with a delay is accepted, and is sent later (docs/protocol.md §12.21). */
   | { readonly kind: 'delayed' }
-  /** How the last call of a blocking row ended. */
+  /** The outcome of the last call to a branch that blocks the transaction. */
   | {
       readonly kind: 'failure' | 'ongoing' | 'unknown';
       readonly url: string;

@@ -1,11 +1,11 @@
 // `retry_limit`: how often a saga's actions may end without a result before the saga is rolled
 // back.
 //
-// Unknown errors and ongoing responses both count, over all actions, and a limit of L allows L + 1
-// calls (docs/protocol.md §5.7). The count is taken from the recorded rows, so it is still known
-// after a crash or a change of leader. The first retry is immediate, and the next ones come with
-// exponential backoff, where dtm makes none (§12.17). Compensations are not counted, and keep their
-// usual backoff.
+// Unknown errors and ongoing (425) responses both count, over all actions, and a limit of L allows
+// L + 1 calls (docs/protocol.md §5.7). The count comes from the recorded branch rows (one for each
+// action and compensation), so it survives a crash or a change of leader. The first retry is
+// immediate. Later ones have a short exponential backoff, where dtm has none (§12.17).
+// Compensations are not counted, and keep their usual backoff.
 
 import { lastAttempt, type Transaction } from '../transaction/index.ts';
 import { isActionRow, type SagaView } from './saga-view.ts';
@@ -17,7 +17,7 @@ export function hasRetryLimit(transaction: Transaction): boolean {
   return transaction.definition.options.retryLimit > 0;
 }
 
-/** Recorded action calls without a result, plus the client's initial count. */
+/** The recorded action calls without a result, plus the `retry_count` that the client sent. */
 export function endedWithoutResult(transaction: Transaction): number {
   let count = Math.max(0, transaction.definition.options.retryCount);
   for (const [row, progress] of transaction.state.branches.entries()) {
@@ -26,7 +26,10 @@ export function endedWithoutResult(transaction: Transaction): number {
   return count;
 }
 
-/** The earliest retry time per row; undefined: now. It depends on a count over all rows. */
+/**
+ * Returns a function that gives a row's earliest retry time (undefined: at once). The backoff
+ * depends on the count over all rows.
+ */
 export function notBeforeOf(transaction: Transaction): (row: number) => number | undefined {
   const { branches } = transaction.state;
   if (!hasRetryLimit(transaction)) return (row) => branches[row]?.retryAtMs;
@@ -36,14 +39,17 @@ export function notBeforeOf(transaction: Transaction): (row: number) => number |
     const progress = branches[row];
     if (progress?.retryAtMs === undefined || !isActionRow(row)) return progress?.retryAtMs;
     const last = lastAttempt(progress);
-    // A status is kept only if the service has named a time by Retry-After.
+    // A retried call has a `status` only if the service sent Retry-After, whose time is then kept.
     return last === undefined || last.status !== undefined
       ? progress.retryAtMs
       : Math.min(progress.retryAtMs, last.atMs + last.durationMs + delayMs);
   };
 }
 
-/** What the held results add to the count, and whether they exceed the limit. */
+/**
+ * Counts the uncommitted results (`view.held`) too. Returns how much to add to the stored retry
+ * count, and whether the limit is exceeded.
+ */
 export function retriesOf(view: SagaView): {
   readonly retries: number;
   readonly exceeded: boolean;

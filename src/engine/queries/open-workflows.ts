@@ -1,9 +1,10 @@
-// Counts the `prepared` workflows, most of which sleep. It reads their listing keys once, on first
-// use, and from then on follows the applied entries. A snapshot replaces it.
+// Counts the workflows in status `prepared`, most of which sleep. It scans their keys in the
+// listing index (by status, type and creation time) once, page by page, on first use. From then on
+// it follows the applied log entries. When a snapshot is installed, a new instance replaces it.
 //
 // Invariant
-//   OW1. `count` is the number of keys below `#countedTo` as of the applied index. A page is as of
-//        the moment of its request, so the changes since then are added to it.
+//   OW1. `count` is the number of keys below `#countedTo` as of the applied index. A page shows the
+//        state at the time of its request, so the changes since then are added to it.
 
 import {
   createTimeOfListingKey,
@@ -12,7 +13,9 @@ import {
   type StateReader,
 } from '../state/index.ts';
 
-/** With fewer workflows, reading all is cheap, and needs no assumptions about which are asleep. */
+/**
+ * With fewer workflows, callers can cheaply read them all, and need not assume which are asleep.
+ */
 export const MANY_WORKFLOWS = 1_000;
 
 const PREFIX = listingPrefix('prepared', 'workflow');
@@ -55,7 +58,10 @@ export class OpenWorkflows {
     return (last && createTimeOfListingKey(last[0])) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Takes the arguments of `MutableState.reindex`. The listing prefix comes first. */
+  /**
+   * Takes the arguments of `MutableState.reindex`: a gid, and its old and new index key prefixes.
+   * In both lists the prefix of the listing index comes first.
+   */
   reindexed(name: string, before: readonly string[], after: readonly string[]): void {
     const from = before[0];
     const to = after[0];

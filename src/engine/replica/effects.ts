@@ -79,7 +79,8 @@ export function sizeOf(change: Change): number {
 /**
  * Applies the changes of an entry while decoding it, and returns its outcomes. `changed` is called
  * for every key that is put. Values are views of `bytes`, which must not be written to afterwards.
- * @throws {FormatError} The node must stop.
+ *
+ * @throws {FormatError} if the entry cannot be decoded. The node must then stop.
  */
 export function applyEffects(
   bytes: Uint8Array,
@@ -175,7 +176,7 @@ class EffectsWriter {
 
   #text(text: string): void {
     this.#at = this.#bytes.writeUInt16BE(text.length, this.#at);
-    // Keys are short, so this is faster than a call into Node.
+    // Keys are short, so a loop is faster than `Buffer.write`, which calls native code.
     const bytes = this.#bytes;
     const from = this.#at;
     for (let at = 0; at < text.length; at += 1) bytes[from + at] = text.charCodeAt(at);

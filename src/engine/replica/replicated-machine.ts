@@ -31,18 +31,27 @@ export interface ReplicatedMachineDeps {
   readonly sliceMsMax: number;
   readonly fatal: Fatal;
   readonly onApplied: (entry: AppliedEntry) => void;
-  /** A transaction's index keys changed. Called in the middle of an entry, so it must not read. */
+  /**
+   * A transaction's index keys changed. Called in the middle of applying an entry, so it must not
+   * read the state.
+   */
   readonly onReindexed?: (
     name: string,
     before: readonly string[],
     after: readonly string[],
     timeMs: number,
   ) => void;
-  /** An entry has changed these catalogs and journals. Called before `onApplied`. */
+  /**
+   * An entry has changed these collections of JSON documents (catalogs and journals). Called before
+   * `onApplied`.
+   */
   readonly onDocuments: (collections: ReadonlySet<string>) => void;
-  /** An entry has written the origin. Called before `onApplied`. */
+  /**
+   * An entry has written the restore point, which a cluster has after a restore from a backup.
+   * Called before `onApplied`.
+   */
   readonly onOrigin?: () => void;
-  /** A leader's first entry is applied, and with it all earlier commits. */
+  /** A leader's first entry (a no-op) is applied, and with it all earlier commits. */
   readonly onNoop: (term: Term) => void;
 }
 

@@ -1,12 +1,16 @@
-// A bulkhead, so that unresponsive targets cannot take all transaction slots or bytes. A target may
-// take a slot only while it holds fewer than remain free: one gets at most half, three a quarter
-// each. A refused transaction is remembered by gid, and woken when calls to the target end.
+// A bulkhead, so that unresponsive target services cannot use up the scheduler's capacity: its
+// slots for transactions in memory, and their bytes. A target may take a slot only while it holds
+// fewer than remain free: one target gets at most half, and three get a quarter each. A refused
+// transaction is remembered by gid, and woken when calls to the target end.
 
 import { GidQueue } from '../../base/unique-queue.ts';
 
-/** More than one, so that a recovered target is soon fully used. */
+/** Waiters woken for each call that ends. More than one, so a recovered target ramps up quickly. */
 const WOKEN_PER_CALL = 2;
-/** When its target has no slot left, a route may still use 1/16 of the free slots. */
+/**
+ * When its target has no slot left, a route (a URL path or gRPC method) may still use 1/16 of the
+ * free slots.
+ */
 const LIGHT_ROUTE_DIVISOR = 16;
 
 export interface Capacity {
@@ -15,7 +19,8 @@ export interface Capacity {
 }
 
 /**
- * Whether a route may exceed its target's slots, which another route that hangs may have used up.
+ * Whether a route has so few calls that it may exceed its target's slots, which another route that
+ * hangs may have used up.
  */
 export function isLightRoute(callCount: number, bytesEach: number, free: Capacity): boolean {
   const count = LIGHT_ROUTE_DIVISOR * (callCount + 1);
@@ -33,7 +38,7 @@ export class TargetSlots {
   readonly #waitingMax: number;
   #waitingCount = 0;
 
-  /** Waiters beyond `waitingMax` are not tracked: they also have a retry time. */
+  /** Waiters beyond `waitingMax` are not tracked. Their retry time wakes them instead. */
   constructor(waitingMax: number) {
     this.#waitingMax = waitingMax;
   }

@@ -1,10 +1,11 @@
-// Checks on opening that a state is complete and matches the log.
+// Checks on opening that the state in LevelDB is complete and matches the Raft log.
 //
 // LevelDB can silently lose acknowledged writes: after a full disk, after a power failure between
-// two of its log files, and after a bit flip. A loss in the middle leaves a gap in the numbered
-// list of flushes (ledger.ts). A loss at the end shows against the log's last flush mark. A state
-// older than the first log entry cannot be brought up to date. In each case the state is `stale`:
-// it is rebuilt and never used.
+// two of its log files, and after a bit flip. A loss in the middle leaves a gap in the ledger, a
+// numbered list of flushes (ledger.ts). A loss at the end shows against the last flush mark, which
+// records a flush's applied index and state digest in the Raft log. A state older than the first
+// log entry cannot be brought up to date. In each case the state is `stale`: it is rebuilt and
+// never used.
 
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
@@ -32,7 +33,7 @@ export type StaleReason =
   | 'ledgerHole'
   /** One of the store's own values is corrupt, or LevelDB refuses to open its files. */
   | 'damaged'
-  /** The state differs from the one for which the log has the mark. */
+  /** The state's digest differs from the one in the flush mark. */
   | 'digestMismatch'
   /** The log no longer holds the entries that the state needs next. */
   | 'behindLog';
@@ -48,11 +49,11 @@ export interface StaleState {
 
 export interface IntactState {
   readonly kind: 'sound';
-  /** Undefined for a new generation, to which nothing was ever flushed. */
+  /** Undefined for a new state directory, to which nothing was ever flushed. */
   readonly meta: StateMeta | undefined;
-  /** The stored configuration as JSON. Undefined whenever `meta` is. */
+  /** The stored Raft configuration as JSON. Undefined whenever `meta` is. */
   readonly configuration: Uint8Array | undefined;
-  /** The scrub's saved position; undefined at the start. */
+  /** Where the scrub (the background check for corruption) resumes; undefined: at the start. */
   readonly scrubPosition: Uint8Array | undefined;
 }
 
@@ -150,7 +151,7 @@ async function auditLedger(
   return undefined;
 }
 
-/** The flush that the mark names must have left the digest that the mark names. */
+/** Whether the ledger and the flush mark have different digests for the same flush. */
 function contradicts(entry: LedgerEntry, mark: FlushMark | undefined): boolean {
   return (
     mark !== undefined &&
@@ -165,7 +166,7 @@ function compareWithLog(
   { lastMark, logBaseIndex }: AuditExpectation,
 ): StaleState | undefined {
   const index = meta?.index ?? 0;
-  // Ledger numbers restart with each generation, so the applied index decides.
+  // Compares applied indexes, because ledger numbers restart with each new state directory.
   if (lastMark !== undefined && index < lastMark.appliedIndex) {
     return stale(
       'lostTail',

@@ -12,7 +12,7 @@ import type { SealedReader } from './sealed-reader.ts';
 export interface ScrubMetrics {
   /** The next key to read. */
   readonly position: Key;
-  /** The last file checked, while the pass is at the files. */
+  /** The last file checked, while the pass is checking files. */
   readonly file: string | undefined;
   readonly passCount: number;
   /** Keys read in this pass, and in the last complete one (undefined: none yet). */
@@ -76,7 +76,9 @@ export class Scrub {
     this.#cancel?.();
   }
 
-  /** The position, if it moved since it was last taken. */
+  /**
+   * The position for the next flush to save, or undefined if it has not moved since the last call.
+   */
   takePosition(): Uint8Array | undefined {
     if (this.#position === this.#written) return undefined;
     this.#written = this.#position;
@@ -100,7 +102,7 @@ export class Scrub {
       const { code } = this.#reader.failure(error, key);
       // Nothing depends on this read, so it can wait until there are file descriptors again.
       if (code === 'STATE_NO_RESOURCES') this.#schedule(this.#config.scrubIntervalMs);
-      // If the store is closed, nothing is damaged: another generation has taken over.
+      // A closed store is not damaged: a new state directory has replaced it.
       else this.#foundDamage = code !== 'STORE_CLOSED';
     }
   }

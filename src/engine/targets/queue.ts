@@ -1,8 +1,14 @@
-// The leader's queues and limits for one target: whether a call may start now, and which is next.
-// Pure: the time is passed in.
+// The leader's queues and call limits for one target service: whether a call may start now, and
+// which is next. Pure: the time is passed in.
 //
-// One host is often many services, so its routes take turns. Where they compete for a concurrency
-// limit, the one with the fewest calls goes first, because a route that hangs keeps what it gets.
+// One host is often many services, so its routes (URL paths or gRPC methods) take turns. Where they
+// compete for a concurrency limit, the one with the fewest calls goes first, because a route that
+// hangs never frees its slots.
+//
+// Each route has two queues (route-queue.ts). Its `backlog` built up during a pause or an outage,
+// and is *paced*: it drains at the release rate. Its `line` waits only for the other limits. A
+// transaction whose turn has come is woken, with capacity reserved for it (`invited`). A gate holds
+// an operator's pause and limits for the target or a path prefix (gate.ts).
 
 import type { GidQueue } from '../../base/unique-queue.ts';
 import type { ReachabilityChange } from '../admin/index.ts';
@@ -13,12 +19,13 @@ import type { RouteQueue, WaitLimit } from './route-queue.ts';
 import { RouteTable } from './route-table.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
-/** Bounded, because invited transactions share one read queue with those of all other targets. */
+/** The most reservations. Woken transactions of all targets share one queue of state reads. */
 const INVITED_MAX = 64;
 /** A target counts as having gone down or come back when it has stayed so for this long. */
 export const STEADY_MS = 1_000;
 /**
- * A target gets this share of the node's calls, and up to the larger share for its light routes.
+ * A target gets this share of the node's concurrent calls. Its light routes, which have few calls
+ * in flight, may take it up to the larger share.
  */
 const TARGET_SHARE = 1 / 2;
 const TARGET_SHARE_MAX = 3 / 4;
@@ -45,7 +52,7 @@ interface TargetQueueConfig {
 export class TargetQueue {
   readonly health = new Health();
   readonly routes: RouteTable<TargetQueue>;
-  /** The throttle's `rulesVersion` when the pause or the limits last changed. */
+  /** The value of the throttle's change counter when the pause or the limits last changed. */
   rulesVersion = 0;
   /** Whether the replicated state has the target as down. */
   isRecordedDown: boolean;
@@ -106,8 +113,8 @@ export class TargetQueue {
   }
 
   /**
-   * Returns true, and counts the call against the rates, if it may start. It has waited since
-   * `sinceMs`.
+   * Returns true if the call may start, and then counts it against the rate limits. The call has
+   * waited since `sinceMs`.
    */
   admit(route: Route, gid: string, sinceMs: number, nowMs: number): boolean {
     const isEmpty = route.held.size === 0;
@@ -134,7 +141,7 @@ export class TargetQueue {
     this.#waitingRoutes.add(route);
   }
 
-  /** A transaction has been evaluated, so its invitation is used up. */
+  /** The scheduler has evaluated the transaction, so its reservation ends. */
   evaluated(route: Route, gid: string, stillWaits: boolean): void {
     route.endInvitation(gid);
     if (stillWaits || !route.held.delete(gid)) return;
@@ -144,7 +151,7 @@ export class TargetQueue {
     if (route.held.size === 0) this.#waitingRoutes.delete(route);
   }
 
-  /** Returns the transactions whose turn has come. */
+  /** Returns the transactions to wake, and reserves capacity for each. */
   invite(nowMs: number): readonly string[] {
     const gids: string[] = [];
     for (let route = this.#next(nowMs); route !== undefined; route = this.#next(nowMs)) {
@@ -156,7 +163,7 @@ export class TargetQueue {
     return gids;
   }
 
-  /** Returns infinity if no transaction can be invited until something else happens. */
+  /** Returns infinity if no transaction can be woken until something else happens. */
   nextTurnInMs(nowMs: number): number {
     let turnInMs = NEVER;
     for (const route of this.#waitingRoutes)
@@ -178,8 +185,9 @@ export class TargetQueue {
   }
 
   /**
-   * Each spelling of a host has its own circuit, and `bank.` may fail where `bank` works. Only the
-   * last one to respond can mark the target down, or one bad URL would block everyone's calls.
+   * Marks the target as down, because a circuit breaker has refused a call. Each spelling of a host
+   * has its own breaker, and `bank.` may fail where `bank` works. Only the spelling that responded
+   * last counts, or one bad URL would block everyone's calls.
    */
   circuitRefused(url: string, retryAfterMs: number, nowMs: number): void {
     if (!this.#isDown && !this.isUsualSpelling(url)) return;
@@ -193,6 +201,7 @@ export class TargetQueue {
     return spellingOf(url) === spellingOf(this.lastRespondingUrl ?? url);
   }
 
+  /** A call has reached the target, so it is up again. */
   reached(nowMs: number): void {
     this.#isDown = false;
     this.#upMs = nowMs;
@@ -255,7 +264,10 @@ export class TargetQueue {
     return this.#waitMs(route, true, queue === route.backlog, nowMs);
   }
 
-  /** Returns the time until a call may start. A new call leaves capacity for the invited ones. */
+  /**
+   * Returns the time until a call may start. A new call, which has no reservation, leaves the
+   * reserved capacity free.
+   */
   #waitMs(route: Route, isNew: boolean, isPaced: boolean, nowMs: number): number {
     const countAt = (gate: Gate): number => (isNew ? gate.invitedCount + 1 : 1);
     for (const gate of route.gates)

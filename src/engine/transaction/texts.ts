@@ -4,7 +4,7 @@
 
 import type { OperationResult, Transaction } from './types.ts';
 
-/** The most that an attempt stores of a response. */
+/** The most bytes of a service's response that are stored with a call attempt. */
 export const DETAIL_BYTES_MAX = 1024;
 /** In dtm, a longer reason can prevent the rollback (docs/protocol.md §12.23). */
 export const REASON_BYTES_MAX = 4096;
@@ -19,7 +19,7 @@ export function truncateText(text: string, bytesMax: number): string {
   return read === text.length ? text : detached(text.slice(0, read));
 }
 
-/** A copy. V8 keeps a whole text in memory for as long as a slice of it lives. */
+/** Copies a substring, because V8 keeps the whole string in memory while a slice of it lives. */
 export function detached(slice: string): string {
   return structuredClone(slice);
 }
@@ -43,10 +43,10 @@ export function actionFailedReason(url: string, detail: string): string {
   return endInFailure(`url:${url} return failed: ${body}`);
 }
 
-/** The rollback reason for a failed row whose response was not recorded. */
+/** The rollback reason for a failed branch whose response was not recorded. */
 export const FAIL_MESSAGE_LOST = 'fail message lost';
 
-/** Names the effective limit, where dtm reports 0 for the default (docs/protocol.md §12.14). */
+/** Reports the effective timeout, where dtm reports 0 for the default (docs/protocol.md §12.14). */
 export function timeoutReason(timeoutMs: number): string {
   return `Timeout after ${Math.round(timeoutMs / 1000)} seconds`;
 }
@@ -55,7 +55,10 @@ export function retryLimitReason(retryLimit: number): string {
   return `RetryCount is greater than RetryLimit, RetryLimit: ${retryLimit}`;
 }
 
-/** A prepared transaction that nobody submitted (docs/protocol.md §12.34, P4). */
+/**
+ * The reason for a prepared transaction that nobody submitted. It expires, because every
+ * transaction must end (docs/protocol.md §12.34, architecture.md P4).
+ */
 export function neverSubmittedReason(preparedExpiryMs: number): string {
   return `Not submitted within ${Math.round(preparedExpiryMs / 1000)} seconds`;
 }
@@ -97,7 +100,10 @@ export function error(text: string): OperationResult {
   return { kind: 'error', message: truncateText(text, REASON_BYTES_MAX) };
 }
 
-/** The code of an error that refuses a repeat, although its transaction exists and goes on. */
+/**
+ * The error code for a resubmission with a different schedule. The original transaction exists, and
+ * continues.
+ */
 export const ACCEPTED_BEFORE = 'ACCEPTED_BEFORE';
 
 export function unknownGid(gid: string): OperationResult {

@@ -1,5 +1,5 @@
-// The metrics of the archive and of scheduled backups. Every node has them, from its own copy of
-// the state.
+// The metrics of the two kinds of export: the archive of finished transactions, and scheduled
+// backups. Every node reports them, from its own copy of the state.
 
 import { Gauge, type Registry } from 'prom-client';
 import type { Clock } from '../../base/ports.ts';

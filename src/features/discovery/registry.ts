@@ -1,8 +1,8 @@
-// The interface of a service registry, and what its implementations share. Pure.
+// The interface of a service registry, such as Consul, and what its implementations share. Pure.
 //
-// Invariant: no error quotes a response, and only what has the whole shape of a registration
-// becomes an instance. A client can name any host as its registry, and would read there through our
-// errors.
+// Invariant: no error quotes a registry's response, and only a complete, well-formed registration
+// becomes an instance. A client can name any host as its registry, and could otherwise read that
+// host's responses through our errors (SSRF).
 
 import { parseAddress } from '../../base/addresses.ts';
 import type { ServiceUrl } from '../../engine/transaction/index.ts';
@@ -19,7 +19,7 @@ export interface Registry {
 export interface Listing {
   /**
    * Renews the entry, and writes it if it is missing and `isWanted`. Returns true if it was
-   * written. Each write wakes all clients, so none is made without need.
+   * written. Each write notifies all clients that watch the registry, so none is made without need.
    */
   keep(isWanted: () => boolean): Promise<boolean>;
   /** Returns false if there was nothing to remove. */
@@ -28,7 +28,9 @@ export interface Listing {
 
 export class RegistryError extends Error {
   override readonly name: string = 'RegistryError';
-  /** The other members would give the same error. */
+  /**
+   * The registry's other servers would give the same error, so there is no point in trying them.
+   */
   readonly isFinal: boolean;
 
   constructor(message: string, isFinal = false) {
@@ -85,12 +87,12 @@ export function instanceOn(host: unknown, port: unknown, weight?: unknown): Inst
   return instanceAt(`${host.includes(':') ? `[${host}]` : host}:${String(port)}`, weight);
 }
 
-/** The address for gRPC among the URLs with which kratos registers. */
+/** The gRPC address among the URLs that a service of the Go framework Kratos registers. */
 export function grpcAddressIn(urls: readonly unknown[]): string | undefined {
   return urls.flatMap((url) => /^grpcs?:\/\/([^/?]+)/.exec(textOf(url))?.[1] ?? [])[0];
 }
 
-/** An instance that has started again can be listed twice for a while. It counts once. */
+/** Removes duplicates, because a restarted instance can be listed twice for a while. */
 export function distinct(found: readonly (Instance | undefined)[]): readonly Instance[] {
   const all = found.filter((one) => one !== undefined).slice(0, INSTANCES_MAX);
   return [...new Map(all.map((one) => [`${one.host} ${one.port}`, one])).values()];

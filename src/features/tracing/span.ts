@@ -1,5 +1,5 @@
-// A finished span, and the dependencies of the code that makes spans. No span contains a payload, a
-// header, a query or text from a service.
+// A finished tracing span, and the dependencies of the code that makes spans. No span contains a
+// payload, a header, a query string or text from a service.
 
 import type { Clock, Random } from '../../base/ports.ts';
 import type { SpanContext, TransactionTrace } from '../../engine/transaction/index.ts';

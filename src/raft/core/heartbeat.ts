@@ -1,5 +1,6 @@
-// Numbered heartbeat rounds. A round that a quorum acknowledges confirms leadership, for the
-// dispatch lease and for reads.
+// Numbered heartbeat rounds. A round that a quorum acknowledges confirms leadership, for
+// linearizable reads and for the dispatch lease (the time during which the leader may call
+// services).
 //
 // Invariants
 //   H1. Round numbers increase for the life of the process. A response confirms only its own round.
@@ -42,7 +43,8 @@ function sendHeartbeat(state: CoreState, peer: Progress): void {
     kind: 'heartbeat',
     ...state.header(peer.nodeId),
     round: state.round,
-    // Terms before the log's start are unknown, so announce nothing that cannot be proved.
+    // The term of an index before the log's start is unknown. The receiver could not verify such an
+    // index, so 0 is announced.
     commitIndex: knownTerm === undefined ? 0 : known,
     commitTerm: knownTerm ?? 0,
     endedTransferId: state.endedTransfers?.transferId ?? 0,

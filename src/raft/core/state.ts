@@ -1,4 +1,4 @@
-// The state of a core, and the few operations on it that every role needs.
+// The state of one node's Raft core, and the few operations on it that every role needs.
 //
 // Invariants
 //   RE1. The term never decreases. In each term, a node votes at most once (paper §5.2).
@@ -6,7 +6,7 @@
 //        truncated (paper §5.4).
 //   RE3. A message that depends on a term, a vote or entries is sent only when these are durable.
 //
-// Source: paper Fig. 2.
+// Source: the Raft paper, Fig. 2. "Thesis" is Ongaro's dissertation.
 
 import { assertThat } from './assert.ts';
 import type { LeaderState } from './leader-state.ts';
@@ -41,8 +41,9 @@ export interface Ballot {
   readonly round: number;
   readonly granted: Set<NodeId>;
   readonly refused: Set<NodeId>;
-  /** When the requests left, and the voters' wall clocks in the responses. */
+  /** When the vote requests were sent. */
   sentAtMs: MonotonicMs | undefined;
+  /** The voters' wall-clock times, from their responses. */
   readonly clocks: Map<NodeId, VoterClock>;
 }
 
@@ -65,14 +66,15 @@ export interface EndedTransfers {
   readonly transferId: number;
 }
 
-/** A change of members that this node has accepted as the leader (members/change.ts). */
+/** A membership change that this node has accepted as the leader (members/change.ts). */
 export interface PendingChange {
   readonly request: MembersChange;
-  /** The failure tolerance that the new voters must have. */
+  /** How many of the new voters must be able to fail without the loss of the quorum. */
   readonly toleranceMin: number;
   readonly deadlineMs: MonotonicMs;
   /** The entry that promotes, demotes and removes is still to be appended. */
   hasRolesToChange: boolean;
+  /** The heartbeat round and log index that enough nodes must acknowledge by `untilMs`. */
   readinessCheck:
     | { readonly round: number; readonly index: LogIndex; readonly untilMs: MonotonicMs }
     | undefined;
@@ -86,7 +88,10 @@ export interface ForwardedRequest {
   readonly deadlineMs: MonotonicMs;
 }
 
-/** A follower's reads. One request is in flight at a time, and the rest wait for the next. */
+/**
+ * A follower's ReadIndex requests to the leader. One is in flight at a time, and further reads wait
+ * for the next.
+ */
 export class ForwardedReads {
   queued: number[] = [];
   request: ForwardedRequest | undefined;
@@ -115,6 +120,7 @@ export class CoreState {
   leaderId: NodeId | undefined;
 
   readonly termIndex: TermIndex;
+  /** The in-memory cache of the log's tail. */
   readonly window: Window;
   readonly writes: Writes;
   readonly configurations: ConfigurationHistory;
@@ -123,13 +129,13 @@ export class CoreState {
   appliedIndex: LogIndex;
   /** The latest time in the log. No entry has an earlier one. */
   lastTimeMs: LogTimeMs;
-  /** The cluster time of the last commands entry that this process appended, and when it did. */
+  /** The timestamp of the last `commands` entry that this process appended, and when it did. */
   readonly lastCommands: { timeMs: LogTimeMs; atMs: MonotonicMs | undefined } = {
     timeMs: 0,
     atMs: undefined,
   };
 
-  /** Boot ids seen, newest per node. */
+  /** The newest boot id (a count of a node's starts) seen from each node. */
   readonly boots = new Map<NodeId, BootId>();
   electionDeadlineMs: MonotonicMs = 0;
   /** Randomized again whenever the role or the term changes (paper §5.2). */
@@ -141,13 +147,17 @@ export class CoreState {
   failedElections = 0;
 
   /**
-   * The last leader that contacted this node. Kept across terms, because stickiness is time-based.
+   * The last leader that contacted this node. Kept across terms, because leader stickiness (thesis
+   * §4.2.3) depends on time and not on the term.
    */
   promisedTo: NodeId | undefined;
   /** When that contact was. This node votes for nobody else for an election timeout after it. */
   promisedAtMs: MonotonicMs | undefined;
 
-  /** Cleared only when the end of the recovery is durable. Until then the node does not vote. */
+  /**
+   * The node may have lost acknowledged entries, so it does not vote. Cleared only when the end of
+   * the recovery is durable.
+   */
   recovering: boolean;
   /** The write that ends `recovering` is in progress. */
   isEndingRecovery = false;
@@ -160,12 +170,14 @@ export class CoreState {
   /** Present exactly while `role` is leader. */
   leader: LeaderState | undefined;
   change: PendingChange | undefined;
-  /** Whether the effect `removed` was emitted. */
+  /**
+   * Whether the core has reported, by the effect `removed`, that this node is no longer a member.
+   */
   isRemoved = false;
   transfer: Transfer | undefined;
   /**
-   * The transfers that have ended: a leader's own, or those announced by the last heartbeat.
-   * Undefined before the first heartbeat.
+   * The leadership transfers that have ended: a leader's own, or those announced by the last
+   * heartbeat. Undefined before the first heartbeat.
    */
   endedTransfers: EndedTransfers | undefined;
   readonly forwarded = new ForwardedReads();
@@ -174,7 +186,7 @@ export class CoreState {
   lastRequestId = 0;
   lastFetchId = 0;
   lastTransferId = 0;
-  /** When this node last requested a leadership transfer, for each reason. */
+  /** When this node last tried to hand over leadership, for each reason, such as a full disk. */
   readonly lastHandOverMs: Partial<Record<Unfitness, MonotonicMs>> = {};
   /** Since when this node's log has had no space for new work. */
   lowSpaceSinceMs: MonotonicMs | undefined;
@@ -227,7 +239,7 @@ export class CoreState {
     this.outbox.send(message);
   }
 
-  /** Responds with the current term, which has to be durable first (RE3). */
+  /** Sends a response. It carries the current term, so it waits until that is durable (RE3). */
   reply(message: Message): void {
     if (this.writes.durableHardState.term === this.term) this.outbox.send(message);
     else this.outbox.release(message);
@@ -290,7 +302,7 @@ export class CoreState {
     this.electionTimeoutMs = electionTimeoutMs * (1 + ELECTION_TIMEOUT_SPREAD * this.random());
   }
 
-  /** A delay after which a lost or split ballot is repeated. */
+  /** A random delay after which a lost or split election is repeated. */
   drawRetryDelay(): number {
     const { electionRetryMsMin, electionRetryMsMax } = this.config;
     return electionRetryMsMin + this.random() * (electionRetryMsMax - electionRetryMsMin);
@@ -315,7 +327,10 @@ export class CoreState {
   }
 }
 
-/** The timeout is 1 to 1.25 times the configured one: never less, because of stickiness. */
+/**
+ * The election timeout is 1 to 1.25 times the configured one. It is never less, because nodes
+ * refuse votes for that long after a leader's last contact (stickiness).
+ */
 const ELECTION_TIMEOUT_SPREAD = 0.25;
 /** Each boot has its own request ids, so that a late response never matches a new request. */
 const REQUESTS_PER_BOOT = 2 ** 26;

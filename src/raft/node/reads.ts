@@ -1,5 +1,5 @@
-// Linearizable reads from any node, by ReadIndex (thesis §6.4), with retries and timeouts.
-// Concurrent reads share one request to the leader.
+// Linearizable reads from any node, by ReadIndex (Raft thesis §6.4), with retries and timeouts.
+// Concurrent reads share one request to the leader, called a round.
 //
 // Invariants: a read only joins a round that begins after it. So the index of the round covers
 // everything that was committed before the read. Every read ends exactly once.
@@ -21,7 +21,7 @@ interface Round {
 
 export interface ReadsDeps {
   readonly clock: Clock;
-  /** Starts a round in the core. */
+  /** Starts a round in the Raft core, which responds through `ready` or `failed`. */
   readonly requestReadIndex: (readId: number) => void;
   readonly waitApplied: (index: LogIndex, timeoutMs: number) => Promise<void>;
   readonly retryMs: number;

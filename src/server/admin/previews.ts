@@ -1,5 +1,6 @@
-// Remembers this node's recent dry runs, so that a request without a plan hash is still bound to
-// its operator's preview.
+// Remembers this node's recent dry runs (previews). A real request can name its dry run's plan
+// hash, and is then rejected if its effect would differ. With this cache, a request that omits the
+// hash is still checked against its operator's last dry run.
 
 import { createHash } from 'node:crypto';
 import type { Actor } from '../../engine/commands/index.ts';

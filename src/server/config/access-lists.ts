@@ -1,4 +1,5 @@
-// The syntax of the access lists, and cross-checks between the access settings.
+// Parses the `security` settings that are lists (addresses, hosts and role grants), and
+// cross-checks the access settings.
 
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
@@ -11,7 +12,10 @@ export type AddressRange = [ipaddr.IPv4 | ipaddr.IPv6, number];
 
 const ROLES: readonly Role[] = ['viewer', 'service', 'operator', 'admin'];
 
-/** Accepts only the usual notation. An IPv4-mapped IPv6 address would never match a client. */
+/**
+ * Parses an IP address or a CIDR range in standard notation. Rejects an IPv4-mapped IPv6 address,
+ * which would never match a client.
+ */
 export function rangeOf(item: string): AddressRange | undefined {
   const family = isIP(item.split('/')[0] ?? '');
   const text = item.includes('/') ? item : `${item}/${family === 4 ? 32 : 128}`;
@@ -33,7 +37,10 @@ export function grantsOf(list: string): readonly Grant[] {
   });
 }
 
-/** An attacker who can replace the keys in transit can impersonate anyone. */
+/**
+ * Whether a URL for JWT or OIDC uses https, or http to this machine, and has no credentials. An
+ * attacker who can replace the identity provider's keys in transit can impersonate anyone.
+ */
 export function isSafeUrl(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { protocol, hostname, username, password } = new URL(text);

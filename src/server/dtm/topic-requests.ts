@@ -1,6 +1,7 @@
-// Client requests on topics: subscribe, unsubscribe, delete and list.
+// Client requests on message topics: subscribe, unsubscribe, delete and list.
 //
-// Source: docs/protocol.md §1.4, §6. dtm shows topics as values of the category `topics`.
+// Source: docs/protocol.md §1.4, §6. dtm lists topics as key-value entries of the category
+// `topics`.
 
 import type { OperationRequest } from '../../engine/commands/index.ts';
 import { REMARK_BYTES_MAX, SUBSCRIBER_URL_BYTES_MAX } from '../../engine/execution/index.ts';
@@ -49,7 +50,7 @@ export class TopicRequests {
   checkSubscription({ topic, url, remark }: Parameters<TopicRequests['subscribe']>[1]): void {
     checkTopicAndUrl(topic, url);
     checkName(topic);
-    // A message to this topic would never end otherwise.
+    // Rejects a URL that cannot be called, because a message to this topic would never finish.
     checkBranchUrl(url, undefined, 'url');
     checkAllowed(this.#egress, url, 'url');
     checkBytes('remark', Buffer.byteLength(remark), REMARK_BYTES_MAX);
@@ -73,7 +74,7 @@ export class TopicRequests {
     return this.#execute(coordinator, { kind: 'deleteTopic', topic });
   }
 
-  /** In order of their names; an empty `name` selects all. */
+  /** Lists topics by name. An empty `filter.name` selects all. */
   async list(coordinator: Coordinator, filter: TopicFilter): Promise<Reply<TopicPage>> {
     checkName(filter.name);
     if (filter.position.length > POSITION_LENGTH_MAX) {
@@ -88,7 +89,7 @@ export class TopicRequests {
   }
 }
 
-/** The first two messages are dtm's. */
+/** The first two error messages match dtm's. */
 function checkTopicAndUrl(topic: string, url: string): void {
   if (topic === '') throw new InvalidRequestError('empty topic');
   if (url === '') throw new InvalidRequestError('empty url');

@@ -1,6 +1,6 @@
 // A node's gRPC port. It accepts the sockets and terminates TLS, and hands each authorized call to
-// dtm's service, or else to the gRPC library. With `api.stack: libraries`, the library gets whole
-// connections and all calls.
+// our own implementation of dtm's service, or else to the gRPC library. With the setting
+// `api.stack: libraries`, the library gets whole connections and all calls.
 
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server as NetServer, type Socket } from 'node:net';
@@ -180,11 +180,12 @@ export class GrpcServer {
       this.#sockets.delete(socket);
       if (this.#sockets.size === 0) this.#allClosed?.();
     });
-    // A broken connection shows in the end of its calls.
+    // Ignored, because a broken connection also ends its calls, which handle that.
     socket.on('error', () => undefined);
     return true;
   }
 
+  /** Starts HTTP/2 on `socket`. `wire` is the TCP socket beneath it, or without TLS the same. */
   #begin(socket: Socket, wire: Socket): void {
     if (!socket.destroyed)
       this.#sockets.set(socket, new ClientConnection(socket, wire, this.#portDeps));
@@ -205,7 +206,10 @@ export class GrpcServer {
     });
   }
 
-  /** Responds with a status, because proxies turn a reset into an error that clients retry. */
+  /**
+   * Rejects oversized headers with a gRPC status, because proxies turn a stream reset into an error
+   * that clients retry.
+   */
   #refuseHeaders(stream: CallStream, bytesMax: number): void {
     const errorCode = 'HEADERS_TOO_LARGE';
     const message = `the metadata must be at most ${HEADERS_MAX} fields and ${bytesMax} bytes`;

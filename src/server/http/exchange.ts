@@ -1,4 +1,6 @@
-// One request and the means to respond to it, for the direct routes, Fastify and the fast path.
+// One HTTP request and the means to respond to it. Handlers see the same interface whether Fastify
+// routed the request, it matched an exact path and bypassed Fastify (a direct route), or it
+// bypassed Node's HTTP parser too (fast-path.ts).
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
@@ -106,7 +108,7 @@ export class RoutedExchange extends ParsedExchange implements Exchange {
   }
 }
 
-/** Undefined: the body is long, and is written part by part, with backpressure. */
+/** The body as one string. Undefined if it is long, and is written in chunks with backpressure. */
 export function wholeText(body: string | ChunkedText): string | undefined {
   if (typeof body === 'string') return body;
   const [only = ''] = body.parts;

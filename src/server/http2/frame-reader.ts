@@ -17,7 +17,7 @@ import {
 
 /** Buffers are slices of what was read, and are not to be kept. */
 export interface FrameListener {
-  /** `frameBytes`: with the padding, as flow control counts. */
+  /** `frameBytes` includes the padding, which counts for flow control. */
   data(streamId: number, bytes: Buffer, frameBytes: number, isEnd: boolean): void;
   headers(streamId: number, block: Buffer, isEnd: boolean): void;
   reset(streamId: number, code: number): void;
@@ -27,7 +27,10 @@ export interface FrameListener {
   windowUpdate(streamId: number, bytes: number): void;
 }
 
-/** A part of a header block counts for at least this, so that empty ones come to an end too. */
+/**
+ * Each fragment of a header block counts as at least this many bytes, so that a flood of empty
+ * CONTINUATION frames also hits the size limit.
+ */
 const PART_BYTES_MIN = 128;
 const SETTING_BYTES = 6;
 const SETTINGS_MAX = 32;
@@ -125,7 +128,7 @@ export class FrameReader {
         this.#listener.windowUpdate(streamId, sized(payload, 4).readInt32BE(0) & LOW_31_BITS);
         return;
       default:
-        // Unknown types are extensions.
+        // Frames of unknown types are extensions, and are ignored.
         if (type <= FRAME.continuation) throw unexpected(`a frame of type ${type} on a stream`);
     }
   }
@@ -168,7 +171,7 @@ export class FrameReader {
   }
 }
 
-/** Without the padding, and without `skippedBytes` at its beginning. */
+/** The payload without its padding, and without its first `skippedBytes`. */
 function contentOf(payload: Buffer, flags: number, skippedBytes: number): Buffer {
   const isPadded = (flags & FLAG.padded) !== 0;
   if (!isPadded && skippedBytes === 0) return payload;

@@ -1,7 +1,8 @@
 // The steps that a request takes over HTTP and gRPC alike: authorize → admit → execute → leave.
 //
 // Invariants
-//   RP1. A handler reaches the engine only through `execute`, which needs a permit.
+//   RP1. A handler reaches the engine only through `execute`, which needs a `Permit`: proof that
+//        the request was authorized.
 //   RP2. Each admitted request calls `leave` once.
 
 import type { Logger } from '../../base/ports.ts';
@@ -38,8 +39,12 @@ export interface PermittedRequest {
   readonly permit: Permit;
 }
 
-/** What differs between HTTP and gRPC. One per server, so a request allocates no callbacks. */
+/**
+ * What differs between HTTP and gRPC. One per server, so a request allocates no callbacks. `Head`
+ * is a request before its body is read.
+ */
 export interface Protocol<Head, Request, Response> {
+  /** What access control needs to know about the request. */
   arrivalOf(head: Head): Arrival;
   /** True drops a request whose client left during an asynchronous authorization. */
   isAbandoned(head: Head): boolean;
@@ -122,7 +127,7 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
     }
   }
 
-  /** Frees what the request holds, and its `bytes`. */
+  /** Frees the request's concurrency slot, which `ticket` tracks, and its `bytes`. */
   leave(ticket: AdmissionTicket, bytes: number): void {
     ticket.leave(bytes);
     if (this.#openCount === 0) this.#idle?.();
@@ -132,7 +137,9 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
     return this.admission.requests + this.admission.waiting;
   }
 
-  /** Resolves once no request is in flight or waits, or after `timeoutMs`: how many were left. */
+  /**
+   * Waits until no request is in flight or waiting, at most `timeoutMs`. Returns how many remain.
+   */
   async drain(timeoutMs: number): Promise<number> {
     if (this.#openCount > 0) {
       await new Promise<void>((resolve) => {

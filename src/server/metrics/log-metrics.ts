@@ -1,5 +1,5 @@
-// How many lines a node has logged. The log counts them itself, because it is there before the
-// metrics are.
+// Exports how many lines a node has logged. The logger keeps the counts itself, because it exists
+// before the metrics registry does.
 
 import { Counter, type Registry } from 'prom-client';
 

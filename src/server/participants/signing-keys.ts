@@ -1,7 +1,8 @@
-// The keys with which this node signs its calls (docs/operations/credentials.md).
+// The keys with which this node signs its calls to services (docs/operations/credentials.md).
 //
-// Invariants: the first key of the file signs, and all are published. A file that cannot be used
-// refuses the start. Later, the last good keys stay in use.
+// Invariants: the first key of the file signs, and all public keys are published. If the file is
+// unusable at startup, the node does not start. After a failed reload, the last good keys stay in
+// use.
 
 import { messageOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -20,6 +21,7 @@ import type { Sign } from './grant.ts';
 
 export interface SigningDeps {
   readonly path: string;
+  /** With `security.profile: strict`, a world-readable key file is rejected. */
   readonly isStrict: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -32,6 +34,7 @@ interface KeySet {
 }
 
 export class SigningKeys implements Reloadable {
+  /** What the file is used for. */
   readonly use = 'signing';
   readonly certificates = [];
   problem: string | undefined;
@@ -108,6 +111,7 @@ function keySetOf(file: NamedFile, text: string): KeySet {
   }
   const [first] = keys;
   if (first?.signing === undefined) throw unusable(file, 'must begin with a private key');
+  // Only a workflow worker's key has `sub`: the caller identity that it signs for.
   if (keys.some(({ sub }) => sub !== undefined))
     throw unusable(file, "has a key with a sub, which is a worker's");
   return { text, first, published: publicKeys(keys) };

@@ -1,8 +1,10 @@
-// Which secrets a node proves and accepts on the peer port (docs/security.md). Pure.
+// Selects the shared secrets with which nodes authenticate each other on the peer port
+// (docs/security.md; the handshake is in sealing.ts). Pure.
 //
-// Without `cluster.secret`, members use the birth ids of the initial members, which only members
-// know. A joining node does not know them yet, so without the setting it can rely only on the
-// certificate or the source address of a connection.
+// Without `cluster.secret`, members derive a secret from the birth ids of the initial members: the
+// random ids of their data directories, which only members know. A joining node does not know them
+// yet, so without the setting it can rely only on the certificate or the source address of a
+// connection.
 
 import { itemsOf } from '../../base/parse.ts';
 import { INTEGRITY_VERSION } from '../../engine/commands/index.ts';
@@ -17,6 +19,7 @@ export interface PeerTrust {
   readonly isSecretOptional: boolean;
   /** Every connection has presented a peer certificate. */
   readonly isCertified: boolean;
+  /** Whether a peer's certificate must name its node id or its host. */
   readonly isBindingRequired: boolean;
 }
 
@@ -42,11 +45,15 @@ export function trustOf({ cluster, peerTls }: Config): PeerTrust {
 
 export interface Membership {
   readonly clusterId: string;
+  /** The initial members. */
   readonly founding: InitialConfig;
   readonly clusterVersion: number;
 }
 
-/** `emptyBirthId` is the other node's birth id, if it may still be waiting to be admitted. */
+/**
+ * The secrets that a member uses. `emptyBirthId` is the other node's birth id, if that node has no
+ * data yet and may still be waiting to join.
+ */
 export function memberSecrets(
   { secrets, isSecretOptional, isCertified }: PeerTrust,
   { clusterId, founding, clusterVersion }: Membership,
@@ -57,17 +64,24 @@ export function memberSecrets(
   if (emptyBirthId !== undefined) derived.push(`birth ${emptyBirthId}`);
   return {
     keys: isSecretOptional ? [...secrets, ...derived] : secrets,
+    // Whether to accept a node of Assent 0.8 or older, which proves no secret.
     allowsUnsealed: clusterVersion < INTEGRITY_VERSION || (isCertified && isSecretOptional),
   };
 }
 
-/** The secrets for probing an address. A probe reveals nothing. */
+/**
+ * The secrets for a probe: an anonymous handshake that asks what kind of node is at an address, and
+ * reveals nothing about this one.
+ */
 export function probeSecrets({ secrets, isSecretOptional }: PeerTrust): Secrets {
   const keys = isSecretOptional ? [...secrets, NO_SECRET] : secrets;
   return { keys, allowsUnsealed: isSecretOptional };
 }
 
-/** `isLocalOrSeed`: the connection is from this machine, or from one of `cluster.seeds`. */
+/**
+ * The secrets that a node accepts while it waits to join a cluster. `isLocalOrSeed`: the connection
+ * is from this machine, or from one of `cluster.seeds`.
+ */
 export function waitingSecrets(trust: PeerTrust, birthId: string, isLocalOrSeed: boolean): Secrets {
   const isOpen = trust.isSecretOptional && (isLocalOrSeed || trust.isCertified);
   const keys = isOpen ? [...trust.secrets, NO_SECRET, `birth ${birthId}`] : trust.secrets;

@@ -1,4 +1,4 @@
-// What nodes and workers accept as a secret. Pure.
+// Validates the secrets with which nodes and workflow workers authenticate to services. Pure.
 
 import { SECRET_LENGTH_MIN } from './redaction.ts';
 
@@ -6,8 +6,8 @@ export const HEADER_VALUE = /^[ -~]*$/;
 const SECRET_LENGTH_MAX = 8_192;
 
 /**
- * Names the variable in an error. An unusual name is hidden, because it may be the secret itself,
- * as with `env: process.env.KEY`.
+ * Describes an environment variable for an error message. An unusual name is hidden, because it may
+ * be the secret itself, as with `env: process.env.KEY`.
  */
 export function shownVariable(name: string): string {
   return /^[A-Z_][A-Z\d_]*$/.test(name) ? `variable ${name}` : 'the variable that env names';

@@ -1,9 +1,11 @@
-// Continue-as-new: replaces the rows of a durable workflow by those of its next run. The gid stays.
+// Continue-as-new: replaces the branch rows (the recorded steps, timers and signals) of a typed
+// workflow by those of its next run. The gid stays. `generation` is the number of the run.
 //
 // Invariants
-//   CN1. Continue-as-new is a commit point for all steps of the run that ends.
-//   CN2. Nothing open is lost. The next run inherits the signals that no wait has taken, in their
-//        order, and the cleanups, the compensations that are due and the joins of children.
+//   CN1. The steps of the run that ends become final: a later rollback does not compensate them.
+//   CN2. Nothing unfinished is lost. The next run inherits the unconsumed signals, in their order,
+//        the cleanups (`flow.onRollback`), the compensations that are due, and the joins (rows that
+//        tie a child workflow to its parent).
 //   CN3. The steps of each run have their own branch ids, and so their own idempotency keys.
 
 import {
@@ -30,13 +32,14 @@ import { restoredStartOf } from '../keys.ts';
 import { repeatableNameOf, takenSignalsOf } from './signal-slots.ts';
 
 /**
- * A small command must not become a large entry, so the record of a run drops payloads beyond this.
+ * The historical copy of a run drops its large payloads beyond this total, so that a small command
+ * does not become a large log entry.
  */
 const RECORD_BYTES_MAX = 128 * 1024;
 
 type Row = readonly [BranchDefinition, BranchProgress];
 
-/** `ended`: the workflow with the last checkpoint of its run, which is not saved. */
+/** `ended` is the workflow after the last checkpoint of its run. That version is not saved. */
 export function continueAsNew(
   context: OperationContext,
   stored: Transaction | undefined,
@@ -57,6 +60,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
   const { definition, state } = ended;
   const generation = (state.lineage?.generation ?? 1) + 1;
   const payloads: Payload[] = input === '' ? [] : [new TextEncoder().encode(input)];
+  // `OWN_CALL_ROW` is the callback to the workflow's worker. Its payload is the run's input.
   const callback: BranchDefinition[] = definition.branches
     .slice(OWN_CALL_ROW, OWN_CALL_ROW + 1)
     .map((row) => ({ ...row, payload: input === '' ? undefined : 0 }));
@@ -78,7 +82,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
     },
     state: {
       ...state,
-      // Repairs refer to rows. The record of the run keeps them.
+      // Operators' repairs refer to the old run's rows, so only its historical copy keeps them.
       repairs: undefined,
       lease: state.lease && { ...state.lease, untilMs: 0 },
       lineage: {
@@ -93,7 +97,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
   };
 }
 
-/** The open rows that the next run inherits (CN2). */
+/** The unfinished rows that the next run inherits: joins, cleanups and due compensations (CN2). */
 function inheritedRows({ definition, state }: Transaction, generation: number): readonly Row[] {
   return definition.branches.flatMap((row, at): readonly Row[] => {
     const progress = state.branches[at];
@@ -106,7 +110,10 @@ function inheritedRows({ definition, state }: Transaction, generation: number): 
   });
 }
 
-/** The pending signals that the next run inherits (CN2). Their slots are renumbered from 1. */
+/**
+ * The unconsumed signals that the next run inherits (CN2). Those that share a name are numbered
+ * (`plan#3`, signal-slots.ts), and the numbers restart at 1.
+ */
 function openSignals(ended: Transaction): readonly Row[] {
   const counts = new Map<string, number>();
   return pendingSignals(ended).flatMap(({ name: slot, row: at }): readonly Row[] => {
@@ -120,7 +127,7 @@ function openSignals(ended: Transaction): readonly Row[] {
   });
 }
 
-/** The ended run as a finished transaction, for operators. Nothing depends on it. */
+/** The historical copy of a run: a finished transaction, for operators. Nothing depends on it. */
 function recordOfRun({ definition, state }: Transaction, timeMs: number): Transaction {
   const { generation, startMs } = state.lineage ?? {};
   const gid = gidOfRun(definition.gid, generation ?? 1);

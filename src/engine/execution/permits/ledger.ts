@@ -1,14 +1,17 @@
-// The replicated account of one target's limits for the steps that workers run: who holds its
-// permits, when its rates allow the next call, and who waits.
+// Replicated bookkeeping of one target service's rate and concurrency limits, for workflow steps
+// that workers run: who holds a permit to call, when the rate limits allow the next call, and who
+// waits. A queued workflow is woken by a callback to its worker. The capacity that is reserved for
+// it meanwhile is stored as an `invitation`.
 //
 // Invariants
-//   PL1. A permit counts until its run gives it back, or the run's lease expires. Nobody can renew
-//        a lease without a leader, so in a new term every permit gets one more lease.
-//   PL2. An invitation reserves capacity for a workflow that is being called back. It holds off
-//        others, but allows no call: only a permit does. So a late workflow cannot cause a burst.
-//   PL3. Each worker has queues of its own. Once it has missed an invitation, no capacity is
-//        reserved for it and it is only probed, until it responds. So one that is down does not
-//        block the others.
+//   PL1. A permit counts until the workflow's run returns it, or the run's lease (its right to
+//        execute the workflow) expires. Nobody can renew a lease without a leader, so a new Raft
+//        term extends every permit by one lease period.
+//   PL2. A reservation keeps capacity from others, but allows no call: only a permit does. So a
+//        workflow that wakes late cannot cause a burst.
+//   PL3. Each worker has queues of its own. Once it has let a reservation expire, no capacity is
+//        reserved for it and it is only probed, until it responds. So a worker that is down does
+//        not block the others.
 
 import { assertThat } from '../../../raft/index.ts';
 import { Catalog, type MutableState, type ReadableState } from '../../state/index.ts';
@@ -26,7 +29,7 @@ import {
 } from '../target-records.ts';
 import { lengthOf, type Queue } from './queue.ts';
 
-/** Permits or invitations of one workflow, under the limits of these prefixes. */
+/** One workflow's permits or reservations, under the limits of these path prefixes. */
 interface Claim {
   readonly gid: string;
   readonly prefixes: readonly string[];
@@ -49,7 +52,11 @@ interface Account {
   readonly paces: readonly (readonly [prefix: string, atMs: number])[];
 }
 
-/** Who requests capacity. An `invited` workflow need not leave any for other invitations. */
+/**
+ * Who requests capacity. `invited`: a woken workflow that uses its reservation, and need not leave
+ * capacity for other reservations. `newcomer`: a workflow without one. `inviter`: the leader, which
+ * decides whether to wake a queued workflow.
+ */
 type Claimant = 'invited' | 'newcomer' | 'inviter';
 
 export const PERMIT_ACCOUNTS = new Catalog<Account>('permits', TARGETS.countMax);
@@ -62,7 +69,9 @@ const INVITATIONS_MAX = 64;
 const QUEUES_MAX = 64;
 /** The allowed burst, which is the same as for the leader's own calls (targets/gate.ts). */
 const BURST_MS = 50;
-/** An invitation comes this much ahead of its rate, because the callback takes time. */
+/**
+ * A workflow is woken this long before the rate limit allows its call, as the callback takes time.
+ */
 const INVITE_AHEAD_MS = 200;
 const INVITATION_MS = 2_000;
 const LONGEST_LEASE_MS = 15_000;
@@ -74,14 +83,17 @@ function isLimiting({ limits }: CallRules): boolean {
   return limits.concurrency !== null || limits.callsPerSecond !== null;
 }
 
-/** The prefixes whose limits apply to this path, or to any. The empty one is the whole target. */
+/**
+ * The path prefixes whose limits apply to `path`, or without it all that have limits. The empty
+ * prefix is the whole target.
+ */
 export function limitedPrefixesOf(record: TargetRecord, path?: string): readonly string[] {
   return allRulesOf(record, path).flatMap((rules) => (isLimiting(rules) ? [rules.path ?? ''] : []));
 }
 
 export class PermitLedger {
   readonly record: TargetRecord;
-  /** Whether the ledger must be saved for PL1, even if nothing else changes. */
+  /** Whether the ledger must be saved even if nothing else changes, to extend its permits (PL1). */
   readonly isOfEarlierTerm: boolean;
   readonly #at: LogTime;
   readonly #paces: Map<string, number>;
@@ -106,7 +118,7 @@ export class PermitLedger {
     this.#stored = { account: JSON.stringify(stored ?? ''), queues: JSON.stringify(this.#queues) };
     const missed = new Set(invitations.flatMap((one) => (isLive(one) ? [] : [one.queue])));
     for (const queue of this.#queues) if (missed.has(queue.id)) queue.probeAtMs ??= timeMs;
-    // A rate that was raised must not wait out the interval of the old one.
+    // After a rate limit is raised, the next call must not wait out the old, longer interval.
     for (const [prefix, atMs] of this.#paces)
       this.#paces.set(prefix, Math.min(atMs, timeMs + BURST_MS + this.#intervalMs(prefix)));
   }
@@ -119,7 +131,7 @@ export class PermitLedger {
     };
   }
 
-  /** How many more calls these limits allow now. */
+  /** How many more calls the rate and concurrency limits of these prefixes allow now. */
   capacity(prefixes: readonly string[], claimant: Claimant): number {
     const aheadMs = BURST_MS + (claimant === 'inviter' ? INVITE_AHEAD_MS : 0);
     let capacity = this.slots(prefixes, claimant);
@@ -147,7 +159,7 @@ export class PermitLedger {
     return Math.max(0, slots);
   }
 
-  /** How long it is until the rates allow a call after all invited workflows. */
+  /** The time until the rate limits allow a call, after all calls that have a reservation. */
   paceMs(prefixes: readonly string[]): number {
     const waits = prefixes.map(
       (prefix) =>
@@ -166,7 +178,7 @@ export class PermitLedger {
     }
   }
 
-  /** Records that `count` calls are in flight. A rate alone needs no record of them. */
+  /** Records that `count` calls are in flight. Only concurrency limits need that record. */
   hold(gid: string, all: readonly string[], count: number, untilMs: number): void {
     assertThat(count > 0, 'a count of permits is not positive');
     const prefixes = all.filter((prefix) => (this.#limitsOf(prefix)?.concurrency ?? null) !== null);
@@ -189,7 +201,10 @@ export class PermitLedger {
     this.#invitations = [...this.#invitations, { gid, queue: id, prefixes, count, untilMs }];
   }
 
-  /** The queue has had a turn, in which this workflow was called back (PL3). */
+  /**
+   * Records that this workflow was woken, and moves its queue to the back of the round-robin order.
+   * If the worker is only being probed, no capacity is reserved (PL3).
+   */
   calledBack(gid: string, queue: Queue, count: number): void {
     if (queue.probeAtMs === undefined) this.invite(gid, queue, count);
     else queue.probeAtMs = this.#at.timeMs + INVITATION_MS;
@@ -219,7 +234,7 @@ export class PermitLedger {
     return isListed && this.#nonEmptyQueues().length < QUEUES_MAX;
   }
 
-  /** The queue whose first workflow is to be invited now, if any. */
+  /** The queue whose first workflow is to be woken now, if any. */
   nextQueue(): Queue | undefined {
     if (this.#invitations.length >= INVITATIONS_MAX) return undefined;
     return this.#nonEmptyQueues().find((queue) => this.#isReady(queue));
@@ -264,7 +279,8 @@ export class PermitLedger {
       PERMIT_ACCOUNTS.put(state, target, account)
     )
       return;
-    // There are no more targets than accounts, so one that needs its own can evict an unused one.
+    // The catalog is full. It has room for one account per target, so some account belongs to a
+    // target without limits, and can be evicted.
     const evicted = PERMIT_ACCOUNTS.names(state).find(
       (name) =>
         limitedPrefixesOf(TARGETS.get(state, name) ?? defaultTargetRecord(name)).length === 0,
@@ -292,6 +308,7 @@ export class PermitLedger {
     return 1_000 / (this.#limitsOf(prefix)?.callsPerSecond ?? NEVER);
   }
 
+  /** How far the theoretical arrival time of the next call lies in the future. */
   #behindMs(prefix: string): number {
     return Math.max(0, (this.#paces.get(prefix) ?? 0) - this.#at.timeMs);
   }

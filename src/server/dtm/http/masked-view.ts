@@ -1,5 +1,5 @@
-// The view of a transaction on dtm's routes for actors who may not read payloads. The visible keys
-// are an allowlist, so a new key is hidden by default.
+// The JSON view of a transaction on dtm's routes, for callers who may not read payloads. The
+// visible fields are an allowlist, so a new field is hidden by default.
 
 import { type Actor, hasPermission } from '../../../engine/commands/index.ts';
 import { redactedUrl } from '../../../engine/transaction/index.ts';
@@ -24,12 +24,18 @@ const VISIBLE_KEYS: ReadonlySet<string> = new Set([
 ]);
 const URL_KEYS: ReadonlySet<string> = new Set(['url', 'query_prepared', 'action', 'compensate']);
 
-/** Anonymous clients reach this only if the routes need no authentication, as in dtm. */
+/**
+ * Anonymous clients see payloads, as in dtm. They get here only if the routes need no
+ * authentication.
+ */
 export function seesPayloads(actor: Actor): boolean {
   return actor.method === 'anonymous' || hasPermission(actor, 'payload:read');
 }
 
-/** `hidden` lists the omitted keys. `steps` is passed in, as the view has them only as text. */
+/**
+ * The result's `hidden` lists the omitted fields. `steps` is passed in, because `view` has them
+ * only as serialized text.
+ */
 export function maskedView(view: View, steps: readonly View[] = []): View {
   const masked: View = {};
   const hidden: string[] = [];

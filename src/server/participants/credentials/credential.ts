@@ -1,4 +1,5 @@
-// Reads the secrets that one entry of the credentials file names.
+// Loads one entry of the credentials file: the secret headers, OAuth 2 client and TLS certificate
+// with which a node calls a target service.
 
 import { hash, type X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
@@ -27,7 +28,7 @@ export interface Credential extends Scope {
   readonly digest: string;
   /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
-  /** The encodings in which a response may echo the secrets in `headers`. */
+  /** The encodings in which a response may echo the secrets in `headers`, for redaction. */
   readonly spellings: readonly string[];
   readonly accessTokens: AccessTokens | undefined;
   readonly identity: ClientIdentity | undefined;

@@ -1,5 +1,6 @@
-// An HTTP call's headers (docs/protocol.md §4.2): JSON unless the branch headers say otherwise, and
-// our User-Agent. Accept-Encoding is always identity, because decompression costs the leader time.
+// The headers of an HTTP call to a service (docs/protocol.md §4.2): JSON content types and our
+// User-Agent, unless the transaction's own headers ("branch headers") override them.
+// Accept-Encoding is always identity, because decompression costs the leader time.
 
 import { SIGNATURE_HEADER } from '../../../client/signature/token.ts';
 import { DEFAULT_PARTICIPANTS_CONFIG } from '../config.ts';
@@ -22,9 +23,13 @@ const SIGNATURE: ReadonlySet<string> = new Set([SIGNATURE_HEADER]);
 const HOST: ReadonlySet<string> = new Set(['host']);
 const SECRET_HEADERS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'cookie2']);
 
-/** Lets a service refuse calls from a replaced cluster. No branch header overrides it. */
+/**
+ * Lets a service refuse calls from an old cluster that a restored one has replaced. No branch
+ * header overrides it.
+ */
 export const CLUSTER_ID_KEY = 'assent-cluster-id';
 
+/** Identifies a node's call when the transaction has overridden the User-Agent. */
 const CALL_MARK = 'Assent-Call';
 const RECEIVED_MARK = CALL_MARK.toLowerCase();
 
@@ -81,7 +86,7 @@ export class CallHeaders {
     }
     if (this.#clusterId) headers.set(CLUSTER_ID_KEY, ['Assent-Cluster-Id', this.#clusterId()]);
     const hasCustomUserAgent = headers.get('user-agent')?.[1] !== this.#userAgent;
-    // The mark is the first, because servers ignore the last headers when there are too many.
+    // The marker goes first, because servers ignore the last headers when there are too many.
     return [...(hasCustomUserAgent ? [CALL_MARK, '1'] : []), ...[...headers.values()].flat()];
   }
 }
@@ -106,7 +111,7 @@ export function withoutSecrets(headers: readonly string[]): string[] {
   return without(headers, SECRET_HEADERS);
 }
 
-/** Adds an Authorization header if there is none, or with `replaces` in any case. */
+/** Adds an Authorization header. An existing one is kept instead, unless `replaces` is set. */
 export function withAuthorization(
   headers: string[],
   value: string | undefined,
@@ -131,7 +136,10 @@ export function withHeaders(
   return [...without(headers, new Set(Object.keys(more))), ...Object.entries(more).flat()];
 }
 
-/** Removes any signature that a service has passed on from a call to itself, and adds ours. */
+/**
+ * Adds our signature, and removes any existing one, which a service may have copied from a call
+ * that it received.
+ */
 export function withSignature(headers: readonly string[], signature: string | undefined): string[] {
   const kept = without(headers, SIGNATURE);
   if (signature !== undefined) kept.push('Assent-Signature', signature);
