@@ -1,6 +1,7 @@
-// Carries requests to the cluster and to the test's services.
+// The test kit's in-memory network, which carries requests to the cluster and to the test's
+// services.
 //
-// Invariant: a request to a URL that the test has not given fails here, as a refused connection.
+// Invariant: a request to a URL at which the test serves nothing fails as a refused connection.
 
 import { asError } from '../base/errors.ts';
 import {
@@ -20,7 +21,10 @@ const CALLS_MAX = 10_000;
 
 type RecordedCall = { -readonly [Field in keyof ServiceCall]: ServiceCall[Field] };
 
-/** What an exploration must know of a provider. */
+/**
+ * A fake external API that uses idempotency keys, such as a payment provider, with the settings
+ * that an exploration (the test kit's search through injected failures) needs.
+ */
 export interface ServedProvider {
   readonly keyLifetimeMs: number;
   readonly declineStatus: number;

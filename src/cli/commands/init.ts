@@ -1,4 +1,5 @@
-// assent init, and the commands that keep its folder up to date (docs/deployment.md).
+// `assent init`, which writes a new cluster's certificates and settings into a folder, and the
+// commands that add hosts and certificates to that folder (docs/deployment.md).
 
 import type { OutputOf } from '../../contract/command.ts';
 import { command } from '../definition.ts';
@@ -17,7 +18,10 @@ function host(help: string) {
   return parsed('host', help, 'a DNS name or an IP address, without a port', hostOf);
 }
 
-/** Clients, but not peers, can reach a node by a wildcard name. */
+/**
+ * Parses a name for a certificate: a host, a node id, or a wildcard name such as `*.example.com`. A
+ * wildcard works for clients, but not for peers.
+ */
 function serverName(help: string) {
   return parsed('host', help, 'a DNS name or an IP address, without a port', (word) => {
     const [, wildcard = '', rest = ''] = /^(\*\.)?(.*)$/s.exec(word) ?? [];
@@ -118,7 +122,8 @@ export const HOST_COMMAND = command({
     const addresses = [...new Set([...before, ...addition.peerAddresses])];
     if (addresses.length > HOSTS_MAX)
       throw usageFailure(`a cluster has at most ${HOSTS_MAX} hosts, not ${addresses.length}`);
-    // A declared address without a node changes nothing, so the files can follow.
+    // Declares the addresses before it writes the host folders. That is safe, because a declared
+    // address has no effect until a node runs there.
     if (addresses.length > before.length)
       await cluster.call('POST /v1/membership', { addresses, generation, reason });
     return { folder, hosts: await addition.write() };

@@ -31,7 +31,7 @@ export interface Validity {
 export type CertificateUsage = 'api' | 'peer' | 'client';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
-/** A machine whose clock is behind must not refuse a new certificate. */
+/** Certificates are backdated, so that a machine whose clock is behind accepts a new one. */
 const BACKDATED_MS = 3_600_000;
 const PEER_NAME = 'assent-peer';
 const COMMON_NAME_LENGTH_MAX = 64;

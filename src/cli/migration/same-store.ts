@@ -1,17 +1,18 @@
-// Checks that the router reads the store that dtm uses. With another one it would take dtm's gids for
-// new, and send their further requests to Assent.
+// Checks that the migration router, which sends each request to dtm or to Assent, reads the same
+// database (store) as dtm. With another store it would mistake dtm's gids for new ones, and send
+// their further requests to Assent.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { type DtmStore, fieldsOf, stageOf } from './store.ts';
 import type { Upstream } from './upstream.ts';
 
 const SAMPLE = 20;
-/** The wait is short, because the router sends no status reports meanwhile. */
+/** The wait for dtm is short, because the router sends no status reports meanwhile. */
 const WAIT_MS_MAX = 3_000;
 
 /**
- * Passes if dtm is down, so that new gids can still go to Assent. @throws if the store lacks one of
- * dtm's gids
+ * Checks that a sample of dtm's gids is in the store. Passes if dtm is down, so that new gids can
+ * still go to Assent. @throws if the store lacks one of dtm's gids
  */
 export async function requireSameStore(store: DtmStore, dtm: Upstream): Promise<void> {
   const path = `/api/dtmsvr/all?limit=${SAMPLE}`;
@@ -29,7 +30,11 @@ export async function requireSameStore(store: DtmStore, dtm: Upstream): Promise<
   }
 }
 
-/** Runs before the router stops reading its store. @throws if the import has read another store */
+/**
+ * Checks that the import has fenced every unfinished transaction: given it a status that makes dtm
+ * leave it alone (store.ts). Runs before the router stops reading its store. @throws if one is not
+ * fenced, which means that the import has read another store
+ */
 export async function requireFenced(store: DtmStore): Promise<void> {
   for await (const heads of store.heads('unfinished')) {
     const open = heads.find(({ status }) => stageOf(status) === 'open');

@@ -1,4 +1,4 @@
-// The barrier on PostgreSQL, with `pg`.
+// The branch barrier (a deduplication table in the service's database) on PostgreSQL, with `pg`.
 
 import { CommitUnknownError } from '../errors.ts';
 import { isError } from '../realms.ts';
@@ -27,8 +27,8 @@ export interface PgPool<Connection> extends ErrorSource {
 }
 
 /**
- * A transaction-local setting that marks the barrier's transaction. A savepoint would cost a
- * subtransaction.
+ * A transaction-local setting that shows whether the barrier's transaction is still open. A
+ * savepoint could show that too, but would cost a subtransaction.
  */
 const MARK = 'assent.barrier';
 const IN_FAILED_TRANSACTION = '25P02';
@@ -99,7 +99,10 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
     }
   }
 
-  /** After a failed statement the transaction cannot be queried, but it cannot commit either. */
+  /**
+   * False if the handler has ended the transaction itself. After a failed statement it counts as
+   * open: it cannot be queried then, but it cannot commit either.
+   */
   async isStillOpen(): Promise<boolean> {
     try {
       const { rows } = await this.connection.query(
@@ -113,8 +116,8 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
   }
 
   /**
-   * Outside a transaction, COMMIT succeeds with a warning. If the handler swallowed a failed
-   * statement, it returns ROLLBACK.
+   * Checks first that the transaction is still open, because outside one COMMIT succeeds with only
+   * a warning. If the handler swallowed a failed statement, COMMIT returns the tag ROLLBACK.
    */
   async commit(): Promise<void> {
     if (!(await this.isStillOpen())) throw endedEarly();

@@ -1,5 +1,5 @@
-// Unary gRPC calls with raw bytes, on one channel for each target. grpc-js is loaded lazily, so
-// HTTP users need not install it.
+// Unary gRPC calls with raw bytes, on one channel for each target address. grpc-js is loaded
+// lazily, so HTTP users need not install it.
 
 import { isIP } from 'node:net';
 import { checkServerIdentity, type SecureContext } from 'node:tls';
@@ -41,7 +41,7 @@ export interface Credentials {
   compose(callCredentials: never): unknown;
 }
 
-/** Bounded, because incoming calls can name arbitrary targets. */
+/** Bounds the open channels, because incoming calls can name arbitrary addresses to connect to. */
 const CHANNELS_MAX = 256;
 const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -118,7 +118,7 @@ export class GrpcChannels {
       // The first call after an outage should not wait for a long reconnect backoff.
       'grpc.initial_reconnect_backoff_ms': 100,
       'grpc.max_reconnect_backoff_ms': 2_000,
-      // The steps of a workflow come in one message.
+      // A workflow's recorded steps all arrive in one response, which can be large.
       'grpc.max_receive_message_length': REPLY_BYTES_MAX,
       'grpc.service_config': '{"loadBalancingConfig":[{"round_robin":{}}]}',
     });

@@ -1,5 +1,7 @@
-// Decides `flow.patched` for an id without a marker. Only true is recorded, so false must follow
-// from the journal in every later replay. Pure.
+// Decides what `flow.patched(id)` returns if the workflow's journal (its recorded steps) has no
+// marker for that id: true only once the replay has passed all recorded steps. A marker is a no-op
+// step that records true. False is not recorded, so every later replay must be able to derive it
+// from the journal. Pure.
 
 import { isListedAsChanged } from './changes.ts';
 import type { Workflow } from './definition.ts';
@@ -13,8 +15,9 @@ export function isMarker({ data }: JournalRow): boolean {
 }
 
 /**
- * Whether the function has passed all recorded steps. A step that a deploy has removed on purpose
- * is never taken, and counts as passed once the function has the result of a later one.
+ * Whether the workflow's function has replayed past all recorded steps. A step that a deploy has
+ * removed on purpose (`changedSteps`) is never reached, and counts as passed once the function has
+ * the result of a later one. `takenAs` returns a step if the function has reached it.
  */
 export function isAtEnd(
   workflow: Workflow,
@@ -22,13 +25,14 @@ export function isAtEnd(
   takenAs: (name: string) => { readonly isDelivered: boolean } | undefined,
 ): boolean {
   let isPassed = false;
-  // From the end, so that a patch in a long replay is decided by the first row.
+  // Scans backwards, so that in the middle of a long replay the first row checked returns false.
   for (const row of rows.toReversed()) {
     if (isMarker(row)) continue;
     const taken = takenAs(row.name);
     const isListed = isListedAsChanged(workflow, row.name);
     if (taken === undefined && !(isPassed && isListed)) return false;
-    // A wait can get its signal before it is on record, and a listed step may have been inserted.
+    // Two kinds of result do not show that earlier steps are passed: a wait can get its signal
+    // before it is recorded, and a step in `changedSteps` may have been inserted.
     if (row.op !== 'wait' && !isListed && taken?.isDelivered === true) isPassed = true;
   }
   return true;

@@ -1,5 +1,6 @@
-// Where a verifier gets its keys: a key set, a file, a variable or a URL. All but the first are read
-// again, so that keys rotate without a restart.
+// Where a service gets the keys that verify the signatures of Assent's calls: an inline key set
+// (JWKS), a file, an environment variable or a URL. All but the first are reloaded, so that keys
+// rotate without a restart.
 
 import { Agent } from 'node:https';
 import { checkFields } from '../arguments.ts';
@@ -82,7 +83,10 @@ class FetchedKeys implements KeyRing {
     this.#deps = deps;
   }
 
-  /** Waits for a refresh, or a rarely called service would accept a key that was removed. */
+  /**
+   * Waits for a refresh that is due. Otherwise a rarely called service would accept a key that was
+   * removed.
+   */
   keys(isMissing: boolean): readonly Key[] | Promise<readonly Key[]> {
     const ageMs = this.#deps.nowMs() - this.#fetchedAtMs;
     if (ageMs < (isMissing ? FETCH_INTERVAL_MS_MIN : REFRESH_MS)) return this.#keys;

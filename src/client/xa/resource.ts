@@ -27,9 +27,10 @@ export function xidOf({ gid, branchId }: XaBranchId): string {
 }
 
 /**
- * "Unknown xid" can mean committed, rolled back manually, lost in a failover, or never prepared.
- * The barrier row decides, because it commits with the branch. `reason` is that row's, if it
- * exists.
+ * Checks that a branch has ended as `decision` says. The database's "unknown xid" error does not
+ * tell: it can mean committed, rolled back manually, lost in a failover, or never prepared. The
+ * branch's row in the barrier table does, because it commits with the branch. `reason` is that
+ * row's column, if the row exists: `action` means that the branch committed.
  */
 export function checkOutcome(
   branch: XaBranchId,

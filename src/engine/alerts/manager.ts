@@ -3,12 +3,13 @@
 //
 // Guarantees
 //   AM1. No transaction waits for an alert.
-//   AM2. A message is committed before it is sent, and its delivery afterwards. So the next leader
-//       opens no alert a second time, and sends what may not have arrived.
+//   AM2. A notification is committed to the log before it is sent, and the outcome of its delivery
+//        is committed afterwards. So the next leader opens no alert a second time, and resends what
+//        may not have arrived.
 //   AM3. A new leader changes no alert that it has inherited before it has seen all unfinished
-//       transactions.
-//   AM4. Until an upgrade is finalized nothing can be recorded. Alerts are then sent all the same,
-//       and live in the memory of the leader.
+//        transactions.
+//   AM4. Until the cluster version supports admin commands (`admin.isAvailable`), alerts cannot be
+//        replicated. They are still sent, and are kept only in the leader's memory.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { ALERTS, type Alert, recordAlerts } from '../admin/index.ts';
@@ -24,7 +25,10 @@ import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './type
 
 const REVIEW_INTERVAL_MS = 250;
 const RECORDED_AT_ONCE_MAX = 16;
-/** Calls to a target that is down are held back, so they may never reach the error limit. */
+/**
+ * A target service that is down for this long raises an alert. Calls to it are held back, so they
+ * may never fail often enough to raise one.
+ */
 const DOWN_MS_MAX = 60_000;
 
 interface AlertManagerDeps {
@@ -45,6 +49,7 @@ export class AlertManager {
   readonly #notifier: Notifier | undefined;
   /** This leader's alerts by id, the oldest first. */
   readonly #alerts = new Map<string, Alert>();
+  /** The ids of the alerts whose last change is not yet committed to the log. */
   readonly #unrecorded = new Set<string>();
   /** A cache of the replicated alerts, or undefined if they must be read again. */
   #recorded: readonly Alert[] | undefined;

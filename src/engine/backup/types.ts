@@ -21,13 +21,13 @@ export interface DataDeps {
 }
 
 type BackupErrorCode =
-  /** The file is no backup, is cut off, or has other bytes than were written. */
+  /** The file is not a backup, is truncated, or is corrupt. */
   | 'BACKUP_DAMAGED'
   /** The file was written by a newer version. */
   | 'UNKNOWN_FORMAT'
   /** Data would be lost, and the operator has not confirmed that. */
   | 'NOT_AGREED'
-  /** The directory cannot be used for this command, or the key of the file is missing. */
+  /** The directory cannot be used for this command, or the file's decryption key is missing. */
   | 'DATA_REFUSED';
 
 export class BackupError extends Error {

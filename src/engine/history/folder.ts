@@ -1,4 +1,5 @@
-// Creates and deletes the history files in the directory of one state.
+// Creates and deletes the history files (immutable files of finished transactions) in one state
+// directory. The manifest is the stored list of the files that are in use.
 
 import type { FileHandle } from '../log/index.ts';
 import type { HistoryConfig } from './config.ts';
@@ -25,7 +26,7 @@ export class HistoryFolder {
     this.directory = directory;
     this.config = config;
     this.#manifestNumbers = new Set(manifestNumbers);
-    // A lost file keeps its number too.
+    // Starts after the manifest's numbers, so that the number of a missing file is not reused.
     this.#lastNumber = manifestNumbers.reduce((max, number) => Math.max(max, number), 0);
   }
 
@@ -45,7 +46,7 @@ export class HistoryFolder {
     return { handle: await this.files.open(historyPath(this.directory, number), 'create'), number };
   }
 
-  /** Resolves when the content is durable. If it fails, nothing is left. */
+  /** Writes one file, and resolves when its content is durable. A failure removes the file. */
   async write(
     transactionsMax: number,
     fill: (writer: FileWriter) => Promise<void>,
@@ -73,7 +74,7 @@ export class HistoryFolder {
     }
   }
 
-  /** Makes the names of new files durable. */
+  /** Syncs the directory, which makes the directory entries of new files durable. */
   sync(): Promise<void> {
     return this.files.syncDirectory(this.directory);
   }

@@ -32,7 +32,9 @@ const SEGMENT_RESERVED_AT = 28;
 /** Changes `bytes`, which were read at `offset` of the file `name`. */
 type Relabel = (name: string, bytes: Buffer, offset: number) => void;
 
-/** @throws {DATA_REFUSED} for the current format; what `inspectLog` throws. */
+/**
+ * Reads a log of format 1. @throws {DATA_REFUSED} if it has the current format; or as `inspectLog`.
+ */
 export async function inspectLegacyLog(files: Files, directory: string): Promise<InspectedLog> {
   await requireOtherFormat(files, directory);
   const identityFiles = relabelled(files, (_name, bytes) => relabelIdentity(bytes));
@@ -97,7 +99,8 @@ function relabelIdentity(copy: Buffer): void {
 
 function relabelSegment(bytes: Buffer, offset: number, seed: number): void {
   if (offset === 0) relabelSegmentHeader(bytes);
-  // Batches start at sector boundaries. The seed keeps a payload from passing for a header.
+  // Batches start at sector boundaries, so each boundary is tried. Only a real header passes the
+  // checksum, because its seed is specific to this data directory.
   const first = (SECTOR_BYTES - (offset % SECTOR_BYTES)) % SECTOR_BYTES;
   for (let at = first; at < bytes.length; at += SECTOR_BYTES) {
     relabelHeader(bytes.subarray(at), BATCH_HEADER_BYTES, seed);
@@ -113,8 +116,9 @@ function relabelHeader(bytes: Buffer, length: number, seed: number): void {
 }
 
 /**
- * The first batch continues this header's checksum, which therefore must not change. CRC-32 is
- * linear, so XORing the difference into the reserved field cancels the new format number out.
+ * Changes a segment header's format number but not its checksum, to which the first batch's
+ * checksum is chained. CRC-32 is linear, so XORing the difference into the reserved field cancels
+ * the new format number out.
  */
 function relabelSegmentHeader(bytes: Buffer): void {
   if (bytes.length < SECTOR_BYTES || bytes.readUInt16BE(FORMAT_AT) !== OLD_FORMAT) return;

@@ -46,7 +46,7 @@ function locateEntries(
   return wanted;
 }
 
-/** Entries that lie close enough in one file to be read together. */
+/** Groups the entries that lie close enough in one file to be read together. */
 function spans(wanted: readonly EntryToRead[]): readonly (readonly EntryToRead[])[] {
   const groups: EntryToRead[][] = [];
   let end = 0;

@@ -4,9 +4,9 @@
 // Invariants
 //   SM1. The result depends only on the commands, their position in the log, and the state. No
 //        clock and no randomness are used.
-//   SM2. A command that throws an error changes nothing. An operation then returns an error, and a
-//        transaction whose results were to be recorded is parked. So an internal error concerns one
-//        transaction only.
+//   SM2. A command that throws an error changes nothing. A client's operation then returns an
+//        error, and a transaction whose call results were to be recorded is parked (suspended for a
+//        while). So an internal error affects one transaction only.
 
 import { asError } from '../../base/errors.ts';
 import type { AdminCommands } from '../admin/index.ts';
@@ -61,7 +61,7 @@ export interface MachineOptions {
   readonly features?: readonly MachineFeature[];
   /** For tests. */
   readonly patterns?: Patterns;
-  /** For tests: which transactions are stored in parts. */
+  /** For tests: decides which transactions are large enough to be stored in chunks. */
   readonly isLarge?: IsLarge;
 }
 
@@ -203,7 +203,10 @@ export class Execution {
     };
   }
 
-  /** Stops early when its read budget is spent. The leader finds the rest in its next pass. */
+  /**
+   * Deletes expired transactions, unless an archive is configured, whose task does that. Stops
+   * early when the command has read its byte budget. The leader finds the rest in its next pass.
+   */
   #purge(gids: readonly string[]): void {
     if (hasArchive(this.#state)) return;
     const jumps = timeJumpsOf(this.#state);
@@ -239,6 +242,7 @@ export class Execution {
     const run = (): OperationResult =>
       isRefused ? QUARANTINED : runIfAllowed(context, request, this.#deps.commands);
     const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#resultOfFault();
+    // A `directive` is an admin command.
     if (request.kind === 'directive') forgetCaches(this.#deps);
     this.#sessions.remember(opId, result);
     this.#operations.push({ opId, result });
@@ -246,7 +250,8 @@ export class Execution {
 
   #resultOfFault(): OperationResult {
     const fault = this.#faults.at(-1)?.fault;
-    // The only result code for which nodes of every version respond with 503.
+    // Reported as OVERLOADED, the only result code for which nodes of every version respond with
+    // 503.
     if (fault instanceof DamagedRecordError)
       return { kind: 'error', code: 'OVERLOADED', message: fault.message };
     if (fault instanceof IncompleteTransactionError)
@@ -255,12 +260,14 @@ export class Execution {
     return error(`nothing was changed: ${reason}`);
   }
 
+  /** Records the results of calls to services, and any decision to commit or roll back. */
   #advance(command: Extract<Command, { readonly kind: 'advance' }>): void {
     const { gid } = command;
     const fault = this.#try(gid, () => ({ ofPattern: advance(this.#context, command) }));
     if (fault?.ofPattern !== undefined) this.#faults.push({ gid, fault: fault.ofPattern });
     if (fault !== undefined) return;
-    // Otherwise the leader would propose the same again, at once and forever.
+    // The command threw, so park the transaction. Otherwise the leader would propose the same
+    // command again, at once and forever.
     const reason = 'internal error while recording a result';
     const untilMs = parkedUntilMs(undefined, this.#position.timeMs);
     this.#try(gid, () => park(this.#context, { kind: 'park', gid, reason, untilMs }));
@@ -276,7 +283,7 @@ export class Execution {
       if (rollBack === undefined && !(thrown instanceof PatternFault)) throw thrown;
       rollBack?.();
       this.#changes.length = changeCount;
-      // The old table may have cached parts of the command that failed.
+      // The old table may have cached chunks of large transactions from the failed command.
       this.#table = this.#newTable();
       const fault = asError(thrown);
       this.#faults.push({ gid, fault });

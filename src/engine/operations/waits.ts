@@ -1,9 +1,10 @@
-// Waits for a transaction's end in this node's applied state, so a wait survives leader changes. It
-// also ends by wait-rule.ts, or on timeout. A timeout after a period without a leader gives
-// "unknown", never 409 (P7).
+// Serves `wait_result`: waits for a transaction's end in this node's applied state, so a wait
+// survives leader changes. A wait also ends on timeout, or when the transaction is idle after a
+// call that did not finish it (wait-rule.ts). A timeout after a period without a leader gives
+// "unknown", never 409, which always describes the transaction (architecture.md P7).
 //
 // Sources: docs/architecture.md §Transactions (waits); docs/protocol.md §5.4, §11.36 (clients give
-// up after 8–10 s, so RequestTimeout + 4 s is the most that a wait may last).
+// up after 8–10 s, so dtm's RequestTimeout + 4 s is the most that a wait may last).
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { SlotMap } from '../../base/slot-map.ts';
@@ -78,14 +79,15 @@ export class Waits {
         this.#check(wait, recent.transaction, recent.timeMs);
         return;
       }
-      // What was applied before the wait began is found in the state.
+      // Reads the state, because the transaction may have changed before the wait began.
       this.#readAgain(gid);
     });
   }
 
   applied(entry: AppliedEntry): void {
     for (const gid of entry.changedGids) {
-      // Another node executed the command, so the state is read if a client waits for it.
+      // Another node executed the command, so only the gid is known here. The transaction is read
+      // from the state if a client waits for it.
       if (this.#waits.has(gid)) this.#readAgain(gid);
     }
     for (const change of entry.changes) {
@@ -194,7 +196,10 @@ export class Waits {
   }
 }
 
-/** A transaction whose pattern throws counts as idle, because the scheduler parks it. */
+/**
+ * A transaction whose pattern (its saga, TCC or other logic) throws counts as idle, because the
+ * scheduler suspends it.
+ */
 function isIdle(transaction: Transaction, nowMs: number): boolean {
   try {
     return isNotFinishedButIdle(transaction, nowMs);
@@ -204,8 +209,8 @@ function isIdle(transaction: Transaction, nowMs: number): boolean {
 }
 
 // ------------------------------------------------------------------------------------------------
-// The leader tracks which node waits for a transaction, and sends it the commit at once. Only an
-// optimization: untracked nodes learn of the commit with the next heartbeat.
+// The leader tracks which node waits for a transaction, and sends it the new commit index at once.
+// Only an optimization: untracked nodes learn of the commit with the next heartbeat.
 
 const WAITED_GIDS_MAX = 10_000;
 
@@ -233,7 +238,10 @@ export class RemoteWaits {
     }
   }
 
-  /** The leader's own command was appended. Successes without a decision end no wait. */
+  /**
+   * Call when the leader has appended a command. If it may end a wait, the waiting node is notified
+   * as soon as it commits. Successful calls without a decision end no wait.
+   */
   appended(command: Command, index: LogIndex): void {
     if (command.kind !== 'advance') return;
     const node = this.#nodeOf.get(command.gid);

@@ -1,5 +1,7 @@
-// A saga as its leader sees it: committed rows plus held (uncommitted) results. These count for the
-// next step, and for a decision, which one command then records with them (P2).
+// A saga as its leader sees it: the committed branch rows (one for each action and compensation),
+// plus *held* results, which the leader has received but not yet committed. Held results count for
+// starting the next step, and for the decision to commit or roll back. One command then records
+// them with that decision (architecture.md P2).
 
 import type {
   BranchProgress,
@@ -16,8 +18,9 @@ export interface SagaView {
   readonly pending: UncommittedResults;
   readonly stepCount: number;
   readonly predecessors: readonly (readonly number[])[];
+  /** For each step, its successors: the steps that wait for it. */
   readonly followers: readonly (readonly number[])[];
-  /** Held results whose rows are open, by row. */
+  /** The held results of the rows that are still `prepared`, sorted by row. */
   readonly held: readonly BranchResult[];
 }
 
@@ -35,6 +38,7 @@ export function progressOf(view: SagaView, row: number): BranchProgress {
   return progress;
 }
 
+/** Whether the row is unfinished in the log, but the leader has an uncommitted result for it. */
 export function isHeld(view: SagaView, row: number): boolean {
   return view.pending.held.has(row) && progressOf(view, row).status === 'prepared';
 }
@@ -56,7 +60,7 @@ export function isRunnable(
   return (view.predecessors[step] ?? []).every(succeeded);
 }
 
-/** Whether any call of the row is on record: it ran, or may have. */
+/** Whether any call of the row is recorded, so that it ran or may have. */
 export function mayHaveRun(progress: BranchProgress): boolean {
   return progress.status !== 'prepared' || progress.attemptCount > 0;
 }
@@ -94,7 +98,10 @@ interface Graph {
 }
 
 const SHARED_STEPS_MAX = 16;
-/** Shared graphs by step count, since nearly all sagas are short and have no `orders`. */
+/**
+ * Shared graphs by step count, since nearly all sagas are short and have no explicit dependencies
+ * (`orders`).
+ */
 const SEQUENTIAL_GRAPHS = sharedGraphs(false);
 const CONCURRENT_GRAPHS = sharedGraphs(true);
 /** Cached: a definition is immutable, and every step needs its graph. */
@@ -148,11 +155,11 @@ function followersOf(predecessors: Adjacency): Adjacency {
 }
 
 /**
- * How many levels of uncommitted successes lie under a step whose predecessors have all succeeded.
- * 0: all of them are committed. 1: some are not, but everything before these is. 2: something
- * before these is not committed either. That need not be a success that is held: a result which a
- * former leader has sent can arrive without those of the steps before it. This looks at the
- * predecessors of each step once, however many steps wait for it.
+ * Returns a function that measures how far a step, whose predecessors have all succeeded, would run
+ * ahead of the log. 0: all its predecessors are committed. 1: some are not, but all of theirs are.
+ * 2: a predecessor of those is not committed either. That one need not have a held success: a
+ * result from a former leader can arrive without those of the steps before it. The predecessors of
+ * each step are checked only once, however many steps wait for it.
  */
 export function uncommittedLevelsOf(
   adjacency: Adjacency,

@@ -1,10 +1,11 @@
-// Finds a transaction's index keys and parts without its records, which may be missing. No index
-// maps a gid to them, so all are scanned in pages. Only operators request this.
+// Finds the index keys and chunks that a transaction has left in the store, when its main records
+// may be missing. No index maps a gid to these keys, so all are scanned in pages. That is slow, but
+// only operators request it.
 
 import { gidBytes, type Key, nameInKey, remainsRanges, type StateReader } from '../state/index.ts';
 
 const PAGE = { limit: 2_000, bytesMax: 1024 * 1024 };
-/** The largest transaction has fewer. */
+/** More keys than the largest transaction has. */
 const KEYS_MAX = 50_000;
 
 export async function findLeftoverKeys(reader: StateReader, gid: string): Promise<readonly Key[]> {

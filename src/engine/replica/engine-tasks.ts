@@ -1,4 +1,5 @@
-// The engine's own leader tasks. Those of features start after them.
+// The engine's own background tasks, which run while this node is the leader. The tasks of the
+// optional features (src/features) start after them.
 
 import type { AlertManager } from '../alerts/index.ts';
 import type { Scheduler } from '../scheduler/index.ts';
@@ -7,13 +8,16 @@ import type { LeaderTask } from './leader-tasks.ts';
 
 interface EngineTasksDeps {
   readonly scheduler: Scheduler;
-  /** The retention tasks of the live state and of the history. */
+  /** The tasks that delete expired transactions, from LevelDB and from the history files. */
   readonly retention: readonly LeaderTask[];
   readonly targets: Targets;
   readonly alerts: AlertManager | undefined;
 }
 
-/** Targets and alerts start after the scheduler, because they read its throttle. */
+/**
+ * `targets` (the pauses and limits of called services) and `alerts` start after the scheduler,
+ * because they read its throttle.
+ */
 export function engineTasks({
   scheduler,
   retention,
@@ -30,7 +34,10 @@ export function engineTasks({
   ];
 }
 
-/** Adapts a component that outlives terms, because it also serves requests on followers. */
+/**
+ * Wraps a component as a task for one leadership term. The component itself outlives the term,
+ * because it also serves requests on followers.
+ */
 function taskOf(part: Pick<Scheduler, 'becomeLeader' | 'stopLeading'>): LeaderTask {
   return {
     start({ term }) {

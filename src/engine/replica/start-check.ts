@@ -1,14 +1,17 @@
 // Checks on every start that the data directory is not a stale copy, such as a restored disk
-// snapshot. Such a node has lost acknowledged entries and reuses a boot id: it could help elect a
-// leader that lacks a commit, and mistake old operation results for new ones.
-// server/cluster/directory-home.ts detects copied files.
+// snapshot. Such a node has lost acknowledged entries and reuses a boot id (the directory's count
+// of starts): it could help elect a leader that lacks a commit, and mistake old operation results
+// for new ones. server/cluster/directory-home.ts detects copied files.
+//
+// A node submits operations in a session, one for each boot id (execution/sessions.ts). It opens
+// that session once this check has *verified* it.
 //
 // Invariants
 //   SK1. The session opens only after this node has applied everything that was committed before
 //        its start, and has found no session of its own with this boot id or a later one there.
-//   SK2. Until then it helps elect nobody, itself included, whose log is behind that of a voter
+//   SK2. Until then it votes for no candidate, itself included, whose log is behind that of a voter
 //        that it can reach.
-//   SK3. A directory that is known to be a copy helps elect nobody until every other voter has
+//   SK3. A node whose directory is known to be a copy votes for nobody until every other voter has
 //        reported where its log ends, and whether it is a copy too (copies.ts).
 //   SK4. The session opens only after a leader has compared this node's last entry with its own log
 //        (log-comparison.ts).
@@ -32,7 +35,7 @@ import { type EntryId, isFromRivalLeader, type LeaderLog, parseEntryId } from '.
 export interface StartCheckDeps {
   readonly nodeId: NodeId;
   readonly bootId: number;
-  /** The directory has the mark of a copy. */
+  /** The directory has the marker file that identifies it as a copy. */
   readonly isCopy: boolean;
   readonly copies: Pick<Copies, 'note' | 'withholdsReads'>;
   readonly log: LeaderLog['log'];
@@ -73,8 +76,8 @@ type Fields = Readonly<Record<string, unknown>>;
 const REQUEST_KIND = 'startCheck';
 const RETRY_MS = 25;
 /**
- * How many election timeouts a response stays valid. A peer that has responded and died must not
- * block elections for long.
+ * For how many election timeouts a peer's report stays valid. A peer that has responded and died
+ * must not block elections for long.
  */
 const REPORT_VALID_TIMEOUTS = 1;
 /**
@@ -93,8 +96,8 @@ export class StartCheck {
   #isLogCompared = false;
   readonly #lastEntry: EntryId | undefined;
   /**
-   * The read index to reach. Requested only once: under load, a slow disk never has the newest
-   * commit.
+   * The ReadIndex up to which this node must catch up. It is requested only once, because under
+   * load a slow disk would never reach the newest one.
    */
   #caughtUpTo: number | undefined;
   #cancel: Cancel | undefined;
@@ -131,18 +134,24 @@ export class StartCheck {
     this.#cancel?.();
   }
 
-  /** False if the state shows that the node never opened a session, so that its id is unused. */
+  /**
+   * Whether node `id` may have run before. False if the state shows that it never opened a session,
+   * so that its id is unused.
+   */
   mayHaveRun(id: NodeId): boolean {
     const { raft, store } = this.#deps;
     try {
       return raft().status().recovering || sessionBootOf(store.apply, id) > 0;
     } catch {
-      // The store has reported its damage.
+      // The state is corrupt, which the store has already reported.
       return true;
     }
   }
 
-  /** A peer has seen a later boot of this node. If this process was verified, it was replaced. */
+  /**
+   * Call when a peer has seen a later boot id of this node. That shows a stale directory, unless
+   * this process is already verified: then another process has replaced it.
+   */
   onLaterBootSeen(): void {
     this.#rolledBack({ reason: 'a peer knows a later start' });
   }
@@ -304,7 +313,10 @@ export class StartCheck {
     onVerified();
   }
 
-  /** The leader withholds read indexes from itself too (copies.ts CQ3). */
+  /**
+   * A leader that must first begin the post-restore quarantine (no calls to services) gives no
+   * ReadIndex, not even to itself (copies.ts CQ3).
+   */
   #mustWaitForQuarantine(): boolean {
     return this.#deps.copies.withholdsReads;
   }
@@ -330,7 +342,7 @@ export class StartCheck {
       const response = { sessionBoot, bootId, isCopy: this.isUnverifiedCopy, comparison };
       return raft().status().recovering ? response : { ...response, ...this.#ownEnd() };
     } catch {
-      // The store has reported its damage.
+      // The state is corrupt, which the store has already reported.
       return undefined;
     }
   }

@@ -1,19 +1,19 @@
-// Paces transactions with many rows: they are evaluated one at a time, with pauses.
+// Paces *wide* transactions, those with 64 or more branch rows (one row for each op of a branch).
+// The scheduler evaluates them, which decides their next calls, one at a time and with pauses.
 //
-// Evaluating a transaction takes time in proportion to its rows, and every event requests an
-// evaluation. So the events of a wide transaction (64 rows or more) are coalesced into one
-// evaluation. Afterwards all wide transactions pause in proportion to that one's rows, so that
-// together they take at most a fifth of the leader's time. After a late timer, as on a busy leader,
-// they may catch up by a few milliseconds; otherwise only one would be evaluated per event loop
-// iteration.
+// An evaluation takes time in proportion to the rows, and every event requests one. So the events
+// of a wide transaction are coalesced into one evaluation. Afterwards all wide transactions pause
+// in proportion to that one's rows, so that together they take at most a fifth of the leader's
+// time. After a late timer, as on a busy leader, they may catch up by a few milliseconds; otherwise
+// only one would be evaluated per event loop iteration.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 
 /** The share of the time that may be spent on all wide transactions together. */
 const TIME_SHARE_MAX = 0.2;
 /**
- * The assumed cost of a row, including the command that usually follows. It is not measured,
- * because preemption on a busy machine would pause all wide transactions for long.
+ * The assumed time to evaluate one row, including the command that usually follows. It is not
+ * measured, because preemption on a busy machine would inflate it, and so lengthen the pause.
  */
 const ROW_COST_MS = 0.002;
 /** The limit of catching up after a late timer, because that work is done without yielding. */
@@ -31,7 +31,7 @@ export class WidePacer<R extends { readonly rowCount: number }> {
     this.#evaluate = evaluate;
   }
 
-  /** A run that is already queued keeps its position. */
+  /** Queues a running transaction for evaluation. One that is already queued keeps its position. */
   add(run: R): void {
     this.#waiting.add(run);
     this.#arm();

@@ -1,8 +1,10 @@
-// The bounds and rates of the state store; each is a config key of the node.
+// The size limits and intervals of the state store; each is a setting of the node. Applied changes
+// collect in memory, in the *overlay*, until a flush writes them to disk.
 
 import { DEFAULT_HISTORY_CONFIG, type HistoryConfig } from '../history/index.ts';
 
 export interface StoreConfig {
+  /** The settings of the immutable files that hold finished transactions. */
   readonly history: HistoryConfig;
   /** A change waits at most about this long before a flush begins. */
   readonly flushIntervalMs: number;
@@ -10,10 +12,10 @@ export interface StoreConfig {
   readonly flushBytes: number;
   /** Bytes in the active overlay at which applying waits for the flush in progress. */
   readonly overlayBytesMax: number;
-  /** How often a waiting flush polls the durable log and the free space. */
+  /** How often a flush polls while it waits for the Raft log to be durable, or for disk space. */
   readonly flushPollMs: number;
   readonly readCacheBytesMax: number;
-  /** The minimum number of entries kept in the list of flushes (ledger.ts). */
+  /** The minimum length of the ledger, the list of recent flushes (ledger.ts). */
   readonly ledgerKeepMin: number;
   /** Bounds the batches in LevelDB's write-ahead logs. Doubling it halves write amplification. */
   readonly writeBufferBytes: number;
@@ -21,16 +23,16 @@ export interface StoreConfig {
   readonly pageKeysMax: number;
   readonly pageBytesMax: number;
   /**
-   * Every interval, the scrub reads up to the key and byte limits. It pauses for `scrubRestMs`
-   * after each pass. A byte limit of 0 disables it.
+   * Every interval, the scrub (a background check for corruption) reads up to the key and byte
+   * limits. It pauses for `scrubRestMs` after each pass. A byte limit of 0 disables it.
    */
   readonly scrubIntervalMs: number;
   readonly scrubKeysMax: number;
   readonly scrubBytesMax: number;
   readonly scrubRestMs: number;
   /**
-   * How often the nodes compare their digests and a key range. The range has at most
-   * `compareKeysMax` keys and `scrubBytesMax` bytes.
+   * How often the nodes compare their state digests and one key range, to detect divergence. The
+   * range has at most `compareKeysMax` keys and `scrubBytesMax` bytes.
    */
   readonly compareIntervalMs: number;
   readonly compareKeysMax: number;
@@ -45,7 +47,7 @@ export interface StoreConfig {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** The peer frame limit: every record arrived in one frame, whatever the settings. */
+/** The largest possible frame between nodes. Every record arrived in one, so none is larger. */
 export const RECORD_BYTES_MAX = 520 * MIB;
 
 export const DEFAULT_STORE_CONFIG: StoreConfig = {

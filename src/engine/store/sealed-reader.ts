@@ -1,5 +1,7 @@
-// Verifies the checksum of every value from LevelDB, and reports corruption, so that the replica is
-// rebuilt. A read that fails is no corruption: it says nothing about the stored bytes.
+// Verifies every *sealed* value (a value stored with its checksum) that is read from LevelDB, and
+// reports corruption, so that the replica is rebuilt. An old version of a value has a valid
+// checksum too, so `ShadowSums`, a separate checksum of the newest version, detects stale values.
+// An I/O error does not count as corruption: it says nothing about the stored bytes.
 
 import { copyIfSmallView } from '../../base/bytes.ts';
 import { HistoryDamage } from '../history/index.ts';
@@ -33,7 +35,7 @@ export class SealedReader {
     return this.#damagedCount;
   }
 
-  /** @throws {STATE_DAMAGED} */
+  /** Verifies a pair, and returns its value without the checksum. @throws {STATE_DAMAGED} */
   open([key, sealed]: KvPair): Uint8Array {
     const value = unseal(key, sealed);
     if (value === undefined) throw this.#damaged(toKey(key));
@@ -70,7 +72,7 @@ export class SealedReader {
   /** Classifies a failed read. LevelDB's own checksums may have found the corruption first. */
   failure(error: unknown, key: Key): StoreError {
     if (error instanceof StoreError) return error;
-    // The history has recorded the damage, and repairs the file.
+    // The history (the files of finished transactions) has noted the damage, and repairs it.
     if (error instanceof HistoryDamage)
       return new StoreError('HISTORY_DAMAGED', `a history file is damaged: ${error.message}`);
     if (kvErrorCode(error) === 'KV_CORRUPT') return this.#damaged(key, error);
@@ -90,7 +92,8 @@ export class SealedReader {
 // ------------------------------------------------------------------------------------------------
 // A bounded two-generation cache. A hit in the old half moves to the young one, which replaces the
 // old one when full. Writes go to the young half, which is read first, so the cache is never stale.
-// A small view is copied, because it would keep a whole shared block alive, which is not counted.
+// A value that is a small view into a larger buffer is copied. Otherwise it would keep that whole
+// buffer alive, which the size limit does not count.
 
 /** The approximate size of a map slot plus the headers of a string and a byte view. */
 const ENTRY_OVERHEAD_BYTES = 224;

@@ -1,20 +1,21 @@
-// The transactions that wait for one route of a target, by their gids alone. Retries after an
-// overload have a queue and a further adaptive limit of their own, so that calls which always time
-// out hold back each other, and not the new ones. All other calls count as first attempts.
+// The gids of the transactions that wait to call one route (URL path or gRPC method) of a target
+// service. Retries after an overload have their own queue and an additional adaptive concurrency
+// limit, so that calls which always time out delay each other, and not the new ones. All other
+// calls count as first attempts.
 //
-// The *backlog* has built up while the route was paused or down, and leaves at the rate of release.
-// The *line* waits only for the limits. A new call need not wait for the backlog, so a busy service
-// that has come back is not held to the rate of release.
+// The `backlog` has built up while the route was paused or down, and drains at a limited *release
+// rate*. The `line` waits only for the rate and concurrency limits. A new call need not wait for
+// the backlog, so a busy service that has recovered is not capped at the release rate.
 //
-// A transaction whose turn has come is *invited*. It must be read from the state first, and its
-// slot is reserved meanwhile. The limits are applied only when its call starts, so a slow read
-// cannot lead to a burst.
+// A transaction whose turn has come is woken. It must be read from the state first, and a
+// concurrency slot is reserved for it meanwhile (`invited`). The limits are applied only when its
+// call starts, so a slow read cannot lead to a burst.
 
 import { GidQueue } from '../../base/unique-queue.ts';
 import { AdaptiveLimit, type CallResult, LIMIT_MIN, type Permit } from './adaptive-limit.ts';
 import type { Gate } from './gate.ts';
 
-/** What a call can wait for (docs/operations/targets.md). */
+/** The reasons for which a call can wait (docs/operations/targets.md). */
 export type WaitLimit =
   | 'pause'
   | 'circuit'
@@ -26,9 +27,9 @@ export type WaitLimit =
   | 'node';
 
 /**
- * While first attempts succeed, the fault is with the transactions and not the route, so the limit
- * of retries is raised. The step is below one, because each failed retry lowers the route's limit
- * by one.
+ * Each successful first attempt raises the concurrency limit of retries by this step, because it
+ * shows that the fault is with the retried transactions and not the route. The step is below one,
+ * because each failed retry lowers the route's limit by one.
  */
 const RETRY_RAISE = 0.5;
 const RETRY_RAISE_MAX = 128;
@@ -45,16 +46,22 @@ export class RouteQueue<Target> {
   readonly first: RouteQueue<Target>;
   /** The queue of retries. Only the queue of first attempts has one, after the first retry. */
   retries: RouteQueue<Target> | undefined;
-  /** The adaptive limit of the whole route or, in the queue of retries, of the retries. */
+  /**
+   * The adaptive concurrency limit of the whole route. In the queue of retries, that of the retries
+   * alone.
+   */
   readonly adaptive = new AdaptiveLimit();
-  /** The target's gate, and then those of the path prefixes, the shortest first. */
+  /**
+   * The operator's pauses and limits that apply, one gate each for the target and then for its path
+   * prefixes, the shortest first.
+   */
   gates: readonly Gate[];
   inflight = 0;
   readonly backlog = new GidQueue();
   readonly line = new GidQueue();
-  /** The invited transactions. True means that the release rate applies. */
+  /** The woken transactions, which have a slot reserved. True if the release rate applies. */
   readonly invited = new Map<string, boolean>();
-  /** Since when each queued or invited transaction has waited, the oldest first. */
+  /** Since when each queued or woken transaction has waited, the oldest first. */
   readonly held = new Map<string, number>();
   /** Since when each transaction has waited for capacity in the scheduler. */
   readonly deferred = new Map<string, number>();
@@ -72,7 +79,7 @@ export class RouteQueue<Target> {
     return this.first !== this;
   }
 
-  /** How many more calls the adaptive limits allow. */
+  /** How many more calls the adaptive limits allow. The flag also counts reserved slots as used. */
   adaptiveHeadroom(countsInvited: boolean): number {
     const { first } = this;
     const own = this.#load(countsInvited);
@@ -104,6 +111,7 @@ export class RouteQueue<Target> {
     );
   }
 
+  /** Counts a call as in flight. Pass the result to `ended`. */
   began(): Permits {
     this.#addInflight(1);
     return {
@@ -112,7 +120,7 @@ export class RouteQueue<Target> {
     };
   }
 
-  /** Without `end`, the call says nothing about the route. */
+  /** Counts a call as ended. Without `end`, its result does not affect the adaptive limits. */
   ended(
     { routePermit, retryPermit }: Permits,
     end: Pick<CallResult, 'errorKind' | 'durationMs'> | undefined,
@@ -137,6 +145,7 @@ export class RouteQueue<Target> {
     this.adaptive.ended(retryPermit, own, this.inflight, nowMs);
   }
 
+  /** Takes the next gid to wake from the backlog or the line, and reserves a slot for it. */
   invite(queue: GidQueue): string {
     const gid = queue.take() ?? '';
     if (!this.invited.has(gid)) for (const gate of this.gates) gate.invitedCount += 1;
@@ -144,11 +153,15 @@ export class RouteQueue<Target> {
     return gid;
   }
 
+  /** Frees the slot that was reserved for a woken transaction. */
   endInvitation(gid: string): void {
     if (this.invited.delete(gid)) for (const gate of this.gates) gate.invitedCount -= 1;
   }
 
-  /** The line must not leave all at once after a pause or an outage, or when its limits are gone. */
+  /**
+   * Puts the line under the release rate, so that its calls do not all start at once after a pause
+   * or an outage, or when its limits are removed.
+   */
   moveLineToBacklog(): void {
     for (let gid = this.line.take(); gid !== undefined; gid = this.line.take())
       this.backlog.add(gid);

@@ -1,13 +1,18 @@
-// The status of a worker's row under the limits of its target (execution/permits).
+// Whether a typed workflow's branch row (a step or compensation that its worker runs) may start. If
+// the target service has a rate or concurrency limit, each attempt needs a permit from the cluster
+// (execution/permits).
 
 import type { BranchProgress } from './types.ts';
 
-/** Whether the row must not start, whatever its retry time. */
+/**
+ * Whether the row needs a permit and has none, so that it must not start even when it is due. `run`
+ * is the id of the worker's execution that holds the permit.
+ */
 export function lacksPermit({ details }: BranchProgress): boolean {
   return details?.throttle !== undefined && details.throttle.run === undefined;
 }
 
-/** Whether the row is due, and only its target holds it back. */
+/** Whether the row is due, and waits only for a permit. */
 export function awaitsPermit({ details, attemptCount }: BranchProgress): boolean {
   return details?.throttle?.sinceMs !== undefined && details.throttle.attemptCount === attemptCount;
 }

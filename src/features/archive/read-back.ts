@@ -1,11 +1,14 @@
-// Reads a scheduled backup from its destination as a restore would, before it counts and older ones
-// are deleted.
+// Verifies a scheduled backup by reading it from its destination as a restore would. Only then does
+// it count as successful, and older ones are deleted.
+//
+// An incremental backup refers to *parts*: separate files that each hold one immutable file of
+// finished transactions. Its *watermark* is the time up to which those transactions have expired.
 
 import { BackupError, type BackupFile, readBackup, takeCensus } from '../../engine/backup/index.ts';
 import type { ExportContext } from './context.ts';
 import { DestinationError, type StoredFile } from './destination.ts';
 
-/** This is below the size limit of a store's response. */
+/** The size of one read. It is below the size limit of an object store's response. */
 const CHUNK_BYTES = 2 * 1_024 * 1_024;
 
 /** Verifies a backup or a part, and removes a damaged file. @throws unless it can be restored */
@@ -16,9 +19,11 @@ export async function readBack(context: ExportContext, file: StoredFile): Promis
   try {
     const backup = await open(context, file);
     const { problems } = await takeCensus(backup);
-    // A part lacks the watermark, so its counts may differ by what had expired at its merge.
+    // A part's problems are ignored. It has no watermark, so its counts may be off by the
+    // transactions that had already expired when its file was merged.
     if (backup.part !== undefined) return;
-    // The live state has the same gaps, so another backup would be no better.
+    // Only logs incomplete transactions: they are incomplete in the cluster's state too, so another
+    // backup would be no better.
     for (const reason of problems) {
       logger.error({ file: path, reason }, 'the backup has incomplete transactions');
     }

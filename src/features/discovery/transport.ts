@@ -1,6 +1,7 @@
-// HTTP to the members of one registry, under the egress policy.
+// Sends HTTP requests to the members (servers) of one service registry, such as etcd, under the
+// egress policy. It fails over to the next member, which is safe because every request is
+// idempotent.
 //
-// Owns: failover to the next member. Every request is idempotent.
 // Invariant: credentials and the certificate go to the given members only. No redirect is followed.
 
 import { setMaxListeners } from 'node:events';
@@ -33,7 +34,7 @@ export interface RegistryResponse {
   readonly body: string;
 }
 
-/** Short enough to get past two silent members before a lease ends. */
+/** Short enough to fail over past two unresponsive members before a registration's lease ends. */
 const TIMEOUT_MS = 2_000;
 /** A login takes longer, because password hashing is slow on purpose. */
 export const SIGN_IN_TIMEOUT_MS = 5_000;
@@ -49,7 +50,7 @@ export class Transport {
   constructor(product: string, deps: TransportDeps) {
     this.#product = product;
     this.#deps = deps;
-    // Each request in flight listens.
+    // Lifts the listener limit, because each request in flight listens to this signal.
     setMaxListeners(0, this.#closed.signal);
   }
 

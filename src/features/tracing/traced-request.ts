@@ -19,6 +19,7 @@ import type { Attributes, Span, SpanDeps } from './span.ts';
 interface Execution {
   readonly gid: string;
   readonly kind: OperationRequest['kind'];
+  /** The trace context that the transaction gets if this request creates it. */
   readonly offered: TransactionTrace | undefined;
   readonly outcome: OperationOutcome;
   /** The start and the end of the execution, relative to the start of the request. */
@@ -31,6 +32,7 @@ type SpanParent = Pick<Span, 'traceId' | 'parentId' | 'link'>;
 export class TracedRequest implements WrappedRequest {
   readonly #engine: Coordinator;
   readonly #deps: SpanDeps;
+  /** The span context that the client sent with the request. */
   readonly #client: SpanContext | undefined;
   readonly #startMs: number;
   readonly #monotonicStartMs: number;
@@ -132,7 +134,7 @@ export class TracedRequest implements WrappedRequest {
     return this.#deps.clock.monotonicMs() - this.#monotonicStartMs;
   }
 
-  /** Returns undefined if the request is not recorded. */
+  /** The trace and parent of the request's span, or undefined if it is not sampled. */
   #parent(): SpanParent | undefined {
     if (this.#execution === undefined) return undefined;
     const { gid, outcome, offered } = this.#execution;
@@ -140,6 +142,7 @@ export class TracedRequest implements WrappedRequest {
     if (errorOf(outcome) === 'FORBIDDEN') return undefined;
     const stored = this.#deps.recordedTrace(gid)?.context;
     if (stored !== undefined) return parentIn(stored, this.#client);
+    // `anchor` is the top span of a sampled transaction.
     if (offered?.anchor !== undefined && outcome.kind !== 'applied') {
       return { traceId: offered.context.traceId, parentId: offered.anchor.parentId };
     }
@@ -197,8 +200,8 @@ export class TracedRequest implements WrappedRequest {
 }
 
 /**
- * A request is always in the trace of its transaction. If its client is in another one, a link
- * leads there.
+ * A request's span is always in the trace of its transaction. If the client's span is in another
+ * trace, the request's span links to it.
  */
 function parentIn({ traceId, spanId }: SpanContext, client: SpanContext | undefined): SpanParent {
   return client?.traceId === traceId && isSampled(client)
@@ -206,7 +209,7 @@ function parentIn({ traceId, spanId }: SpanContext, client: SpanContext | undefi
     : { traceId, parentId: spanId, link: client };
 }
 
-/** Only codes, because messages may quote the request. */
+/** Returns only the error's code, because its message may quote the request. */
 function errorOf(outcome: OperationOutcome): string | undefined {
   if (outcome.kind === 'refused') return outcome.code;
   if (outcome.kind === 'unknown') return 'unknown';

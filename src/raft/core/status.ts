@@ -1,4 +1,5 @@
-// The view of a core that operators and the driver get. Reads only.
+// A read-only summary of the Raft core's state, for operators and for the node that drives the
+// core.
 
 import { leaseUntilMs } from './leader.ts';
 import type { CoreState } from './state.ts';
@@ -34,6 +35,7 @@ export function statusOf(state: CoreState): RaftStatus {
 
 function leaderContactMs(state: CoreState): number | undefined {
   if (state.leader !== undefined) return state.nowMs;
+  // `promisedTo` is the last leader that contacted this node, and `promisedAtMs` is when it did.
   return state.leaderId === state.promisedTo && state.leaderId !== undefined
     ? state.promisedAtMs
     : undefined;

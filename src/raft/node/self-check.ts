@@ -1,4 +1,5 @@
-// Checks on every heartbeat that the log has space, and that cluster time tracks real time.
+// Checks on every heartbeat that the log has disk space, and that cluster time (the timestamps in
+// log entries) tracks wall-clock time.
 
 import type { Logger } from '../../base/ports.ts';
 import type { RaftEvent, RaftStatus, Unfitness } from '../core/index.ts';

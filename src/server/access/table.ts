@@ -1,10 +1,13 @@
 // The permission that each route requires, in every protocol. A route that is missing here is
-// denied to all. The rules of /v1 come from the contract.
+// denied to all. The rules of /v1 come from its endpoint definitions (src/contract).
 
 import { DEV_ENDPOINTS, ENDPOINTS, type Endpoint, type Permission } from '../../contract/index.ts';
 
 export interface Rule {
-  /** `probe` bypasses address lists and rate limits: a refused probe restarts a healthy node. */
+  /**
+   * `probe` marks a health check. It bypasses IP address lists and rate limits, because a rejected
+   * probe would get a healthy node restarted.
+   */
   readonly needs: Endpoint['needs'] | 'probe';
   /** Whether the route needs no credentials unless security.profile is strict. */
   readonly isOpen: boolean;

@@ -1,4 +1,5 @@
-// Serves backups, shows a quarantine, and ends it (docs/operations/restore.md).
+// The admin endpoints that stream a backup, and that show and end the post-restore quarantine, in
+// which the cluster calls no service until an operator releases it (docs/operations/restore.md).
 
 import { itemsOf } from '../../base/parse.ts';
 import { releaseMoved } from '../../engine/admin/index.ts';
@@ -19,8 +20,8 @@ export const recoveryHandlers = {
     if (begun.kind === 'refused') throw new ApiError(begun.code, begun.message);
     const backup = begun.value;
     try {
-      // The snapshot is taken before this record is written, because a full disk might have no
-      // space for a newer one.
+      // The audit record is written after the backup's snapshot is taken. A full disk might have no
+      // space for a newer snapshot that includes it.
       await auditAction(
         call,
         { ...BACKUP_AUDIT_EVENT, outcome: 'begun', after: { index: backup.index } },
@@ -37,6 +38,7 @@ export const recoveryHandlers = {
     const timeSlice = requestSlice();
     const read = await opened(deps.recovery()).report(position, limit, timeSlice);
     if (read.kind === 'refused') throw new ApiError(read.code, read.message);
+    // `origin` is the restore point: the cluster, log index and time that the state comes from.
     const { origin, nowMs, unfinished, nextPosition } = read.value;
     return {
       quarantined: origin?.isQuarantined === true,
@@ -69,6 +71,8 @@ export const recoveryHandlers = {
   },
 
   'POST /v1/quarantine/release': async ({ reason = '', moved }, call) => {
+    // `moved`: the operator confirms that the data directories were only moved, and are not stale
+    // copies. So no unfinished transaction needs a release of its own.
     if (moved === true) {
       await call.propose(releaseMoved, null, reason);
       return { quarantined: false };
@@ -105,7 +109,7 @@ function backupStream(
   isPlain: boolean,
 ): Stream {
   const { logger, settings } = call.deps;
-  // This node has caught up by now, so these are the newest settings.
+  // Taking the backup made this node catch up with the leader, so its settings are current.
   const { compression } = settings.current.backup;
   const recipients = itemsOf(settings.current.backup.recipients);
   const pieces = isPlain ? backup.pieces : packed(backup.pieces, { compression, recipients });

@@ -1,4 +1,5 @@
-// Validates destinations and schedules, and maps the AWS environment variables to the S3 settings.
+// Validates the destinations of the archive and of backups, and the backup schedule. Maps the AWS
+// environment variables to the S3 settings.
 
 import { createRequire } from 'node:module';
 import { isIP } from 'node:net';
@@ -19,10 +20,10 @@ const DESTINATION_LENGTH_MAX = 512;
 const RECIPIENT = /^age1[a-z\d]{58}$/;
 const RECIPIENTS_MAX = 16;
 
-/** Undefined: the text is no schedule, or its time never comes. */
+/** Parses an interval or a cron expression. Undefined if it is neither, or never fires. */
 export function readSchedule(text: string): Schedule | undefined {
   const interval = parseSetting(text, INTERVAL);
-  // A bare 3600 is not meant as milliseconds.
+  // An interval needs a unit, because whoever writes a bare 3600 does not mean milliseconds.
   if (interval.ok && /[a-z]/.test(text)) {
     const everyMs = Number(interval.value);
     return (timeMs) => (Math.floor(timeMs / everyMs) + 1) * everyMs;
@@ -97,7 +98,7 @@ export function archiveProblems({ archive, backup, s3 }: Config): readonly strin
   return [...new Set(problems)];
 }
 
-/** Checks the settings with which a node is started. */
+/** Rejects the settings that are valid only for the whole cluster in a node's own settings. */
 export function ownArchiveProblems({ archive, backup }: Config): readonly string[] {
   const advice = 'set it for the cluster with "assent config set"';
   return [

@@ -1,6 +1,6 @@
 // Validates a client's transaction from any protocol (docs/protocol.md §1.3), and converts it to
-// the engine's types. Patterns do not repeat these checks of types, ranges, sizes, URLs and
-// headers.
+// the engine's types. The engine's patterns (saga, TCC and so on) do not repeat these checks of
+// types, ranges, sizes, URLs and headers.
 
 import {
   extensionsLength,
@@ -28,7 +28,7 @@ import {
   shownValue,
 } from './validation.ts';
 
-/** What a codec reads; absent fields are empty. */
+/** A transaction as decoded from a request, not yet validated. Absent fields are empty. */
 export interface RawTransaction {
   readonly gid: string;
   readonly type: string;
@@ -40,7 +40,7 @@ export interface RawTransaction {
   readonly rollbackReason: string;
   readonly options: RawOptions;
   readonly requestExtra: ReadonlyMap<string, string>;
-  /** `name`, `labels` and `outcome` as they came, if there are any. */
+  /** Assent's additions to dtm's protocol (`name`, `labels` and `outcome`), unvalidated. */
   readonly extensions?: JsonObject | undefined;
 }
 /** The numbers are not yet validated, so that an error can name the option. */
@@ -70,12 +70,15 @@ const TYPES: ReadonlySet<string> = new Set([
   'workflow',
 ] satisfies TransactionType[]);
 const PROTOCOLS: ReadonlySet<string> = new Set(['http', 'grpc', 'json-rpc'] satisfies Protocol[]);
-/** Where a request only refers to a transaction, its type is compared with the stored one later. */
+/** A `TransactionRef` is only checked for this length: its type is compared with the stored one. */
 const TYPE_LENGTH_MAX = 64;
 const TEN_YEARS_S = 315_360_000;
 const RETRIES_MAX = 1_000_000;
 const TOPIC = 'topic://';
-/** Each topic is read in full when its message is created, and may have a thousand long URLs. */
+/**
+ * Bounds a message's topics, because creating it reads all subscribers of each, which may be a
+ * thousand long URLs.
+ */
 const TOPICS_MAX = 20;
 
 export function isTransactionType(text: string): text is TransactionType {
@@ -97,7 +100,7 @@ export class TransactionInputs {
     this.#limits = limits;
   }
 
-  /** @throws InvalidRequestError */
+  /** Validates a reference to an existing transaction. @throws InvalidRequestError */
   named(raw: TransactionRef): TransactionRef {
     checkGid(raw.gid);
     if (raw.type.length > TYPE_LENGTH_MAX) throw wrongTransactionType(raw.type);
@@ -166,7 +169,10 @@ export class TransactionInputs {
     );
   }
 
-  /** Older clients' payloads in the steps follow `payloads` (docs/protocol.md §1.3, §11.33). */
+  /**
+   * Older clients send a payload inside each step. Those are appended to `payloads`
+   * (docs/protocol.md §1.3, §11.33).
+   */
   #payloads({ steps, payloads }: RawTransaction, type: TransactionType): readonly Uint8Array[] {
     this.#checkCount('payloads', payloads.length, type);
     const all = [...payloads];
@@ -226,7 +232,10 @@ function protocolOf(protocol: string): Protocol | undefined {
   );
 }
 
-/** Other keys of `req_extra` mean nothing. */
+/**
+ * Reads how a workflow ended, and the id of the client's execution (`run`), from `req_extra`. Other
+ * keys are ignored.
+ */
 function workflowFieldsOf(
   extra: ReadonlyMap<string, string>,
 ): Pick<TransactionInput, 'workflowEnd' | 'workflowRun'> {
@@ -237,7 +246,7 @@ function workflowFieldsOf(
     : { workflowEnd, workflowRun: checkRun(run, 'req_extra.run') };
 }
 
-/** How the client's run ended, according to a workflow's submit. */
+/** How the client's execution of a workflow ended, according to its submit request. */
 function workflowEndOf(extra: ReadonlyMap<string, string>): WorkflowEnd | undefined {
   const status = extra.get('status') ?? '';
   if (status === '') return undefined;
@@ -254,8 +263,8 @@ function workflowEndOf(extra: ReadonlyMap<string, string>): WorkflowEnd | undefi
 }
 
 /**
- * People write "never" as a large number, so one above `max` is clamped. `ifNegative`: what dtm
- * takes a negative one for; without it, that is rejected.
+ * Validates an integer option. A value above `max` is clamped, because people write "never" as a
+ * large number. A negative one becomes `ifNegative`, as in dtm, or is rejected if that is absent.
  */
 function integerOf(value: unknown, name: string, max: number, ifNegative?: number): number {
   if (value === undefined) return 0;

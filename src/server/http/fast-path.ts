@@ -1,13 +1,15 @@
-// Takes the usual requests of dtm's clients from a connection before Node's HTTP parser sees them,
-// which saves its objects and streams. Node still owns the connection, and gets all other bytes.
+// A fast path that takes the common requests of dtm's clients from a connection before Node's HTTP
+// parser sees them, which avoids allocating Node's request objects and streams. Node still owns the
+// connection, and gets all other bytes.
 //
 // Invariants
 //   FP1. A request is taken only if one read holds all of it and nothing else. So Node's timeouts
 //        apply to every request that can be slow.
 //   FP2. A request is taken only where Node's parser would begin one: all bytes before it belonged
-//        to requests with simple heads. After any others, nothing is taken from that connection.
-//   FP3. Responses leave in the order of their requests: none is taken while another is open, and
-//        nothing is read while a taken one is.
+//        to requests whose headers leave no doubt where they end (simple-head.ts). After any other
+//        request, nothing is taken from that connection.
+//   FP3. Responses are sent in the order of their requests: no request is taken while another is in
+//        progress, and nothing is read while a taken one is.
 
 import { type IncomingHttpHeaders, type Server, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
@@ -27,7 +29,9 @@ export interface FastPathDeps {
   readonly handlerOf: (url: string, socket: Socket) => ((exchange: Exchange) => void) | undefined;
 }
 
-/** Longer bodies are read in turn with those of other connections (request-body.ts). */
+/**
+ * Longer bodies skip the fast path, to be read round-robin across connections (request-body.ts).
+ */
 const BODY_BYTES_MAX = 16 * 1_024;
 
 export class FastPath {
@@ -37,7 +41,8 @@ export class FastPath {
   constructor(deps: FastPathDeps) {
     this.#deps = deps;
     const { server, connections } = deps;
-    // To Node, a connection looks idle while a taken request is served.
+    // Replaces Node's handling of idle connections, because Node thinks that a connection is idle
+    // while the fast path serves its request.
     server.closeIdleConnections = () => connections.closeIdle();
     server.on('timeout', (socket: Socket) => {
       if (connections.countOf(socket) === 0) socket.destroy();
@@ -51,16 +56,19 @@ export class FastPath {
   }
 }
 
-/** One connection. */
+/** The fast path's state for one connection. */
 class FastConnection {
   readonly socket: Socket;
   readonly #parse: Feed;
   readonly #heads: SimpleHeads;
   readonly #deps: FastPathDeps;
-  /** The bytes of its request that Node's parser still expects. Negative if unknown (FP2). */
+  /**
+   * The bytes of the current request that Node's parser still expects. Negative if unknown (FP2).
+   */
   #remainingBytes = 0;
   /**
-   * Node switches from the headers timeout to the keep-alive timeout only after a first request.
+   * A connection's first request is always left to Node, which switches from the headers timeout to
+   * the keep-alive timeout only after it.
    */
   #isNew = true;
   #isServing = false;
@@ -78,7 +86,8 @@ class FastConnection {
   }
 
   read(bytes: Buffer): void {
-    // After a CONNECT, Node frees the parser and destroys the socket, which still emits what it holds.
+    // After a CONNECT, Node frees the parser and destroys the socket, which still emits its
+    // buffered data.
     if (this.socket.destroyed) return;
     if (this.#isServing) {
       this.#isPaused = true;
@@ -120,7 +129,7 @@ class FastConnection {
   }
 }
 
-/** Both the request and its exchange. It writes the same bytes as Node would. */
+/** A request on the fast path, and its response writer. It writes the same bytes as Node would. */
 class FastExchange implements Exchange, Incoming {
   readonly request: Incoming = this;
   readonly query = NOTHING;
@@ -169,9 +178,11 @@ class FastExchange implements Exchange, Incoming {
     this.#write(`${head}\r\n${whole ?? ''}`, pieces, 0);
   }
 
-  /** Each part is written when the one before has left. */
+  /**
+   * Writes `text`, and then each piece from `next` on, once the previous write has been flushed.
+   */
   #write(text: string, pieces: readonly string[], next: number): void {
-    // The client has left, or ended its side. The close of the connection ends the request.
+    // The client has disconnected or half-closed. The request ends when the connection closes.
     if (!this.socket.writable) return;
     this.socket.write(text, () => {
       const part = pieces[next];

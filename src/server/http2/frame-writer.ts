@@ -1,5 +1,5 @@
-// Writes the frames of one connection. All frames of one event are flushed in one write before the
-// event loop continues, so a check made for a request still holds when it is written.
+// Writes the HTTP/2 frames of one connection. Frames are buffered, and flushed in one write before
+// the event loop continues. So a check that allowed a request still holds when it is written.
 
 import type { Writable } from 'node:stream';
 import { ByteBuffer } from './byte-buffer.ts';
@@ -16,7 +16,7 @@ export class FrameWriter {
   readonly #out = new ByteBuffer(CAPACITY_MIN);
   #isFlushDue = false;
 
-  /** `written`: the socket has taken a write. */
+  /** `written` is called whenever a write to the socket has completed. */
   constructor(socket: Writable, encoder: HpackEncoder, written: () => void) {
     this.#socket = socket;
     this.#encoder = encoder;
@@ -38,7 +38,7 @@ export class FrameWriter {
     if (payload !== undefined) this.#out.append(payload);
   }
 
-  /** A frame whose payload is numbers of 32 bits. */
+  /** Writes a frame whose payload is unsigned 32-bit integers. */
   numbers(type: number, streamId: number, ...numbers: readonly number[]): void {
     this.#head(type, 0, streamId, 4 * numbers.length);
     const out = this.#out;
@@ -79,7 +79,7 @@ export class FrameWriter {
     if (bytes.length > 0 && this.#socket.writable) this.#socket.write(bytes, this.#written);
   };
 
-  /** Also reserves capacity for the payload. */
+  /** Writes a frame header, and reserves capacity for the payload. */
   #head(type: number, flags: number, streamId: number, length: number): void {
     const out = this.#out;
     const bytes = out.reserve(FRAME_HEAD_BYTES + length);

@@ -1,6 +1,7 @@
-// The protocol-neutral reply. Failure and ongoing come only from a transaction's logged state. A
-// cluster condition is an error with a code, without the reserved words (P7; docs/protocol.md
-// §1.2).
+// The protocol-neutral reply. `failure` and `ongoing` come only from a transaction's replicated
+// state. A problem of the cluster is an error with a code, and never contains the words FAILURE or
+// ONGOING, which dtm's clients read as the transaction's result (architecture.md P7;
+// docs/protocol.md §1.2).
 
 import type { OperationOutcome, ReadOutcome, RefusalCode } from '../../engine/operations/index.ts';
 import { ACCEPTED_BEFORE, type OperationResult } from '../../engine/transaction/index.ts';
@@ -21,7 +22,7 @@ export interface OngoingReply extends ReplyDetail {
   readonly kind: 'ongoing';
   readonly message: 'ONGOING';
 }
-/** `message` is what dtm says, and clients look for. */
+/** Adds an explanation beside `message`, which stays dtm's text because clients match on it. */
 interface ReplyDetail {
   /** What blocks the awaited transaction, or that the gid belongs to another one. */
   readonly detail?: string;
@@ -87,7 +88,8 @@ export function unknownReply(gid: string, message: string): ErrorReply {
 export const GID_TAKEN = 'this gid belongs to another transaction';
 
 /**
- * Without this detail, a client that queries the gid mistakes the other transaction for its own.
+ * The `detail` for a gid that belongs to another transaction. Without it, a client that queries the
+ * gid would mistake that transaction for its own.
  */
 function gidTaken(differsIn: string): string {
   const verb = differsIn.endsWith('s') ? 'differ' : 'differs';
@@ -104,7 +106,8 @@ function resultReply(result: OperationResult): Reply {
       return differsIn === undefined ? reply : { ...reply, detail: gidTaken(differsIn) };
     }
     case 'error':
-      // Every code of an invalid request tells clients that nothing is on record.
+      // A repeated request was rejected, but its transaction exists. The reply has no code, because
+      // the codes for invalid requests all tell clients that nothing was recorded.
       if (result.code === ACCEPTED_BEFORE) return errorReply(undefined, result.message);
       if (result.code === 'QUARANTINED' || result.code === 'OVERLOADED')
         return errorReply(result.code, result.message, RETRY_LATER);

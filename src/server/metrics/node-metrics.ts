@@ -1,5 +1,5 @@
-// Component metrics, read from the node's status at scrape time. A part that is not open exports
-// nothing. Each node exports its own view, with peers labelled by node id.
+// The metrics of a node's components, read from its status at scrape time. A component that has not
+// started exports nothing. Each node exports its own view, with peers labelled by node id.
 
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { AlertStats } from '../../engine/alerts/index.ts';
@@ -379,7 +379,7 @@ function alertResults(registry: Registry, source: NodeStatusSource): void {
   });
 }
 
-/** Targets are counted, not named: their number is not bounded. */
+/** Target services (scheme, host and port) are counted and not labelled, to bound cardinality. */
 function targetMetrics(registry: Registry, source: NodeStatusSource): void {
   const total = (name: string, help: string, read: () => number): void => {
     new Gauge({
@@ -400,7 +400,9 @@ function targetMetrics(registry: Registry, source: NodeStatusSource): void {
   );
 }
 
-/** Only the longest waits are exported, because clients choose the targets. */
+/**
+ * Only the longest waits are exported, because clients choose the targets, which are labels here.
+ */
 const WAITS_MAX = 50;
 
 function waitMetrics(registry: Registry, source: NodeStatusSource): void {

@@ -1,4 +1,5 @@
-// Records the history that the console's charts show, for as long as the node runs.
+// Records the statistics of the last 24 hours (transaction rates and stuck transactions) that the
+// console's charts show, for as long as the node runs.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { sampleStuck } from '../../engine/queries/index.ts';

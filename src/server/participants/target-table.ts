@@ -1,19 +1,21 @@
-// One transport's targets, with their limits, queues and circuit breakers. Decides which call may
-// be written now, and which idle target is evicted.
+// The target services (scheme, host and port) of one transport, with their concurrency limits,
+// queues and circuit breakers. Decides which call may be written now, and which idle target is
+// evicted.
 //
-// Invariants: a call is only handed over when the target has a free connection for it. So it is
-// written as soon as the connection stands, and the dispatch lease can be checked at that moment
-// (docs/architecture.md §Consensus). When a circuit opens, the queue of its target is emptied at
-// once. A target that is slow or down delays no other target.
+// Invariants: a call is dispatched only when the target has a free connection for it. So it is
+// written as soon as the connection is established, and the leader's dispatch lease (its right to
+// call services) can be checked at that moment (docs/architecture.md §Consensus). When a circuit
+// opens, the queue of its target is emptied at once. A target that is slow or down delays no other
+// target.
 //
 // A burst opens connections a few at a time. The other calls stay queued, where their timeouts do
 // not run, and take the connections that become free meanwhile.
 //
 // Unresponsive services must not exhaust this node's connections. Each target is guaranteed a few
 // calls in flight. More are granted round-robin while all targets together have fewer than
-// `inflightTotalMax`. If there is no capacity for another target, or one that has only its
-// guaranteed few waits for long, a silent target is evicted: its calls end without a result, and
-// are retried later like all such calls.
+// `inflightTotalMax`. If the table has no room for another target, or a target with only its
+// guaranteed calls has waited too long for more, a silent (unresponsive) target is evicted: its
+// calls end without a result, and are retried later like all such calls.
 
 import type { Cancel, Clock, Random } from '../../base/ports.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
@@ -34,9 +36,12 @@ export type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
 const INFLIGHT_PER_TARGET_MIN = 2;
 /** A target that is silent for this long may be evicted. It is dtm's default call timeout. */
 const SILENT_MS = 3_000;
-/** Finding a target to evict is slow, and so is aborting its calls, which are all retried. */
+/**
+ * The least time between evictions: finding a target is slow, and so is aborting its calls, which
+ * are all retried.
+ */
 const EVICTION_INTERVAL_MS = 20;
-/** With shorter waits, slots are freed quickly enough without eviction. */
+/** A target that waits this long for capacity causes an eviction. Shorter waits need none. */
 const WAIT_MS_MAX = 500;
 const EVICTION_REASON = 'silent for too long';
 
@@ -44,7 +49,7 @@ export interface TargetTableDeps<T extends Connections> {
   readonly clock: Clock;
   readonly random: Random;
   readonly config: ParticipantsConfig;
-  /** Calls that one target's connections take at once. */
+  /** How many concurrent calls one target's connections can carry. */
   readonly inflightPerTargetMax: number;
   readonly connect: (name: string, identity?: ClientIdentity) => T;
 }
@@ -122,14 +127,14 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     target.endConnecting(call);
     if (target.queuedCount === 0 || target.isPumpDue) return;
     target.isPumpDue = true;
-    // Not now: nothing may come between this call's check of the lease and its write.
+    // Deferred, because nothing may run between this call's check of the lease and its write.
     this.#deps.clock.defer(() => {
       target.isPumpDue = false;
       this.#pump(target);
     });
   }
 
-  /** A call has left its connection. */
+  /** Call when a call no longer uses its connection. */
   slotFreed(target: Target<T, C>, call: C, reach: Reach): void {
     target.inflightCount -= 1;
     this.#inflightCount -= 1;
@@ -164,7 +169,8 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   }
 
   /**
-   * The connections of the target with this public name; the most recently used, if several match.
+   * The connections of the target whose `targetNameOf` is `name`; the most recently used, if
+   * several match.
    */
   named(name: string): T | undefined {
     return [...this.#targets.values()]
@@ -231,7 +237,9 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     return true;
   }
 
-  /** Evicts one long-silent target with this many calls in flight. False: there is none. */
+  /**
+   * Evicts one long-silent target with at least `inflightMin` calls in flight. False if none is.
+   */
   #evictSilent(inflightMin: number): boolean {
     const nowMs = this.#deps.clock.monotonicMs();
     if (nowMs < this.#nextEvictionMs) {
@@ -329,7 +337,8 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       if (!target.mayConnect) {
         return;
       }
-      // A broken connection costs many times as much CPU as a response.
+      // While a target's connections keep breaking, its calls are started only a few at a time: a
+      // broken connection costs many times as much CPU as a response.
       if (target.isBreaking && !this.#turns.mayContinue(target.sender)) {
         return;
       }
@@ -364,7 +373,10 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   }
 }
 
-/** Orders idle targets for eviction: one that never responded goes first, then the least recently used. */
+/**
+ * Orders idle targets for eviction: one that never responded goes first, then the least recently
+ * used.
+ */
 function isIdleEvictedBefore(
   one: Target<Connections, QueuedCall>,
   other: Target<Connections, QueuedCall>,
@@ -372,7 +384,10 @@ function isIdleEvictedBefore(
   return one.hasResponded === other.hasResponded ? one.lastUse < other.lastUse : !one.hasResponded;
 }
 
-/** Orders silent targets for eviction: one that never responded goes first, then the longer silent. */
+/**
+ * Orders silent targets for eviction: one that never responded goes first, then the one that has
+ * been silent longer.
+ */
 function isSilentEvictedBefore(
   one: Target<Connections, QueuedCall>,
   other: Target<Connections, QueuedCall>,

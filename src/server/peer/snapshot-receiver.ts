@@ -1,8 +1,8 @@
 // Receives a snapshot stream with backpressure, and verifies order, checksums and totals.
 //
-// Invariants: the iteration ends normally only after a whole, undamaged stream; every other end is
-// an error, so that a cut stream can never pass for a short snapshot; bytes that wait are bounded
-// by pausing the connection.
+// Invariants: the iteration over the chunks ends normally only after a complete, undamaged stream.
+// Every other end is an error, so that a truncated stream is never mistaken for a short snapshot.
+// The buffered bytes are bounded by pausing the connection.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';

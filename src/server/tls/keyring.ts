@@ -1,10 +1,11 @@
-// The certificate, key and CAs of one use of TLS, their rotation, and the connections that depend
-// on them.
+// The certificate, private key and CAs (the `Material`) for one use of TLS, such as the API or the
+// peers. Rotates them, and tracks the connections that depend on them.
 //
-// Invariants: the three are replaced together, and only by files that fit. A connection is retired
-// when one of its certificates expires, or when a CA that was trusted at its handshake is dropped.
-// Node does not say which CA has signed a connection, and the chain that the other side sends can
-// be made to mislead. So dropping one retires all of that time.
+// Invariants: the three are replaced together, and only by files that are valid and match each
+// other. A connection is retired (closed gracefully) when one of its certificates expires, or when
+// a CA that was trusted at its handshake is dropped. Node does not say which CA verified a
+// connection, and the peer can send a misleading chain. So dropping a CA retires every connection
+// that was opened while it was trusted.
 
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import type { Clock, Logger } from '../../base/ports.ts';

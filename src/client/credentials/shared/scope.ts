@@ -1,21 +1,26 @@
-// Decides which credentials a call gets. Pure.
+// Decides which of the configured credentials are sent with a call to a service. The call's
+// principals are the authenticated identities (token names) on whose behalf it is made, the
+// transaction's creator first. Pure.
 //
 // Invariants
 //   CR1. The longest path prefix decides, on segment boundaries. A shorter one is never a fallback.
 //   CR2. A path that a server could read as lying under another prefix gets no credentials.
 //   CR3. Every principal of the call must be allowed. Unknown principals pass only `*`.
-//   CR6. For a call with an idempotency key, the creator alone selects the entry. Whoever joins
-//        later must not move a repeat to another account, which does not know the key.
+//   CR6. For a call with an idempotency key, the creator alone selects the credentials. A principal
+//        that is added later must not move a retry to another account at the service, where the key
+//        is unknown.
 
 import { unescape as percentDecoded } from 'node:querystring';
 
 export const EVERYBODY = '*';
 
+/** Where one set of credentials applies, and who may use it. */
 export interface Scope {
-  /** The target's name, as `targetNameOf` writes it. */
+  /** The target service (scheme, host and port), as `targetNameOf` writes it. */
   readonly target: string;
   /** The normalized prefix, without a trailing slash. It is empty for the whole target. */
   readonly pathPrefix: string;
+  /** The names of the principals that are allowed, or `EVERYBODY`. */
   readonly tokens: readonly string[];
 }
 
@@ -63,7 +68,7 @@ export function chooseScope<S extends Scope>(
   call: {
     readonly principals?: readonly string[] | undefined;
     readonly headers: Readonly<Record<string, string>>;
-    /** The HTTP method, which only the calls and lookups of steps with idempotency keys have. */
+    /** The HTTP method. Set only for a step with an idempotency key, and its lookup (CR6). */
     readonly plainMethod?: string | undefined;
   },
 ): Choice<S> | undefined {

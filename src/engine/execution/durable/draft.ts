@@ -1,5 +1,7 @@
-// The next version of a durable workflow, while one request is executed. Its rows are described in
-// patterns/journal.ts.
+// A mutable draft of a durable (typed) workflow's next state, used while one request is executed. A
+// branch row is one entry of the workflow's journal, such as a step, a timer or a signal
+// (patterns/journal.ts). A row is open until it has succeeded or failed. The worker is the client
+// process that runs the workflow's function.
 
 import {
   compensatedRows,
@@ -34,10 +36,11 @@ import {
 } from '../../transaction/index.ts';
 import { recordResult } from '../branch-progress.ts';
 
+/** The timestamp (cluster time) and the Raft term of the log entry that is being executed. */
 export interface LogTime {
   readonly timeMs: number;
   readonly term: number;
-  /** How far `timeMs` is ahead of the wall clocks, whose dates the function uses. */
+  /** How far `timeMs` is ahead of wall-clock time, which the workflow's function sees. */
   readonly aheadMs?: number;
 }
 
@@ -45,7 +48,7 @@ interface NewRow {
   readonly op: BranchOp;
   readonly name: string;
   readonly url?: string;
-  /** A number: the position of a payload that the workflow has already. */
+  /** The payload, or the position of one that the workflow already has. */
   readonly data?: string | number | undefined;
   readonly status?: BranchStatus;
   readonly intervalMs?: number;
@@ -55,6 +58,7 @@ interface NewRow {
 
 type FailedAttempt = Pick<BranchResult, 'outcome' | 'detail' | 'durationMs' | 'intervalMs'>;
 
+/** The ops that never reach a service. */
 const INTERNAL_OPS: readonly BranchOp[] = ['sleep', 'wait', 'signal', 'result'];
 
 const encoder = new TextEncoder();
@@ -99,7 +103,10 @@ export class WorkflowDraft {
     );
   }
 
-  /** Only what reaches a service needs a branch id of its own in each run. */
+  /**
+   * Adds the generation (the run's number under continue-as-new) to a step's name. Only rows that
+   * reach a service need that, so that its barrier can tell the runs apart.
+   */
   #branchIdOf(name: string): string {
     const generation = this.state.lineage?.generation;
     return generation === undefined || name.includes(LINEAGE_MARK)
@@ -148,7 +155,7 @@ export class WorkflowDraft {
     return this.#payloads.push(typeof data === 'string' ? encoder.encode(data) : data) - 1;
   }
 
-  /** Gives a row another call. */
+  /** Replaces a row's op, URL and payload. */
   redefine(row: number, call: Pick<BranchDefinition, 'op' | 'url'>, data: string): void {
     const branchId = this.rows[row]?.branchId ?? '';
     this.rows[row] = { branchId, ...call, payload: this.addPayload(data) };
@@ -171,7 +178,8 @@ export class WorkflowDraft {
   }
 
   /**
-   * Closes a step or a timer, and appends its result. `nowMs`: what the function saw as its time.
+   * Closes a step or a timer, and appends its result row. `nowMs` is the time that the workflow's
+   * function saw.
    */
   end(row: number, status: 'succeed' | 'failed', data?: string | number, nowMs?: number): void {
     const { timeMs, aheadMs = 0 } = this.at;
@@ -182,8 +190,8 @@ export class WorkflowDraft {
   }
 
   /**
-   * The function has succeeded. The workflow is `submitted` until its refused steps and its
-   * children are closed.
+   * Records that the workflow's function has succeeded. The workflow stays `submitted` until its
+   * refused steps are compensated and its child workflows have ended.
    */
   succeed(): void {
     this.closeRefusedSteps();
@@ -193,7 +201,10 @@ export class WorkflowDraft {
     if (isOver) this.state.finishTimeMs = this.at.timeMs;
   }
 
-  /** A refused step is compensated even if the workflow succeeds (patterns/durable.ts DW4). */
+  /**
+   * Requests the compensation of each step that its service refused, even if the workflow succeeds
+   * (patterns/durable.ts DW4).
+   */
   closeRefusedSteps(): void {
     for (const [row, step] of compensatedRows(this.transaction.definition)) {
       const isOpenUndo = isCompensation(this.rows[row]?.op) && this.isOpen(row);
@@ -208,7 +219,10 @@ export class WorkflowDraft {
     for (const [row, progress] of state.branches.entries()) this.#progress[row] = progress;
   }
 
-  /** Aligns keyed compensations, which decides which one is next (patterns/keyed-steps.ts). */
+  /**
+   * In a rollback, skips, reopens or schedules each compensation with an idempotency key, according
+   * to the state of its action. That decides which one is next (patterns/keyed-steps.ts).
+   */
   alignCompensations(): void {
     if (this.state.status !== 'aborting') return;
     const { state } = withCompensationsAligned(this.transaction, this.at.timeMs);
@@ -232,7 +246,10 @@ export class WorkflowDraft {
     this.#progress[row] = recordResult(progress, result, how) ?? progress;
   }
 
-  /** Clears the worker's errors and their backoff, and plans the next callback. */
+  /**
+   * Clears the worker's errors and their backoff, and schedules the next callback to the worker,
+   * whose row is `OWN_CALL_ROW`.
+   */
   planCallback(retryAtMs: number | undefined): void {
     const { timeMs } = this.at;
     const before = this.#progress[OWN_CALL_ROW];
@@ -249,7 +266,7 @@ export class WorkflowDraft {
     };
   }
 
-  /** Returns which bound the new rows exceed (P8), or undefined. */
+  /** Describes the size limit that the new rows exceed, if any (architecture.md P8). */
   excess(rowsMax: number): string | undefined {
     const added = this.rows.slice(this.#definition.branches.length);
     if (!this.#hasReplacedCall && added.every((row) => this.#isShortResult(row))) return undefined;
@@ -273,8 +290,8 @@ export class WorkflowDraft {
   }
 
   /**
-   * Rejecting a short result would repeat a step that has ended. Each result has a step that was
-   * within the bounds.
+   * A short result is exempt from the size limits, because rejecting it would repeat a step that
+   * has ended. Growth stays bounded: each result belongs to a step that was within the limits.
    */
   #isShortResult({ op, payload }: BranchDefinition): boolean {
     return (
@@ -284,8 +301,8 @@ export class WorkflowDraft {
 }
 
 /**
- * Whether the step was refused, and needs its compensation to close its barrier against late
- * attempts. A provider has no barrier.
+ * Whether the step's service refused it, so that it needs its compensation to make the barrier
+ * block late attempts. A step with an idempotency key calls a provider that has no barrier.
  */
 export function needsClosing(step: BranchProgress | undefined): boolean {
   return step?.status === 'failed' && step.key === undefined;

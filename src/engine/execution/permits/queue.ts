@@ -1,13 +1,16 @@
-// A replicated queue of gids. It is stored in pages, so that its length does not affect the cost of
-// a command.
+// A replicated queue of the gids of workflows that wait for a target service's rate or concurrency
+// limit. It is stored in pages, so that its length does not affect the cost of a command.
 
 import { assertThat } from '../../../raft/index.ts';
 import { Catalog, type MutableState, type ReadableState } from '../../state/index.ts';
 
-/** One worker's workflows that wait for the same limits, numbered `first` to `next` - 1. */
+/**
+ * The workflows of one worker (the process that runs them) that wait for the same limits. Their
+ * sequence numbers are `first` to `next` - 1.
+ */
 export interface Queue {
   readonly id: string;
-  /** The prefixes whose limits the workflows wait for. The empty one is the whole target. */
+  /** The URL path prefixes whose limits they wait for. The empty one is the whole service. */
   readonly prefixes: readonly string[];
   first: number;
   next: number;
@@ -16,7 +19,7 @@ export interface Queue {
 }
 
 const PAGE_GIDS = 64;
-/** For all queues together. */
+/** The pages of all queues. Each maps sequence numbers to gids. */
 const PAGES = new Catalog<Readonly<Record<number, string>>>('permit-queue-pages', 4_096);
 
 function pageOf({ id }: Queue, seq: number): string {
@@ -32,7 +35,7 @@ export function gidAt(state: ReadableState, queue: Queue, seq: number): string |
   return isWithin ? PAGES.get(state, pageOf(queue, seq))?.[seq] : undefined;
 }
 
-/** Returns the number of the entry. Undefined: all pages are in use. */
+/** Returns the entry's sequence number, or undefined if all pages are in use. */
 export function push(
   state: MutableState,
   queue: Queue,

@@ -1,4 +1,5 @@
-// dtm's query routes: query and all; also resetCronTime, which searches for transactions to wake.
+// dtm's query routes, `query` and `all`. Also `resetCronTime`, which finds transactions whose next
+// retry is far off, and makes them due now.
 //
 // Source: docs/protocol.md §1.4.
 
@@ -53,7 +54,7 @@ function isStatus(text: string): text is TransactionStatus {
   return STATUSES.has(text);
 }
 
-/** Undefined: nothing can match. */
+/** Returns undefined if no transaction can match. */
 function filterOf(
   parameters: Parameters,
   bounds: Pick<ListFilter, 'limit' | 'bytesMax'>,
@@ -97,13 +98,15 @@ class QueryRoutes {
     const gid = parameters.text('gid');
     if (gid === '') throw new InvalidRequestError('no gid specified');
     const nothing = valueResponse({ branches: [], transaction: null });
-    // A gid that cannot be created is unknown.
+    // An invalid gid cannot exist, so it is reported as not found.
     if (validateGid(gid) !== undefined) return nothing;
     const reply = readReply(await coordinator.query(gid));
     if (reply.kind !== 'success') return replyResponse(reply);
     if (reply.value === undefined) return nothing;
+    // `hold` counts the response against the node's limit on in-flight bytes.
     hold(queryBytes(reply.value, answerBytesMax));
-    // A service finds only its own gids, and may see what it has sent.
+    // A service (`txn:write` without `payload:read`) finds only its own gids, so it may see the
+    // payloads, which it has sent itself.
     const isOwn = hasPermission(actor, 'txn:write') && !hasPermission(actor, 'payload:read');
     const times = isOwn ? this.#options.times : this.#viewFor(actor, gid);
     return textResponse(await queryText(reply.value, times, answerBytesMax));
@@ -143,6 +146,7 @@ class QueryRoutes {
     );
   }
 
+  /** How transactions are rendered for this actor: with payloads, which is audited, or masked. */
   #viewFor(actor: Actor, subject: string): ViewTimes {
     const { times, authorizer } = this.#options;
     if (hasPermission(actor, 'payload:read'))
@@ -172,6 +176,7 @@ class QueryRoutes {
 export function queryRoutes(options: QueryRoutesOptions): readonly Route[] {
   const routes = new QueryRoutes(options);
   return [
+    // The third argument is the priority: under overload, `admission` is rejected first.
     route('GET', 'query', 'admission', (request) => routes.query(request)),
     route('GET', 'all', 'admission', (request) => routes.all(request)),
     route('GET', 'resetCronTime', 'progress', (request) => routes.resetCronTime(request)),

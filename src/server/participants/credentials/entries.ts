@@ -1,4 +1,5 @@
-// Parses the file of `participants.credentialsFile` (docs/operations/credentials.md). Pure.
+// Parses `participants.credentialsFile`, which lists the credentials that the cluster sends to the
+// services it calls (docs/operations/credentials.md). Pure.
 //
 // Invariant: an error names a place in the file, and never quotes a value.
 
@@ -24,16 +25,18 @@ const CERTIFICATES_MAX = 32;
 
 export interface Entry extends TargetCredentials {
   readonly pathPrefix: string;
+  /** The names of the API tokens whose transactions may use these credentials. */
   readonly tokens: readonly string[];
 }
 
+/** How a node's entries differ from those of a workflow worker, which shares the parser. */
 const NODE_DIALECT: Dialect = {
   moreFields: ['tokens'],
   targetOf(text) {
     const name = targetNameOf(text);
     if (ORIGIN.test(text) || GRPC_TARGET.test(text))
       return name === INVALID_TARGET ? undefined : name;
-    // A service in a registry.
+    // Otherwise it must be the URL of a service in a discovery registry.
     return !/^https?:/i.test(text) && text.includes('://') && name === text ? name : undefined;
   },
 };

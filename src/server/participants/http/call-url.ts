@@ -49,7 +49,10 @@ export class ParseCache<T> {
 
 export interface CallUrl {
   readonly url: URL;
-  /** Scheme, host and port, or a service: what limits, circuit and connections belong to. */
+  /**
+   * Scheme, host and port, or a service in a registry. Concurrency limits, the circuit breaker and
+   * connections are kept per origin.
+   */
   readonly origin: string;
   /** Path and query, ending where the call's parameters are appended. */
   readonly prefix: string;
@@ -95,7 +98,7 @@ function prefixOf(url: URL): string {
   return url.pathname + (url.search === '' ? '?' : `${url.search}&`);
 }
 
-/** Inside a container, loopback names mean its host (dtm's `IS_DOCKER`). */
+/** Replaces a loopback name with the Docker host's name, as dtm does with `IS_DOCKER`. */
 export function outsideContainer(address: string): string {
   return address
     .replace('localhost', 'host.docker.internal')
@@ -113,7 +116,7 @@ export function authorizationOf(url: URL): string | undefined {
 const UNRESERVED = /^[A-Za-z0-9_.~-]*$/;
 const LONE_SURROGATE = /[\ud800-\udfff]/gu;
 
-/** As a form encodes it: a space is `+`, and everything but unreserved characters is escaped. */
+/** Form-encodes a value: a space is `+`, and everything but unreserved characters is escaped. */
 export function escapeQuery(text: string): string {
   if (UNRESERVED.test(text)) {
     return text;
