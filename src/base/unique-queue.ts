@@ -16,7 +16,7 @@ export class GidQueue {
     return this.#members.has(gid);
   }
 
-  /** A gid that is already queued keeps its position. */
+  /** A gid that is already queued keeps its position. A deleted one may get its old one back. */
   add(gid: string): void {
     if (!this.#members.has(gid)) {
       this.#members.add(gid);

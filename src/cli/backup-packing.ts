@@ -25,7 +25,7 @@ export function encrypterFor(recipients: readonly string[]): Encrypter {
   return encrypter;
 }
 
-export async function packed(
+export async function compressAndEncrypt(
   chunks: Chunks,
   isCompressed: boolean,
   recipients: readonly string[],

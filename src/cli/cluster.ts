@@ -7,7 +7,7 @@ import { setMaxListeners } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { EndpointName, InputOf, ResponseOf } from '../contract/index.ts';
-import { Failure, interruption, refusalOf } from './failure.ts';
+import { Failure, failureOfResponse, interruption } from './failure.ts';
 import { parsedOrUndefined } from './text.ts';
 import { bodyOf, type Credentials, chunksOf, NoResponse, send, type WireRequest } from './wire.ts';
 
@@ -35,7 +35,7 @@ export type NodeResult<T> = { readonly endpoint: string } & (
   | { readonly answer?: undefined; readonly failure: Failure }
 );
 
-const PAUSE_MS = 250;
+const RETRY_DELAY_MS = 250;
 
 export class Cluster {
   readonly endpoints: readonly string[];
@@ -140,9 +140,9 @@ export class Cluster {
         }
       }
       const failure = summaryOf(failures);
-      if (failure.exit === 'unreachable' || performance.now() + PAUSE_MS > untilMs)
+      if (failure.exit === 'unreachable' || performance.now() + RETRY_DELAY_MS > untilMs)
         throw unknownOutcome ?? failure;
-      await this.pause(PAUSE_MS);
+      await this.pause(RETRY_DELAY_MS);
     }
   }
 }
@@ -192,7 +192,7 @@ async function failureIn(
     unknown
   >;
   if (typeof code === 'string' && typeof message === 'string')
-    return refusalOf(statusCode, code, message, token !== undefined);
+    return failureOfResponse(statusCode, code, message, token !== undefined);
   // A 5xx does not prove that the request had no effect: a proxy also returns 503 if the node died
   // during the request.
   return new NoResponse(
@@ -208,7 +208,7 @@ function unknownOutcomeOf(failure: Failure): Failure | undefined {
   const mayHaveApplied =
     failure instanceof NoResponse ? failure.mayHaveArrived : failure.code === 'INTERNAL';
   if (!mayHaveApplied) return undefined;
-  return refusalOf(
+  return failureOfResponse(
     504,
     'OUTCOME_UNKNOWN',
     `the outcome of the change is unknown; ${failure.message}`,

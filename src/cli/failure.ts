@@ -86,7 +86,7 @@ const WRONG_TOKEN =
   'The token from --token-file or ASSENT_TOKEN was not accepted. Check that it is complete, belongs to this cluster, and is neither expired nor revoked.';
 
 /** Maps a node's error response to a CLI error. */
-export function refusalOf(
+export function failureOfResponse(
   status: number,
   code: string,
   message: string,

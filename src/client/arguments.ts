@@ -97,10 +97,10 @@ function checkCount(value: unknown, option: string): void {
 }
 
 /** `allowsZero` is for a delay, such as a backoff. A timeout must be positive. */
-export function checkDuration(value: unknown, option: string, isPause = false): void {
-  if (value === undefined || (isPause && value === 0)) return;
+export function checkDuration(value: unknown, option: string, allowsZero = false): void {
+  if (value === undefined || (allowsZero && value === 0)) return;
   if (typeof value === 'number' && value > 0 && Number.isFinite(value)) return;
-  throw invalidOption(option, `a number of milliseconds ${isPause ? 'from' : 'above'} 0`, value);
+  throw invalidOption(option, `a number of milliseconds ${allowsZero ? 'from' : 'above'} 0`, value);
 }
 
 function checkOneOf(value: unknown, option: string, allowed: readonly string[]): void {

@@ -25,10 +25,10 @@ const PHP_ONGOING = 425;
 export function httpBranchError(response: HttpResponse, url: string): DtmError | undefined {
   const { status, text } = response;
   const body = text.trim();
-  const words =
+  const keywordText =
     status < 300 || status === 409 || status === 425 ? body : keywordInError(status, body);
-  if (status === 425 || words.includes('ONGOING')) return new OngoingError(body);
-  if (status === 409 || words.includes('FAILURE')) return new FailureError(body);
+  if (status === 425 || keywordText.includes('ONGOING')) return new OngoingError(body);
+  if (status === 409 || keywordText.includes('FAILURE')) return new FailureError(body);
   return unexpectedStatusError(response, url);
 }
 
@@ -44,11 +44,11 @@ const SEARCHED_LENGTH_MAX = 4096;
  * rule.
  */
 export function keywordInError(status: number, text: string): string {
-  const beginning = text.slice(0, SEARCHED_LENGTH_MAX);
-  const stated = DTM_RESULT.exec(beginning)?.[1];
+  const prefix = text.slice(0, SEARCHED_LENGTH_MAX);
+  const stated = DTM_RESULT.exec(prefix)?.[1];
   if (stated !== undefined) return stated;
   if ((status !== 500 && status !== 400) || text.startsWith('<')) return '';
-  return (TRAILING_KEYWORD_OF_MESSAGE.exec(beginning) ?? TRAILING_KEYWORD.exec(text))?.[1] ?? '';
+  return (TRAILING_KEYWORD_OF_MESSAGE.exec(prefix) ?? TRAILING_KEYWORD.exec(text))?.[1] ?? '';
 }
 
 export function httpStepError(response: HttpResponse, url: string): DtmError | undefined {

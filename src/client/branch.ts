@@ -108,8 +108,8 @@ export function branchFromQuery(source: QuerySource): Branch {
   const branch = branchFrom((name) => values(name)[0] ?? '');
   // A duplicate `op` is harmless for a two-phase message, which has only one op for each branch,
   // unless the value is one that a barrier treats specially.
-  const isAnyOp = branch.transactionType === 'msg' && !SPECIAL_OPS.includes(branch.op);
-  const keys = isAnyOp ? ['gid', 'branch_id'] : ['gid', 'branch_id', 'op'];
+  const isOpIrrelevant = branch.transactionType === 'msg' && !SPECIAL_OPS.includes(branch.op);
+  const keys = isOpIrrelevant ? ['gid', 'branch_id'] : ['gid', 'branch_id', 'op'];
   branch.ambiguous = keys.find((name) => {
     const all = values(name);
     return all.length > 1 && all[0] !== all[all.length - 1];

@@ -137,7 +137,7 @@ export class Msg {
       const run = () => branch.calls.within(async () => await business(branch));
       value = await this.#context.clock.working(run);
     } catch (error) {
-      throw await this.#endAfter(error, local, queryPrepared);
+      throw await this.#settleAfterError(error, local, queryPrepared);
     }
     // `unseen`: `business` called no barrier of this client. If there is no check-back URL either,
     // its return is the only evidence of the commit.
@@ -162,22 +162,22 @@ export class Msg {
    * Submits or aborts the message after `business` has thrown, and returns the error to throw.
    * Ignores the caller's abort signal, because the message must follow the local transaction.
    */
-  async #endAfter(
+  async #settleAfterError(
     error: unknown,
     local: LocalTransaction,
     queryPrepared: string,
   ): Promise<unknown> {
     // A FailureError thrown without a barrier does not justify an abort: another call with this gid
     // may have committed, and its debit may even be the cause of the error.
-    const isBareRefusal = local.state === 'unseen' && error instanceof FailureError;
+    const isFailureWithoutBarrier = local.state === 'unseen' && error instanceof FailureError;
     // Without a check-back URL, abort anyway: the coordinator would deliver the message on timeout.
-    if (isBareRefusal && queryPrepared === '') return await this.#abort(error, local);
+    if (isFailureWithoutBarrier && queryPrepared === '') return await this.#abort(error, local);
     const hasCommitted = await this.#hasCommitted(local, queryPrepared);
     if (hasCommitted === false) return await this.#abort(error, local);
     // The commit is unknown. Such a FailureError is still passed on, so that a sender that cannot
     // reach its check-back URL can report business failures.
     if (hasCommitted === undefined)
-      return isBareRefusal || failureIn(error) === undefined
+      return isFailureWithoutBarrier || failureIn(error) === undefined
         ? afterEffect(error)
         : new CommitUnknownError(UNDECIDED, error);
     try {

@@ -80,7 +80,7 @@ class PathTracker {
     while (place !== undefined) {
       const next = this.#found.get(place.holder);
       // JSON.stringify wraps the root in `{ '': root }`, which is not part of the path.
-      if (next !== undefined) parts.push(step(place.holder, place.key));
+      if (next !== undefined) parts.push(pathSegment(place.holder, place.key));
       place = next;
     }
     const path = `${root}${parts.toReversed().join('')}`;
@@ -88,7 +88,7 @@ class PathTracker {
   }
 }
 
-function step(holder: object, key: string): string {
+function pathSegment(holder: object, key: string): string {
   if (Array.isArray(holder)) return `[${key}]`;
   return PLAIN_KEY.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
 }

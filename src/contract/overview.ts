@@ -48,7 +48,11 @@ const stuck = z.object({
   groups: z.array(group).describe('The largest first.'),
 });
 
-const flow = z.object({ begun: z.number(), succeeded: z.number(), failed: z.number() });
+const transactionCounts = z.object({
+  begun: z.number(),
+  succeeded: z.number(),
+  failed: z.number(),
+});
 const rate = z.number().nullable().describe('The mean per second. Null if it was not counted.');
 const index = z.int().describe('Raft index, which is also the event id.');
 
@@ -94,9 +98,9 @@ export const OVERVIEW_ENDPOINTS = {
         oldestAgeMs: ageMs.nullable(),
       }),
       stuck: stuck.describe('With the ten largest groups.'),
-      perSecond: flow.describe('The mean of the last five seconds of the history.'),
+      perSecond: transactionCounts.describe('The mean of the last five seconds of the history.'),
       history: z
-        .array(flow.extend({ timeMs: z.int() }))
+        .array(transactionCounts.extend({ timeMs: z.int() }))
         .describe('One sample per second for up to two minutes, oldest first.'),
     }),
   },

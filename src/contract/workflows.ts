@@ -29,14 +29,14 @@ const name = z.string().regex(/^[A-Za-z][\w.:-]{0,99}$/);
 const nameOrSlot = z.string().regex(/^[A-Za-z][\w.:-]{0,99}(?:#[1-9]\d{0,5})?$/);
 const names = z.array(name);
 const json = z.string().describe('JSON text, or empty for no value.');
-const texts = z.record(z.string(), z.string());
+const stringMap = z.record(z.string(), z.string());
 const count = z.int().min(0);
 const durationMs = count.max(DURATION_MS_MAX);
 const dateMs = count.describe('Milliseconds since 1970.');
 const generation = z.int().min(2).describe('The number of the generation. Absent in the first.');
 const fingerprint = z.string().max(128).optional();
 const flag = z.boolean().optional();
-const yes = z.literal(true).optional();
+const trueOrAbsent = z.literal(true).optional();
 
 const fieldValues = z.array(z.union([z.string(), z.int(), z.boolean(), z.null()])).max(32);
 /**
@@ -76,9 +76,9 @@ const idempotency = named(
   }),
 );
 /** The request fields of a call with an idempotency key. */
-const keyedCall = {
+const idempotentCallFields = {
   payload: json.optional(),
-  headers: texts.optional(),
+  headers: stringMap.optional(),
   method: z.enum(['POST', 'PUT', 'PATCH', 'DELETE']).optional(),
   encoding: z.enum(['json', 'form']).optional(),
   outcome: outcome.optional(),
@@ -89,9 +89,9 @@ const compensation = named(
   'Compensation',
   object({
     url,
-    ...keyedCall,
+    ...idempotentCallFields,
     idempotency: idempotency.optional(),
-    inputs: texts.optional().describe("JSON Pointers into the action's result, by name."),
+    inputs: stringMap.optional().describe("JSON Pointers into the action's result, by name."),
   }).describe('All but `url` and `payload` need `idempotency`.'),
 );
 
@@ -105,8 +105,8 @@ const creation = {
   timeout_to_fail: count.optional().describe('Seconds until it is rolled back. Default: never.'),
   retry_interval: count.optional().describe('Seconds: the first backoff of the cluster.'),
   request_timeout: count.optional().describe("Seconds, for the cluster's calls."),
-  branch_headers: texts.optional().describe('For callbacks and compensations.'),
-  labels: texts.optional(),
+  branch_headers: stringMap.optional().describe('For callbacks and compensations.'),
+  labels: stringMap.optional(),
 };
 
 function event<Shape extends z.ZodRawShape>(type: string, summary: string, shape: Shape) {
@@ -138,7 +138,7 @@ const events = z
         event('step', 'The step is about to run.', step),
         event('keyed_step', 'A step with an idempotency key is about to run.', {
           ...step,
-          ...keyedCall,
+          ...idempotentCallFields,
           idempotency,
           refused_by: refusedBy.max(32).optional(),
         }),
@@ -203,7 +203,7 @@ const journal = z.array(
       status: z.enum(['prepared', 'succeed', 'failed']),
       data: z.string().optional().describe('A fingerprint, a signal or a result.'),
       has_compensation: flag,
-      committed: yes,
+      committed: trueOrAbsent,
       now_ms: dateMs.optional(),
     }),
   ),
@@ -216,9 +216,9 @@ const openStep = named(
     branch_id: z.string().optional().describe('For its barrier. Default: its name.'),
     attempts: count,
     retry_in_ms: count.describe('It may run only if this is 0.'),
-    queued: yes,
-    exhausted: yes,
-    resolve: yes.describe('The action must be repeated before its compensation.'),
+    queued: trueOrAbsent,
+    exhausted: trueOrAbsent,
+    resolve: trueOrAbsent.describe('The action must be repeated before its compensation.'),
     idempotency: object({
       key: z.string(),
       expires_in_ms: count,
@@ -228,7 +228,7 @@ const openStep = named(
       request: object({
         url: z.string(),
         method: z.string(),
-        headers: texts,
+        headers: stringMap,
         body: z.string(),
       }).optional(),
     }).optional(),
@@ -270,7 +270,7 @@ export const WORKFLOW_VIEW = named(
     result: json.optional(),
     reason: z.string().optional(),
     failure: failure.optional(),
-    forced: yes,
+    forced: trueOrAbsent,
     generation: generation.optional(),
     committed: names.optional(),
     waiting_for: z.string().optional(),

@@ -39,9 +39,10 @@ export class MemoryApi {
 
   async serve(request: SentRequest, coordinator: Coordinator): Promise<ReceivedResponse> {
     const { pathname } = request.url;
-    const general = pathname.slice(0, pathname.lastIndexOf('/') + 1) + SEGMENT;
+    const pathPattern = pathname.slice(0, pathname.lastIndexOf('/') + 1) + SEGMENT;
     const route = this.#routes.find(
-      ({ method, path }) => method === request.method && (path === pathname || path === general),
+      ({ method, path }) =>
+        method === request.method && (path === pathname || path === pathPattern),
     );
     if (route === undefined) return textResponse(404, `a test cluster does not serve ${pathname}`);
     const { status, body, code } = await this.#respond(route, request, coordinator);

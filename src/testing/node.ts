@@ -9,7 +9,7 @@ import { formatDirectory } from '../engine/log/index.ts';
 import type { Coordinator } from '../engine/operations/index.ts';
 import { LocalReplica } from '../engine/replica/index.ts';
 import { isFinal, type Transaction } from '../engine/transaction/index.ts';
-import { NO_PEERS, soleIdentity } from '../server/node/in-memory/single-node.ts';
+import { NO_PEERS, singleNodeIdentity } from '../server/node/in-memory/single-node.ts';
 import { MemoryFiles, MemoryKv } from '../server/node/in-memory/storage.ts';
 import { memoryCaller } from './caller.ts';
 import { connectionReset } from './messages.ts';
@@ -19,7 +19,7 @@ import { SEGMENT_BYTES, type Settings, SILENT } from './settings.ts';
 import type { VirtualTime } from './time.ts';
 import type { Work } from './work.ts';
 
-const IDENTITY = soleIdentity('test');
+const IDENTITY = singleNodeIdentity('test');
 /** Without jitter, every test run takes the same course, and retries come at round times. */
 export const NO_JITTER = { next: (): number => 0.5 };
 

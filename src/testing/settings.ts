@@ -25,7 +25,7 @@ export const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error
 export const NO_LOOKUP: LookupFunction = (_name, _options, done) =>
   done(null, [{ address: '127.0.0.1', family: 4 }]);
 
-const STOPPED: Clock = {
+const STOPPED_CLOCK: Clock = {
   monotonicMs: () => 0,
   wallMs: () => 0,
   after: () => ignore,
@@ -63,7 +63,7 @@ function load(overrides: NonNullable<ClusterOptions['settings']>): Settings {
     settings: new LiveSettings(config),
     lookup: NO_LOOKUP,
     dockerHost: false,
-    clock: STOPPED,
+    clock: STOPPED_CLOCK,
     metrics: { egressRefused: ignore },
     logger: SILENT,
   });

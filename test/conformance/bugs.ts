@@ -82,8 +82,8 @@ export const BUGS: readonly Bug[] = [
   {
     what: "a provider's 409 for a key in use is taken for a refusal",
     file: `${CLIENT}/durable/response.ts`,
-    from: 'if (refusedBy.some((one) => refuses(',
-    to: 'if (status === 409 || refusedBy.some((one) => refuses(',
+    from: 'if (refusedBy.some((one) => matchesRefusal(',
+    to: 'if (status === 409 || refusedBy.some((one) => matchesRefusal(',
     caughtBy: 'responses: a call with a key that gets 409 is repeated',
     symptom: /'is refused' to be 'is repeated'/,
   },

@@ -5,7 +5,7 @@ import { Duplex } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { FedMessage, takeParser } from '../../src/server/http/parser-feed.ts';
+import { TrackedMessage, takeParser } from '../../src/server/http/parser-feed.ts';
 import { SimpleHeads } from '../../src/server/http/simple-head.ts';
 import { startHttpPort } from '../helpers/http-port.ts';
 import { saga } from '../unit/server/fakes.ts';
@@ -44,7 +44,7 @@ const usual = requestTo(
 /** What Node's parser makes of these reads: its requests, and its first error. */
 function parserOf(isFed: boolean) {
   let seen: Record<string, unknown>[] = [];
-  const server = createServer({ IncomingMessage: FedMessage }, (request) => {
+  const server = createServer({ IncomingMessage: TrackedMessage }, (request) => {
     const { method, url, headers, rawHeaders } = request;
     const one = { method, url, headers: { ...headers }, rawHeaders, body: '' };
     seen.push(one);

@@ -9,7 +9,12 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { openSurvivor } from '../../src/engine/backup/index.ts';
 import { inspectLog, NodeFiles } from '../../src/engine/log/index.ts';
 import { applyEffects } from '../../src/engine/replica/index.ts';
-import { keyByGid, ORIGIN_KEY, sessionRange, stateKey } from '../../src/engine/state/index.ts';
+import {
+  keyByGid,
+  RESTORE_POINT_KEY,
+  sessionRange,
+  stateKey,
+} from '../../src/engine/state/index.ts';
 import { DEFAULT_STORE_CONFIG, LevelKvOpener } from '../../src/engine/store/index.ts';
 import { loadConfig } from '../../src/server/config/index.ts';
 import { parseCommandLine } from '../../src/server/node/command-line.ts';
@@ -67,7 +72,7 @@ async function json<T>(...request: Parameters<typeof succeeding>): Promise<T> {
 /** Without what is about the cluster, and not about transactions and topics. */
 function comparable(pairs: Iterable<readonly [string, Uint8Array]>): Record<string, string> {
   const { gte, lt } = sessionRange();
-  const kept = [...pairs].filter(([key]) => key !== ORIGIN_KEY && (key < gte || key >= lt));
+  const kept = [...pairs].filter(([key]) => key !== RESTORE_POINT_KEY && (key < gte || key >= lt));
   return Object.fromEntries(imageOf(0, 0, kept).pairs);
 }
 

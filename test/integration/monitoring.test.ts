@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { NodeFiles } from '../../src/engine/log/node-files.ts';
-import { REBUILD_MARK, setMark } from '../../src/engine/replica/marks.ts';
+import { REBUILD_MARKER, setMarker } from '../../src/engine/replica/markers.ts';
 import { freePort } from '../helpers/free-ports.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
 
@@ -66,7 +66,7 @@ it('a node that has ended because of damage says so in the metrics of its next s
   const first = await cluster.leader();
   expect(await first.metric('assent_store_damaged_at_start')).toBe(0);
   await first.node.stop();
-  await setMark(new NodeFiles(), first.config.node.dataDir, REBUILD_MARK);
+  await setMarker(new NodeFiles(), first.config.node.dataDir, REBUILD_MARKER);
   const second = await cluster.startAnother({}, first);
   expect(await second.metric('assent_store_damaged_at_start')).toBe(1);
 });

@@ -7,12 +7,12 @@ import { describe, expect, it } from 'vitest';
 import type { FileHandle, Files } from '../../src/engine/log/index.ts';
 import { formatDirectory, NodeFiles } from '../../src/engine/log/index.ts';
 import {
-  clearMark,
-  FROM_PEER_MARK,
-  REBUILD_MARK,
+  clearMarker,
+  FROM_PEER_MARKER,
+  REBUILD_MARKER,
   restartWith,
-  setMark,
-} from '../../src/engine/replica/marks.ts';
+  setMarker,
+} from '../../src/engine/replica/markers.ts';
 import type { Entry } from '../../src/raft/index.ts';
 import { exitCodeOf } from '../../src/server/node/exit.ts';
 import {
@@ -145,7 +145,7 @@ describe('the note that the state must be rebuilt', () => {
         errors.push(error);
         resolve();
       };
-      restartWith(REBUILD_MARK, { files: new NodeFiles(), fatal }, directory, {
+      restartWith(REBUILD_MARKER, { files: new NodeFiles(), fatal }, directory, {
         reason: 'damaged',
       });
     });
@@ -172,12 +172,12 @@ describe('the note that the state must be rebuilt', () => {
       await expectEveryKey(again, COUNT);
       expect(existsSync(join(directory, MARK))).toBe(false);
     };
-    await killedAtEvery(original, (files) => setMark(files, directory, REBUILD_MARK), usable);
+    await killedAtEvery(original, (files) => setMarker(files, directory, REBUILD_MARKER), usable);
     await original.restore();
-    await setMark(new NodeFiles(), directory, REBUILD_MARK);
+    await setMarker(new NodeFiles(), directory, REBUILD_MARKER);
     await killedAtEvery(
       new Original(),
-      (files) => clearMark(files, directory, REBUILD_MARK),
+      (files) => clearMarker(files, directory, REBUILD_MARKER),
       usable,
     );
   });
@@ -188,7 +188,7 @@ describe('a node killed at any moment while it rebuilds', () => {
     const first = await openIt();
     await work(first, 1, COUNT);
     await first.close();
-    await setMark(new NodeFiles(), directory, REBUILD_MARK);
+    await setMarker(new NodeFiles(), directory, REBUILD_MARKER);
     const moments = await killedAtEvery(
       new Original(),
       (files) => openIt(files),
@@ -253,8 +253,8 @@ describe('a node killed at any moment while it rebuilds', () => {
       first.log.append({ ...batch, recovered: false }, resolve);
     });
     await first.close();
-    await setMark(new NodeFiles(), directory, FROM_PEER_MARK);
-    await setMark(new NodeFiles(), directory, REBUILD_MARK);
+    await setMarker(new NodeFiles(), directory, FROM_PEER_MARKER);
+    await setMarker(new NodeFiles(), directory, REBUILD_MARKER);
     const moments = await killedAtEvery(
       new Original(),
       (files) => openIt(files),

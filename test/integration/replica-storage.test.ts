@@ -13,7 +13,7 @@ import { describe, expect, it } from 'vitest';
 import { setAsideView } from '../../src/engine/backup/set-aside.ts';
 import type { DataDeps } from '../../src/engine/backup/types.ts';
 import { inspectLog, NodeFiles } from '../../src/engine/log/index.ts';
-import { REBUILD_MARK, setMark } from '../../src/engine/replica/marks.ts';
+import { REBUILD_MARKER, setMarker } from '../../src/engine/replica/markers.ts';
 import type { Entry } from '../../src/raft/index.ts';
 import {
   COUNT,
@@ -126,7 +126,7 @@ describe('a state that lost its end', () => {
     await healing.log.compact(COUNT);
     await healing.close();
     label('second');
-    await setMark(new NodeFiles(), directory, REBUILD_MARK);
+    await setMarker(new NodeFiles(), directory, REBUILD_MARKER);
     expect((await openIt()).opened.recovered.lastIndex).toBe(0);
     expect(readFileSync(join(directory, 'state-0.damaged', 'label'), 'utf8')).toBe(scene.kept);
   });
@@ -143,7 +143,7 @@ describe('a state that lost its end', () => {
     await work(healing, COUNT + 1, 2 * COUNT);
     await healing.log.compact(2 * COUNT - 20);
     await healing.close();
-    await setMark(new NodeFiles(), directory, REBUILD_MARK);
+    await setMarker(new NodeFiles(), directory, REBUILD_MARKER);
     await (await openIt()).close();
     const inspect = async () => {
       const aside = await setAsideView(

@@ -12,7 +12,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { firstKeys, keysText } from '../../src/cli/init/signing-keys.ts';
+import { initialKeys, keysText } from '../../src/cli/init/signing-keys.ts';
 import { DtmClient, RefusedError } from '../../src/client/index.ts';
 import { type Algorithm, parseKeys, serviceKeys } from '../../src/client/signature/keys.ts';
 import { LocalCluster } from '../helpers/local-cluster.ts';
@@ -79,7 +79,7 @@ async function check(algorithm: Algorithm, verifiers: ReturnType<typeof buildVer
   const cluster = await LocalCluster.create({ nodes: 1 });
   try {
     const [keysFile, serviceFile] = [join(folder, 'keys.json'), join(folder, 'service.json')];
-    const keys = firstKeys(algorithm);
+    const keys = initialKeys(algorithm);
     writeFileSync(keysFile, keysText(keys), { mode: 0o600 });
     const { url, settings } = cluster.node(1);
     settings['participants.signingKeysFile'] = keysFile;

@@ -10,12 +10,12 @@ import { type Files, formatDirectory, type Identity } from '../../src/engine/log
 import type { ProbeResult } from '../../src/engine/members/index.ts';
 import type { Coordinator } from '../../src/engine/operations/index.ts';
 import {
-  COPY_MARK,
+  COPY_MARKER,
   type EngineFeature,
   LocalReplica,
   type ReplicaConfig,
   type ReplicaDeps,
-  setMark,
+  setMarker,
 } from '../../src/engine/replica/index.ts';
 import { DEFAULT_SCHEDULER_CONFIG } from '../../src/engine/scheduler/index.ts';
 import { DEFAULT_STORE_CONFIG } from '../../src/engine/store/index.ts';
@@ -228,7 +228,7 @@ export class ReplicaHost {
       this.#trace('restore', isNoticed ? 'files' : 'disk');
       this.files.disk.restore(files);
       restoreState();
-      if (isNoticed) await setMark(this.files.disk, DIRECTORY, COPY_MARK);
+      if (isNoticed) await setMarker(this.files.disk, DIRECTORY, COPY_MARKER);
     };
   }
 

@@ -35,7 +35,7 @@ function showRevoked({ token, index }: ResponseOf<'POST /v1/tokens/{name}/revoke
     : [`The token ${token.name} is revoked.`];
 }
 
-function showEnded({ login, index }: ResponseOf<'POST /v1/logins/{id}/revoke'>): string[] {
+function showRevokedLogin({ login, index }: ResponseOf<'POST /v1/logins/{id}/revoke'>): string[] {
   return [
     `The login of ${login.name} from ${login.address} ${index === null ? 'will end immediately' : 'is revoked'}.`,
   ];
@@ -155,9 +155,9 @@ export const ACCESS_COMMANDS = [
     run: ({ id, reason }, session) =>
       session.previewed(
         (dryRun) => session.cluster.call('POST /v1/logins/{id}/revoke', { id, reason, dryRun }),
-        showEnded,
+        showRevokedLogin,
       ),
-    show: showEnded,
+    show: showRevokedLogin,
   }),
   command({
     name: 'whoami',

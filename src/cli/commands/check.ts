@@ -19,7 +19,7 @@ const EXPIRY_PROBLEM_MS = 3 * DAY_MS;
 /** The count of dropped events cannot be reset, so a drop is a problem only for this long. */
 const RECENT_DROP_MS = 3_600_000;
 /** Before this cluster version, a node may lack the archive, backup and webhook endpoints. */
-const PLATFORM_VERSION = 4;
+const BACKUPS_AND_WEBHOOKS_VERSION = 4;
 
 const NEXT_COMMANDS = {
   endpoints: 'raft status',
@@ -120,9 +120,12 @@ function checkWebhooks(
   return [finding('webhooks', 'None is failing or has dropped an event.', problems, warnings)];
 }
 
-async function checkPlatform(cluster: Cluster, nowMs: number): Promise<readonly Finding[]> {
+async function checkBackupsAndWebhooks(
+  cluster: Cluster,
+  nowMs: number,
+): Promise<readonly Finding[]> {
   const { clusterVersion } = await cluster.call('GET /v1/node', {});
-  if ((clusterVersion ?? 0) < PLATFORM_VERSION) return [];
+  if ((clusterVersion ?? 0) < BACKUPS_AND_WEBHOOKS_VERSION) return [];
   return [
     ...checkDestinations(await cluster.call('GET /v1/backup/status', {})),
     ...checkWebhooks(await cluster.call('GET /v1/webhooks', {}), nowMs),
@@ -141,7 +144,7 @@ function checkCertificates(nodes: readonly NodeCertificates[], nowMs: number): F
     ({ endpoint, answer }) => answer?.uses.map((use) => ({ endpoint, ...use })) ?? [],
   );
   // Of a CA bundle only the latest expiry counts, because it may contain old, unused CAs.
-  const endMs = Math.min(
+  const earliestExpiryMs = Math.min(
     ...uses.flatMap(({ certificates, authorities }) => [
       ...certificates.map(({ notAfterMs }) => notAfterMs),
       ...(authorities.length === 0
@@ -149,10 +152,10 @@ function checkCertificates(nodes: readonly NodeCertificates[], nowMs: number): F
         : [Math.max(...authorities.map(({ notAfterMs }) => notAfterMs))]),
     ]),
   );
-  const expiry = Number.isFinite(endMs)
-    ? `The earliest expiry is ${timeText(endMs)}.`
+  const expiry = Number.isFinite(earliestExpiryMs)
+    ? `The earliest expiry is ${timeText(earliestExpiryMs)}.`
     : 'None is in use.';
-  const ifExpiresWithin = (ms: number) => (endMs - nowMs < ms ? [expiry] : []);
+  const ifExpiresWithin = (ms: number) => (earliestExpiryMs - nowMs < ms ? [expiry] : []);
   const problems = uses.flatMap(({ endpoint, problem }) =>
     problem === null ? [] : [`${endpoint}: ${problem}.`],
   );
@@ -197,7 +200,7 @@ const check = command({
         : [
             checkTransactions(overview, patience),
             checkTargets(await cluster.call('GET /v1/targets', { limit: 5 })),
-            ...(await checkPlatform(cluster, terminal.nowMs())),
+            ...(await checkBackupsAndWebhooks(cluster, terminal.nowMs())),
           ]),
       checkCertificates(nodes, terminal.nowMs()),
       ...checkPeerPorts(nodes),

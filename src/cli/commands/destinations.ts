@@ -21,8 +21,8 @@ const DISABLED_MESSAGES = {
 };
 
 /** Summarizes a destination's health. Returns undefined if no destination is set. */
-export function conditionOf(status: Status, use: DestinationKind) {
-  const { nowMs, hold, [use]: destinationStatus } = status;
+export function conditionOf(status: Status, kind: DestinationKind) {
+  const { nowMs, hold, [kind]: destinationStatus } = status;
   if (destinationStatus === null) return undefined;
   const { last, problem, dueMs } = destinationStatus;
   const ago = (timeMs: number) => durationText(nowMs - timeMs);
@@ -35,36 +35,36 @@ export function conditionOf(status: Status, use: DestinationKind) {
     return { state: 'problem', message: `The next file was due ${ago(dueMs)} ago.` } as const;
   if (last !== null)
     return { state: 'ok', message: `The latest file is ${ago(last.timeMs)} old.` } as const;
-  const state = use === 'backup' ? 'warning' : 'ok';
+  const state = kind === 'backup' ? 'warning' : 'ok';
   return { state, message: 'No file has been written yet.' } as const;
 }
 
-function purposeOf({ backup }: Status, use: DestinationKind, destination: string): string {
-  return use === 'backup' && backup !== null
+function purposeOf({ backup }: Status, kind: DestinationKind, destination: string): string {
+  return kind === 'backup' && backup !== null
     ? `${backup.incremental ? 'Incremental backups' : 'Backups'} go to ${destination} on the schedule "${backup.schedule}", and ${counted(backup.keep, 'is', 'are')} kept.${backup.recipients ? ' They are encrypted.' : ''}`
     : `Transactions go to ${destination} before they are deleted.`;
 }
 
-function statusCommand(use: DestinationKind, summary: string) {
+function statusCommand(kind: DestinationKind, summary: string) {
   return command({
-    name: `${use} status`,
+    name: `${kind} status`,
     summary,
     details: 'Exits with code 5 if the last attempt failed, or a file is an hour late.',
     prints: ['GET /v1/backup/status'],
     run: (_input, { cluster }) => cluster.call('GET /v1/backup/status', {}),
     show(status, view) {
-      const destinationStatus = status[use];
-      if (destinationStatus === null) return DISABLED_MESSAGES[use];
+      const destinationStatus = status[kind];
+      if (destinationStatus === null) return DISABLED_MESSAGES[kind];
       const { destination, last, dueMs } = destinationStatus;
       return [
-        purposeOf(status, use, destination),
-        view.wrapped(conditionOf(status, use)?.message ?? ''),
+        purposeOf(status, kind, destination),
+        view.wrapped(conditionOf(status, kind)?.message ?? ''),
         last !== null &&
           `Node ${last.nodeId} has written ${last.file} (${counted(last.bytes, 'byte')}).`,
         dueMs !== null && `The next file is due at ${timeText(dueMs)}.`,
       ];
     },
-    exit: (status) => (conditionOf(status, use)?.state === 'problem' ? 'unhealthy' : 'ok'),
+    exit: (status) => (conditionOf(status, kind)?.state === 'problem' ? 'unhealthy' : 'ok'),
   });
 }
 

@@ -15,11 +15,11 @@ const IDLE_TIMEOUT_MS = 30_000;
 const RECONNECT_MS = 500;
 
 /** Parses server-sent events. A node puts each event's data on one line. */
-async function* eventsIn(pieces: AsyncIterable<Buffer>): AsyncGenerator<ClusterEvent> {
+async function* eventsIn(chunks: AsyncIterable<Buffer>): AsyncGenerator<ClusterEvent> {
   const decoder = new TextDecoder();
   let rest = '';
-  for await (const piece of pieces) {
-    const lines = (rest + decoder.decode(piece, { stream: true })).split('\n');
+  for await (const chunk of chunks) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n');
     rest = lines.pop() ?? '';
     for (const line of lines) {
       if (line.startsWith('data:')) yield JSON.parse(line.slice('data:'.length)) as ClusterEvent;
@@ -33,9 +33,13 @@ async function* follow(from: number | undefined, session: Session): AsyncGenerat
   let state: 'new' | 'following' | 'lost' = 'new';
   for (;;) {
     try {
-      const { pieces } = await session.cluster.open('/v1/events', { after }, IDLE_TIMEOUT_MS);
+      const { pieces: chunks } = await session.cluster.open(
+        '/v1/events',
+        { after },
+        IDLE_TIMEOUT_MS,
+      );
       state = 'following';
-      for await (const event of eventsIn(pieces)) {
+      for await (const event of eventsIn(chunks)) {
         after = event.index;
         if (event.kind !== 'heartbeat') yield event;
       }

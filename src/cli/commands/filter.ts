@@ -50,7 +50,7 @@ export function hasFilter(options: FilterOptions): boolean {
   );
 }
 
-function narrower(pick: typeof Math.min, one?: number, other?: number): number | undefined {
+function tighterBound(pick: typeof Math.min, one?: number, other?: number): number | undefined {
   return one === undefined || other === undefined ? (one ?? other) : pick(one, other);
 }
 
@@ -79,7 +79,7 @@ export async function filterOf(
     errorKind: error,
     stuck: options.notStuck ? false : stuck || undefined,
     attemptsMin: attempts,
-    createdFromMs: narrower(Math.max, ago(newerThan), options.createdFrom),
-    createdToMs: narrower(Math.min, ago(olderThan), options.createdTo),
+    createdFromMs: tighterBound(Math.max, ago(newerThan), options.createdFrom),
+    createdToMs: tighterBound(Math.min, ago(olderThan), options.createdTo),
   };
 }

@@ -52,7 +52,11 @@ function preferenceText({ zone, reason }: NonNullable<Members['leaderPreference'
  * Builds the confirmation prompt. It only describes the change, because only the leader can tell
  * whether it is safe.
  */
-export async function planOf(sentence: string, { cluster }: Session, id?: number): Promise<string> {
+export async function confirmationText(
+  sentence: string,
+  { cluster }: Session,
+  id?: number,
+): Promise<string> {
   const { clusterId, members, leaderId, tolerance } = await cluster.call('GET /v1/members', {});
   const member = members.find((one) => one.id === id);
   const about =
@@ -149,7 +153,7 @@ export const MEMBER_COMMANDS = [
     options: { learner: flag('Add it as a non-voting learner.'), ...changeOptions('5m') },
     prints: ['POST /v1/members'],
     plan: ({ address, learner }, session) =>
-      planOf(
+      confirmationText(
         `The node at ${address} will receive a snapshot, ${learner ? 'but no' : 'and then a'} vote.`,
         session,
       ),
@@ -167,7 +171,7 @@ export const MEMBER_COMMANDS = [
     options: { acceptNoTolerance, ...changeOptions('30s') },
     prints: ['DELETE /v1/members/{id}'],
     plan: ({ id }, session) =>
-      planOf('It will be removed, and can never rejoin with its data.', session, id),
+      confirmationText('It will be removed, and can never rejoin with its data.', session, id),
     run: ({ id, ...options }, session) =>
       awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(
@@ -187,7 +191,7 @@ export const MEMBER_COMMANDS = [
     options: changeOptions('5m'),
     prints: ['POST /v1/members/{id}/replace'],
     plan: ({ id, address = 'its address' }, session) =>
-      planOf(
+      confirmationText(
         `It will be removed permanently once the empty node at ${address} has caught up.`,
         session,
         id,
@@ -209,7 +213,7 @@ export const MEMBER_COMMANDS = [
     args: { id: ID },
     options: changeOptions('5m'),
     prints: ['POST /v1/members/{id}/promote'],
-    plan: ({ id }, session) => planOf('It will become a voter.', session, id),
+    plan: ({ id }, session) => confirmationText('It will become a voter.', session, id),
     run: ({ id, ...options }, session) =>
       awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call('POST /v1/members/{id}/promote', { id, ...fields }, callOptions),
@@ -223,7 +227,7 @@ export const MEMBER_COMMANDS = [
     args: { id: ID },
     options: { acceptNoTolerance, ...changeOptions('30s') },
     prints: ['POST /v1/members/{id}/demote'],
-    plan: ({ id }, session) => planOf('It will become a learner.', session, id),
+    plan: ({ id }, session) => confirmationText('It will become a learner.', session, id),
     run: ({ id, ...options }, session) =>
       awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(
@@ -245,7 +249,7 @@ export const MEMBER_COMMANDS = [
     },
     prints: ['POST /v1/members/{id}/address'],
     plan: ({ id, address }, session) =>
-      planOf(`The other nodes will connect to it at ${address}.`, session, id),
+      confirmationText(`The other nodes will connect to it at ${address}.`, session, id),
     run: ({ id, address, acceptUnreachable, ...options }, session) =>
       awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(

@@ -4,7 +4,7 @@
 import { reportsOf } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { flag, integer, optional } from '../parameters.ts';
-import { awaitChange, changeOptions, leaderText, planOf } from './members.ts';
+import { awaitChange, changeOptions, confirmationText, leaderText } from './members.ts';
 
 export const RAFT_COMMANDS = [
   command({
@@ -39,7 +39,11 @@ export const RAFT_COMMANDS = [
     },
     prints: ['POST /v1/raft/transfer-leader'],
     plan: ({ to }, session) =>
-      planOf(`${to === undefined ? 'Another voter' : 'It'} will become the leader.`, session, to),
+      confirmationText(
+        `${to === undefined ? 'Another voter' : 'It'} will become the leader.`,
+        session,
+        to,
+      ),
     run: ({ to, ...options }, session) =>
       awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(
@@ -85,7 +89,10 @@ export const RAFT_COMMANDS = [
     prints: ['POST /v1/upgrade/finalize'],
     needsConfirmation: true,
     plan: (_input, session) =>
-      planOf('The cluster version will be raised. Nodes cannot be downgraded afterwards.', session),
+      confirmationText(
+        'The cluster version will be raised. Nodes cannot be downgraded afterwards.',
+        session,
+      ),
     run: ({ acceptUnreachable, ...options }, session) =>
       awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(

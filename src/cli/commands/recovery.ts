@@ -40,7 +40,7 @@ const save = command({
     session.withProgress(async (progress) => {
       const { checkedBackup } = await import('../backup-frames.ts');
       const { writeFileAtomically } = await import('../atomic-file.ts');
-      const { encrypterFor, packed } = await import('../backup-packing.ts');
+      const { encrypterFor, compressAndEncrypt } = await import('../backup-packing.ts');
       encrypterFor(givenRecipients ?? []);
       const saved = { file, endpoint: '', index: 0, bytes: 0, compressed: false, encrypted: false };
       async function* content() {
@@ -54,7 +54,7 @@ const save = command({
         saved.index = Number(headers['assent-backup-index']);
         saved.compressed = compress || headers['assent-backup-compression'] === 'gzip';
         saved.encrypted = recipients.length > 0;
-        for await (const chunk of await packed(
+        for await (const chunk of await compressAndEncrypt(
           checkedBackup(pieces),
           saved.compressed,
           recipients,
@@ -121,7 +121,7 @@ function forecastText({ unfinished }: Quarantine): string {
   return `Of ${counted(unfinished.length, 'unfinished transaction')}, a release lets ${count('goOn')} continue, ${count('wait')} wait and ${count('rollBack')} roll back.${held}`;
 }
 
-function markOf({ uncertain, uncommitted }: Quarantine['unfinished'][number]): string {
+function certaintyLabelOf({ uncertain, uncommitted }: Quarantine['unfinished'][number]): string {
   if (uncertain !== true) return 'released';
   return uncommitted === true ? 'uncommitted' : 'uncertain';
 }
@@ -143,7 +143,7 @@ const status = command({
           gid: ({ gid }) => gid,
           type: ({ type }) => type,
           status: (one) => view.state(one.status),
-          mark: markOf,
+          mark: certaintyLabelOf,
           'on release': ({ onRelease }) => onRelease,
           detail: ({ detail }) => detail,
         }),

@@ -14,7 +14,7 @@ import { FILES } from '../cluster-folder.ts';
 import { command } from '../definition.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { replaceInPlace } from '../init/files.ts';
-import { algorithmOf, firstKeys, keysIn, keysText, rotated } from '../init/signing-keys.ts';
+import { algorithmOf, initialKeys, keysText, readKeysFile, rotated } from '../init/signing-keys.ts';
 import { choice, list, optional, parsed } from '../parameters.ts';
 import type { Session } from '../session.ts';
 import type { Lines, View } from '../view.ts';
@@ -109,7 +109,7 @@ export const SIGNING_KEY_COMMANDS = [
     async run({ file, algorithm, worker }, session) {
       if (file === undefined && worker !== undefined)
         throw usageFailure("a worker's keys need a file of their own");
-      const keys = firstKeys(algorithm ?? (worker === undefined ? 'HS256' : 'EdDSA'), worker);
+      const keys = initialKeys(algorithm ?? (worker === undefined ? 'HS256' : 'EdDSA'), worker);
       if (file !== undefined) {
         await writeFileAtomically(file, keysText(keys));
         return resultOf(file, keys, []);
@@ -134,7 +134,7 @@ export const SIGNING_KEY_COMMANDS = [
     ownsFolder: true,
     async run({ file, algorithm }, session) {
       const path = fileOf(file, session);
-      const keys = rotated(keysIn(path), algorithm);
+      const keys = rotated(readKeysFile(path), algorithm);
       if (file !== undefined) {
         await replaceInPlace(file, keysText(keys));
         return resultOf(path, keys, []);
@@ -157,7 +157,7 @@ export const SIGNING_KEY_COMMANDS = [
     ownsFolder: true,
     run({ file }, session) {
       const path = fileOf(file, session);
-      const { keys } = publicKeys(parseKeys(keysIn(path)));
+      const { keys } = publicKeys(parseKeys(readKeysFile(path)));
       if (keys.length > 0) return Promise.resolve({ keys: keys.map((key) => ({ ...key })) });
       const message = `${path} has only HS256 keys, which have no public part`;
       throw new Failure('notPossible', 'NOT_POSSIBLE', message, 'Use "assent signing-key export".');
@@ -174,7 +174,7 @@ export const SIGNING_KEY_COMMANDS = [
     prints: ['jwks'],
     ownsFolder: true,
     run({ file, audience }, session) {
-      const { keys } = serviceKeys(parseKeys(keysIn(fileOf(file, session))), audience);
+      const { keys } = serviceKeys(parseKeys(readKeysFile(fileOf(file, session))), audience);
       return Promise.resolve({ keys: keys.map((key) => ({ ...key })) });
     },
     show: showJwks,

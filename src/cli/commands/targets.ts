@@ -180,7 +180,7 @@ function showChanged(
   { target, changed }: ResponseOf<'POST /v1/targets/{target}/pause'>,
   view: View,
 ): Lines {
-  const bounds = limitsText(target);
+  const limitsSummary = limitsText(target);
   const paused = (target.paths ?? []).filter(({ pause }) => pause !== null).map(({ path }) => path);
   const unpaused =
     paused.length === 0
@@ -188,9 +188,9 @@ function showChanged(
       : `${target.target} is paused at ${paused.join(', ')}.`;
   return [
     view.wrapped(target.pause === null ? unpaused : target.summary),
-    bounds === ''
+    limitsSummary === ''
       ? target.pause === null && 'It has no limits of its own.'
-      : `Its limits: ${bounds}.`,
+      : `Its limits: ${limitsSummary}.`,
     !changed && 'Nothing changed.',
     view.section(pathTable(target, view)),
   ];
@@ -292,10 +292,10 @@ const alerts = command({
   prints: ['GET /v1/alerts'],
   run: (input, { cluster }) =>
     cluster.call('GET /v1/alerts', { limit: input.limit, state: input.open ? 'open' : undefined }),
-  show: (answer, view) => [
-    answer.alerts.length === 0 && 'There are no alerts.',
-    alertTable(answer.alerts, view),
-    view.next({ 'See what is stuck': answer.alerts[0]?.state === 'open' && 'stuck' }),
+  show: (response, view) => [
+    response.alerts.length === 0 && 'There are no alerts.',
+    alertTable(response.alerts, view),
+    view.next({ 'See what is stuck': response.alerts[0]?.state === 'open' && 'stuck' }),
   ],
 });
 

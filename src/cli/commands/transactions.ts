@@ -86,7 +86,7 @@ const list = command({
     if (input.csv && session.globals.json) throw usageFailure('give --csv or --json, but not both');
     const filter = await filterOf(input, session);
     const transactions: Summary[] = [];
-    const answer = await session.withProgress(async (progress) => {
+    const response = await session.withProgress(async (progress) => {
       let { cursor } = input;
       let index: number | undefined;
       for (let scanned = 0; ; ) {
@@ -105,8 +105,8 @@ const list = command({
         progress.update(`${numberText(transactions.length)} found among ${numberText(scanned)}`);
       }
     });
-    if (input.csv && answer.next !== null) session.note(nextPageHint(answer.next));
-    return answer;
+    if (input.csv && response.next !== null) session.note(nextPageHint(response.next));
+    return response;
   },
   show({ transactions, next, nowMs }, view, { csv }) {
     if (csv) return csvOf(transactions);
@@ -144,7 +144,10 @@ const PERMANENT_ERROR =
 type Stuck = Pick<Summary, 'gid' | 'type' | 'obstacle'>;
 
 /** Suggests commands that repair the stuck call (the API's `obstacle`). */
-function corrections({ gid, type, obstacle: blocker }: Stuck, url: string | null | undefined) {
+function repairSuggestions(
+  { gid, type, obstacle: blocker }: Stuck,
+  url: string | null | undefined,
+) {
   if (blocker === null) return {};
   const stepArguments = [gid, blocker.branchId ?? '', blocker.op ?? ''];
   const step =
@@ -181,7 +184,7 @@ function remedies(stuck: Stuck, url: string | null | undefined) {
       `target resume ${target}${pathOption(blocker.pausedPath)}`,
     'See the quarantine': blocker?.hold === 'quarantine' && 'quarantine status',
     'Retry now': blocker?.hold === null && `txn retry ${operand(gid)}`,
-    ...corrections(stuck, url),
+    ...repairSuggestions(stuck, url),
   };
 }
 

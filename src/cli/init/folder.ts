@@ -23,7 +23,7 @@ import {
 import { createFolder, exists, type Files, replaceFiles, replaceInPlace } from './files.ts';
 import { addressOf, hostOf } from './host-name.ts';
 import { bootstrapSettings, joiningSettings } from './node-settings.ts';
-import { firstKeys, keysText } from './signing-keys.ts';
+import { initialKeys, keysText } from './signing-keys.ts';
 
 export type HostFolder = OutputOf<'hostFolders'>['hosts'][number];
 
@@ -50,7 +50,7 @@ function caIn(folder: string): Promise<Ca> {
   return withFileErrors(key, () => Ca.from(certificates, readTextFile(key)));
 }
 
-function pairFiles(name: string, { certificate, key }: IssuedCertificate): Files {
+function keyPairFiles(name: string, { certificate, key }: IssuedCertificate): Files {
   return { [`${name}-key.pem`]: key, [`${name}.pem`]: certificate };
 }
 
@@ -63,7 +63,7 @@ async function certificatesOf(
 ): Promise<{ files: Files; notAfterMs: number }> {
   const api = await ca.issue('api', host, [...new Set([host, ...names])], validity);
   const peer = await ca.issue('peer', host, [host], validity);
-  const files = { ...pairFiles('api', api), ...pairFiles('peer', peer) };
+  const files = { ...keyPairFiles('api', api), ...keyPairFiles('peer', peer) };
   return { files, notAfterMs: api.notAfterMs };
 }
 
@@ -94,7 +94,7 @@ export async function initialize(
   const shared = {
     [FILES.authority]: issued.certificate,
     [FILES.token]: `${randomBytes(32).toString('hex')}\n`,
-    [FILES.signingKeys]: keysText(firstKeys('HS256')),
+    [FILES.signingKeys]: keysText(initialKeys('HS256')),
   };
   const all: Record<string, string> = {
     ...shared,
@@ -277,12 +277,12 @@ export async function issue(
   if (isNewAuthority) {
     await withFileErrors(folder, () => mkdir(folder, { recursive: true, mode: 0o700 }));
     const created = await createCa({ ...validity, lifeMs: CA_LIFE_MS });
-    await createFiles(folder, pairFiles('authority', created));
+    await createFiles(folder, keyPairFiles('authority', created));
   }
   const ca = await caIn(folder);
   const names = purpose === 'client' ? [name] : hosts;
   const issued = await withFileErrors(folder, () => ca.issue(purpose, name, names, validity));
-  await createFiles(folder, pairFiles(name, issued));
+  await createFiles(folder, keyPairFiles(name, issued));
   return {
     certificateFile: join(folder, `${name}.pem`),
     keyFile: join(folder, `${name}-key.pem`),

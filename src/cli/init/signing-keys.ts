@@ -12,7 +12,7 @@ import {
 import { readTextFile } from '../cluster-folder.ts';
 import { fileFailure } from '../failure.ts';
 
-export function firstKeys(algorithm: Algorithm, worker?: string): Jwks {
+export function initialKeys(algorithm: Algorithm, worker?: string): Jwks {
   return { keys: [generateKey(algorithm, worker), generateKey(algorithm, worker)] };
 }
 
@@ -36,7 +36,7 @@ export function keysText(keys: Jwks): string {
 }
 
 /** @throws Failure */
-export function keysIn(file: string): Jwks {
+export function readKeysFile(file: string): Jwks {
   const text = readTextFile(file);
   try {
     if (

@@ -18,23 +18,23 @@ import {
 import { dirname } from 'node:path';
 import { Failure, fileFailure } from '../failure.ts';
 import { BoltFile, type BoltView, type Pair } from './bolt-file.ts';
-import { headOf, recordOf, topicOfJson } from './json-records.ts';
+import { recordOf, summaryOf, topicOfJson } from './json-records.ts';
 import {
   type DtmStore,
   type DtmTopic,
-  FENCES,
+  FENCE_STATUSES,
   fieldsOf,
-  type MarkWrite,
-  markOf,
+  type MarkerWriteMode,
+  markerOf,
   PAGE,
   type StoredTransaction,
-  type StoreMark,
+  type StoreMarker,
   stageOf,
   type TransactionSummary,
 } from './store.ts';
 
 const SUFFIXES = { moving: '.moving', open: '', moved: '.moved' } as const;
-const MARK_SUFFIX = '.assent';
+const MARKER_SUFFIX = '.assent';
 const LOCKED_EXIT = 75;
 
 export class BoltStore implements DtmStore {
@@ -62,18 +62,18 @@ export class BoltStore implements DtmStore {
     return this.#path + SUFFIXES[this.#stage];
   }
 
-  mark(): Promise<StoreMark | undefined> {
-    const path = this.#path + MARK_SUFFIX;
+  mark(): Promise<StoreMarker | undefined> {
+    const path = this.#path + MARKER_SUFFIX;
     try {
-      return Promise.resolve(markOf(readFileSync(path, 'utf8')));
+      return Promise.resolve(markerOf(readFileSync(path, 'utf8')));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return Promise.resolve(undefined);
       throw fileFailure(path, error);
     }
   }
 
-  putMark(mark: StoreMark, how: MarkWrite): Promise<void> {
-    const path = this.#path + MARK_SUFFIX;
+  putMark(mark: StoreMarker, how: MarkerWriteMode): Promise<void> {
+    const path = this.#path + MARKER_SUFFIX;
     const temporaryPath = `${path}-${mark.id}`;
     if (how === 'ifAbsent' && existsSync(path)) return Promise.resolve();
     try {
@@ -107,8 +107,8 @@ export class BoltStore implements DtmStore {
    * Maps an unfinished status to its `moving-…` or `moved-…` form, according to the file's current
    * name. SQL and Redis stores write these forms into dtm's records (store.ts).
    */
-  #staged(status: string): string {
-    return FENCES.find(({ open }) => open === status)?.[this.#stage] ?? status;
+  #fencedStatusOf(status: string): string {
+    return FENCE_STATUSES.find(({ open }) => open === status)?.[this.#stage] ?? status;
   }
 
   async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
@@ -122,10 +122,10 @@ export class BoltStore implements DtmStore {
       if (last === undefined) return;
       from = Buffer.concat([last[0], Buffer.of(0)]);
       const heads = pairs.flatMap(([key, value]): TransactionSummary | [] => {
-        if (which === 'all') return this.#head(key.toString(), value.toString());
+        if (which === 'all') return this.#summaryOf(key.toString(), value.toString());
         const gid = value.toString();
         const json = seen.has(gid) ? undefined : this.#view((view) => view.get('global', gid));
-        const head = json === undefined ? undefined : this.#head(gid, json);
+        const head = json === undefined ? undefined : this.#summaryOf(gid, json);
         if (head === undefined || ['finished', 'moved'].includes(stageOf(head.status))) return [];
         seen.add(gid);
         return head;
@@ -136,9 +136,9 @@ export class BoltStore implements DtmStore {
     }
   }
 
-  #head(gid: string, json: string): TransactionSummary {
-    const head = headOf(gid, json);
-    return { ...head, status: this.#staged(head.status) };
+  #summaryOf(gid: string, json: string): TransactionSummary {
+    const head = summaryOf(gid, json);
+    return { ...head, status: this.#fencedStatusOf(head.status) };
   }
 
   read(gids: readonly string[]): Promise<readonly StoredTransaction[]> {
@@ -149,14 +149,14 @@ export class BoltStore implements DtmStore {
       }));
       if (json === undefined) return [];
       const record = recordOf(gid, json, rows);
-      return { record: { ...record, status: this.#staged(record.status) } };
+      return { record: { ...record, status: this.#fencedStatusOf(record.status) } };
     });
     return Promise.resolve(stored);
   }
 
   statusOf(gid: string): Promise<string | undefined> {
     const json = this.#view((view) => view.get('global', gid));
-    return Promise.resolve(json === undefined ? undefined : this.#head(gid, json).status);
+    return Promise.resolve(json === undefined ? undefined : this.#summaryOf(gid, json).status);
   }
 
   topics(): Promise<readonly DtmTopic[]> {

@@ -35,11 +35,11 @@ export interface ImportOptions {
 const PROBLEMS_SHOWN_MAX = 1_000;
 const PROBLEMS_MAX = 100_000;
 /** Pages in flight, so that the store, this process and the leader work at the same time. */
-const PAGES_AT_ONCE = 3;
+const PAGES_IN_FLIGHT_MAX = 3;
 
 const MOVED_BUT_ABSENT =
   'an earlier import has moved it, and this cluster does not have it: it is lost, was abandoned, or has expired';
-const IMPORTED_BUT_OPEN =
+const IMPORTED_BUT_UNFENCED =
   'Assent has imported this gid from another store, or from a copy of this one';
 
 type Verb = 'checked' | 'imported' | 'verified';
@@ -104,7 +104,7 @@ export class Importer {
     // Forget the problems from `check`, except IMPORTED_BUT_UNFENCED, which cannot be detected
     // again after the fence.
     for (const [gid, problem] of this.#problems)
-      if (problem !== IMPORTED_BUT_OPEN) this.#problems.delete(gid);
+      if (problem !== IMPORTED_BUT_UNFENCED) this.#problems.delete(gid);
     await this.#pass('unfinished', 'imported', progress);
     await this.#pass('all', 'imported', progress);
     const importedCount = this.#importedCount;
@@ -131,7 +131,7 @@ export class Importer {
    */
   async #requireContent({ router }: Migration): Promise<void> {
     if (router?.isLive === true && router.unfinishedInDtm === 0) return;
-    for await (const heads of this.#store.heads('all')) if (heads.length > 0) return;
+    for await (const summaries of this.#store.heads('all')) if (summaries.length > 0) return;
     if ((await this.#store.topics()).length > 0) return;
     throw new Failure(
       'notPossible',
@@ -145,11 +145,11 @@ export class Importer {
     this.#counts = { unfinished: noCounts(), finished: noCounts() };
     const running: Promise<void>[] = [];
     try {
-      for await (const heads of this.#store.heads(which)) {
-        const page = this.#page(heads, verb);
+      for await (const summaries of this.#store.heads(which)) {
+        const page = this.#page(summaries, verb);
         // The page is awaited later, and must not count as an unhandled rejection until then.
         page.catch(() => undefined);
-        if (running.push(page) >= PAGES_AT_ONCE) await running.shift();
+        if (running.push(page) >= PAGES_IN_FLIGHT_MAX) await running.shift();
         const { unfinished, finished } = this.#counts;
         progress.update(`${numberText(unfinished.inStore + finished.inStore)} ${verb}`);
       }
@@ -162,21 +162,23 @@ export class Importer {
   async #page(all: readonly TransactionSummary[], verb: Verb): Promise<void> {
     const countsOf = ({ status }: TransactionSummary): Counts =>
       this.#counts[stageOf(status) === 'finished' ? 'finished' : 'unfinished'];
-    const heads = all.filter((head) => {
+    const summaries = all.filter((summary) => {
       const isOld =
-        stageOf(head.status) === 'finished' && head.updateMs < this.#options.finishedSinceMs;
-      countsOf(head).inStore += 1;
-      countsOf(head).leftOut += Number(isOld);
+        stageOf(summary.status) === 'finished' && summary.updateMs < this.#options.finishedSinceMs;
+      countsOf(summary).inStore += 1;
+      countsOf(summary).leftOut += Number(isOld);
       return !isOld;
     });
-    if (heads.length === 0) return;
-    const gids = heads.map(({ gid }) => gid);
+    if (summaries.length === 0) return;
+    const gids = summaries.map(({ gid }) => gid);
     const { found } = await this.#cluster.call(
       'POST /v1/migration/lookup',
       { gids },
       { effect: 'none', keepsAlive: true },
     );
-    this.#addProblems(heads.flatMap((head, at) => this.#problemOf(head, found[at], verb) ?? []));
+    this.#addProblems(
+      summaries.flatMap((summary, at) => this.#problemOf(summary, found[at], verb) ?? []),
+    );
     const gidsByImported = (areImported: boolean): readonly string[] =>
       gids.filter(
         (gid, at) => (found[at] === 'imported') === areImported && !this.#problems.has(gid),
@@ -187,9 +189,9 @@ export class Importer {
       this.#importedCount += missing.filter((gid) => !this.#problems.has(gid)).length;
     if (verb !== 'imported')
       this.#addProblems(await this.#transfer.send(gidsByImported(true), true));
-    for (const [at, head] of heads.entries()) {
-      if (this.#problems.has(head.gid)) countsOf(head).invalid += 1;
-      else if (found[at] === 'imported') countsOf(head).inAssent += 1;
+    for (const [at, summary] of summaries.entries()) {
+      if (this.#problems.has(summary.gid)) countsOf(summary).invalid += 1;
+      else if (found[at] === 'imported') countsOf(summary).inAssent += 1;
     }
   }
 
@@ -202,7 +204,7 @@ export class Importer {
     if (stage === 'moved' && found === 'absent' && !this.#importsMoved)
       return { gid, problem: MOVED_BUT_ABSENT };
     if (stage !== 'open' || found !== 'imported') return undefined;
-    return { gid, problem: verb === 'checked' ? IMPORTED_BUT_OPEN : NOT_FENCED };
+    return { gid, problem: verb === 'checked' ? IMPORTED_BUT_UNFENCED : NOT_FENCED };
   }
 
   #addProblems(problems: readonly Problem[]): void {

@@ -25,7 +25,7 @@ function endOf(fields: Fields): number {
   return timeOf(finish_time ?? rollback_time ?? update_time ?? create_time) ?? 0;
 }
 
-export function headOf(gid: string, json: string): TransactionSummary {
+export function summaryOf(gid: string, json: string): TransactionSummary {
   const fields = fieldsOf(json);
   return { gid, status: textOf(fields['status']), updateMs: endOf(fields) };
 }

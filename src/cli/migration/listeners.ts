@@ -8,7 +8,13 @@ import type { AddressInfo, Server, Socket } from 'node:net';
 import { messageOf } from '../failure.ts';
 import type { Subject } from './routing.ts';
 import { grpcSubject, httpSubject, isGrpcPath } from './subjects.ts';
-import { BODY_BYTES_MAX, bodyOf, endToEnd, type Request, type Response } from './upstream.ts';
+import {
+  BODY_BYTES_MAX,
+  bodyOf,
+  endToEndHeaders,
+  type Request,
+  type Response,
+} from './upstream.ts';
 
 export type Forward = (
   request: Request,
@@ -99,7 +105,7 @@ export class Listeners {
 
   async #serveHttp(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     const { method = 'GET', url: path = '' } = request;
-    const headers = forwarded(request.headers, request.socket.remoteAddress);
+    const headers = forwardedHeaders(request.headers, request.socket.remoteAddress);
     const reply = await this.#withBody(request, async (body) => {
       const subject = httpSubject(method, path, body);
       if (subject === undefined) return httpError(404, "the router serves only dtm's API");
@@ -115,7 +121,7 @@ export class Listeners {
     incoming: http2.IncomingHttpHeaders,
   ): Promise<void> {
     const path = incoming[':path'] ?? '';
-    const headers = forwarded(incoming, stream.session?.socket.remoteAddress);
+    const headers = forwardedHeaders(incoming, stream.session?.socket.remoteAddress);
     stream.on('error', () => undefined);
     const timer = setTimeout(() => stream.close(http2.constants.NGHTTP2_CANCEL), UPLOAD_MS_MAX);
     const pass = (body: Buffer): Promise<Response> => {
@@ -144,12 +150,12 @@ export class Listeners {
 }
 
 /** Adds X-Forwarded-For, which also keeps a node from treating the request as local. */
-function forwarded(
+function forwardedHeaders(
   headers: http.IncomingHttpHeaders,
   address = 'unknown',
 ): http.OutgoingHttpHeaders {
   const hops = [headers['x-forwarded-for'] ?? [], address].flat().join(', ');
-  return { ...endToEnd(headers), 'x-forwarded-for': hops };
+  return { ...endToEndHeaders(headers), 'x-forwarded-for': hops };
 }
 
 /**

@@ -14,7 +14,7 @@ import { randomBytes } from 'node:crypto';
 import type { Cluster } from '../cluster.ts';
 import { Failure } from '../failure.ts';
 import { type Migration, reachedPhase } from './phases.ts';
-import { type DtmStore, type Stage, type StoreMark, stageOf } from './store.ts';
+import { type DtmStore, type Stage, type StoreMarker, stageOf } from './store.ts';
 
 export type Pairing =
   /** The store and the cluster are paired, or may be paired. */
@@ -35,10 +35,10 @@ export interface Evidence {
   readonly hasImported: boolean;
 }
 
-export function pairingByMark(migration: Migration, mark: StoreMark): Pairing {
+export function pairingByMarker(migration: Migration, marker: StoreMarker): Pairing {
   const { id = null, clusterId } = migration;
-  if (id !== null) return id === mark.id ? 'fits' : 'otherCluster';
-  return mark.clusterId === clusterId && !mark.isConfirmed ? 'fits' : 'otherCluster';
+  if (id !== null) return id === marker.id ? 'fits' : 'otherCluster';
+  return marker.clusterId === clusterId && !marker.isConfirmed ? 'fits' : 'otherCluster';
 }
 
 export function pairingByEvidence({ phase, router }: Migration, evidence: Evidence): Pairing {
@@ -58,12 +58,12 @@ async function evidenceOf(
   { phase }: Migration,
 ): Promise<Evidence> {
   const stages = new Set<Stage>();
-  for await (const heads of store.heads('unfinished'))
-    for (const { status } of heads) stages.add(stageOf(status));
+  for await (const summaries of store.heads('unfinished'))
+    for (const { status } of summaries) stages.add(stageOf(status));
   let hasImported = false;
-  for await (const heads of phase === 'assent' ? store.heads('all') : []) {
-    if (heads.length === 0) continue;
-    const gids = heads.map(({ gid }) => gid);
+  for await (const summaries of phase === 'assent' ? store.heads('all') : []) {
+    if (summaries.length === 0) continue;
+    const gids = summaries.map(({ gid }) => gid);
     const { found } = await cluster.call('POST /v1/migration/lookup', { gids }, { effect: 'none' });
     hasImported = found.includes('imported');
     break;
@@ -81,8 +81,8 @@ export async function pairingOf(
     const hint = 'Upgrade the nodes, or use the command of their release.';
     throw refusal('the node is older than this command, and cannot tell stores apart', hint);
   }
-  const mark = await store.mark();
-  if (mark !== undefined) return pairingByMark(migration, mark);
+  const marker = await store.mark();
+  if (marker !== undefined) return pairingByMarker(migration, marker);
   if (typeof migration.id === 'string') return 'otherStore';
   return pairingByEvidence(migration, await evidenceOf(cluster, store, migration));
 }
@@ -120,7 +120,11 @@ export async function firstPhaseOf(
  *
  * @throws Failure
  */
-export async function pair(cluster: Cluster, store: DtmStore, adopts = false): Promise<StoreMark> {
+export async function pair(
+  cluster: Cluster,
+  store: DtmStore,
+  adopts = false,
+): Promise<StoreMarker> {
   const migration = await cluster.call('GET /v1/migration', {});
   const { clusterId = '', id: ownId = null } = migration;
   const pairing = await pairingOf(cluster, store, migration);
@@ -130,23 +134,25 @@ export async function pair(cluster: Cluster, store: DtmStore, adopts = false): P
   else if (pairing === 'fits') await store.putMark({ ...fresh, isAdopted: false }, 'ifAbsent');
   else throw mismatch(adopts ? 'otherStore' : pairing, await store.mark());
   // Read the marker back, because another cluster may have written its own first.
-  const mark = await store.mark();
-  if (mark === undefined || pairingByMark(migration, mark) !== 'fits')
-    throw mismatch('otherCluster', mark);
-  if (mark.isConfirmed || migration.canRecordId !== true) return mark;
-  await cluster.call('POST /v1/migration/id', { id: mark.id }, { effect: 'repeatable' });
-  await store.putMark({ ...mark, isConfirmed: true }, 'replace');
-  return mark;
+  const marker = await store.mark();
+  if (marker === undefined || pairingByMarker(migration, marker) !== 'fits')
+    throw mismatch('otherCluster', marker);
+  if (marker.isConfirmed || migration.canRecordId !== true) return marker;
+  await cluster.call('POST /v1/migration/id', { id: marker.id }, { effect: 'repeatable' });
+  await store.putMark({ ...marker, isConfirmed: true }, 'replace');
+  return marker;
 }
 
-function mismatch(pairing: Exclude<Pairing, 'fits'>, mark: StoreMark | undefined): Failure {
+function mismatch(pairing: Exclude<Pairing, 'fits'>, marker: StoreMarker | undefined): Failure {
   if (pairing === 'otherStore') {
     return refusal(
       "this cluster's migration is about another store of dtm",
       'Use dtm\'s configuration file, environment variables and bolt file. To migrate a further store, as after a rehearsal, run "assent cutover reset" first.',
     );
   }
-  const owner = mark ? `the migration ${mark.id} of the cluster ${mark.clusterId}` : 'a migration';
+  const owner = marker
+    ? `the migration ${marker.id} of the cluster ${marker.clusterId}`
+    : 'a migration';
   return refusal(
     `dtm's store belongs to ${owner}, which this cluster does not know`,
     'Go on with that cluster. Only if it will never run again, use "assent import dtm --adopt" (docs/migrating.md).',

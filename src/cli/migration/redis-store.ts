@@ -6,18 +6,18 @@
 // with one cluster (pairing.ts).
 
 import type { StoreSettings } from './dtm-config.ts';
-import { headOf, recordOf, topicOfJson } from './json-records.ts';
+import { recordOf, summaryOf, topicOfJson } from './json-records.ts';
 import { connectRedis, type RedisClient, serverOf } from './redis-client.ts';
 import {
   type DtmStore,
   type DtmTopic,
-  FENCES,
+  FENCE_STATUSES,
   fieldsOf,
-  type MarkWrite,
-  markOf,
+  type MarkerWriteMode,
+  markerOf,
   PAGE,
   type StoredTransaction,
-  type StoreMark,
+  type StoreMarker,
   stageOf,
   type TransactionSummary,
 } from './store.ts';
@@ -45,13 +45,13 @@ export class RedisStore implements DtmStore {
     return new RedisStore(await connectRedis(settings), settings.redisPrefix);
   }
 
-  async mark(): Promise<StoreMark | undefined> {
+  async mark(): Promise<StoreMarker | undefined> {
     const json = await this.#redis.get(`${this.#prefix}_assent`);
-    return json === null ? undefined : markOf(json);
+    return json === null ? undefined : markerOf(json);
   }
 
-  async putMark(mark: StoreMark, how: MarkWrite): Promise<void> {
-    const [key, json] = [`${this.#prefix}_assent`, JSON.stringify(mark)];
+  async putMark(marker: StoreMarker, how: MarkerWriteMode): Promise<void> {
+    const [key, json] = [`${this.#prefix}_assent`, JSON.stringify(marker)];
     await (how === 'replace' ? this.#redis.set(key, json) : this.#redis.set(key, json, 'NX'));
   }
 
@@ -86,8 +86,8 @@ export class RedisStore implements DtmStore {
     const pages =
       which === 'all' ? this.#scan(this.#key('g', '')) : pagesOf(await this.#unfinishedGids());
     for await (const gids of pages) {
-      const heads = (await this.#jsonOf(gids)).map(({ gid, json }) => headOf(gid, json));
-      yield heads.filter(
+      const summaries = (await this.#jsonOf(gids)).map(({ gid, json }) => summaryOf(gid, json));
+      yield summaries.filter(
         ({ status }) => which === 'all' || !['finished', 'moved'].includes(stageOf(status)),
       );
     }
@@ -117,7 +117,7 @@ export class RedisStore implements DtmStore {
 
   async statusOf(gid: string): Promise<string | undefined> {
     const [found] = await this.#jsonOf([gid]);
-    return found && headOf(gid, found.json).status;
+    return found && summaryOf(gid, found.json).status;
   }
 
   async topics(): Promise<readonly DtmTopic[]> {
@@ -143,7 +143,7 @@ export class RedisStore implements DtmStore {
     for (const gids of pagesOf(await this.#unfinishedGids())) {
       const changes = (await this.#jsonOf(gids)).flatMap(({ gid, json }) => {
         const fields = fieldsOf(json);
-        const status = FENCES.find((one) => one[from] === fields['status'])?.[to];
+        const status = FENCE_STATUSES.find((one) => one[from] === fields['status'])?.[to];
         if (status === undefined) return [];
         const transactionKeys = (['g', 's', 'b'] as const).map((kind) => this.#key(kind, gid));
         const keys = [...transactionKeys, `${this.#prefix}_u`, `${this.#prefix}_moving`];

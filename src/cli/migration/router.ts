@@ -125,7 +125,7 @@ export class Router {
       if (phase === this.#reported && phase === this.#routing.phase) this.#problem = null;
       else if (await this.#tryToEnter(migration)) return await this.#report(phase);
       if (performance.now() - this.#reportedMs < REPORT_MS) return migration;
-      this.#count();
+      this.#countUnfinished();
       return await this.#report(this.#reported);
     } catch (error) {
       // Another router has taken over.
@@ -206,7 +206,7 @@ export class Router {
   }
 
   /** Counts dtm's unfinished transactions in the background. */
-  #count(): void {
+  #countUnfinished(): void {
     if (performance.now() - this.#countedMs < COUNT_MS) return;
     this.#countedMs = Number.POSITIVE_INFINITY;
     const count = async (): Promise<number | null> => {

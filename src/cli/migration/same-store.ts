@@ -36,8 +36,8 @@ export async function requireSameStore(store: DtmStore, dtm: Upstream): Promise<
  * fenced, which means that the import has read another store
  */
 export async function requireFenced(store: DtmStore): Promise<void> {
-  for await (const heads of store.heads('unfinished')) {
-    const open = heads.find(({ status }) => stageOf(status) === 'open');
+  for await (const summaries of store.heads('unfinished')) {
+    const open = summaries.find(({ status }) => stageOf(status) === 'open');
     if (open === undefined) continue;
     throw new Error(
       `the import has not fenced ${open.gid} in the router's store; run it again with the router's configuration file, environment variables and bolt file`,

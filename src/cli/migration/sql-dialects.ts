@@ -3,7 +3,7 @@
 import { usageFailure } from '../failure.ts';
 import { loadDriver } from './drivers.ts';
 import type { StoreSettings } from './dtm-config.ts';
-import { wallClockReader } from './time-zone.ts';
+import { localTimeParser } from './time-zone.ts';
 
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -25,8 +25,10 @@ const CONNECT_MS_MAX = 10_000;
  */
 const QUERY_MS_MAX = 120_000;
 
-function quoted(name: string, mark: string): string {
-  const parts = name.split('.').map((part) => mark + part.replaceAll(mark, mark + mark) + mark);
+function quoted(name: string, quote: string): string {
+  const parts = name
+    .split('.')
+    .map((part) => quote + part.replaceAll(quote, quote + quote) + quote);
   return parts.join('.');
 }
 
@@ -38,7 +40,7 @@ export async function openMysql(settings: StoreSettings): Promise<Database> {
       'Give the time zone of the dtm process, such as --time-zone UTC or --time-zone Asia/Shanghai.',
     );
   }
-  const timeOf = wallClockReader(timeZone);
+  const timeOf = localTimeParser(timeZone);
   const { createPool } = await loadDriver('mysql2', () => import('mysql2/promise'));
   const pool = createPool({
     host,

@@ -11,12 +11,12 @@ import {
   type DtmRow,
   type DtmStore,
   type DtmTopic,
-  FENCES,
-  type MarkWrite,
-  markOf,
+  FENCE_STATUSES,
+  type MarkerWriteMode,
+  markerOf,
   PAGE,
   type StoredTransaction,
-  type StoreMark,
+  type StoreMarker,
   type TransactionSummary,
   topicOf,
   withRows,
@@ -51,12 +51,12 @@ export class SqlStore implements DtmStore {
     this.#markKey = globalTable.split('.').at(-1)?.toLowerCase() ?? '';
   }
 
-  async mark(): Promise<StoreMark | undefined> {
+  async mark(): Promise<StoreMarker | undefined> {
     const { json } = await this.#findMark();
-    return json === undefined ? undefined : markOf(json);
+    return json === undefined ? undefined : markerOf(json);
   }
 
-  async putMark(mark: StoreMark, how: MarkWrite): Promise<void> {
+  async putMark(mark: StoreMarker, how: MarkerWriteMode): Promise<void> {
     const found = await this.#findMark();
     const table = this.#db.table(found.table ?? MARK_TABLE);
     const values = [JSON.stringify(mark), MARK_CATEGORY, this.#markKey];
@@ -98,13 +98,14 @@ export class SqlStore implements DtmStore {
     return { table: first };
   }
 
-  #endOf({ finish_time, rollback_time, update_time, create_time }: Row): number {
+  #lastChangeMsOf({ finish_time, rollback_time, update_time, create_time }: Row): number {
     return this.#db.timeOf(finish_time ?? rollback_time ?? update_time ?? create_time) ?? 0;
   }
 
   /** Yields pages of transaction summaries, without their branches. */
   async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
-    const statuses = which === 'all' ? [] : FENCES.flatMap(({ open, moving }) => [open, moving]);
+    const statuses =
+      which === 'all' ? [] : FENCE_STATUSES.flatMap(({ open, moving }) => [open, moving]);
     const sql = `SELECT id, gid, status, create_time, update_time, finish_time, rollback_time FROM ${this.#globals}
       WHERE id > ? ${which === 'all' ? '' : `AND status IN (${placeholders(statuses)})`} ORDER BY id LIMIT ${PAGE}`;
     for (let after = '-1'; ; ) {
@@ -112,7 +113,7 @@ export class SqlStore implements DtmStore {
       yield rows.map((row) => ({
         gid: textOf(row['gid']),
         status: textOf(row['status']),
-        updateMs: this.#endOf(row),
+        updateMs: this.#lastChangeMsOf(row),
       }));
       if (rows.length < PAGE) return;
       after = textOf(rows.at(-1)?.['id']);
@@ -140,7 +141,7 @@ export class SqlStore implements DtmStore {
 
   #recordOf(row: Row, branches: readonly Row[]): DtmRecord {
     const db = this.#db;
-    const updateMs = this.#endOf(row);
+    const updateMs = this.#lastChangeMsOf(row);
     const createMs = db.timeOf(row['create_time']) ?? updateMs;
     const head = {
       gid: textOf(row['gid']),
@@ -206,8 +207,8 @@ export class SqlStore implements DtmStore {
   }
 
   async #change(from: 'open' | 'moving', to: 'moving' | 'moved'): Promise<void> {
-    const cases = FENCES.map((one) => `WHEN '${one[from]}' THEN '${one[to]}'`).join(' ');
-    const old = FENCES.map((one) => `'${one[from]}'`).join();
+    const cases = FENCE_STATUSES.map((one) => `WHEN '${one[from]}' THEN '${one[to]}'`).join(' ');
+    const old = FENCE_STATUSES.map((one) => `'${one[from]}'`).join();
     await this.#db.query(
       `UPDATE ${this.#globals} SET status = CASE status ${cases} END WHERE status IN (${old})`,
     );

@@ -26,7 +26,7 @@ export interface StoredTransaction {
 }
 
 /** A marker in dtm's store that records which migration owns it (pairing.ts). */
-export interface StoreMark {
+export interface StoreMarker {
   readonly id: string;
   readonly clusterId: string;
   /** The cluster has recorded the id. */
@@ -35,12 +35,12 @@ export interface StoreMark {
   readonly isAdopted: boolean;
 }
 
-export type MarkWrite = 'ifAbsent' | 'replace';
+export type MarkerWriteMode = 'ifAbsent' | 'replace';
 
 export interface DtmStore {
-  mark(): Promise<StoreMark | undefined>;
+  mark(): Promise<StoreMarker | undefined>;
   /** Writes the marker atomically and durably. */
-  putMark(mark: StoreMark, how: MarkWrite): Promise<void>;
+  putMark(mark: StoreMarker, how: MarkerWriteMode): Promise<void>;
   /** Yields summaries in pages of at most `PAGE`. `unfinished` means neither finished nor moved. */
   heads(which: 'unfinished' | 'all'): AsyncIterable<readonly TransactionSummary[]>;
   /** Reads at most `PAGE` gids, and omits those that do not exist. */
@@ -60,7 +60,7 @@ export const PAGE = 200;
 const STATUS_ABBREVIATIONS = { prepared: 'prep', submitted: 'sub', aborting: 'abort' } as const;
 
 /** Each of dtm's unfinished statuses (`open`), with its two fenced forms. */
-export const FENCES = Object.entries(STATUS_ABBREVIATIONS).map(([open, short]) => ({
+export const FENCE_STATUSES = Object.entries(STATUS_ABBREVIATIONS).map(([open, short]) => ({
   open,
   moving: `moving-${short}`,
   moved: `moved-${short}`,
@@ -71,16 +71,19 @@ export type Stage = 'finished' | 'open' | 'moving' | 'moved' | 'unknown';
 export function stageOf(status: string): Stage {
   if (status === 'succeed' || status === 'failed') return 'finished';
   const stages = ['open', 'moving', 'moved'] as const;
-  return stages.find((stage) => FENCES.some((one) => one[stage] === status)) ?? 'unknown';
+  return stages.find((stage) => FENCE_STATUSES.some((one) => one[stage] === status)) ?? 'unknown';
 }
 
 /** Maps a fenced status back to dtm's original status. */
 export function unfenced(status: string): string {
-  return FENCES.find(({ moving, moved }) => status === moving || status === moved)?.open ?? status;
+  return (
+    FENCE_STATUSES.find(({ moving, moved }) => status === moving || status === moved)?.open ??
+    status
+  );
 }
 
 /** An unreadable marker yields one that matches no cluster, so it is never taken for absent. */
-export function markOf(json: string): StoreMark {
+export function markerOf(json: string): StoreMarker {
   const { id, clusterId, isConfirmed, isAdopted } = fieldsOf(json);
   if (typeof id !== 'string' || typeof clusterId !== 'string')
     return { id: '(unreadable)', clusterId: '(unreadable)', isConfirmed: true, isAdopted: false };

@@ -58,14 +58,14 @@ export function grpcSubject(path: string, frame: Buffer): Subject {
     const message = frame.subarray(5);
     const plain =
       frame[0] === 1 ? gunzipSync(message, { maxOutputLength: MESSAGE_BYTES_MAX }) : message;
-    return subjectOfGid(firstFieldOf(plain));
+    return subjectOfGid(protobufGidOf(plain));
   } catch {
     return 'nothing';
   }
 }
 
 /** Reads protobuf field 1, which is the gid in all requests. @throws if it is truncated */
-function firstFieldOf(message: Buffer): string | undefined {
+function protobufGidOf(message: Buffer): string | undefined {
   let at = 0;
   const varint = (): number => {
     for (let value = 0, scale = 1; ; scale *= 128) {

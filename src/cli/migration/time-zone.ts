@@ -8,10 +8,10 @@ const MINUTE_MS = 60_000;
  * UTC offsets are cached per interval of this length: zones change them only at such boundaries.
  */
 const STEP_MS = 15 * MINUTE_MS;
-const OFFSETS_MAX = 10_000;
+const CACHED_OFFSETS_MAX = 10_000;
 
 /** `zone`: hours as in dtm's TimeZoneOffset, `+05:30`, or an IANA name. @throws Failure */
-export function wallClockReader(zone: string): (text: string) => number | null {
+export function localTimeParser(zone: string): (text: string) => number | null {
   const offsetAt = offsetsOf(zone);
   return (text) => {
     const wallMs = Date.parse(`${text.replace(' ', 'T')}Z`);
@@ -34,13 +34,13 @@ function offsetsOf(timeZone: string): (timeMs: number) => number {
   } catch {
     throw usageFailure(`the time zone must be such as UTC, +8 or Asia/Shanghai, not "${timeZone}"`);
   }
-  const known = new Map<number, number>();
+  const offsetCache = new Map<number, number>();
   return (timeMs) => {
     const step = Math.floor(timeMs / STEP_MS);
     const offset =
-      known.get(step) ?? fixedOffsetOf(format.format(timeMs).split('GMT')[1] ?? '') ?? 0;
-    if (known.size >= OFFSETS_MAX) known.clear();
-    known.set(step, offset);
+      offsetCache.get(step) ?? fixedOffsetOf(format.format(timeMs).split('GMT')[1] ?? '') ?? 0;
+    if (offsetCache.size >= CACHED_OFFSETS_MAX) offsetCache.clear();
+    offsetCache.set(step, offset);
     return offset;
   };
 }

@@ -26,7 +26,7 @@ const IDLE_TIMEOUT_MS = 60_000;
 const CONNECT_MS_MAX = 2_000;
 /** The total time for retries. It is longer than a leader election. */
 const RETRY_MS_MAX = 10_000;
-const RETRY_PAUSE_MS = 50;
+const RETRY_DELAY_MS = 50;
 /** How long an idle connection is kept. It is shorter than an Assent node's keep-alive timeout. */
 const IDLE_MS = 4_000;
 const GRPC_UNKNOWN_OUTCOME = '4';
@@ -35,7 +35,7 @@ const GRPC_UNAVAILABLE = '14';
 const HOP_BY_HOP_HEADERS =
   /^(?::.*|connection|keep-alive|proxy-.*|transfer-encoding|upgrade|expect|host|content-length|http2-settings)$/;
 
-export function endToEnd(headers: http.IncomingHttpHeaders): http.OutgoingHttpHeaders {
+export function endToEndHeaders(headers: http.IncomingHttpHeaders): http.OutgoingHttpHeaders {
   return Object.fromEntries(
     Object.entries(headers).filter(([name]) => !HOP_BY_HOP_HEADERS.test(name)),
   );
@@ -118,7 +118,7 @@ export class Upstream {
         throw new Error(cause);
       }
       if (used === this.#current) this.#current = (used + 1) % this.#origins.length;
-      await delay(RETRY_PAUSE_MS);
+      await delay(RETRY_DELAY_MS);
     }
   }
 
@@ -139,7 +139,10 @@ export class Upstream {
       sent.on('timeout', () => sent.destroy(new Error(`${origin} did not respond in time`)));
       sent.on('error', reject);
       sent.on('response', (response) => {
-        const head = { status: response.statusCode ?? 502, headers: endToEnd(response.headers) };
+        const head = {
+          status: response.statusCode ?? 502,
+          headers: endToEndHeaders(response.headers),
+        };
         bodyOf(response).then((bytes) => resolve({ ...head, body: bytes }), reject);
       });
       sent.end(body);
@@ -182,9 +185,9 @@ export class Upstream {
       throw new Error(`${origin} gave no gRPC status`);
     return {
       status: 200,
-      headers: endToEnd(head),
+      headers: endToEndHeaders(head),
       body: bytes,
-      trailers: receivedTrailers && endToEnd(receivedTrailers),
+      trailers: receivedTrailers && endToEndHeaders(receivedTrailers),
     };
   }
 }

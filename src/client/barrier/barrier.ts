@@ -2,7 +2,7 @@
 // for databases with asynchronous transactions.
 
 import type { Branch } from '../branch.ts';
-import { parseResult, resultText, type StoredRow, storedResult, undoneRow } from './results.ts';
+import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
 import {
   BARRIER_CALL,
   type BarrierResult,
@@ -93,7 +93,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     business: (connection: Connection, result: Result) => Promise<unknown>,
   ): Promise<BarrierResult<unknown>> {
     return this.#start(branch, async ({ origin, why, rows }) => {
-      const action = undoneRow(branch, origin);
+      const action = rowToUndo(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
       const result = storedResult(action, await rows.readStored(action)) as Result;
       return { kind: 'done', value: await business(rows.connection, result) };

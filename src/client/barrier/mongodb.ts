@@ -52,8 +52,8 @@ const INDEX_OPTIONS_CONFLICT = 85;
 const UNAUTHORIZED = 13;
 /** Transient transaction errors are retried for this long, with exponential backoff. */
 const RETRY_MS_MAX = 20_000;
-const PAUSE_MS_MIN = 5;
-const PAUSE_MS_MAX = 250;
+const BACKOFF_MS_MIN = 5;
+const BACKOFF_MS_MAX = 250;
 const TRANSIENT = 'TransientTransactionError';
 const UNKNOWN_COMMIT = 'UnknownTransactionCommitResult';
 /** A barrier row must survive a failover of the replica set. */
@@ -81,13 +81,13 @@ async function retrying<T>(
   untilMs: number,
   attempt: () => Promise<T>,
 ): Promise<T> {
-  for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+  for (let backoffMs = BACKOFF_MS_MIN; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
     try {
       return await attempt();
     } catch (error) {
       if (!isRetryable(error) || performance.now() >= untilMs) throw error;
     }
-    await sleep(pauseMs * Math.random());
+    await sleep(backoffMs * Math.random());
   }
 }
 

@@ -30,7 +30,7 @@ export interface PgPool<Connection> extends ErrorSource {
  * A transaction-local setting that shows whether the barrier's transaction is still open. A
  * savepoint could show that too, but would cost a subtransaction.
  */
-const MARK = 'assent.barrier';
+const OPEN_FLAG_SETTING = 'assent.barrier';
 const IN_FAILED_TRANSACTION = '25P02';
 
 const watched = new WeakSet<ErrorSource>();
@@ -68,7 +68,7 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
   }
 
   async begin(): Promise<void> {
-    await this.connection.query(`BEGIN; SET LOCAL ${MARK} = 'open'`);
+    await this.connection.query(`BEGIN; SET LOCAL ${OPEN_FLAG_SETTING} = 'open'`);
   }
 
   async insert(row: BarrierRow): Promise<boolean> {
@@ -106,7 +106,7 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
   async isStillOpen(): Promise<boolean> {
     try {
       const { rows } = await this.connection.query(
-        `SELECT current_setting('${MARK}', true) AS mark`,
+        `SELECT current_setting('${OPEN_FLAG_SETTING}', true) AS mark`,
       );
       return rows[0]?.['mark'] === 'open';
     } catch (error) {

@@ -12,9 +12,9 @@
 // if eviction is allowed.
 
 /** Prefix of the reply of a script that rejects the eviction policy. */
-export const EVICTS = 'EVICTS ';
+export const EVICTION_REPLY_PREFIX = 'EVICTS ';
 /** On Redis Cluster, the prefix of a value that names the hash slot of the real barrier key. */
-export const POINTER = 'slot:';
+export const POINTER_PREFIX = 'slot:';
 
 const PRELUDE = `
 local hasTtl = true
@@ -23,7 +23,7 @@ if ARGV[2] == '' then
   if type(info) ~= 'string' then info = '' end
   local policy = string.match(info, 'maxmemory_policy:([%w-]+)') or 'unknown'
   if string.find(policy, '^allkeys') and string.match(info, '\\nmaxmemory:(%d+)') ~= '0' then
-    return '${EVICTS}' .. policy
+    return '${EVICTION_REPLY_PREFIX}' .. policy
   end
   hasTtl = policy == 'noeviction'
 end
@@ -45,7 +45,7 @@ end
 /**
  * Prefix of a barrier value that stores the call's result. dtm's clients only look for `rollback`.
  */
-export const RESULT = 'op:';
+export const RESULT_PREFIX = 'op:';
 
 /**
  * Adds an amount to an account, unless the barrier skips the call.
@@ -57,7 +57,7 @@ export const RESULT = 'op:';
 export const ADJUST = `${PRELUDE}
 local own = redis.call('GET', KEYS[3])
 local origin = KEYS[4] and redis.call('GET', KEYS[4])
-if string.find(own or origin or '', '^${POINTER}') then return 'CROSSSLOT' end
+if string.find(own or origin or '', '^${POINTER_PREFIX}') then return 'CROSSSLOT' end
 if own then return 'REPEATED' end
 if KEYS[4] and (not origin or origin == 'rollback') then
   if not origin then remember(KEYS[4], 'rollback') end
@@ -67,7 +67,7 @@ end
 local balance = redis.call('GET', KEYS[2])
 if balance == false or balance + ARGV[3] < 0 then return 'FAILURE' end
 local changed = redis.call('INCRBY', KEYS[2], ARGV[3])
-local value = ARGV[5] == '' and 'op' or '${RESULT}' .. string.format('%.0f', changed)
+local value = ARGV[5] == '' and 'op' or '${RESULT_PREFIX}' .. string.format('%.0f', changed)
 local isRecorded, problem = pcall(remember, KEYS[3], value)
 if isRecorded then return changed end
 redis.call('INCRBY', KEYS[2], ARGV[4])

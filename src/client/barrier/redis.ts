@@ -15,7 +15,13 @@
 
 import type { Branch } from '../branch.ts';
 import { FailureError, messageOf, UsageError } from '../errors.ts';
-import { ADJUST, CLAIM, EVICTS, POINTER, RESULT } from './redis-scripts.ts';
+import {
+  ADJUST,
+  CLAIM,
+  EVICTION_REPLY_PREFIX,
+  POINTER_PREFIX,
+  RESULT_PREFIX,
+} from './redis-scripts.ts';
 import { keyInSlot, slotOf } from './redis-slots.ts';
 import { resultText, storedResult } from './results.ts';
 import {
@@ -79,8 +85,8 @@ function argumentsOf({ amount, storesResult }: Adjustment): readonly (string | n
 
 /** Undefined if the value is not a pointer. */
 function slotIn(value: unknown): number | undefined {
-  const isPointer = typeof value === 'string' && value.startsWith(POINTER);
-  return isPointer ? Number(value.slice(POINTER.length)) : undefined;
+  const isPointer = typeof value === 'string' && value.startsWith(POINTER_PREFIX);
+  return isPointer ? Number(value.slice(POINTER_PREFIX.length)) : undefined;
 }
 
 export class RedisBarrier {
@@ -125,7 +131,9 @@ export class RedisBarrier {
       const found = String(
         await this.#onServerOrCluster(() => this.#setIfAbsent(keyOf(rows.own), '')),
       );
-      const number = found.startsWith(RESULT) ? Number(found.slice(RESULT.length)) : undefined;
+      const number = found.startsWith(RESULT_PREFIX)
+        ? Number(found.slice(RESULT_PREFIX.length))
+        : undefined;
       const stored = { reason: found, result: number === undefined ? null : resultText(number) };
       return storedResult(rows.own, stored) as number | undefined;
     });
@@ -208,7 +216,7 @@ export class RedisBarrier {
     }
     const slot = this.#slotOf(key);
     const isSameSlot = this.#slotOf(name) === slot;
-    const found = await this.#eval(CLAIM, [name], [isSameSlot ? '' : `${POINTER}${slot}`]);
+    const found = await this.#eval(CLAIM, [name], [isSameSlot ? '' : `${POINTER_PREFIX}${slot}`]);
     const storedSlot = found === null ? slot : slotIn(found);
     if (storedSlot === undefined) return 'REPEATED';
     if (storedSlot === slot) {
@@ -250,8 +258,8 @@ export class RedisBarrier {
     );
     if (reply === CROSS_SLOT)
       throw new Error(`${CROSS_SLOT}: the barrier's key is in another slot`);
-    if (typeof reply !== 'string' || !reply.startsWith(EVICTS)) return reply;
-    const policy = reply.slice(EVICTS.length);
+    if (typeof reply !== 'string' || !reply.startsWith(EVICTION_REPLY_PREFIX)) return reply;
+    const policy = reply.slice(EVICTION_REPLY_PREFIX.length);
     throw new UsageError(
       `Redis has the maxmemory-policy ${policy} and may evict the barrier's keys: set noeviction or a volatile-* policy`,
     );

@@ -47,7 +47,7 @@ export function storedResult(row: BarrierRow, stored: StoredRow | null | undefin
   );
 }
 
-export function undoneRow({ op }: Branch, origin: BarrierRow | undefined): BarrierRow {
+export function rowToUndo({ op }: Branch, origin: BarrierRow | undefined): BarrierRow {
   if (origin !== undefined) return origin;
   throw new UsageError(`undo serves the ops compensate, cancel and rollback, got ${op}`);
 }

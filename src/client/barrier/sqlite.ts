@@ -7,9 +7,9 @@ import { UsageError } from '../errors.ts';
 import {
   parseResult,
   resultText,
+  rowToUndo,
   type StoredRow,
   storedResult,
-  undoneRow,
   withMissingColumnHint,
 } from './results.ts';
 import {
@@ -88,7 +88,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     business: (database: Database, result: Result) => unknown,
   ): BarrierResult<unknown> {
     return this.#transact(branch, (why, { origin }) => {
-      const action = undoneRow(branch, origin);
+      const action = rowToUndo(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
       const result = this.#storedResult(action) as Result;
       return { kind: 'done', value: checkSynchronous(business(this.#database, result)) };

@@ -130,7 +130,7 @@ export class Failover {
         throwIfCancelled(signal, outcome);
         // Concurrent failures at one endpoint advance only once.
         if (this.current === endpoint) this.#current += 1;
-        const pauseMs = tried % endpoints.length === 0 ? this.#pauseMs(tried) : 0;
+        const pauseMs = tried % endpoints.length === 0 ? this.#backoffMs(tried) : 0;
         // Gives up if less time is left than the next endpoint's last response took. A node without
         // a leader waits for one before it responds, so a shorter attempt would be cut off.
         const neededMs = Math.max(LAST_ATTEMPT_MS_MIN, lastFailures.get(this.current)?.tookMs ?? 0);
@@ -183,7 +183,7 @@ export class Failover {
   }
 
   /** Exponential backoff with equal jitter, so that clients do not retry in lockstep. */
-  #pauseMs(tried: number): number {
+  #backoffMs(tried: number): number {
     const { endpoints, pauseMs, pauseMsMax } = this.#options;
     const rounds = Math.min(Math.floor(tried / endpoints.length) - 1, 20);
     const fullMs = Math.min(pauseMsMax, pauseMs * 2 ** rounds);

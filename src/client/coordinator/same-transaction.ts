@@ -37,14 +37,14 @@ const COMPARED_FIELDS: ReadonlySet<string> = new Set([
 
 function comparedFieldsOf(step: unknown): unknown {
   if (!isJsonObject(step)) return step;
-  const work = Object.entries(step)
+  const comparedEntries = Object.entries(step)
     .filter(([key]) => COMPARED_FIELDS.has(key))
     .map(([key, value]) => {
       if (!key.endsWith('inputs')) return [key, value];
       const inputs: unknown = typeof value === 'string' ? JSON.parse(value) : value;
       return [key, Object.entries(inputs ?? {}).sort(([left], [right]) => (left < right ? -1 : 1))];
     });
-  return Object.fromEntries(work);
+  return Object.fromEntries(comparedEntries);
 }
 
 /** Ignores key order, and whether an empty compensation is present. */

@@ -13,7 +13,7 @@ import {
   type TargetCredentials,
 } from './shared/entry.ts';
 
-const WORKER_DIALECT: Dialect = {
+const WORKER_ENTRY_RULES: Dialect = {
   moreFields: [],
   targetOf(text) {
     if (ORIGIN.test(text)) return URL.canParse(text) ? new URL(text).origin : undefined;
@@ -30,7 +30,7 @@ export function checkedTargets(
   try {
     ensure(isList && targets.length <= ENTRIES_MAX, 'targets', `must list at most ${ENTRIES_MAX}`);
     return targets.map((one, at) => {
-      const entry = checkedEntry(one, `targets[${at}]`, WORKER_DIALECT);
+      const entry = checkedEntry(one, `targets[${at}]`, WORKER_ENTRY_RULES);
       const scope = entry.target + entry.pathPrefix;
       ensure(!seen.has(scope), `targets[${at}]`, 'has the target and prefix of an earlier one');
       seen.add(scope);

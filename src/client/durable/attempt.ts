@@ -14,7 +14,7 @@ import { retryAfterMsOf, type ServiceResponse, verdictOf } from './response.ts';
 import { recordOfBody, recordOfValue } from './results.ts';
 import { type TraceFields, traceOf } from './stack-trace.ts';
 import type { Code, HttpCall, Retries, Work } from './steps.ts';
-import { type AttemptEvent, type IssuedKey, type ResultEvent, toJson } from './wire.ts';
+import { type AttemptEvent, type IssuedIdempotencyKey, type ResultEvent, toJson } from './wire.ts';
 
 export type AttemptEnd =
   | ResultEvent
@@ -34,7 +34,7 @@ export interface Task {
   readonly action: HttpCall | Code;
   readonly work: Work;
   readonly keepsBody: boolean;
-  readonly key: IssuedKey | undefined;
+  readonly key: IssuedIdempotencyKey | undefined;
   /** The time since the request that fetched the idempotency key `key` was sent. */
   readonly waitedMs: number;
   /** The step is in `changedSteps`, so its method and URL may differ from the recorded ones. */
@@ -100,7 +100,7 @@ export async function attempt(
     const running =
       typeof action === 'function'
         ? runCode(context, action, task, abort.signal)
-        : call(context, withKey(action, task.key), task, abort.signal);
+        : call(context, withIdempotencyKey(action, task.key), task, abort.signal);
     void running.then((ended) => {
       cancel();
       resolve(ended);
@@ -188,7 +188,7 @@ function originOf(url: string): string {
  * Returns the request that was recorded with the idempotency key. Only headers come from the
  * current code, because credentials rotate, and only if the code's URL has the same origin.
  */
-function withKey(http: HttpCall, key: IssuedKey | undefined): HttpCall {
+function withIdempotencyKey(http: HttpCall, key: IssuedIdempotencyKey | undefined): HttpCall {
   if (key?.request === undefined) return http;
   const { request, header = '', refused_by: refusedBy = [] } = key;
   const fixed = [header.toLowerCase(), 'content-type'];

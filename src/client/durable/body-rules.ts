@@ -9,7 +9,7 @@ import type { FieldRule } from '../outcome-rule.ts';
 
 const VERDICTS = ['success', 'failure', 'ongoing'] as const;
 
-export function refuses(refusal: ProviderRefusal, status: number, body: string): boolean {
+export function matchesRefusal(refusal: ProviderRefusal, status: number, body: string): boolean {
   if (typeof refusal === 'number') return refusal === status;
   if (refusal.status !== status) return false;
   if (!('path' in refusal)) return true;

@@ -9,7 +9,7 @@
 
 import { messageOf } from '../errors.ts';
 import type { Workflow } from './definition.ts';
-import { isNamedIn, KEYED, type Step } from './steps.ts';
+import { IDEMPOTENCY_KEY_SUFFIX, isNamedIn, type Step } from './steps.ts';
 import type { Compensation, JournalRow, OpenStep } from './wire.ts';
 
 const REMEDY = 'Deploy the earlier code, or list the step in changedSteps';
@@ -18,11 +18,11 @@ const COMPENSATION_REMEDY =
 
 /**
  * A step's fingerprint is `kind:hash`, plus `:named` if the step's name was a literal in the
- * function's source. `KEYED` follows the kind if the step has an idempotency key.
+ * function's source. `IDEMPOTENCY_KEY_SUFFIX` follows the kind if the step has an idempotency key.
  */
 function partsOf(fingerprint = ''): Readonly<Record<'kind' | 'hash' | 'named', string>> {
   const [kind = '', hash = '', named = ''] = fingerprint.split(':');
-  return { kind: kind.replace(KEYED, ''), hash, named };
+  return { kind: kind.replace(IDEMPOTENCY_KEY_SUFFIX, ''), hash, named };
 }
 
 export function isListedAsChanged({ changedSteps }: Workflow, name: string): boolean {
@@ -84,15 +84,17 @@ export function changeOf(
     return `${name} is on record as a ${was}, but is now a ${begin.type}. Give the new one another name`;
   if (begin.type === 'child' && !isRollingBack) return changeOfChild(workflow, step, recorded);
   if (begin.type !== 'step') return undefined;
-  const isStrict = addedCompensationOf(step, recorded) !== undefined;
+  const hasAddedCompensation = addedCompensationOf(step, recorded) !== undefined;
   const isToRun = recorded.status === 'prepared' && !isRollingBack;
   if (
-    (isToRun || isStrict) &&
-    (recorded.data ?? '').includes(KEYED) !== begin.fingerprint.includes(KEYED)
+    (isToRun || hasAddedCompensation) &&
+    (recorded.data ?? '').includes(IDEMPOTENCY_KEY_SUFFIX) !==
+      begin.fingerprint.includes(IDEMPOTENCY_KEY_SUFFIX)
   )
     return `step ${name} has begun ${begin.keyed ? 'without' : 'with'} an idempotency key, and a repeat with${begin.keyed ? '' : 'out'} one could do its work twice. Deploy the earlier code until the step has ended`;
-  if (!isStrict && (isRollingBack || isListedAsChanged(workflow, name))) return undefined;
-  const remedy = isStrict ? COMPENSATION_REMEDY : REMEDY;
+  if (!hasAddedCompensation && (isRollingBack || isListedAsChanged(workflow, name)))
+    return undefined;
+  const remedy = hasAddedCompensation ? COMPENSATION_REMEDY : REMEDY;
   const [before, now] = [partsOf(recorded.data), partsOf(begin.fingerprint)];
   if (before.kind !== now.kind)
     return `step ${name} is on record as ${before.kind}, but is now ${now.kind}. ${remedy}`;
@@ -115,7 +117,7 @@ export function hasOtherContent({ begin }: Step, { data }: JournalRow): boolean 
  * The error for a fan-out whose items have changed: an item that has moved from one slice (a batch
  * of items) to another would run twice, or never.
  */
-export function shiftOfItems(changed: string, next: string): string {
+export function changedFanOutMessage(changed: string, next: string): string {
   return `step ${changed} is on record with other items, so ${next} could repeat or miss some. changedSteps does not cover a fan-out until all its slices have started. Deploy the earlier code`;
 }
 
@@ -155,7 +157,7 @@ export function insertionOf(
 }
 
 /** The error for a recorded step that the function skips. */
-export function skipOf({ name }: JournalRow, newName: string | undefined): string {
+export function skippedStepMessage({ name }: JournalRow, newName: string | undefined): string {
   const instead = newName === undefined ? '' : `, so the new step ${newName} may repeat its work`;
   return `step ${name} is on record, but the function skips it${instead}. Keep it behind flow.patched(), deploy the earlier code, or list the step in changedSteps`;
 }

@@ -29,7 +29,7 @@ import { hasEffect } from './steps.ts';
 import { type Deferred, deferred, type TakenStep } from './taken-step.ts';
 import type { JournalRow, WorkflowEvent } from './wire.ts';
 
-const JOIN_FIRST =
+const AWAIT_BRANCH_HINT =
   'Await that branch first, or pass { allBranches: true } to end it at its next sleep or wait';
 
 interface Commit extends Deferred<void> {
@@ -49,7 +49,7 @@ export function allBranchesOf(options: CommitOptions, what: string): boolean {
 /** The error for a parallel branch that continue-as-new would abandon (CM5). */
 export function abandonedBranchError(name: string): UsageError {
   return new UsageError(
-    `flow.continueAsNew() would cut off another branch before ${name}, and make its earlier steps final. ${JOIN_FIRST}`,
+    `flow.continueAsNew() would cut off another branch before ${name}, and make its earlier steps final. ${AWAIT_BRANCH_HINT}`,
   );
 }
 
@@ -122,7 +122,7 @@ export class CommitPoints {
       const done = this.#stepsUpTo(this.#causes.get(step.name)).find((name) => others.has(name));
       if (done !== undefined) {
         return new UsageError(
-          `flow.continueAsNew() would make step ${done} final, whose branch still waits at ${step.name}. ${JOIN_FIRST}`,
+          `flow.continueAsNew() would make step ${done} final, whose branch still waits at ${step.name}. ${AWAIT_BRANCH_HINT}`,
         );
       }
     }
@@ -176,21 +176,23 @@ interface Replay {
  * Detects a newly deployed commit that would wait for the step `running`, although the recorded
  * execution went on without waiting (CM3). Returns the error message, or undefined.
  */
-export function delayByCommit(
+export function addedCommitProblem(
   workflow: Workflow,
   running: string,
   { recorded, undelivered, taken }: Replay,
   takenAs: (name: string) => TakenStep | undefined,
 ): string | undefined {
-  const isAhead = (row: JournalRow | undefined): boolean =>
+  const isNotYetReplayed = (row: JournalRow | undefined): boolean =>
     row !== undefined &&
     takenAs(row.name) === undefined &&
     !isMarker(row) &&
     !isListedAsChanged(workflow, row.name);
-  const next = undelivered.find(({ name }) => takenAs(name) ?? isAhead(recorded.get(name)));
+  const next = undelivered.find(
+    ({ name }) => takenAs(name) ?? isNotYetReplayed(recorded.get(name)),
+  );
   if (next !== undefined && takenAs(next.name) !== undefined) return undefined;
   const rows = [...recorded.values()];
-  const at = rows.findIndex(isAhead);
+  const at = rows.findIndex(isNotYetReplayed);
   if (at < 0) return undefined;
   // No error if the function may be waiting for a step that the deploy has inserted. Strict mode
   // runs inserted steps only if they are listed in `changedSteps`.

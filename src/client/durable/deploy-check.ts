@@ -2,7 +2,7 @@
 // new steps before it has reached all steps recorded in its journal, this decides whether the new
 // ones may run: an inserted step may, a renamed one would repeat work (changes.ts). Pure.
 
-import { insertionOf, isListedAsChanged, replacementBy, skipOf } from './changes.ts';
+import { insertionOf, isListedAsChanged, replacementBy, skippedStepMessage } from './changes.ts';
 import type { Workflow } from './definition.ts';
 import type { Journal, Result } from './journal.ts';
 import { type Lookahead, skippedStep } from './lookahead.ts';
@@ -70,7 +70,7 @@ export class DeployCheck {
         return ahead;
       },
     });
-    return skipped && skipOf(skipped, added[0]?.name);
+    return skipped && skippedStepMessage(skipped, added[0]?.name);
   }
 }
 

@@ -28,14 +28,14 @@ import {
   missingOf,
   unknownCompensationOf,
 } from './changes.ts';
-import { abandonedBranchError, CommitPoints, delayByCommit } from './commit-points.ts';
+import { abandonedBranchError, addedCommitProblem, CommitPoints } from './commit-points.ts';
 import { type CommitOptions, checkName, type Flow, type Workflow } from './definition.ts';
 import { DeployCheck } from './deploy-check.ts';
 import { type Ending, endingOfError, unhandledIn } from './ending.ts';
 import { flowOf } from './flow.ts';
 import { type ExecutionHost, NO_HOST } from './host.ts';
 import { Journal, type JournalView, type Result } from './journal.ts';
-import { type Lookahead, nextToSkip } from './lookahead.ts';
+import { type Lookahead, nextForPlaceholder } from './lookahead.ts';
 import { isAtEnd, isMarker, PATCH_ID } from './patches.ts';
 import { ReplayClock } from './replay-clock.ts';
 import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
@@ -302,7 +302,7 @@ export class Execution {
       clock: this.#clock,
       take: (name, make, isContinuation) => this.#take(name, make, isContinuation),
       guarded: (name, compute) => {
-        this.#checkOutsideCode(name);
+        this.#checkNotInsideStep(name);
         try {
           return compute();
         } catch (error) {
@@ -342,7 +342,7 @@ export class Execution {
   }
 
   #commit(options: CommitOptions | undefined): Promise<void> {
-    this.#checkOutsideCode('commit');
+    this.#checkNotInsideStep('commit');
     if (!this.#mayContinue('its commit')) return new Promise(ignore);
     this.#host.changed();
     return this.#commits.request(options);
@@ -352,7 +352,7 @@ export class Execution {
    * Completes the waiting `flow.commit()` calls, once no step with an effect is pending
    * (commit-points.ts CM1). Returns false if none can complete now.
    */
-  #passCommits(): boolean {
+  #completeCommits(): boolean {
     if (!this.#commits.isWaiting || !this.#mayContinue('its commit')) return false;
     const unawaited = this.#commits.missingAwait();
     if (unawaited !== undefined) return this.#stopAtCommit(unawaited);
@@ -382,7 +382,9 @@ export class Execution {
       undelivered: this.#journal.undelivered,
       taken: this.#taken,
     };
-    const change = delayByCommit(this.#workflow, running.name, replay, (name) => this.#find(name));
+    const change = addedCommitProblem(this.#workflow, running.name, replay, (name) =>
+      this.#find(name),
+    );
     return change !== undefined && this.#stopAtCommit(new NondeterminismError(this.#gid, change));
   }
 
@@ -402,7 +404,7 @@ export class Execution {
     const known = this.#patches.get(id);
     if (known !== undefined) return known;
     const step = patchStep(id);
-    this.#checkOutsideCode(step.name);
+    this.#checkNotInsideStep(step.name);
     const isPatched =
       this.#journal.recorded.get(step.name)?.data === PATCH ||
       (!this.#journal.isRollingBack &&
@@ -420,7 +422,7 @@ export class Execution {
    * Rejects a step taken inside another step's code. A replay skips that code, and would miss the
    * step.
    */
-  #checkOutsideCode(name: string): void {
+  #checkNotInsideStep(name: string): void {
     if (!this.#isAdvancing && this.#host.isCodeRunning())
       this.#stop(new UsageError(`step ${name}: the code of a step cannot take steps`));
   }
@@ -433,7 +435,7 @@ export class Execution {
 
   #take(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown> {
     const { promise, ...settle } = deferred<unknown>();
-    this.#checkOutsideCode(name);
+    this.#checkNotInsideStep(name);
     // A loop whose bound is a placeholder result may take steps forever, so throw to end it.
     if (this.#skippedCount > 0 && this.#taken.size > this.#journal.recorded.size + 2 * SKIPPED_MAX)
       this.#stop(new UsageError('the function takes too many new steps'));
@@ -495,7 +497,7 @@ export class Execution {
 
   /** Completes a commit or delivers a recorded result (EX1). Returns false if there is neither. */
   async #replayNext(): Promise<boolean> {
-    if (this.#passCommits()) return true;
+    if (this.#completeCommits()) return true;
     const at = this.#journal.undelivered.findIndex(({ name }) => this.#find(name) !== undefined);
     const [result] = at < 0 ? [] : this.#journal.undelivered.splice(at, 1);
     if (result !== undefined) await this.#deliver(result);
@@ -630,7 +632,7 @@ export class Execution {
     // The last recorded step is the most likely to be still missing.
     const wanted = this.#unreached().toReversed();
     while (this.#ending === undefined && this.#skippedCount < SKIPPED_MAX) {
-      const next = nextToSkip([...this.#taken.values()]);
+      const next = nextForPlaceholder([...this.#taken.values()]);
       if (next === undefined || wanted.every(({ name }) => this.#find(name) !== undefined)) break;
       if (endsAtInsertion && !next.isBegun && !isListedAsChanged(this.#workflow, next.step.name))
         break;

@@ -2,7 +2,7 @@
 // and hands that to the execution (execution.ts), which runs it or replays its recorded result.
 
 import { failureIn, NondeterminismError, UsageError } from '../errors.ts';
-import { hasOtherContent, shiftOfItems } from './changes.ts';
+import { changedFanOutMessage, hasOtherContent } from './changes.ts';
 import { childStep, itemsOf, type Parent, type Slice, sliceStep, slicesOf } from './children.ts';
 import { allBranchesOf } from './commit-points.ts';
 import {
@@ -62,7 +62,7 @@ export function flowOf(host: FlowHost): Flow {
   const { workflow, gid, clock } = host;
   const take = (name: string, make: () => Step): Promise<never> =>
     host.take(name, make) as Promise<never>;
-  const slots = new Map<string, number>();
+  const waitCounts = new Map<string, number>();
   return {
     gid,
     call: (name: string, step: Parameters<typeof callStep>[2]) =>
@@ -71,7 +71,8 @@ export function flowOf(host: FlowHost): Flow {
       take(name, () => codeStep(workflow, name, execute, options as never)),
     sleep: (name, duration) => take(name, () => sleepStep(name, duration)),
     sleepUntil: (name, date) => take(name, () => sleepUntilStep(name, date)),
-    waitFor: (signal: string, options: WaitOptions = {}) => waitFor(host, slots, signal, options),
+    waitFor: (signal: string, options: WaitOptions = {}) =>
+      waitFor(host, waitCounts, signal, options),
     now: () => new Date(host.guarded('now', () => clock.nowMs())),
     random: () => host.guarded('random', () => clock.random(`${gid} ${host.generation}`)),
     patched: (id) => host.patched(id),
@@ -105,7 +106,7 @@ export function flowOf(host: FlowHost): Flow {
  */
 function waitFor(
   host: FlowHost,
-  slots: Map<string, number>,
+  waitCounts: Map<string, number>,
   signal: string,
   options: WaitOptions,
 ): Promise<unknown> {
@@ -115,16 +116,18 @@ function waitFor(
     return host.take(signal, () => waitStep(workflow, signal, options));
   const taken = host.take(signal, () => {
     const { name } = signalOf(workflow, signal, options.key);
-    const count = slots.get(name) ?? 0;
+    const count = waitCounts.get(name) ?? 0;
     if (host.isPending(`${name}#${count}`)) {
       throw new UsageError(
         'an earlier wait for this signal is still open, and would take the next one. Use the timeout of waitFor instead of a race, or await that wait again',
       );
     }
-    slots.set(name, count + 1);
+    waitCounts.set(name, count + 1);
     return waitStep(workflow, signal, options, count + 1);
   });
-  return taken.then((data) => (data === REJECTED ? waitFor(host, slots, signal, options) : data));
+  return taken.then((data) =>
+    data === REJECTED ? waitFor(host, waitCounts, signal, options) : data,
+  );
 }
 
 /** Runs one child workflow per item. The items are split into slices, each of which is one step. */
@@ -144,12 +147,12 @@ async function fanOut(
     return slicesOf(child, items, options);
   });
   const results: unknown[][] = [];
-  let changed: string | undefined;
+  let firstChangedSlice: string | undefined;
   const stepOf = (sliceName: string, slice: Slice): Step => {
     const [step, row] = [sliceStep(host, sliceName, slice), host.recorded(sliceName)];
-    if (row === undefined && changed !== undefined)
-      throw new NondeterminismError(host.gid, shiftOfItems(changed, sliceName));
-    if (row !== undefined && hasOtherContent(step, row)) changed ??= sliceName;
+    if (row === undefined && firstChangedSlice !== undefined)
+      throw new NondeterminismError(host.gid, changedFanOutMessage(firstChangedSlice, sliceName));
+    if (row !== undefined && hasOtherContent(step, row)) firstChangedSlice ??= sliceName;
     return step;
   };
   try {

@@ -46,22 +46,22 @@ export interface LookaheadDeps {
 export async function skippedStep(deps: LookaheadDeps): Promise<JournalRow | undefined> {
   const { workflow, unreached, likelyResults, replayWith } = deps;
   let suspects = unreached;
-  const passed = new Set(deps.newNames.length === 0 ? unreached : []);
+  const bypassed = new Set(deps.newNames.length === 0 ? unreached : []);
   for (const placeholder of placeholdersOf(workflow, likelyResults)) {
-    const ahead = await replayWith(placeholder);
-    const lastReached = unreached.findLastIndex(({ name }) => !ahead.unreached.has(name));
-    const isEarlyExit = ahead.isGuessed && lastReached < 0 && unreached.length > 1;
-    for (const row of ahead.isComplete && !isEarlyExit
+    const replay = await replayWith(placeholder);
+    const lastReached = unreached.findLastIndex(({ name }) => !replay.unreached.has(name));
+    const isEarlyExit = replay.isGuessed && lastReached < 0 && unreached.length > 1;
+    for (const row of replay.isComplete && !isEarlyExit
       ? unreached
       : unreached.slice(0, lastReached + 1))
-      passed.add(row);
-    suspects = suspects.filter(({ name }) => ahead.unreached.has(name));
-    if (suspects.length === 0 || !ahead.isGuessed) break;
+      bypassed.add(row);
+    suspects = suspects.filter(({ name }) => replay.unreached.has(name));
+    if (suspects.length === 0 || !replay.isGuessed) break;
   }
   // Later steps are checked when the function gets closer to them.
   const isGone = (row: JournalRow): boolean =>
     row === unreached[0] && !isStillInCode(deps, row.name);
-  return suspects.find((row) => passed.has(row) || isGone(row));
+  return suspects.find((row) => bypassed.has(row) || isGone(row));
 }
 
 interface StepState {
@@ -77,7 +77,7 @@ interface StepState {
  * the recorded steps. So a new step that does work goes first, then the newest new timer, and last
  * a step that the journal has as started.
  */
-export function nextToSkip<One extends StepState>(taken: readonly One[]): One | undefined {
+export function nextForPlaceholder<One extends StepState>(taken: readonly One[]): One | undefined {
   const pending = taken.filter(({ isDelivered }) => !isDelivered);
   const added = pending.filter(({ isBegun }) => !isBegun);
   return added.find(({ step }) => step.work !== undefined) ?? added.at(-1) ?? pending.at(-1);

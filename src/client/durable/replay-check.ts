@@ -37,7 +37,7 @@ export interface ReplayReport {
 const OPTIONS: FieldsOf<ReplayOptions> = { gids: true, signal: true };
 const FINDINGS_MAX = 1_000;
 const CONCURRENCY = 8;
-const BLOCKED =
+const AWAITS_NON_STEP_ERROR =
   'the function awaits something that is not a step, so it cannot be checked. Put that into flow.step()';
 
 export async function replayWorkflows(
@@ -88,8 +88,8 @@ async function findingOf(
   const batch = new Batch(EVENTS_MAX);
   // Leaves out the signals that have not been consumed yet: the steps that follow them are normal
   // progress, and must not be reported as a change of the code.
-  const taken = new Set(journal.flatMap(({ op, name }) => (op === 'result' ? [name] : [])));
-  const rows = journal.filter(({ op, name }) => op !== 'signal' || taken.has(name));
+  const consumedNames = new Set(journal.flatMap(({ op, name }) => (op === 'result' ? [name] : [])));
+  const rows = journal.filter(({ op, name }) => op !== 'signal' || consumedNames.has(name));
   try {
     execution.merge({ status: 'prepared', generation, run: { ...start, journal: rows } });
     await execution.start(input).catch((error: unknown) => {
@@ -100,7 +100,7 @@ async function findingOf(
     // If `advance` began a new step, it has already checked for nondeterminism.
     const isChecked = newSteps.length > 0 && execution.ending === undefined;
     const ending = isChecked ? undefined : await execution.foreseenEnding();
-    const error = execution.awaitsNoStep() ? BLOCKED : errorOf(ending);
+    const error = execution.awaitsNoStep() ? AWAITS_NON_STEP_ERROR : errorOf(ending);
     return error === undefined && newSteps.length === 0
       ? undefined
       : { gid, workflow: workflow.name, error, newSteps };

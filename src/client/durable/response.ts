@@ -7,7 +7,7 @@ import { keywordInError } from '../branch-outcome.ts';
 import type { ProviderRefusal } from '../idempotency.ts';
 import type { FieldRule } from '../outcome-rule.ts';
 import { isSignatureRejection } from '../signature/token.ts';
-import { refuses, verdictByField } from './body-rules.ts';
+import { matchesRefusal, verdictByField } from './body-rules.ts';
 
 export type Verdict = 'success' | 'failure' | 'ongoing' | 'unknown';
 
@@ -87,7 +87,7 @@ function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdic
 function verdictOfProvider(response: ServiceResponse, { refusedBy, field }: ResponseRule): Verdict {
   const { status, text, redirection } = response;
   if (redirection?.lostBody === true) return 'unknown';
-  if (refusedBy.some((one) => refuses(one, status, text ?? ''))) return 'failure';
+  if (refusedBy.some((one) => matchesRefusal(one, status, text ?? ''))) return 'failure';
   const isOk = status >= 200 && status < 300;
   if (!isOk || text === undefined || isHtmlPage(text.trim())) return 'unknown';
   return field === undefined ? 'success' : (verdictByField(field, text) ?? 'unknown');

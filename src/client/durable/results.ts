@@ -10,7 +10,7 @@ import { isUint8Array } from '../realms.ts';
 import { fromJson, type ResultEvent, toJson } from './wire.ts';
 
 /** The prefix of the marker. No JSON text begins with it. */
-const UNRECORDED = '!unrecorded: ';
+const UNRECORDED_PREFIX = '!unrecorded: ';
 /** The cluster accepts a result of this length even if the workflow is over its size limits. */
 const SHORT_CHARS_MAX = 160;
 /** The most that a whole workflow can store. */
@@ -35,23 +35,23 @@ export function recordOfValue(value: unknown): string {
 }
 
 export function recordOfBody(text: string): string {
-  return bounded(text.startsWith(UNRECORDED) ? JSON.stringify(text) : text);
+  return bounded(text.startsWith(UNRECORDED_PREFIX) ? JSON.stringify(text) : text);
 }
 
 /**
  * Shrinks a result that the cluster has rejected: a success becomes the marker, and a failure loses
  * its response body. Undefined if the result is already that short.
  */
-export function shortened(result: ResultEvent, why: string): ResultEvent | undefined {
+export function shortenedResult(result: ResultEvent, why: string): ResultEvent | undefined {
   const { status, data = '' } = result;
-  if (data.length <= UNRECORDED.length + SHORT_CHARS_MAX) return undefined;
+  if (data.length <= UNRECORDED_PREFIX.length + SHORT_CHARS_MAX) return undefined;
   if (status === 'succeed') return { ...result, data: unrecorded(why) };
   return { ...result, data: toJson({ ...(fromJson(data) as object), body: '' }) };
 }
 
 /** Why the result was not recorded, or undefined if it was. */
 export function whyUnrecorded(data = ''): string | undefined {
-  return data.startsWith(UNRECORDED) ? data.slice(UNRECORDED.length) : undefined;
+  return data.startsWith(UNRECORDED_PREFIX) ? data.slice(UNRECORDED_PREFIX.length) : undefined;
 }
 
 /** Parses a recorded result. A service may have sent plain text, or a byte order mark. */
@@ -69,7 +69,7 @@ function bounded(data: string): string {
 }
 
 function unrecorded(why: string): string {
-  return UNRECORDED + why.slice(0, SHORT_CHARS_MAX);
+  return UNRECORDED_PREFIX + why.slice(0, SHORT_CHARS_MAX);
 }
 
 export function unrecordedError(name: string, why: string): UsageError {

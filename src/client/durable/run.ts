@@ -24,7 +24,7 @@ import type { Workflow } from './definition.ts';
 import type { Ending } from './ending.ts';
 import { exhaustedText, WorkflowNotFoundError } from './errors.ts';
 import { Execution } from './execution.ts';
-import { shortened } from './results.ts';
+import { shortenedResult } from './results.ts';
 import { traceOf } from './stack-trace.ts';
 import { hasEffect, type Step, type Work } from './steps.ts';
 import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from './wire.ts';
@@ -514,13 +514,13 @@ export class Run {
   async #recover(events: readonly WorkflowEvent[], error: InvalidRequestError): Promise<void> {
     // The events that end a run do not count towards the limit.
     const count = Math.min(events.length, this.#eventsMax);
-    const isAlone = count === 1;
+    const isSingleEvent = count === 1;
     const rejected = events.filter((event) => this.#isAttemptEnd(event));
-    const kept = isAlone ? rejected.flatMap((end) => substituteFor(end, error)) : rejected;
-    this.#eventsMax = isAlone ? EVENTS_MAX : Math.ceil(count / 2);
+    const kept = isSingleEvent ? rejected.flatMap((end) => substituteFor(end, error)) : rejected;
+    this.#eventsMax = isSingleEvent ? EVENTS_MAX : Math.ceil(count / 2);
     this.#ended.unshift(...kept, ...this.#execution.close());
     // What the cluster rejects would be rejected again, so it becomes the workflow's error.
-    const isStopped = isAlone && !kept.some(({ type }) => type === 'result');
+    const isStopped = isSingleEvent && !kept.some(({ type }) => type === 'result');
     if (isStopped && this.#running.size === 0 && this.#ended.length === 0) {
       this.#applyResponse(await this.#send(this.#eventsOf({ kind: 'broken', error }), 0));
       return;
@@ -618,7 +618,7 @@ function substituteFor(end: AttemptEnd, { message }: InvalidRequestError): reado
   // Nodes before 0.15 accept no result at all once the workflow is over its size limits. Then
   // record an attempt that only an operator retries.
   return [
-    shortened(end, message) ?? {
+    shortenedResult(end, message) ?? {
       type: 'attempt',
       name: end.name,
       op: 'action',

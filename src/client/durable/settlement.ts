@@ -55,13 +55,13 @@ export function settlementOf(
   if (why !== undefined)
     return isListedAsChanged(workflow, name)
       ? { value: undefined }
-      : stopBy(unrecordedError(name, why));
+      : brokenBy(unrecordedError(name, why));
   const value = recordedValue(begin.type === 'wait' ? signal : data);
   if (schema === undefined) return { value };
   return safeValidate(schema, value).then((checked) =>
     'value' in checked
       ? checked
-      : stopBy(
+      : brokenBy(
           new UsageError(
             `the recorded result of step ${name} does not fit its schema: ${checked.problem}`,
           ),
@@ -69,7 +69,7 @@ export function settlementOf(
   );
 }
 
-function stopBy(error: UsageError): Settlement {
+function brokenBy(error: UsageError): Settlement {
   return { ending: { kind: 'broken', error } };
 }
 

@@ -131,8 +131,13 @@ export function callStep(
   // The host and the query are left out, because they differ between environments and hold
   // credentials.
   const content = `${method} ${path} ${result !== undefined} ${canonical(body)}`;
-  const keyed = keyedFieldsOf(options, body);
-  const fingerprint = fingerprintOf(workflow, name, keyed ? `call${KEYED}` : 'call', content);
+  const keyed = idempotencyFieldsOf(options, body);
+  const fingerprint = fingerprintOf(
+    workflow,
+    name,
+    keyed ? `call${IDEMPOTENCY_KEY_SUFFIX}` : 'call',
+    content,
+  );
   const compensation = compensate === undefined ? undefined : undoOf(compensate, body, keyed);
   const all = (workflow.headers ?? headers) && { ...workflow.headers, ...headers };
   return {
@@ -172,16 +177,16 @@ export function hasEffect({ begin }: Step): boolean {
  * Validates `refusedBy`, the responses that count as a business failure. For a call with an
  * idempotency key, the cluster validates the entries.
  */
-function checkRefusals(options: unknown, isKeyed: boolean): void {
+function checkRefusals(options: unknown, hasIdempotencyKey: boolean): void {
   const isStatus = (status: unknown): boolean =>
     typeof status === 'number' && Number.isInteger(status) && status >= 400 && status < 600;
-  if (!Array.isArray(options) || !(isKeyed || options.every(isStatus)))
+  if (!Array.isArray(options) || !(hasIdempotencyKey || options.every(isStatus)))
     throw invalidOption('refusedBy', 'a list of statuses from 400 to 599', options);
 }
 
-type KeyedFields = Extract<BeginEvent, { readonly type: 'step' }>['keyed'];
+type IdempotencyFields = Extract<BeginEvent, { readonly type: 'step' }>['keyed'];
 
-function keyedFieldsOf(options: CallStep, payload: string): KeyedFields {
+function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFields {
   const { idempotency, method, encoding, headers, outcome, refusedBy = [] } = options;
   if (idempotency === undefined) {
     if (encoding !== undefined) throw new UsageError("encoding needs idempotency: 'key'");
@@ -220,7 +225,7 @@ export function codeStep(
   // code. So the compensation must be code too.
   if (keyed && call)
     throw invalidOption('compensate', 'code, in a step with idempotency', compensate);
-  const kind = keyed ? `code${KEYED}` : 'code';
+  const kind = keyed ? `code${IDEMPOTENCY_KEY_SUFFIX}` : 'code';
   const fingerprint = fingerprintOf(workflow, name, kind, String(execute));
   const compensation = isCode ? { url: '', ...keyed } : call;
   const service = checkService(options.service);
@@ -304,11 +309,11 @@ export function waitStep(
   workflow: Workflow,
   signal: string,
   options: WaitOptions,
-  slot?: number,
+  occurrence?: number,
 ): Step {
   checkFields(checkObject(options, 'its options'), 'its options', { key: true, timeout: true });
   const { name: bare, schema } = signalOf(workflow, signal, options.key);
-  const name = slot === undefined ? bare : `${bare}#${slot}`;
+  const name = occurrence === undefined ? bare : `${bare}#${occurrence}`;
   const { timeout } = options;
   if (isDate(timeout))
     return {
@@ -334,7 +339,7 @@ function bodyOf(holder: { readonly payload?: unknown }, absent = '{}'): string {
   return toJson(holder.payload);
 }
 
-function undoOf(undo: Undo, stepBody: string, keyed: KeyedFields): Compensation {
+function undoOf(undo: Undo, stepBody: string, keyed: IdempotencyFields): Compensation {
   if (typeof undo !== 'object') throw invalidOption('compensate', '{ url, payload }', undo);
   checkFields(checkObject(undo, 'compensate'), 'compensate', UNDO_FIELDS);
   const { url, method, encoding = keyed?.encoding, inputs, outcome } = undo;
@@ -384,7 +389,7 @@ function retriesOf(policy: RetryPolicy): Retries {
 // source. It is stored, so its format never changes.
 
 /** The suffix of a fingerprint's kind, for a step with an idempotency key. */
-export const KEYED = '+key';
+export const IDEMPOTENCY_KEY_SUFFIX = '+key';
 /**
  * The fingerprint of a patch marker. A client older than 0.17 mistakes it for a removed step, and
  * stops.

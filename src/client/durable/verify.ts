@@ -7,7 +7,7 @@ import { UsageError } from '../errors.ts';
 import { defineWorkflow, type Workflow } from './definition.ts';
 import type { WorkflowHandle } from './handle.ts';
 
-export const PROBE: Workflow = defineWorkflow({
+export const PROBE_WORKFLOW: Workflow = defineWorkflow({
   name: 'assent.verify',
   retryInterval: '1s',
   // The timeout cleans up after a worker that dies meanwhile.
@@ -19,12 +19,12 @@ export const PROBE: Workflow = defineWorkflow({
  * The timeout if callbacks fail. It allows three, because one may reach an instance that is
  * shutting down.
  */
-const FAILING_MS_MAX = 8_000;
+const TIMEOUT_WITH_ERROR_MS = 8_000;
 /**
  * The timeout if no error is reported. It is longer, because an election, a slow disk or a paused
  * target service can delay the callback.
  */
-const SILENT_MS_MAX = 30_000;
+const TIMEOUT_WITHOUT_ERROR_MS = 30_000;
 const POLL_MS_MIN = 5;
 const POLL_MS_MAX = 500;
 
@@ -39,7 +39,10 @@ export async function verifyCallback(
     await pause(clock, pauseMs);
     const { status, error } = await probe.status();
     if (status === 'succeed') return;
-    if (clock.nowMs() - startedMs < (error === undefined ? SILENT_MS_MAX : FAILING_MS_MAX))
+    if (
+      clock.nowMs() - startedMs <
+      (error === undefined ? TIMEOUT_WITHOUT_ERROR_MS : TIMEOUT_WITH_ERROR_MS)
+    )
       continue;
     await probe.cancel('the callback failed').catch(() => undefined);
     const why = error?.replace(/^callback of the workflow: /, '') ?? 'it was not called in time';

@@ -24,7 +24,7 @@ import { inTermsOfStep } from './step-errors.ts';
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
 
 /** A compensation with an empty URL is a function that the worker runs. */
-export interface Compensation extends KeyedFields {
+export interface Compensation extends IdempotentCallFields {
   readonly url: string;
   readonly inputs?: Headers | undefined;
 }
@@ -32,7 +32,7 @@ export interface Compensation extends KeyedFields {
 type Headers = Readonly<Record<string, string>>;
 
 /** The fields of a call with an idempotency key. All but `payload` require `idempotency`. */
-interface KeyedFields {
+interface IdempotentCallFields {
   readonly payload?: string;
   readonly idempotency?: IdempotencyOnWire;
   readonly method?: string | undefined;
@@ -50,7 +50,7 @@ export type BeginEvent =
       readonly compensation: Compensation | undefined;
       readonly service?: string | undefined;
       /** For a step with an idempotency key. The event is then sent with the type `keyed_step`. */
-      readonly keyed?: KeyedFields & { readonly refused_by?: readonly ProviderRefusal[] };
+      readonly keyed?: IdempotentCallFields & { readonly refused_by?: readonly ProviderRefusal[] };
     }
   | {
       readonly type: 'sleep' | 'wait';
@@ -131,7 +131,7 @@ export interface OpenStep {
   readonly attempts: number;
   readonly retry_in_ms: number;
   /** Present if the step has an idempotency key, and may be sent now. */
-  readonly idempotency?: IssuedKey;
+  readonly idempotency?: IssuedIdempotencyKey;
   /** The compensation must wait until the outcome of its action is known. */
   readonly resolve?: true;
   /** The step waits for a rate or concurrency limit of its target service. */
@@ -143,7 +143,7 @@ export interface OpenStep {
   readonly exhausted?: true;
 }
 
-export interface IssuedKey {
+export interface IssuedIdempotencyKey {
   readonly key: string;
   /** The key's remaining lifetime, counted from the request that this response belongs to. */
   readonly expires_in_ms: number;

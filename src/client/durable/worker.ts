@@ -24,7 +24,7 @@ import {
   startRequest,
   type WorkflowStartOptions,
 } from './start-request.ts';
-import { PROBE, verifyCallback } from './verify.ts';
+import { PROBE_WORKFLOW, verifyCallback } from './verify.ts';
 import { canonical, toJson, type WorkflowView, WorkflowWire } from './wire.ts';
 
 export interface WorkerOptions {
@@ -104,7 +104,7 @@ export class Worker {
     this.#options = options;
     this.#wire = new WorkflowWire(context.coordinator);
     this.#workflows = workflowsByName([
-      PROBE,
+      PROBE_WORKFLOW,
       fanOutWorkflow(options.workflows),
       ...options.workflows,
     ]);
@@ -152,7 +152,7 @@ export class Worker {
     const { coordinator, clock } = this.#context;
     const probe = async (): Promise<WorkflowHandle> =>
       // The cluster generates the gid, because the credentials may require a gid prefix.
-      this.#create(PROBE, '', { gid: await coordinator.newGid() });
+      this.#create(PROBE_WORKFLOW, '', { gid: await coordinator.newGid() });
     const verified = verifyCallback(probe, clock, this.#options.callback);
     this.#verified = verified;
     verified.catch(() => {

@@ -135,7 +135,7 @@ function pairOf({ kty, crv, x, d }: Partial<Jwk>): Material {
   if (kty !== 'OKP' || crv !== 'Ed25519') {
     throw new Error('must be an Ed25519 key (kty OKP) or a secret (kty oct)');
   }
-  if (!isPart(x) || (d !== undefined && !isPart(d))) {
+  if (!isEd25519Component(x) || (d !== undefined && !isEd25519Component(d))) {
     throw new Error('needs an x, and to sign a d, of 32 bytes in base64url');
   }
   const verifying = createPublicKey({ format: 'jwk', key: { kty, crv, x } });
@@ -146,7 +146,7 @@ function pairOf({ kty, crv, x, d }: Partial<Jwk>): Material {
   return { alg: 'EdDSA', verifying, signing };
 }
 
-function isPart(value: unknown): value is string {
+function isEd25519Component(value: unknown): value is string {
   return typeof value === 'string' && ED25519_PART.test(value);
 }
 

@@ -230,14 +230,23 @@ function isSignedBy({ alg, verifying }: Key, input: string, signature: string): 
   );
 }
 
-const TEXTS = ['aud', 'method', 'path', 'gid', 'trans_type', 'branch_id', 'op', 'body_sha256'];
+const STRING_CLAIMS = [
+  'aud',
+  'method',
+  'path',
+  'gid',
+  'trans_type',
+  'branch_id',
+  'op',
+  'body_sha256',
+];
 
 function isClaims(value: object): value is Claims {
   const claims = value as Readonly<Record<string, unknown>>;
   const { sub = '', others = [], iat, exp } = claims;
   return (
     Array.isArray(others) &&
-    [sub, ...(others as unknown[]), ...TEXTS.map((name) => claims[name])].every(
+    [sub, ...(others as unknown[]), ...STRING_CLAIMS.map((name) => claims[name])].every(
       (text) => typeof text === 'string',
     ) &&
     typeof iat === 'number' &&

@@ -72,11 +72,11 @@ export class SignatureVerifier {
   ) {
     checkFields(checkObject(options, 'signature'), 'signature', OPTIONS);
     const { keys, workerKeys = {}, audience, callers, strippedPrefix = '' } = options;
-    if (callers !== 'any' && !isNames(callers)) {
+    if (callers !== 'any' && !isStringList(callers)) {
       throw invalidOption('signature.callers', "a list of the names of tokens, or 'any'", callers);
     }
     const origins = [audience].flat();
-    if (!isNames(origins) || !origins.every(isOrigin)) {
+    if (!isStringList(origins) || !origins.every(isOrigin)) {
       const allowed =
         "the origin of this service, such as 'https://bank:8443' or 'grpc://bank:50051'";
       throw invalidOption('signature.audience', allowed, audience);
@@ -126,9 +126,9 @@ export class SignatureVerifier {
   /** @internal */
   async claimsOf({ method, url, signature, body }: IncomingRequest): Promise<Claims> {
     const token = signature?.toString();
-    const check = async (isMissing: boolean) =>
+    const check = async (isKeyMissing: boolean) =>
       verifySignature(token, {
-        keys: token === undefined ? [] : await this.#keys(isMissing),
+        keys: token === undefined ? [] : await this.#keys(isKeyMissing),
         audience: this.#audience,
         callers: this.#callers,
         method,
@@ -144,10 +144,10 @@ export class SignatureVerifier {
     throw new SignatureError(verdict.problem + (isStale ? ', and the keys cannot be fetched' : ''));
   }
 
-  async #keys(isMissing: boolean): Promise<readonly Key[]> {
+  async #keys(isKeyMissing: boolean): Promise<readonly Key[]> {
     const sets = await Promise.all(
       this.#rings.map(async ({ ring, sub }) => {
-        const keys = await ring.keys(isMissing);
+        const keys = await ring.keys(isKeyMissing);
         // A worker's keys are valid for that worker alone, whatever `sub` its key file claims.
         return sub === undefined ? keys : keys.map((key) => ({ ...key, sub }));
       }),
@@ -156,7 +156,7 @@ export class SignatureVerifier {
   }
 }
 
-function isNames(value: unknown): boolean {
+function isStringList(value: unknown): boolean {
   return Array.isArray(value) && value.length > 0 && value.every((one) => typeof one === 'string');
 }
 

@@ -23,18 +23,18 @@ export class Replay {
     if (recorded !== undefined && !isSameStep(recorded, step)) {
       return `branch ${branchId} is on record as ${describeStep(recorded)}, but is now ${describeStep(step)}`;
     }
-    const isKnown =
+    const isUnchanged =
       recorded?.hash === undefined ||
       recorded.hash === step.hash ||
       (recorded.name !== undefined && step.name !== undefined);
     const isNew = !this.#progress.hasStarted(branchId);
-    if (!isNew) this.#visited.set(branchId, isKnown);
-    if (!isNew && isKnown) return undefined;
+    if (!isNew) this.#visited.set(branchId, isUnchanged);
+    if (!isNew && isUnchanged) return undefined;
     if (isNew && this.#progress.phases.has('commit')) {
       return `branch ${branchId}, ${describeStep(step)}, is new, but the commit has begun`;
     }
     // A new step may repeat one that was replayed unchanged, as in a loop.
-    return this.#moved(branchId, step, (id, { hash }) => {
+    return this.#describeMove(branchId, step, (id, { hash }) => {
       const visited = this.#visited.get(id);
       return hash === step.hash && (visited === false || (visited === undefined && !isNew));
     });
@@ -58,7 +58,7 @@ export class Replay {
   /** Whether a new step is on record at an earlier branch, which this run has passed over. */
   skipped(branchId: string, step: StepIdentity): string | undefined {
     const isNamed = step.name !== undefined || step.target !== undefined;
-    return this.#moved(
+    return this.#describeMove(
       branchId,
       step,
       (id, { hash }) => id < branchId && !this.#visited.has(id) && (isNamed || hash === step.hash),
@@ -77,7 +77,7 @@ export class Replay {
     return `the ${other} has begun, but the function now asks for a ${phase}`;
   }
 
-  #moved(
+  #describeMove(
     branchId: string,
     step: StepIdentity,
     matches: (id: string, recorded: StepIdentity) => boolean,

@@ -303,7 +303,7 @@ export function stepBytes(value: StepValue): Uint8Array {
 }
 
 /** The prefix of the record of a step that has succeeded with a result that cannot be recorded. */
-const UNRECORDED = Buffer.from('\0assent: unrecorded\0');
+const UNRECORDED_PREFIX = Buffer.from('\0assent: unrecorded\0');
 /**
  * At three bytes per character, a substitute result fits in the 768 bytes that the coordinator
  * records even for a workflow at its size limit.
@@ -320,7 +320,7 @@ function recordOf(value: StepValue): Uint8Array {
 }
 
 function unrecorded(cause: unknown): Uint8Array {
-  return Buffer.concat([UNRECORDED, Buffer.from(shortMessageOf(cause))]);
+  return Buffer.concat([UNRECORDED_PREFIX, Buffer.from(shortMessageOf(cause))]);
 }
 
 function shortMessageOf(cause: unknown): string {
@@ -334,7 +334,7 @@ function substituteFor({ kind }: StepResult, cause: unknown): StepResult {
 }
 
 function isUnrecorded(data: Uint8Array): boolean {
-  return UNRECORDED.equals(data.subarray(0, UNRECORDED.length));
+  return UNRECORDED_PREFIX.equals(data.subarray(0, UNRECORDED_PREFIX.length));
 }
 
 type StepRequest = Pick<BranchCall, 'url' | 'method' | 'payload' | 'headers'>;
@@ -424,7 +424,7 @@ export class WorkflowBranch {
       recordOf(await execute(branch)),
     );
     if (isUnrecorded(data)) {
-      const reason = Buffer.from(data.subarray(UNRECORDED.length)).toString();
+      const reason = Buffer.from(data.subarray(UNRECORDED_PREFIX.length)).toString();
       throw new UsageError(
         `the step of branch ${this.id} has run, and is not repeated, but ${reason}`,
       );

@@ -30,12 +30,12 @@ const FAILING_MS_MAX = 8_000;
  * while an operator has paused calls to the service.
  */
 const SILENT_MS_MAX = 30_000;
-const QUERY_PAUSE_MS = 100;
+const QUERY_INTERVAL_MS = 100;
 /**
  * gRPC has no query method, so it polls with prepareWorkflow. Each such request postpones the
  * callback, so the interval must leave time for one.
  */
-const PREPARE_PAUSE_MS = 3_000;
+const PREPARE_INTERVAL_MS = 3_000;
 
 /** Creates the probe and watches it. Resolves to what is wrong with its callback, if anything. */
 export async function callbackProblem(
@@ -46,7 +46,7 @@ export async function callbackProblem(
   const startedMs = clock.nowMs();
   const hasQuery = coordinator instanceof HttpCoordinator;
   for (;;) {
-    await pause(clock, hasQuery ? QUERY_PAUSE_MS : PREPARE_PAUSE_MS);
+    await pause(clock, hasQuery ? QUERY_INTERVAL_MS : PREPARE_INTERVAL_MS);
     const record: { readonly status: string; readonly lastError?: string } | undefined = hasQuery
       ? await coordinator.query(probe.gid)
       : await coordinator.prepareWorkflow(probe, {});

@@ -29,7 +29,7 @@ const NO_TABLE_ACCESS = [1142, 1146];
 /** Makes MariaDB detach the transaction within XA PREPARE. To MySQL this is a comment. */
 const DETACH_ON_PREPARE = '/*M! SET pseudo_slave_mode = 1 */';
 const ATTACHED_RETRIES = 20;
-const ATTACHED_PAUSE_MS = 25;
+const ATTACHED_RETRY_MS = 25;
 /**
  * A rollback may wait on the row lock of an action that then prepares. Only a retry of the rollback
  * can release that lock, so the wait must time out.
@@ -123,7 +123,7 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
         if (!(await stillPrepared(connection, xidOf(branch)))) return false;
         if (tried > ATTACHED_RETRIES) throw error;
       }
-      await new Promise((resolve) => setTimeout(resolve, ATTACHED_PAUSE_MS));
+      await new Promise((resolve) => setTimeout(resolve, ATTACHED_RETRY_MS));
     }
   }
 }

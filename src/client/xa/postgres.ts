@@ -47,7 +47,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
 
   async prepare<T>(
     branch: XaBranchId,
-    business: (connection: Connection) => Promise<T>,
+    handler: (connection: Connection) => Promise<T>,
   ): Promise<T> {
     const xid = xidLiteral(branch);
     const session = await openPostgresSession(this.#pool, this.#table);
@@ -59,7 +59,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
         if (!(await insertWithLockTimeout(session, xaRow(branch, 'action')))) {
           throw new FailureError(`the branch ${xidOf(branch)} was executed or rolled back before`);
         }
-        const value = await business(connection);
+        const value = await handler(connection);
         if (!(await session.isStillOpen())) throw endedEarly();
         const { command } = await connection.query(`PREPARE TRANSACTION ${xid}`);
         // As with COMMIT, a swallowed statement error turns this into a rollback.
@@ -109,11 +109,11 @@ async function insertWithLockTimeout<Connection extends PgConnection>(
 ): Promise<boolean> {
   const { connection } = session;
   const { rows } = await connection.query("SELECT current_setting('lock_timeout') AS own");
-  const limit = (value: unknown) =>
+  const setLockTimeout = (value: unknown) =>
     connection.query("SELECT set_config('lock_timeout', $1, true)", [value]);
-  await limit(LOCK_TIMEOUT);
+  await setLockTimeout(LOCK_TIMEOUT);
   const inserted = await session.insert(row);
-  await limit(rows[0]?.['own']);
+  await setLockTimeout(rows[0]?.['own']);
   return inserted;
 }
 

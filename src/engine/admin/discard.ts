@@ -17,7 +17,7 @@ import {
 } from '../state/index.ts';
 import { adminCommand } from './command.ts';
 
-export interface Remains {
+export interface LeftoverKeys {
   readonly gid: string;
   /** The transaction's index keys, and the keys of its chunks if it is a large one. */
   readonly keys: readonly Key[];
@@ -27,10 +27,10 @@ export interface Remains {
 export const discardTransaction = adminCommand({
   name: 'discardTransaction',
   needs: 'cluster:admin',
-  run({ state }: AdminContext, remains: Remains): AdminOutcome<number> {
-    const refusal = refusalOfDiscard(state, remains);
+  run({ state }: AdminContext, leftovers: LeftoverKeys): AdminOutcome<number> {
+    const refusal = refusalOfDiscard(state, leftovers);
     if (refusal !== undefined) return refusal;
-    const { gid, keys } = remains;
+    const { gid, keys } = leftovers;
     const name = gidBytes(gid);
     const prefixes = keys.filter(isIndexKey).map((key) => key.slice(0, -name.length));
     const parts = keys.filter(
@@ -45,7 +45,7 @@ export const discardTransaction = adminCommand({
 
 export function refusalOfDiscard(
   state: Pick<AdminContext['state'], 'get'>,
-  { gid, keys }: Remains,
+  { gid, keys }: LeftoverKeys,
 ): AdminOutcome<never> | undefined {
   const quotedGid = JSON.stringify(gid);
   try {

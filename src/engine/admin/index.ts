@@ -13,7 +13,6 @@ export {
   raiseWatermark,
   restartHistoryMigration,
 } from './history.ts';
-export { inviteWorkflows } from './invitations.ts';
 export { delayOfMove, holdLeader, recordLeaderMove } from './leader-moves.ts';
 export {
   DECLARATION,
@@ -24,10 +23,10 @@ export {
 } from './membership.ts';
 export { releaseMoved } from './quarantine.ts';
 export {
+  BULK_COMMAND_BYTES_MAX,
   denialOfPlan,
   holdInherited,
   repairTransaction,
-  STEP_BYTES_MAX,
   saveRepaired,
   stateBytesOf,
 } from './repairs.ts';
@@ -52,3 +51,4 @@ export {
   TOO_MANY_PATHS,
   targetHistory,
 } from './targets.ts';
+export { wakeQueuedWorkflows } from './wake-queued.ts';

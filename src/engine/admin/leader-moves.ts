@@ -14,10 +14,10 @@ import { adminCommand } from './command.ts';
 
 const MINUTE_MS = 60_000;
 const HOLD_MS = 10 * MINUTE_MS;
-const PAUSE_MS_MIN = MINUTE_MS;
-const PAUSE_MS_MAX = 60 * MINUTE_MS;
+const COOLDOWN_MS_MIN = MINUTE_MS;
+const COOLDOWN_MS_MAX = 60 * MINUTE_MS;
 /** If no move is needed for this long after a cooldown ends, it is reset to its minimum. */
-const PAUSE_RESET_MS = 10 * MINUTE_MS;
+const COOLDOWN_RESET_MS = 10 * MINUTE_MS;
 
 interface LeaderMoves {
   readonly hold?: { readonly leaderId: number; readonly untilMs: number };
@@ -58,8 +58,8 @@ export const recordLeaderMove = adminCommand({
     if (delay !== undefined) return refuse('NOT_POSSIBLE', delay);
     const moves = MOVES.get(state, NAME);
     const last = moves?.pause;
-    const isRepeated = last?.zone === zone && timeMs < last.untilMs + PAUSE_RESET_MS;
-    const ms = isRepeated ? Math.min(2 * last.ms, PAUSE_MS_MAX) : PAUSE_MS_MIN;
+    const isRepeated = last?.zone === zone && timeMs < last.untilMs + COOLDOWN_RESET_MS;
+    const ms = isRepeated ? Math.min(2 * last.ms, COOLDOWN_MS_MAX) : COOLDOWN_MS_MIN;
     MOVES.put(state, NAME, { ...moves, pause: { zone, ms, untilMs: timeMs + ms } });
     return {
       kind: 'done',

@@ -2,7 +2,7 @@
 // confirms that the data directories were only moved, and so nothing was lost.
 
 import { type AdminOutcome, refuse } from '../commands/index.ts';
-import { COPIES_VERSION, originOf, revokeCopyQuarantine } from '../state/index.ts';
+import { COPY_QUARANTINE_VERSION, restorePointOf, revokeCopyQuarantine } from '../state/index.ts';
 import { adminCommand } from './command.ts';
 
 /**
@@ -12,9 +12,9 @@ import { adminCommand } from './command.ts';
 export const releaseMoved = adminCommand<null, null>({
   name: 'releaseMoved',
   needs: 'cluster:admin',
-  since: COPIES_VERSION,
+  since: COPY_QUARANTINE_VERSION,
   run({ state }): AdminOutcome<null> {
-    if (originOf(state)?.isQuarantined !== true) return { kind: 'done', result: null };
+    if (restorePointOf(state)?.isQuarantined !== true) return { kind: 'done', result: null };
     if (!revokeCopyQuarantine(state)) {
       return refuse('NOT_POSSIBLE', 'this cluster was restored or recovered, not only moved');
     }

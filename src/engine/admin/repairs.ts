@@ -20,7 +20,7 @@ import {
   type RepairReport,
   repairReport,
 } from '../repairs/index.ts';
-import { originOf } from '../state/index.ts';
+import { restorePointOf } from '../state/index.ts';
 import { calledTargetOf, isFinal, type Transaction } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
@@ -36,7 +36,7 @@ const EXTRA_PERMISSIONS: Partial<Record<RepairRequest['action'], Permission>> = 
  * A command over many transactions stops after reading or writing about this many bytes, to bound
  * its work (architecture.md P8).
  */
-export const STEP_BYTES_MAX = 256 * 1024;
+export const BULK_COMMAND_BYTES_MAX = 256 * 1024;
 const ITEM_BYTES = 64;
 
 export const repairTransaction = adminCommand({
@@ -75,9 +75,9 @@ export const repairTransaction = adminCommand({
     const auditEvent = {
       action: `txn.${action}`,
       subject: gid,
-      before: audited(stored, plan.row),
+      before: auditedState(stored, plan.row),
       after: {
-        ...audited(plan.after, plan.row),
+        ...auditedState(plan.after, plan.row),
         ...auditedRequest(request),
         ...(compensated.count + notUndone.count > 0 ? { compensated, notUndone } : {}),
       },
@@ -105,17 +105,17 @@ export const holdInherited = adminCommand({
   needs: 'cluster:admin',
   run(context: AdminContext, { gids }: { readonly gids: readonly string[] }): AdminOutcome<number> {
     const { state, table, timeMs } = context;
-    const origin = originOf(state);
+    const restorePoint = restorePointOf(state);
     let count = 0;
     let bytes = 0;
     for (const gid of gids) {
-      if (bytes >= STEP_BYTES_MAX) break;
+      if (bytes >= BULK_COMMAND_BYTES_MAX) break;
       count += 1;
       const stored = load(context, gid);
       if (stored === undefined) continue;
       bytes += stateBytesOf(stored) + stored.definition.customData.length;
-      if (isUncertain(origin, stored) && !isHeld(stored))
-        table.save(stored, withHold(stored, mayBeUncommitted(origin, stored), timeMs));
+      if (isUncertain(restorePoint, stored) && !isHeld(stored))
+        table.save(stored, withHold(stored, mayBeUncommitted(restorePoint, stored), timeMs));
     }
     return { kind: 'done', result: count };
   },
@@ -152,7 +152,7 @@ function auditedRequest(request: RepairRequest): object {
  * It has only the URL's scheme, host and port, because the rest can be secret, and only the
  * payload's size, because a hash can reveal a short payload.
  */
-function audited({ definition, state }: Transaction, row = -1): object {
+function auditedState({ definition, state }: Transaction, row = -1): object {
   const branch = definition.branches[row];
   if (branch === undefined) return { status: state.status };
   return {

@@ -11,7 +11,7 @@ import {
   repeatableNameOf,
 } from '../execution/index.ts';
 import { isDurable, openTimers } from '../patterns/index.ts';
-import { originOf } from '../state/index.ts';
+import { restorePointOf } from '../state/index.ts';
 import { withoutFailure } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
@@ -38,7 +38,7 @@ export const signalWorkflow = adminCommand({
     const { state, timeMs, term } = context;
     // In a restored workflow that an operator has not released yet, a wait still accepts the signal
     // after its deadline, until the timeout is recorded.
-    const isRescue = isUncertain(originOf(state), stored);
+    const isRescue = isUncertain(restorePointOf(state), stored);
     const recorded = recordSignal(stored, { name, data }, { timeMs, term, rowsMax, isRescue });
     const result = applyOutcome(context, stored, recorded);
     if (result.kind !== 'success') return refuse('NOT_POSSIBLE', withoutFailure(result.message));

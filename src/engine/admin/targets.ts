@@ -52,14 +52,14 @@ export function targetHistory(
   nowMs: number,
 ): readonly TargetEvent[] {
   const events = HISTORIES.get(state, target) ?? [];
-  const ends = allRulesOf(TARGETS.get(state, target) ?? defaultTargetRecord(target)).flatMap(
-    ({ pause, path }): TargetEvent[] => {
-      const timeMs = pause?.untilMs ?? Number.POSITIVE_INFINITY;
-      const detail = withPath(path, 'The time of the pause was over.');
-      return timeMs > nowMs ? [] : [{ timeMs, event: 'resumed', by: CLUSTER_ACTOR.name, detail }];
-    },
-  );
-  return [...ends.sort((one, other) => other.timeMs - one.timeMs), ...events];
+  const pauseExpiries = allRulesOf(
+    TARGETS.get(state, target) ?? defaultTargetRecord(target),
+  ).flatMap(({ pause, path }): TargetEvent[] => {
+    const timeMs = pause?.untilMs ?? Number.POSITIVE_INFINITY;
+    const detail = withPath(path, 'The time of the pause was over.');
+    return timeMs > nowMs ? [] : [{ timeMs, event: 'resumed', by: CLUSTER_ACTOR.name, detail }];
+  });
+  return [...pauseExpiries.sort((one, other) => other.timeMs - one.timeMs), ...events];
 }
 
 function withPath(path: string | undefined, detail: string): string {

@@ -14,7 +14,7 @@
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { ALERTS, type Alert, recordAlerts } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
-import { isUnreached } from '../descriptions/index.ts';
+import { isConnectFailure } from '../descriptions/index.ts';
 import type { Admin, PeerRpc } from '../operations/index.ts';
 import type { TargetThrottle } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
@@ -24,7 +24,7 @@ import { type Group, Tally } from './tally.ts';
 import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
 
 const REVIEW_INTERVAL_MS = 250;
-const RECORDED_AT_ONCE_MAX = 16;
+const ALERTS_PER_COMMAND_MAX = 16;
 /**
  * A target service that is down for this long raises an alert. Calls to it are held back, so they
  * may never fail often enough to raise one.
@@ -137,7 +137,8 @@ export class AlertManager {
 
   #review(group: Group, nowMs: number): void {
     const { throttle, hasSeenAll } = this.#deps.scheduler();
-    const isConnectionError = isUnreached(group.errorKind) || group.errorKind === 'connection_lost';
+    const isConnectionError =
+      isConnectFailure(group.errorKind) || group.errorKind === 'connection_lost';
     const queue = isConnectionError ? throttle.queues.get(group.target) : undefined;
     const isDown = queue?.isDown === true;
     const count = Math.max(group.members.size, isDown ? queue.waitingCount : 0);
@@ -216,7 +217,7 @@ export class AlertManager {
       !admin.isAvailable
     )
       return;
-    const ids = [...this.#unrecorded].slice(0, RECORDED_AT_ONCE_MAX);
+    const ids = [...this.#unrecorded].slice(0, ALERTS_PER_COMMAND_MAX);
     const alerts = ids.flatMap((id) => this.#alerts.get(id) ?? []);
     this.#isRecording = true;
     const { kind } = await admin.propose(recordAlerts, { term, alerts }, { actor: CLUSTER_ACTOR });

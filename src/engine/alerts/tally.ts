@@ -176,9 +176,9 @@ function callbackErrorsOf(
   rule: Rule,
 ): number {
   const baseMs = Math.max(1, definition.baseIntervalMs);
-  const steppedMs = state.branches.at(-1)?.createTimeMs ?? 0;
+  const lastStepMs = state.branches.at(-1)?.createTimeMs ?? 0;
   const kept = [...firstAttempts, ...lastAttempts];
-  const since = kept.filter(({ atMs }) => atMs >= steppedMs);
+  const since = kept.filter(({ atMs }) => atMs >= lastStepMs);
   if (since.length === kept.length || intervalMs >= Math.max(rule.intervalMsMax, baseMs))
     return unknownCount;
   const errors = since.filter(({ outcome }) => outcome === 'unknown' || outcome === 'failure');

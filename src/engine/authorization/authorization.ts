@@ -11,9 +11,9 @@ import type {
   DtmOperation,
   OperationRequest,
 } from '../commands/index.ts';
-import { isOwnGid, permissionDenial } from '../commands/index.ts';
+import { isAllowedGid, permissionDenial } from '../commands/index.ts';
 import { gidsOf, load, type OperationContext, runOperation } from '../execution/index.ts';
-import { originOf } from '../state/index.ts';
+import { restorePointOf } from '../state/index.ts';
 import { type OperationResult, redactedUrl } from '../transaction/index.ts';
 import { hasValidCredentials } from './credentials.ts';
 
@@ -62,7 +62,8 @@ export function denialOfOperation(request: OperationRequest, actor: Actor): stri
     request.requester?.isRescue === true ? 'cluster:admin' : OPERATION_PERMISSIONS[request.kind];
   // Anonymous requests pass, because each node's own settings decide whether it accepts them.
   if (actor.method === 'anonymous' && needed !== 'cluster:admin') return undefined;
-  if (gidsOf(request).every((gid) => isOwnGid(actor, gid))) return permissionDenial(actor, needed);
+  if (gidsOf(request).every((gid) => isAllowedGid(actor, gid)))
+    return permissionDenial(actor, needed);
   return `${actor.name} may only use gids that begin with ${JSON.stringify(actor.gidPrefix)}`;
 }
 
@@ -84,7 +85,7 @@ export function runIfAllowed(
   const { requester } = request;
   if (requester === undefined) return runOperation(context, request);
   const { actor, reason } = requester;
-  if (!isValid(context, actor)) return UNAUTHENTICATED;
+  if (!isAuthenticated(context, actor)) return UNAUTHENTICATED;
   const denial = denialOfOperation(request, actor);
   if (denial !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: denial };
   const audited = auditProbeOf(context, request);
@@ -106,13 +107,13 @@ function runCommandIfAllowed(
 ): OperationResult {
   // A note on work that is already done is recorded even if the token was revoked meanwhile.
   const isNote = request.name === 'note' && !announcesWork(request.input);
-  if (!isNote && !isValid(context, request.actor)) return UNAUTHENTICATED;
+  if (!isNote && !isAuthenticated(context, request.actor)) return UNAUTHENTICATED;
   const denial = denialOfCommand(request, commands);
   if (denial !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: denial };
   return runAdminCommand(context, request, commands);
 }
 
-function isValid({ state, timeMs, aheadMs = 0 }: OperationContext, actor: Actor): boolean {
+function isAuthenticated({ state, timeMs, aheadMs = 0 }: OperationContext, actor: Actor): boolean {
   return hasValidCredentials(state, actor, timeMs - aheadMs);
 }
 
@@ -155,7 +156,9 @@ function auditProbeOf(context: OperationContext, request: DtmOperation): AuditPr
     case 'deleteTopic':
       return topicProbe(context, 'topic.delete', request);
     case 'releaseQuarantine': {
-      const snapshot = () => ({ quarantined: originOf(context.state)?.isQuarantined === true });
+      const snapshot = () => ({
+        quarantined: restorePointOf(context.state)?.isQuarantined === true,
+      });
       return { action: 'quarantine.release', subject: 'cluster', snapshot };
     }
     case 'prepare':

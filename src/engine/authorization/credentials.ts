@@ -119,8 +119,9 @@ export const logIn = adminCommand({
     );
     const expired = all.find((login) => login.expiresAtMs <= timeMs - aheadMs);
     const oldest = all.length >= LOGINS.countMax ? all[0] : undefined;
-    const ended = actorLogins.length >= LOGINS_PER_ACTOR_MAX ? actorLogins[0] : (expired ?? oldest);
-    if (ended !== undefined) LOGINS.delete(state, ended.loginHash);
+    const evicted =
+      actorLogins.length >= LOGINS_PER_ACTOR_MAX ? actorLogins[0] : (expired ?? oldest);
+    if (evicted !== undefined) LOGINS.delete(state, evicted.loginHash);
     LOGINS.put(state, loginHash, { ...actor, loginHash, expiresAtMs, grounds });
     return { kind: 'done', result: null };
   },

@@ -24,7 +24,7 @@ import { UnpackedFile } from './unpacked-file.ts';
 
 const MAGIC = 'ASSENTBK';
 const BACKUP_FORMAT = 1;
-const START = Buffer.concat([Buffer.from(MAGIC), Buffer.of(0, BACKUP_FORMAT)]);
+const PREAMBLE = Buffer.concat([Buffer.from(MAGIC), Buffer.of(0, BACKUP_FORMAT)]);
 const LENGTH_BYTES = 4;
 const HASH_BYTES = 32;
 const PAIR_HEAD_BYTES = 6;
@@ -40,7 +40,7 @@ const HEADER_NUMBER_MAX = 2 ** 47;
 
 export interface Header extends Pick<Source, 'clusterId' | 'nodeId' | 'meta'> {
   /**
-   * Present in an incremental backup (incremental.ts). Its `parts` are separate files, each with
+   * Present in an incremental backup (incremental.ts). Its `buffers` are separate files, each with
    * one history file (immutable finished transactions). The history has expired up to
    * `watermarkMs`.
    */
@@ -63,9 +63,9 @@ function hashOf(before: Uint8Array, lengthAndContent: Uint8Array): Buffer {
 export async function* encodeBackup(
   source: Header & Pick<Source, 'pairs'>,
 ): AsyncGenerator<Uint8Array, void> {
-  let hash: Buffer = START;
-  const frame = (parts: readonly Uint8Array[]): Buffer => {
-    const bytes = Buffer.concat([Buffer.alloc(LENGTH_BYTES), ...parts, Buffer.alloc(HASH_BYTES)]);
+  let hash: Buffer = PREAMBLE;
+  const frame = (buffers: readonly Uint8Array[]): Buffer => {
+    const bytes = Buffer.concat([Buffer.alloc(LENGTH_BYTES), ...buffers, Buffer.alloc(HASH_BYTES)]);
     bytes.writeUInt32BE(bytes.length - LENGTH_BYTES - HASH_BYTES);
     hash = hashOf(hash, bytes.subarray(0, -HASH_BYTES));
     bytes.set(hash, bytes.length - HASH_BYTES);
@@ -73,22 +73,22 @@ export async function* encodeBackup(
   };
   const { clusterId, nodeId, meta, increment, part } = source;
   const header = { clusterId, nodeId, meta, increment, part };
-  yield Buffer.concat([START, frame([Buffer.from(JSON.stringify(header))])]);
-  let parts: Uint8Array[] = [];
-  let partsBytes = 0;
+  yield Buffer.concat([PREAMBLE, frame([Buffer.from(JSON.stringify(header))])]);
+  let buffers: Uint8Array[] = [];
+  let bufferedBytes = 0;
   for await (const [key, value] of source.pairs()) {
     const head = Buffer.allocUnsafe(PAIR_HEAD_BYTES + key.length);
     head.writeUInt16BE(key.length, 0);
     head.writeUInt32BE(value.length, 2);
     head.write(key, PAIR_HEAD_BYTES, 'latin1');
-    parts.push(head, value);
-    partsBytes += head.length + value.length;
-    if (partsBytes < FRAME_BYTES) continue;
-    yield frame(parts);
-    parts = [];
-    partsBytes = 0;
+    buffers.push(head, value);
+    bufferedBytes += head.length + value.length;
+    if (bufferedBytes < FRAME_BYTES) continue;
+    yield frame(buffers);
+    buffers = [];
+    bufferedBytes = 0;
   }
-  if (partsBytes > 0) yield frame(parts);
+  if (bufferedBytes > 0) yield frame(buffers);
   yield frame([]);
 }
 
@@ -165,11 +165,11 @@ export async function readBackup(
   const { path } = stored;
   let file = stored;
   try {
-    let start = await readExactly(file, 0, START.length);
+    let start = await readExactly(file, 0, PREAMBLE.length);
     for (const layer of ['age', 'gzip'] as const) {
       if (layerOf(start) !== layer) continue;
       file = new UnpackedFile(file, layer, keys);
-      start = await readExactly(file, 0, START.length);
+      start = await readExactly(file, 0, PREAMBLE.length);
     }
     if (start.toString('latin1', 0, MAGIC.length) !== MAGIC)
       throw damaged(file, 'is not a backup of Assent');
@@ -180,7 +180,7 @@ export async function readBackup(
         `${path} has format ${format}, and this version reads format ${BACKUP_FORMAT}`,
       );
     }
-    const first = await frameAfter(file, { hash: START, endOffset: START.length });
+    const first = await frameAfter(file, { hash: PREAMBLE, endOffset: PREAMBLE.length });
     const { clusterId, nodeId, meta, increment, part } = headerOf(file, first);
     const version = clusterVersionOf(meta.configuration);
     if (version > CLUSTER_VERSION_MAX) {

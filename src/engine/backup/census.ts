@@ -7,15 +7,15 @@
 import {
   activeRange,
   createTimeOfListingKey,
-  decodeOrigin,
+  decodeRestorePoint,
   definitionRange,
   expiryRange,
   gidOfStateKey,
   type Key,
   type KeyRange,
-  ORIGIN_KEY,
-  type Origin,
   partCountOfState,
+  RESTORE_POINT_KEY,
+  type RestorePoint,
   recordKeysOf,
 } from '../state/index.ts';
 import type { StateImage } from '../store/index.ts';
@@ -27,7 +27,7 @@ export interface Census {
   readonly unfinishedCount: number;
   /** Transactions created in the state's last minute: an estimate of the arrival rate. */
   readonly lastMinuteCount: number;
-  readonly origin: Origin | undefined;
+  readonly origin: RestorePoint | undefined;
   readonly problems: readonly string[];
 }
 
@@ -52,7 +52,7 @@ export async function takeCensus(image: StateImage): Promise<Census> {
     parts: 0,
     partsNamed: 0,
   };
-  let origin: Origin | undefined;
+  let restorePoint: RestorePoint | undefined;
   const history = new HistoryCensus(image.meta.timeMs - MINUTE_MS);
   for await (const [key, value] of image.pairs()) {
     count.keys += 1;
@@ -68,7 +68,7 @@ export async function takeCensus(image: StateImage): Promise<Census> {
     } else if (recordKeysOf(key) !== undefined) count.parts += 1;
     else if (isWithin(key, UNFINISHED)) count.unfinished += 1;
     else if (isWithin(key, FINISHED)) count.finished += 1;
-    else if (key === ORIGIN_KEY) origin = decodeOrigin(value);
+    else if (key === RESTORE_POINT_KEY) restorePoint = decodeRestorePoint(value);
   }
   const { definitions, states, listed } = count;
   const dueOrExpiryCount = count.unfinished + count.finished;
@@ -85,7 +85,7 @@ export async function takeCensus(image: StateImage): Promise<Census> {
     transactionCount: definitions + history.transactionCount,
     unfinishedCount: count.unfinished,
     lastMinuteCount: count.recent + history.recentCount,
-    origin,
+    origin: restorePoint,
     problems,
   };
 }

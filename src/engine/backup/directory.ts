@@ -24,10 +24,10 @@ import {
   withNewFile,
 } from '../log/index.ts';
 import {
-  decodeOrigin,
-  encodeOrigin,
-  ORIGIN_KEY,
-  type Origin,
+  decodeRestorePoint,
+  encodeRestorePoint,
+  RESTORE_POINT_KEY,
+  type RestorePoint,
   sessionRange,
   UNCOMMITTED_GIDS_MAX,
 } from '../state/index.ts';
@@ -67,7 +67,7 @@ export async function requireEmpty(deps: DataDeps, directory: string): Promise<v
   );
 }
 
-export interface Target {
+export interface NewNode {
   readonly directory: string;
   readonly identity: Identity;
   readonly segmentBytes: number;
@@ -80,7 +80,7 @@ type WriteState = (pairs: StateImage['pairs'], uncertainGids: readonly string[])
 export async function bootstrapCluster(
   deps: DataDeps,
   source: Source | Survivor,
-  target: Target,
+  target: NewNode,
 ): Promise<void> {
   if (source.meta.index === 0) {
     throw new BackupError(
@@ -89,16 +89,16 @@ export async function bootstrapCluster(
     );
   }
   const gids = 'uncertainGids' in source ? source.uncertainGids : [];
-  const origin = quarantinedOrigin(source.clusterId, source.meta, gids);
+  const restorePoint = quarantinedRestorePoint(source.clusterId, source.meta, gids);
   await createNode(deps, target, source.meta, (writeState) =>
-    writeState(() => firstPairs(source, origin), gids),
+    writeState(() => firstPairs(source, restorePoint), gids),
   );
 }
 
 /** `fill` must call `writeState` once. No node starts on the directory before it has resolved. */
 export async function createNode(
   deps: DataDeps,
-  { directory, identity, segmentBytes }: Target,
+  { directory, identity, segmentBytes }: NewNode,
   { index, term, timeMs }: LogPosition,
   fill: (writeState: WriteState) => Promise<void>,
 ): Promise<void> {
@@ -129,32 +129,35 @@ async function writeUncertain(
   await withNewFile(files, path, (handle) => handle.writeAt(0, Buffer.concat(lines)));
 }
 
-export function quarantinedOrigin(
+export function quarantinedRestorePoint(
   clusterId: string,
   { index, timeMs }: LogPosition,
   uncertainGids: readonly string[],
-): Origin {
+): RestorePoint {
   const listed = uncertainGids.length > UNCOMMITTED_GIDS_MAX ? 'all' : uncertainGids;
   const uncommitted = uncertainGids.length === 0 ? undefined : listed;
   return { clusterId, index, timeMs, isQuarantined: true, uncommitted };
 }
 
-async function* firstPairs(source: Source, newOrigin: Origin): AsyncGenerator<StatePair, void> {
+async function* firstPairs(
+  source: Source,
+  newRestorePoint: RestorePoint,
+): AsyncGenerator<StatePair, void> {
   const sessions = sessionRange();
-  let origin: Uint8Array | undefined = encodeOrigin(newOrigin);
+  let restorePoint: Uint8Array | undefined = encodeRestorePoint(newRestorePoint);
   for await (const [key, value] of source.pairs()) {
     if (isWithin(key, sessions)) continue;
     // A state must be written in the order of its keys.
-    if (origin !== undefined && key > ORIGIN_KEY) {
-      yield [ORIGIN_KEY, origin];
-      origin = undefined;
+    if (restorePoint !== undefined && key > RESTORE_POINT_KEY) {
+      yield [RESTORE_POINT_KEY, restorePoint];
+      restorePoint = undefined;
     }
-    if (key !== ORIGIN_KEY) yield [key, value];
+    if (key !== RESTORE_POINT_KEY) yield [key, value];
     // If the source cluster was still in quarantine, its restore point is kept.
-    else if (decodeOrigin(value).isQuarantined)
-      origin = encodeOrigin({ ...decodeOrigin(value), beforeCopy: undefined });
+    else if (decodeRestorePoint(value).isQuarantined)
+      restorePoint = encodeRestorePoint({ ...decodeRestorePoint(value), beforeCopy: undefined });
   }
-  if (origin !== undefined) yield [ORIGIN_KEY, origin];
+  if (restorePoint !== undefined) yield [RESTORE_POINT_KEY, restorePoint];
 }
 
 /**

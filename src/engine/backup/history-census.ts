@@ -6,13 +6,13 @@ import { HistoryDamage, indexBlocksOf, indexPairsOf, isPieceKey } from '../histo
 import {
   createTimeOfHistoryKey,
   expiryOfValue,
+  gidBytesInKey,
+  gidBytesInListing,
   HISTORY_INDEXES,
   isExpiryKey,
   isHistoryKey,
   isKeyByGid,
   type Key,
-  nameInKey,
-  nameInListing,
   WATERMARK_KEY,
 } from '../state/index.ts';
 
@@ -20,13 +20,13 @@ import {
  * Bounds the gids remembered from the live state. Beyond it, a transaction that is in both places
  * may be counted twice.
  */
-const LIVE_NAMES_MAX = 1_000_000;
+const LIVE_GIDS_MAX = 1_000_000;
 
 export class HistoryCensus {
   transactionCount = 0;
   recentCount = 0;
   readonly #recentAfterMs: number;
-  readonly #liveNames = new Set<string>();
+  readonly #liveGids = new Set<string>();
   /** The time up to which the history has expired. */
   #watermarkMs = 0;
   /** The entries of the gid index and of the listing index, whose numbers must be equal. */
@@ -53,8 +53,8 @@ export class HistoryCensus {
     else if (isHistoryKey(key)) {
       for (const [indexKey] of indexPairsOf([[key, value]], HISTORY_INDEXES))
         this.#count(indexKey, expiryOfValue(value));
-    } else if (isExpiryKey(key) && this.#liveNames.size < LIVE_NAMES_MAX)
-      this.#liveNames.add(nameInKey(key));
+    } else if (isExpiryKey(key) && this.#liveGids.size < LIVE_GIDS_MAX)
+      this.#liveGids.add(gidBytesInKey(key));
   }
 
   /** A piece is a chunk of a history file, as a backup carries it (history/pieces.ts). */
@@ -74,7 +74,7 @@ export class HistoryCensus {
     const createTimeMs = createTimeOfHistoryKey(key);
     if (createTimeMs === undefined) return;
     this.#listedCount += 1;
-    if (this.#liveNames.size > 0 && this.#liveNames.has(nameInListing(key))) return;
+    if (this.#liveGids.size > 0 && this.#liveGids.has(gidBytesInListing(key))) return;
     this.transactionCount += 1;
     if (createTimeMs > this.#recentAfterMs) this.recentCount += 1;
   }

@@ -7,17 +7,17 @@ import { crc32 } from 'node:zlib';
 import type { SnapshotMeta } from '../../raft/index.ts';
 import { transactionWriter } from '../execution/index.ts';
 import {
-  encodeOrigin,
+  encodeRestorePoint,
   encodeTopic,
   type Key,
   type MutableState,
-  ORIGIN_KEY,
+  RESTORE_POINT_KEY,
   type Topic,
   topicKey,
 } from '../state/index.ts';
 import { generationPath, type OrderedKv, type StatePair } from '../store/index.ts';
 import type { Transaction } from '../transaction/index.ts';
-import { createNode, quarantinedOrigin, type Target } from './directory.ts';
+import { createNode, type NewNode, quarantinedRestorePoint } from './directory.ts';
 import { BackupError, type DataDeps } from './types.ts';
 
 export type ImportRecord = { readonly transaction: Transaction } | { readonly topic: Topic };
@@ -57,7 +57,7 @@ const NO_VALUE = new Uint8Array(1).subarray(0, 0);
 export async function importCluster(
   deps: DataDeps,
   { position, records, quarantine }: Import,
-  target: Target,
+  target: NewNode,
 ): Promise<void> {
   const path = generationPath(target.directory, SCRATCH_GENERATION);
   await createNode(deps, target, position, async (writeState) => {
@@ -73,7 +73,10 @@ export async function importCluster(
       }
       if (quarantine !== undefined) {
         const { clusterId, uncertainGids } = quarantine;
-        sorter.put(ORIGIN_KEY, encodeOrigin(quarantinedOrigin(clusterId, position, uncertainGids)));
+        sorter.put(
+          RESTORE_POINT_KEY,
+          encodeRestorePoint(quarantinedRestorePoint(clusterId, position, uncertainGids)),
+        );
       }
       await sorter.flush();
       await writeState(() => sorter.sorted(), quarantine?.uncertainGids ?? []);

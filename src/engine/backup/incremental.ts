@@ -7,7 +7,7 @@
 // once the oldest backup's watermark has passed its expiry, even if the leader changes meanwhile.
 
 import { hash as digestOf } from 'node:crypto';
-import type { DividedImage } from '../store/index.ts';
+import type { SplitImage } from '../store/index.ts';
 import { encodeBackup, type Header } from './backup-file.ts';
 import { partName } from './part-names.ts';
 
@@ -21,7 +21,7 @@ export interface IncrementalBackup {
 /** Only backups with the same `series` id share parts. Encrypted backups need that separation. */
 export function encodeIncremental(
   header: Header,
-  image: DividedImage,
+  image: SplitImage,
   series = '',
 ): IncrementalBackup {
   const parts = image.settled.map(({ lastExpiryMs, hash, pairs }) => {

@@ -5,9 +5,9 @@ export { type Census, takeCensus } from './census.ts';
 export {
   bootstrapCluster,
   isNodeFileName,
+  type NewNode,
   requireEmpty,
   resetDirectory,
-  type Target,
   UNCERTAIN_NAME,
 } from './directory.ts';
 export { type ImportRecord, importCluster } from './import.ts';

@@ -21,7 +21,13 @@ import { isHeld, isUncertain, mayBeUncommitted, unparked } from '../execution/in
 import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
 import { searchTransactions } from '../queries/index.ts';
 import type { LocalReplica } from '../replica/index.ts';
-import { activeRange, dueOfKey, dueRange, type Origin, originOf } from '../state/index.ts';
+import {
+  activeRange,
+  dueOfKey,
+  dueRange,
+  type RestorePoint,
+  restorePointOf,
+} from '../state/index.ts';
 import { readListed, readTransaction, StoreError } from '../store/index.ts';
 import {
   error,
@@ -54,7 +60,7 @@ const HOLD_BATCH_SIZE = 200;
 
 export interface QuarantineReport {
   /** The restore point: where the old cluster's data ends. Undefined if there was no restore. */
-  readonly origin: Origin | undefined;
+  readonly origin: RestorePoint | undefined;
   readonly nowMs: number;
   /**
    * The unfinished transactions, earliest due first. After the quarantine, only those still on
@@ -94,23 +100,26 @@ export class Recovery {
   report(position: string, limit: number, timeSlice?: TimeSlice): Promise<Read<QuarantineReport>> {
     const { coordinator, store, raft } = this.#replica;
     return coordinator.readNewest(async () => {
-      const origin = originOf(store.apply);
+      const restorePoint = restorePointOf(store.apply);
       const nowMs = raft.logTimeNowMs();
       const unfinished: InheritedTransaction[] = [];
-      if (origin === undefined) return { origin, nowMs, unfinished, nextPosition: '' };
+      if (restorePoint === undefined)
+        return { origin: restorePoint, nowMs, unfinished, nextPosition: '' };
       const { gte, lt } = activeRange();
-      const first = origin.isQuarantined ? gte : dueRange(UNTIL_RETRIED_MS, UNTIL_RETRIED_MS).gte;
+      const first = restorePoint.isQuarantined
+        ? gte
+        : dueRange(UNTIL_RETRIED_MS, UNTIL_RETRIED_MS).gte;
       const from = position === '' ? first : gte + Buffer.from(position, 'hex').toString('latin1');
       const pairs = await store.reader.range({ gte: from, lt, limit: limit + 1 });
       for (const [key] of pairs.slice(0, limit)) {
         const transaction = await readListed(store.reader, dueOfKey(key).gid);
-        if (transaction !== undefined && (origin.isQuarantined || isHeld(transaction)))
-          unfinished.push(this.#inherited(origin, transaction, nowMs));
+        if (transaction !== undefined && (restorePoint.isQuarantined || isHeld(transaction)))
+          unfinished.push(this.#inherited(restorePoint, transaction, nowMs));
         await timeSlice?.yieldIfOver();
       }
       const next = pairs[limit]?.[0].slice(gte.length) ?? '';
       return {
-        origin,
+        origin: restorePoint,
         nowMs,
         unfinished,
         nextPosition: Buffer.from(next, 'latin1').toString('hex'),
@@ -171,11 +180,15 @@ export class Recovery {
     return this.#replica.admin.isAtLeast(INTEGRITY_VERSION);
   }
 
-  #inherited(origin: Origin, transaction: Transaction, nowMs: number): InheritedTransaction {
+  #inherited(
+    restorePoint: RestorePoint,
+    transaction: Transaction,
+    nowMs: number,
+  ): InheritedTransaction {
     return {
       ...forecastOf(isHeld(transaction) ? unparked(transaction) : transaction, nowMs),
-      uncertain: this.#canHold && isUncertain(origin, transaction),
-      uncommitted: mayBeUncommitted(origin, transaction),
+      uncertain: this.#canHold && isUncertain(restorePoint, transaction),
+      uncommitted: mayBeUncommitted(restorePoint, transaction),
     };
   }
 
@@ -201,9 +214,9 @@ export class Recovery {
       );
       if (read.kind !== 'value') return read;
       if (read.value === undefined) throw new Error('a search has refused its own cursor');
-      const origin = originOf(store.apply);
+      const restorePoint = restorePointOf(store.apply);
       let gids = read.value.transactions
-        .filter((transaction) => !isHeld(transaction) && isUncertain(origin, transaction))
+        .filter((transaction) => !isHeld(transaction) && isUncertain(restorePoint, transaction))
         .map(({ state }) => state.gid);
       while (gids.length > 0) {
         const result = await admin.propose(holdInherited, { gids }, requester);
@@ -254,26 +267,26 @@ export class Recovery {
   async #openBackup(): Promise<Backup | undefined> {
     const { store, identity } = this.#replica;
     const { appliedIndex } = store;
-    const image = await store.snapshot().catch((thrown: unknown) => {
+    const snapshot = await store.snapshot().catch((thrown: unknown) => {
       if (thrown instanceof StoreError && thrown.code === 'SNAPSHOT_EMPTY') return undefined;
       throw thrown;
     });
-    if (image === undefined || image.meta.index < appliedIndex) {
-      await image?.close();
+    if (snapshot === undefined || snapshot.meta.index < appliedIndex) {
+      await snapshot?.close();
       return undefined;
     }
     let closed: Promise<void> | undefined;
     const close = (): Promise<void> => {
       if (closed === undefined) this.#isBackingUp = false;
-      closed ??= image.close();
+      closed ??= snapshot.close();
       return closed;
     };
     const { clusterId, nodeId } = identity;
-    const header = { clusterId, nodeId, meta: image.meta };
+    const header = { clusterId, nodeId, meta: snapshot.meta };
     return {
-      index: image.meta.index,
-      pieces: encodeBackup({ ...header, pairs: () => image.pairs() }),
-      incremental: (series) => encodeIncremental(header, image.divided(), series),
+      index: snapshot.meta.index,
+      pieces: encodeBackup({ ...header, pairs: () => snapshot.pairs() }),
+      incremental: (series) => encodeIncremental(header, snapshot.divided(), series),
       close,
     };
   }

@@ -13,7 +13,7 @@
 import type { SnapshotMeta } from '../../raft/index.ts';
 import type { SalvagedFile } from '../history/index.ts';
 import { type InspectedLog, initialConfiguration, inspectLog } from '../log/index.ts';
-import { applyEffects, hasMark, REBUILD_MARK } from '../replica/index.ts';
+import { applyEffects, hasMarker, REBUILD_MARKER } from '../replica/index.ts';
 import { gidOfChangedKey, watermarkOf } from '../state/index.ts';
 import { openImage, type StoredImage } from '../store/index.ts';
 import { ChangedPairs } from './changed-pairs.ts';
@@ -165,11 +165,13 @@ async function openStored(
   { generation, state }: InspectedLog,
   logBase: SnapshotMeta,
 ): Promise<{ readonly image?: StoredImage; readonly problems: readonly string[] }> {
-  const isMarked = await hasMark(files, directory, REBUILD_MARK);
-  const problems = isMarked ? ['The node found its state to be wrong, and was to rebuild it.'] : [];
+  const needsRebuild = await hasMarker(files, directory, REBUILD_MARKER);
+  const problems = needsRebuild
+    ? ['The node found its state to be wrong, and was to rebuild it.']
+    : [];
   // A state that is flagged for a rebuild is dropped only if the log is complete. Otherwise it is
   // better than none, and its values are checked when read.
-  if (isMarked && state?.base.index === 0) return { problems };
+  if (needsRebuild && state?.base.index === 0) return { problems };
   const expected = { lastMark: state?.flushMark, logBase };
   const image = await openImage(
     { directory, generation },

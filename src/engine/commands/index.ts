@@ -23,13 +23,14 @@ export {
 } from './admin.ts';
 export {
   hasPermission,
-  isOwnGid,
+  isAllowedGid,
   PERMISSIONS,
   permissionDenial,
   settingsDenial,
 } from './permissions.ts';
 export {
   attributionText,
+  type BranchRowRef,
   branchesText,
   bytesOfBase64,
   type Correction,
@@ -37,8 +38,7 @@ export {
   impossible,
   type JobAction,
   type LostBranch,
-  type NamedRow,
-  namedBranches,
+  listedBranchIds,
   type Plan,
   type PlannedRepair,
   type RefusedRepair,

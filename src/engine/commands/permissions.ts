@@ -38,7 +38,7 @@ export function permissionDenial(actor: Actor, permission: Permission): string |
   return `this needs the permission ${permission}, which comes with the role ${ROLES_BY_PERMISSION[permission].join(' or ')}, but ${actor.name} ${has}`;
 }
 
-export function isOwnGid({ gidPrefix = '' }: Actor, gid: string): boolean {
+export function isAllowedGid({ gidPrefix = '' }: Actor, gid: string): boolean {
   return gid.startsWith(gidPrefix);
 }
 

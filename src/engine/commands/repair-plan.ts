@@ -7,12 +7,12 @@ import { type Registration, type Transaction, truncateText } from '../transactio
 import type { AdminRefusal } from './admin.ts';
 
 /** Identifies a branch row: one op of one branch, as in dtm's branch table. */
-export interface NamedRow {
+export interface BranchRowRef {
   readonly branchId: string;
   readonly op: string;
 }
 
-export interface Correction extends NamedRow {
+export interface Correction extends BranchRowRef {
   readonly url?: string | undefined;
   readonly payloadBase64?: string | undefined;
   /** The payload is replaced although a call with the old one may have taken effect. */
@@ -20,7 +20,7 @@ export interface Correction extends NamedRow {
 }
 
 /** An operator's record of a call's outcome, in place of making the call. */
-export interface Resolution extends NamedRow {
+export interface Resolution extends BranchRowRef {
   /** The JSON that the service would have returned, if other calls take values from it. */
   readonly response?: string | undefined;
   /**
@@ -101,12 +101,12 @@ export interface RefusedRepair {
 
 export type Plan = PlannedRepair | RefusedRepair;
 
-const NAMED_BRANCHES_MAX = 10;
+const LISTED_BRANCHES_MAX = 10;
 /**
  * Forty client-chosen ids must fit into an admin response, where JSON escapes can grow them
  * sixfold.
  */
-const NAMED_ID_BYTES_MAX = 100;
+const LISTED_ID_BYTES_MAX = 100;
 
 export function impossible(message: string): RefusedRepair {
   return { kind: 'refused', code: 'NOT_POSSIBLE', message };
@@ -121,17 +121,17 @@ export function unchanged(after: Transaction, because: string): PlannedRepair {
 }
 
 /** The branch ids that an operator is shown, limited in number and length. */
-export function namedBranches(branchIds: readonly string[]): readonly string[] {
-  return branchIds.slice(0, NAMED_BRANCHES_MAX).map((id) => truncateText(id, NAMED_ID_BYTES_MAX));
+export function listedBranchIds(branchIds: readonly string[]): readonly string[] {
+  return branchIds.slice(0, LISTED_BRANCHES_MAX).map((id) => truncateText(id, LISTED_ID_BYTES_MAX));
 }
 
 /** Such as "2 branches (01, 02)". */
 export function branchesText(branchIds: readonly string[]): string {
   const { length } = branchIds;
   if (length === 0) return 'no branch';
-  const named = namedBranches(branchIds).join(', ');
+  const named = listedBranchIds(branchIds).join(', ');
   if (length === 1) return `branch ${named}`;
-  return `${length} branches (${named}${length > NAMED_BRANCHES_MAX ? ' and more' : ''})`;
+  return `${length} branches (${named}${length > LISTED_BRANCHES_MAX ? ' and more' : ''})`;
 }
 
 /** Such as "aborted by ann: the order was withdrawn". */

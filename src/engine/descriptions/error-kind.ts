@@ -37,21 +37,21 @@ export function errorKindOf(attempt: Pick<Attempt, 'outcome' | 'detail'>): strin
     case 'ongoing':
       return 'ongoing';
     case 'unknown':
-      return kindOfSentence(attempt.detail.replace(REQUEST, ''));
+      return kindOfDescription(attempt.detail.replace(REQUEST, ''));
   }
 }
 
-function kindOfSentence(sentence: string): string {
+function kindOfDescription(description: string): string {
   // Checked first: the participant's own text follows a 200, and could match `KINDS` (EK1).
-  if (sentence.startsWith('answered 200')) return 'bad_answer';
-  const known = KINDS.find(([pattern]) => pattern.test(sentence));
+  if (description.startsWith('answered 200')) return 'bad_answer';
+  const known = KINDS.find(([pattern]) => pattern.test(description));
   if (known !== undefined) return known[1];
-  const [, status, code] = /^answered (?:(\d{3})\b|([A-Z_]{2,20});)/.exec(sentence) ?? [];
+  const [, status, code] = /^answered (?:(\d{3})\b|([A-Z_]{2,20});)/.exec(description) ?? [];
   if (status !== undefined) return `http_${status}`;
   return code === undefined ? 'other' : `grpc_${code.toLowerCase()}`;
 }
 
-const UNREACHED: ReadonlySet<unknown> = new Set([
+const CONNECT_FAILURE_KINDS: ReadonlySet<unknown> = new Set([
   'connect_timeout',
   'connection_refused',
   'dns',
@@ -60,6 +60,6 @@ const UNREACHED: ReadonlySet<unknown> = new Set([
 ]);
 
 /** Whether this kind says that no connection was made. */
-export function isUnreached(errorKind: string | undefined): boolean {
-  return UNREACHED.has(errorKind);
+export function isConnectFailure(errorKind: string | undefined): boolean {
+  return CONNECT_FAILURE_KINDS.has(errorKind);
 }

@@ -21,5 +21,5 @@ export {
   plannedActions,
   rowError,
 } from './describe.ts';
-export { errorKindOf, isUnreached } from './error-kind.ts';
+export { errorKindOf, isConnectFailure } from './error-kind.ts';
 export { matches, type TransactionFilter, unfinishedOf } from './filter.ts';

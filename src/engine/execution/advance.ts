@@ -16,14 +16,14 @@
 
 import type { Command, TimeJump } from '../commands/index.ts';
 import {
+  finalRowStatus,
   isDurable,
   isSuperseded,
   type Pattern,
   type Patterns,
-  rowEnd,
   withReplayPlanned,
 } from '../patterns/index.ts';
-import { endedMs, type MutableState, withLostActions } from '../state/index.ts';
+import { endedMs, type MutableState, withAllStepsCompensated } from '../state/index.ts';
 import {
   type BranchProgress,
   type BranchResult,
@@ -80,7 +80,7 @@ export function advance(
       command.decision !== undefined && after.state.status === command.expectStatus
         ? pattern.checkDecision(
             after,
-            withLostActions(context.state, after, command.decision),
+            withAllStepsCompensated(context.state, after, command.decision),
             timeMs,
           )
         : undefined;
@@ -129,7 +129,7 @@ function recordResults(
     const how = {
       timeMs,
       rowCount: branches.length,
-      ended: rowEnd(pattern, op, result.outcome),
+      ended: finalRowStatus(pattern, op, result.outcome),
       // A workflow that records progress during its callback moves `retryAtMs` later. Keep that
       // time if the leader has planned an earlier retry.
       leasedUntilMs: op === 'callback' ? progress.retryAtMs : undefined,

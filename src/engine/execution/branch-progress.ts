@@ -9,7 +9,7 @@
 //       short excerpt of the response or error (architecture.md P8). If the transaction has more
 //       than 16 rows, only the last three are kept, and only the excerpt of the last one.
 
-import { withKeyInDoubt } from '../patterns/index.ts';
+import { asPossiblySent } from '../patterns/index.ts';
 import {
   type Attempt,
   type BranchProgress,
@@ -95,7 +95,7 @@ export function recordResult(
   };
   const { key, details } = progress;
   const whole = details === undefined ? recorded : { ...recorded, details };
-  return key === undefined ? whole : withKeyInDoubt({ ...whole, key });
+  return key === undefined ? whole : asPossiblySent({ ...whole, key });
 }
 
 function withResponseOf(bare: Attempt, { status, values }: Attempt, dropsValues: boolean): Attempt {

@@ -26,7 +26,7 @@ import {
   transportOf,
   workflowNameIn,
 } from '../transaction/index.ts';
-import { firstPrincipals, subscribedRows } from './principals.ts';
+import { initialPrincipals, subscribedRows } from './principals.ts';
 import { authorsOfRows, publishProblem, subscribersFor, type TopicTable } from './topics.ts';
 import type { TransactionTable } from './transaction-table.ts';
 
@@ -190,7 +190,7 @@ export function buildTransaction(
   if (refused !== undefined) return refused;
   const pattern = context.patterns[input.type];
   if (pattern === undefined) throw new Error(`${input.type} was validated without a pattern`);
-  const principals = firstPrincipals(context);
+  const principals = initialPrincipals(context);
   const created = pattern.create(input, defaults, {
     timeMs: context.timeMs,
     term: context.term,

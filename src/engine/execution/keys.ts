@@ -11,7 +11,7 @@ import {
   withCompensationsAligned,
   withKeysOfSteps,
 } from '../patterns/index.ts';
-import { type MutableState, type Origin, originOf } from '../state/index.ts';
+import { type MutableState, type RestorePoint, restorePointOf } from '../state/index.ts';
 import {
   type BranchProgress,
   isFinal,
@@ -26,7 +26,7 @@ import { mayBeUncommitted } from './uncertain.ts';
  * Updates the keys, and the compensations that depend on them. Every version of a transaction
  * passes through here before it is stored.
  */
-export function withKeysSettled(
+export function withKeysUpdated(
   state: Pick<MutableState, 'get'>,
   original: Transaction,
   timeMs: number,
@@ -102,20 +102,21 @@ export function withRestoredKeys(
   stored: Pick<MutableState, 'get'>,
   transaction: Transaction,
 ): Transaction {
-  const origin = originOf(stored);
+  const restorePoint = restorePointOf(stored);
   const { definition, state } = transaction;
-  if (origin === undefined || !isInherited(transaction, origin)) return transaction;
+  if (restorePoint === undefined || !isInherited(transaction, restorePoint)) return transaction;
   // The old cluster started no action after a committed decision to roll back. An operator's abort
   // does not count if it came after the restore.
   const wasRollingBack =
     state.status === 'aborting' &&
-    !mayBeUncommitted(origin, transaction) &&
-    state.repairs?.some(({ action, atMs }) => action === 'abort' && atMs > origin.timeMs) !== true;
+    !mayBeUncommitted(restorePoint, transaction) &&
+    state.repairs?.some(({ action, atMs }) => action === 'abort' && atMs > restorePoint.timeMs) !==
+      true;
   return withChangedKeys(transaction, state.branches.keys(), (known, row) => {
-    if (known.originMs === origin.timeMs) return known;
-    const key = { ...known, term: undefined, originMs: origin.timeMs };
+    if (known.originMs === restorePoint.timeMs) return known;
+    const key = { ...known, term: undefined, originMs: restorePoint.timeMs };
     const isAction = definition.branches[row]?.op === 'action';
-    const reachedMs = reachedByOldClusterMs(transaction, row, origin);
+    const reachedMs = reachedByOldClusterMs(transaction, row, restorePoint);
     if (reachedMs === undefined) return key;
     if (key.sinceMs !== undefined && key.sinceMs <= reachedMs)
       return { ...key, sender: key.sender === SENDER.oldCluster ? key.sender : SENDER.anybody };
@@ -125,8 +126,11 @@ export function withRestoredKeys(
   });
 }
 
-function isInherited({ state }: Transaction, origin: Origin): boolean {
-  return state.createTimeMs <= origin.timeMs || state.lineage?.restored?.originMs === origin.timeMs;
+function isInherited({ state }: Transaction, restorePoint: RestorePoint): boolean {
+  return (
+    state.createTimeMs <= restorePoint.timeMs ||
+    state.lineage?.restored?.originMs === restorePoint.timeMs
+  );
 }
 
 /**
@@ -138,10 +142,14 @@ export function restoredStartOf(
   transaction: Transaction,
   row: number,
 ): RestoredStart | undefined {
-  const origin = originOf(stored);
-  if (origin === undefined || !isInherited(transaction, origin)) return undefined;
-  const reachedMs = reachedByOldClusterMs(transaction, row, origin);
-  return { originMs: origin.timeMs, reachedMs, releasedMs: releasedMsOf(transaction, origin) };
+  const restorePoint = restorePointOf(stored);
+  if (restorePoint === undefined || !isInherited(transaction, restorePoint)) return undefined;
+  const reachedMs = reachedByOldClusterMs(transaction, row, restorePoint);
+  return {
+    originMs: restorePoint.timeMs,
+    reachedMs,
+    releasedMs: releasedMsOf(transaction, restorePoint),
+  };
 }
 
 /**
@@ -150,51 +158,53 @@ export function restoredStartOf(
  */
 export function withReleaseTime(
   transaction: Transaction,
-  origin: Origin,
+  restorePoint: RestorePoint,
   releasedMs: number,
 ): Transaction {
   const { definition, state } = transaction;
-  const start = startOf(transaction, origin) ?? {
-    originMs: origin.timeMs,
-    reachedMs: origin.timeMs,
+  const start = startOf(transaction, restorePoint) ?? {
+    originMs: restorePoint.timeMs,
+    reachedMs: restorePoint.timeMs,
   };
   const lineage = { ...state.lineage, restored: { ...start, releasedMs } };
   return { definition, state: { ...state, lineage } };
 }
 
-function startOf({ state }: Transaction, origin: Origin): RestoredStart | undefined {
+function startOf({ state }: Transaction, restorePoint: RestorePoint): RestoredStart | undefined {
   const start = state.lineage?.restored;
-  return start?.originMs === origin.timeMs ? start : undefined;
+  return start?.originMs === restorePoint.timeMs ? start : undefined;
 }
 
-function releasedMsOf(transaction: Transaction, origin: Origin): number | undefined {
-  const later = (transaction.state.repairs ?? []).filter(({ atMs }) => atMs > origin.timeMs);
+function releasedMsOf(transaction: Transaction, restorePoint: RestorePoint): number | undefined {
+  const later = (transaction.state.repairs ?? []).filter(({ atMs }) => atMs > restorePoint.timeMs);
   const repairMs = (later.find(({ action }) => action === 'release') ?? later[0])?.atMs;
-  return startOf(transaction, origin)?.releasedMs ?? repairMs;
+  return startOf(transaction, restorePoint)?.releasedMs ?? repairMs;
 }
 
 /** The earliest time at which the old cluster can have reached the row. Undefined: it never did. */
 function reachedByOldClusterMs(
   transaction: Transaction,
   row: number,
-  origin: Origin,
+  restorePoint: RestorePoint,
 ): number | undefined {
   const { branches } = transaction.state;
-  const { reachedMs: startMs } = startOf(transaction, origin) ?? { reachedMs: origin.timeMs };
+  const { reachedMs: startMs } = startOf(transaction, restorePoint) ?? {
+    reachedMs: restorePoint.timeMs,
+  };
   if (startMs === undefined) return undefined;
-  const isNew = ({ createTimeMs }: BranchProgress): boolean => createTimeMs > origin.timeMs;
+  const isNew = ({ createTimeMs }: BranchProgress): boolean => createTimeMs > restorePoint.timeMs;
   const progress = branches[row];
-  if (progress !== undefined && !isNew(progress)) return origin.timeMs;
+  if (progress !== undefined && !isNew(progress)) return restorePoint.timeMs;
   // If an operator has verified that the old cluster did not make an earlier call, and all later
   // steps had to wait for that call, it never got this far.
   const wasChecked = ({ key }: BranchProgress, at: number): boolean =>
-    key?.checkedForMs === origin.timeMs && ranAlone(transaction, at);
+    key?.checkedForMs === restorePoint.timeMs && ranAlone(transaction, at);
   if (branches.slice(0, row).some(wasChecked)) return undefined;
-  const releasedMs = releasedMsOf(transaction, origin);
+  const releasedMs = releasedMsOf(transaction, restorePoint);
   const reachedMs = sleptUntilMs(
     transaction,
     row,
-    { originMs: origin.timeMs, releasedMs },
+    { originMs: restorePoint.timeMs, releasedMs },
     startMs,
   );
   return releasedMs !== undefined && reachedMs > releasedMs ? undefined : reachedMs;

@@ -12,7 +12,7 @@ import type {
 } from '../transaction/index.ts';
 
 /** The first edit of the result's row that was made after the call began. */
-export function missedCorrection(
+export function missedEdit(
   { repairs }: TransactionState,
   result: BranchResult,
 ): Repair | undefined {
@@ -32,7 +32,7 @@ export function withLateResults(
   let { definition, state } = recorded;
   for (const result of results) {
     const { row } = result;
-    const missed = missedCorrection(state, result);
+    const missed = missedEdit(state, result);
     const progress = state.branches[row];
     if (missed === undefined || progress === undefined || progress === stored.state.branches[row])
       continue;

@@ -16,7 +16,7 @@ import {
   startWorkflow,
   withReplayPlanned,
 } from '../patterns/index.ts';
-import { originOf, releaseQuarantine } from '../state/index.ts';
+import { releaseQuarantine, restorePointOf } from '../state/index.ts';
 import {
   ACCEPTED_BEFORE,
   draftOf,
@@ -49,7 +49,7 @@ import {
 } from './creation.ts';
 import { changeDurable, startDurable } from './durable/operations.ts';
 import { forceStopped } from './force-stop.ts';
-import { joinedPrincipals, subscribingPrincipal, withAuthorRecorded } from './principals.ts';
+import { principalsWithActor, subscribingPrincipal, withAuthorRecorded } from './principals.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
 import { HELD_BACK, isHeld } from './uncertain.ts';
@@ -189,7 +189,7 @@ function refusalIfPrepareLost(
   { gid, type, steps = [] }: TransactionInput,
 ): OperationResult | undefined {
   const hasWork = steps.length > 0 && (type === 'saga' || type === 'msg');
-  return hasWork || originOf(state) === undefined
+  return hasWork || restorePointOf(state) === undefined
     ? undefined
     : error(
         `no TransGlobal with gid: ${gid} found. The submit has no steps, and this cluster was restored, so what was prepared may be lost`,
@@ -230,7 +230,7 @@ function submitPrepared(
   if (refused !== undefined || pattern === undefined) return refused ?? cannotSubmit(stored, true);
   const principals = isRescue
     ? definition.options.principals
-    : joinedPrincipals(definition, context);
+    : principalsWithActor(definition, context);
   const { subscribedBy } = definition.options;
   const { term } = context;
   const at = { timeMs: state.createTimeMs, term, submitted: true, principals, subscribedBy };

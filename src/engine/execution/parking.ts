@@ -8,7 +8,7 @@
 //   PK2. Parking ends with the first result or decision that is recorded after `untilMs`. It ends
 //        at once when a retry is requested, or when the status of the transaction changes.
 
-import { type Pattern, type Patterns, withKeyInDoubt } from '../patterns/index.ts';
+import { asPossiblySent, type Pattern, type Patterns } from '../patterns/index.ts';
 import {
   type ParkedState,
   REASON_BYTES_MAX,
@@ -50,7 +50,7 @@ export function withParked(
     untilMs: Math.max(timeMs + 1, by.untilMs ?? parkedUntilMs(count, timeMs)),
     count: (count ?? 0) + 1,
   };
-  const branches = state.branches.map(withKeyInDoubt);
+  const branches = state.branches.map(asPossiblySent);
   return {
     definition,
     state: { ...state, updateTimeMs: timeMs, acceptedTerm: 0, parked, branches },
@@ -62,8 +62,8 @@ export function unparkedOnStatusChange(
   before: Transaction | undefined,
   after: Transaction,
 ): Transaction {
-  const isOld = after.state.parked === before?.state.parked;
-  return isOld && after.state.status !== before?.state.status ? unparked(after) : after;
+  const wasAlreadyParked = after.state.parked === before?.state.parked;
+  return wasAlreadyParked && after.state.status !== before?.state.status ? unparked(after) : after;
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -37,7 +37,7 @@ function principalOf(actor: Actor | undefined): string {
   return actor.method === 'token' ? actor.name : `${actor.method}:${actor.name}`;
 }
 
-export function firstPrincipals({
+export function initialPrincipals({
   actor,
   clusterVersion = 0,
 }: AuthorContext): string[] | undefined {
@@ -48,7 +48,7 @@ export function firstPrincipals({
 
 /** The principal that a topic stores with a new subscription. Undefined if it is not known. */
 export function subscribingPrincipal(context: AuthorContext): string | undefined {
-  const [principal] = firstPrincipals(context) ?? [];
+  const [principal] = initialPrincipals(context) ?? [];
   return principal !== undefined && context.actor?.roles.includes('admin') ? ADMIN : principal;
 }
 
@@ -70,7 +70,7 @@ export function subscribedRows(
 }
 
 /** Adds the actor to the principals. Returns the same array if it is among them already. */
-export function joinedPrincipals(
+export function principalsWithActor(
   { options: { principals } }: TransactionDefinition,
   { actor }: AuthorContext,
 ): readonly string[] | undefined {
@@ -92,7 +92,7 @@ export function withAuthorRecorded(
   const { after } = outcome;
   if (after === undefined || after.definition === stored?.definition) return outcome;
   const { definition, state } = after;
-  const principals = joinedPrincipals(definition, context);
+  const principals = principalsWithActor(definition, context);
   if (principals === undefined || principals === definition.options.principals) return outcome;
   const options = { ...definition.options, principals };
   return { ...outcome, after: { definition: { ...definition, options }, state } };

@@ -72,9 +72,9 @@ export function differingSchedule(
   // The schedule of a transaction imported from dtm is not compared: dtm stores only part of it.
   if (definition.options.isImported) return undefined;
   const { type, protocol = definition.protocol, queryPrepared } = input;
-  const isCalledAlike = ({ url }: { readonly url: string }): boolean =>
+  const hasSameTransport = ({ url }: { readonly url: string }): boolean =>
     url === '' || transportOf(protocol, url) === transportOf(definition.protocol, url);
-  if (protocol !== definition.protocol && !definition.branches.every(isCalledAlike)) {
+  if (protocol !== definition.protocol && !definition.branches.every(hasSameTransport)) {
     return 'protocol';
   }
   if (!isAbsent(input.customData) && !hasSameCustomData(input, stored)) return 'custom_data';
@@ -146,9 +146,10 @@ function withExtensions(
     return stored === undefined ? options : { extensions: stored, ...options };
   // With the setting `compat.strictResubmit` a submit may have other steps, which are ignored with
   // their options. The stored `keySeed` always stays, because idempotency keys derive from it.
-  const fits = differingWork(submit, definition) === undefined;
+  const isSameWork = differingWork(submit, definition) === undefined;
   const taken = Object.entries(requested).filter(
-    ([key]) => (fits || key !== 'steps') && (key !== 'keySeed' || stored?.keySeed === undefined),
+    ([key]) =>
+      (isSameWork || key !== 'steps') && (key !== 'keySeed' || stored?.keySeed === undefined),
   );
   const extensions: Extensions = { ...stored, ...Object.fromEntries(taken) };
   return { extensions, ...options };

@@ -12,7 +12,7 @@ import {
   type Transaction,
   UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
-import { missedCorrection } from './late-results.ts';
+import { missedEdit } from './late-results.ts';
 import { unparked } from './parking.ts';
 
 /** `after` is `stored` with the results applied. */
@@ -45,7 +45,7 @@ export function withRetryLimit(
   const last = results.find((result) => {
     const count = failedCalls(result.row);
     const isNew = count > (stored.state.branches[result.row]?.attemptCount ?? 0);
-    return isNew && count % (limit + 1) === 0 && missedCorrection(state, result) === undefined;
+    return isNew && count % (limit + 1) === 0 && missedEdit(state, result) === undefined;
   });
   const branch = definition.branches[last?.row ?? -1];
   if (branch === undefined) return after;

@@ -30,7 +30,7 @@ const JUMPS_MAX = 64;
  * A probation is extended by at least this much, or not at all. Otherwise every log entry would
  * write to the state while cluster time is ahead of the wall clocks.
  */
-const RESTART_GAP_MS_MIN = 500;
+const PROBATION_EXTENSION_MS_MIN = 500;
 
 export function timeJumpsOf(state: ReadableState): readonly TimeJump[] {
   return CLOCK.get(state, 'jumps') ?? [];
@@ -77,7 +77,7 @@ export function recordAhead(state: MutableState, timeMs: number): void {
 function restartProbation(state: MutableState, countsFromMs: number): void {
   const jumps = timeJumpsOf(state);
   const isDue = ({ outage }: TimeJump): boolean =>
-    outage !== undefined && outage.countsFromMs < countsFromMs - RESTART_GAP_MS_MIN;
+    outage !== undefined && outage.countsFromMs < countsFromMs - PROBATION_EXTENSION_MS_MIN;
   if (!jumps.some(isDue)) return;
   const restarted = jumps.map((jump) =>
     jump.outage === undefined ? jump : { ...jump, outage: { ...jump.outage, countsFromMs } },

@@ -248,11 +248,11 @@ export class TransactionParts {
     known: Extent | undefined,
   ): { readonly definition: TransactionDefinition; readonly payloadParts: number } {
     let payloadParts = known?.payloadParts ?? 0;
-    const isApart = (payload: Payload): payload is Uint8Array =>
+    const isOutOfLine = (payload: Payload): payload is Uint8Array =>
       payload instanceof Uint8Array && payload.length > INLINE_BYTES_MAX;
-    if (!definition.payloads.some(isApart)) return { definition, payloadParts };
+    if (!definition.payloads.some(isOutOfLine)) return { definition, payloadParts };
     const payloads = definition.payloads.map((payload): Payload => {
-      if (!isApart(payload)) return payload;
+      if (!isOutOfLine(payload)) return payload;
       const part = payloadParts;
       payloadParts += 1;
       this.#state.put(payloadKey(definition.gid, part), encodePayloadPart(payload), true);

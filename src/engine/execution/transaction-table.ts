@@ -68,7 +68,7 @@ import {
 import { assertValidChange } from './assertions.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { changesOfRelatives } from './durable/child-reports.ts';
-import { withKeysSettled } from './keys.ts';
+import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
 import type { ReadBudget } from './read-budget.ts';
 import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
@@ -277,7 +277,7 @@ export class TransactionTable {
    * unless the command does. If it throws, nothing is written.
    */
   save(before: Transaction | undefined, after: Transaction, by: SaveOptions = {}): Transaction {
-    const decided = withKeysSettled(
+    const decided = withKeysUpdated(
       this.#state,
       unparkedOnStatusChange(before, after),
       this.#timeMs,
@@ -319,20 +319,20 @@ export class TransactionTable {
 
   #store(before: Transaction | undefined, after: Transaction): Transaction {
     const { gid } = after.definition;
-    const wasOver = before !== undefined && isFinal(before.state.status);
-    if (wasOver && this.#state.get(this.#keysOf(gid).state) === undefined) {
+    const wasFinished = before !== undefined && isFinal(before.state.status);
+    if (wasFinished && this.#state.get(this.#keysOf(gid).state) === undefined) {
       this.#state.reindex(gidBytes(gid), historyIndexesOf(before), this.#indexesOf(after));
       return this.#write(undefined, after);
     }
-    const leaves = !wasOver && this.#mayEnterHistory(after);
-    if (leaves && !this.#isInParts(before, after)) {
+    const entersHistory = !wasFinished && this.#mayEnterHistory(after);
+    if (entersHistory && !this.#isInParts(before, after)) {
       const isChanged = before?.definition !== after.definition;
       const unchanged = isChanged ? undefined : this.#state.get(this.#keysOf(gid).definition);
       const definition = unchanged ?? encodeDefinition(after.definition);
       this.#enterHistory(before, after, { definition, state: encodeState(after.state) });
       return after;
     }
-    if (leaves && this.#hasLargeHistory) {
+    if (entersHistory && this.#hasLargeHistory) {
       if (isDeferred(after)) markDeferredHistory(this.#state, expiresMs(after) ?? 0);
       else {
         const whole = this.#enterHistoryFromParts(before, after);
@@ -409,8 +409,8 @@ export class TransactionTable {
 
   #cache(transaction: Transaction, keys: RecordKeys, state: Uint8Array): void {
     const { running } = this.#deps;
-    const isOver = isFinal(transaction.state.status);
-    const definition = isOver ? undefined : this.#state.get(keys.definition);
+    const isFinished = isFinal(transaction.state.status);
+    const definition = isFinished ? undefined : this.#state.get(keys.definition);
     if (definition === undefined) {
       running.delete(keys.gid);
       return;
@@ -442,13 +442,13 @@ export class TransactionTable {
    * search terms, so the search index keys are then built only once.
    */
   #writeIndexes(before: Transaction | undefined, after: Transaction): void {
-    const name = gidBytes(after.definition.gid);
+    const encodedGid = gidBytes(after.definition.gid);
     const hasSameTermKeys =
       before?.state.status === after.state.status &&
       isSameList(this.#termsOf(before), this.#termsOf(after));
     if (!hasSameTermKeys) {
       const present = before === undefined ? [] : this.#indexesOf(before);
-      this.#state.reindex(name, present, this.#indexesOf(after));
+      this.#state.reindex(encodedGid, present, this.#indexesOf(after));
       return;
     }
     const present = indexesOf(before);
@@ -456,7 +456,11 @@ export class TransactionTable {
     if (isSameList(present, wanted)) return;
     // `reindex` needs complete lists, so the unchanged keys are on both sides.
     const termKeys = this.#termKeysOf(after);
-    this.#state.reindex(name, concatenated(present, termKeys), concatenated(wanted, termKeys));
+    this.#state.reindex(
+      encodedGid,
+      concatenated(present, termKeys),
+      concatenated(wanted, termKeys),
+    );
   }
 
   #indexesOf(transaction: Transaction): readonly string[] {
@@ -551,7 +555,8 @@ function stuckIndexes({ definition, state }: Transaction): readonly string[] {
     if (errorClass === undefined || errorClass === 'success') continue;
     const { url } = branch;
     // Most rows share a known target, and this is cheaper than parsing their URLs.
-    if (found.some((one) => one.errorClass === errorClass && isAt(url, one.target))) continue;
+    if (found.some((one) => one.errorClass === errorClass && isUrlOfTarget(url, one.target)))
+      continue;
     const target = targetOf(url);
     if (found.some((one) => one.errorClass === errorClass && one.target === target)) continue;
     found.push({ target, errorClass });
@@ -560,6 +565,6 @@ function stuckIndexes({ definition, state }: Transaction): readonly string[] {
   return found.map(({ target, errorClass }) => stuckIndex(target, errorClass));
 }
 
-function isAt(url: string, target: string): boolean {
+function isUrlOfTarget(url: string, target: string): boolean {
   return url.startsWith(target) && url.charAt(target.length) === '/';
 }

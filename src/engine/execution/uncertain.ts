@@ -10,7 +10,7 @@
 //       it or deciding its outcome. A child workflow that had returned follows its parent.
 
 import type { OperationRequest } from '../commands/index.ts';
-import type { Origin } from '../state/index.ts';
+import type { RestorePoint } from '../state/index.ts';
 import {
   isFinal,
   type OperationResult,
@@ -27,12 +27,16 @@ export function isHeld({ state: { parked } }: Transaction): boolean {
 }
 
 /** Whether the transaction still waits for an operator to release it. */
-export function isUncertain(origin: Origin | undefined, transaction: Transaction): boolean {
+export function isUncertain(
+  restorePoint: RestorePoint | undefined,
+  transaction: Transaction,
+): boolean {
   if (isHeld(transaction)) return true;
   const { status, repairs = [] } = transaction.state;
-  if (origin?.isQuarantined !== true || isFinal(status)) return false;
+  if (restorePoint?.isQuarantined !== true || isFinal(status)) return false;
   return !repairs.some(
-    ({ action, atMs }) => (action === 'release' || action === 'abort') && atMs > origin.timeMs,
+    ({ action, atMs }) =>
+      (action === 'release' || action === 'abort') && atMs > restorePoint.timeMs,
   );
 }
 
@@ -40,8 +44,11 @@ export function isUncertain(origin: Origin | undefined, transaction: Transaction
  * Whether a recovery from a surviving node has kept a change of the transaction that the old
  * cluster may never have committed.
  */
-export function mayBeUncommitted(origin: Origin | undefined, { state }: Transaction): boolean {
-  const gids = origin?.uncommitted ?? [];
+export function mayBeUncommitted(
+  restorePoint: RestorePoint | undefined,
+  { state }: Transaction,
+): boolean {
+  const gids = restorePoint?.uncommitted ?? [];
   return state.parked?.reason === HELD_UNCOMMITTED || gids === 'all' || gids.includes(state.gid);
 }
 

@@ -36,7 +36,7 @@ export class Compactor {
   readonly #deps: CompactorDeps;
   #running: Promise<void> | undefined;
   #isWokenAgain = false;
-  #mergesFromMs = Number.NEGATIVE_INFINITY;
+  #nextMergeAtMs = Number.NEGATIVE_INFINITY;
   #failedRepairCount = 0;
   /** Set during the backoff before the next repair. */
   #cancelRetry: Cancel | undefined;
@@ -96,14 +96,14 @@ export class Compactor {
     const history = this.#history;
     const file = historyPath(history.folder.directory, damaged.entry.number);
     try {
-      await this.#pause();
+      await this.#yieldToEventLoop();
       // The file may have expired meanwhile.
       if (deps.spaceLow() || !history.damaged.includes(damaged)) return;
       const fetch = deps.fetcherFor(damaged);
       const isRepaired = await repairFile(history, damaged, {
         ...deps,
         fetch: (range) => this.#unlessStopped(fetch(range)),
-        pause: () => this.#pause(),
+        pause: () => this.#yieldToEventLoop(),
       });
       if (!isRepaired) return;
       deps.logger.info({ file }, 'a history file was repaired');
@@ -118,7 +118,7 @@ export class Compactor {
   /** Extends the gid filter and merges once. Returns false if neither can make progress now. */
   async #tryMerge(): Promise<boolean> {
     const { clock, logger } = this.#deps;
-    if (clock.monotonicMs() < this.#mergesFromMs) return false;
+    if (clock.monotonicMs() < this.#nextMergeAtMs) return false;
     const { damaged } = this.#history;
     try {
       await this.#history.folder.deleteOrphans();
@@ -128,7 +128,7 @@ export class Compactor {
       if (error instanceof InvariantViolation) this.#fail(error);
       // An input has just been marked as damaged. It is not chosen again, so merging can continue.
       if (error instanceof HistoryDamage && this.#history.damaged !== damaged) return true;
-      this.#mergesFromMs = clock.monotonicMs() + MERGE_RETRY_MS;
+      this.#nextMergeAtMs = clock.monotonicMs() + MERGE_RETRY_MS;
       if (!this.#isStopped)
         logger.warn({ error: messageOf(error) }, 'history files could not be merged');
       return false;
@@ -146,7 +146,7 @@ export class Compactor {
     const { watermarkMs, ...view } = history.view(inputs);
     try {
       const count = inputs.reduce((sum, { index }) => sum + index.transactionCount, 0);
-      const merge = { inputs, watermarkMs, pause: () => this.#pause() };
+      const merge = { inputs, watermarkMs, pause: () => this.#yieldToEventLoop() };
       const output = await folder.write(count, (writer) => mergeInto(writer, merge, folder.config));
       // Compare with each input, not with their sum: inputs may share records after a repair. An
       // input with records that expire by `watermarkMs` is exempt, because the merge drops those.
@@ -183,7 +183,7 @@ export class Compactor {
     });
   }
 
-  async #pause(): Promise<void> {
+  async #yieldToEventLoop(): Promise<void> {
     await new Promise<void>((resolve) => this.#deps.clock.defer(resolve));
     if (this.#isStopped) throw new Error('the store is closing');
   }

@@ -12,7 +12,7 @@ import type { Key, KeyRange } from '../state/index.ts';
 import { HistoryDamage } from './errors.ts';
 
 const FORMAT = 1;
-const HEAD_BYTES = 21;
+const HEADER_BYTES = 21;
 /** The hint is long enough to include the time in a key of the listing index. */
 const HINT_BYTES = 9;
 const ROW_BYTES = 19 + HINT_BYTES;
@@ -45,7 +45,7 @@ export function encodeIndex(
   blocks: readonly BlockStats[],
   bloom: Uint8Array,
 ): Uint8Array {
-  const table = Buffer.alloc(HEAD_BYTES + ROW_BYTES * blocks.length);
+  const table = Buffer.alloc(HEADER_BYTES + ROW_BYTES * blocks.length);
   table.writeUInt8(FORMAT, 0);
   table.writeUInt32BE(stats.transactionCount, 1);
   table.writeUIntBE(stats.firstExpiryMs, 5, 6);
@@ -174,5 +174,5 @@ export class FileIndex implements FileStats {
 }
 
 function rowAt(block: number): number {
-  return HEAD_BYTES + ROW_BYTES * block;
+  return HEADER_BYTES + ROW_BYTES * block;
 }

@@ -42,7 +42,7 @@ export class FileWriter {
   /** The first key of the block that is being filled. */
   #firstKey: Key = '';
   /** The prefix that all keys of that block must share. */
-  #group = '';
+  #keyPrefix = '';
   #lastKey: Key = '';
   #lastExpiryMs = 0;
   #unwritten: Uint8Array[] = [];
@@ -74,10 +74,10 @@ export class FileWriter {
     // A large record gets its own block, or reading a small neighbour would cost as much as reading
     // the large one.
     const needsOwnBlock = hasRecord && value.length >= this.#config.blockBytes;
-    if (needsOwnBlock || !key.startsWith(this.#group)) this.#endBlock();
+    if (needsOwnBlock || !key.startsWith(this.#keyPrefix)) this.#endBlock();
     if (this.#pairs.length === 0) {
       this.#firstKey = key;
-      this.#group = key.slice(0, groupBytesOf(key));
+      this.#keyPrefix = key.slice(0, groupBytesOf(key));
     }
     const expiryMs = expiryOfValue(value);
     this.#pairs.add(key, value, hasRecord ? value.length : EXPIRY_BYTES);

@@ -4,7 +4,7 @@
 import type { FileHandle } from '../log/index.ts';
 import type { HistoryConfig } from './config.ts';
 import { FileWriter } from './file-writer.ts';
-import { type HistoryFile, type HistoryFiles, historyPath, numberOfName } from './history-file.ts';
+import { fileNumberOf, type HistoryFile, type HistoryFiles, historyPath } from './history-file.ts';
 import { divideByExpiry, type Pair, writeRecords } from './records.ts';
 
 export class HistoryFolder {
@@ -86,7 +86,7 @@ export class HistoryFolder {
 
   async #deleteOrphans(): Promise<void> {
     for (const name of await this.files.list(this.directory)) {
-      const number = numberOfName(name);
+      const number = fileNumberOf(name);
       if (number === undefined) continue;
       this.#lastNumber = Math.max(this.#lastNumber, number);
       if (!this.#manifestNumbers.has(number)) await this.files.remove(`${this.directory}/${name}`);

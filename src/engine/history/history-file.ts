@@ -18,7 +18,7 @@ export function historyPath(directory: string, number: number): string {
 }
 
 /** Returns undefined for other kinds of files. */
-export function numberOfName(name: string): number | undefined {
+export function fileNumberOf(name: string): number | undefined {
   const digits = FILE_NAME.exec(name)?.[1];
   return digits === undefined ? undefined : Number(digits);
 }

@@ -17,11 +17,11 @@ import { HistoryFile } from './history-file.ts';
 import { RecordWriter } from './record-writer.ts';
 import type { Pair } from './records.ts';
 
-const PIECE = 0xfe;
+const PIECE_KEY_PREFIX = 0xfe;
 const KEY_BYTES = 9;
 
 export function isPieceKey(key: Key): boolean {
-  return key.charCodeAt(0) === PIECE && key.length === KEY_BYTES;
+  return key.charCodeAt(0) === PIECE_KEY_PREFIX && key.length === KEY_BYTES;
 }
 
 /**
@@ -59,7 +59,7 @@ export function pieceKeyAt(key: Key, position: number): Key {
 }
 
 function pieceKey(position: number, offset: number): Key {
-  const key = Buffer.alloc(KEY_BYTES, PIECE);
+  const key = Buffer.alloc(KEY_BYTES, PIECE_KEY_PREFIX);
   key.writeUInt32BE(position, 1);
   key.writeUInt32BE(offset, 5);
   return key.toString('latin1');
@@ -82,7 +82,7 @@ export class HistoryReceiver {
 
   /** Whether a snapshot key that starts with this byte belongs to the history. */
   static takes(firstByte: number): boolean {
-    return firstByte === PIECE || isHistoryKey(String.fromCharCode(firstByte));
+    return firstByte === PIECE_KEY_PREFIX || isHistoryKey(String.fromCharCode(firstByte));
   }
 
   /** @throws {HistoryDamage}, and what writing throws */

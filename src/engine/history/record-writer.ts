@@ -6,7 +6,7 @@ import type { HistoryFile } from './history-file.ts';
 import type { Pair } from './records.ts';
 
 /** Buffered records are written when they reach this multiple of `runBytes`, the I/O chunk size. */
-const BUFFERED_RUNS_MAX = 64;
+const BUFFERED_CHUNKS_MAX = 64;
 
 export class RecordWriter {
   readonly #folder: HistoryFolder;
@@ -34,7 +34,7 @@ export class RecordWriter {
       this.#bufferedBytes += record[1].length;
     }
     this.#count += records.length;
-    if (this.#bufferedBytes >= BUFFERED_RUNS_MAX * this.#folder.config.runBytes)
+    if (this.#bufferedBytes >= BUFFERED_CHUNKS_MAX * this.#folder.config.runBytes)
       await this.#write();
   }
 

@@ -5,8 +5,8 @@ import {
   EXPIRY_BYTES,
   expiryOfValue,
   groupBytesOf,
-  HISTORY_ORDERS,
-  type HistoryOrder,
+  HISTORY_SORT_ORDERS,
+  type HistorySortOrder,
   type Key,
   type KeyRange,
   TERMS_IN_HISTORY,
@@ -25,12 +25,12 @@ export function indexPairsOf(records: Iterable<Pair>, { gte, lt }: KeyRange): re
   const firstGroup = gte.slice(0, groupBytesOf(gte));
   const pairs: Pair[] = [];
   const termKeysOf = lt > TERMS_IN_HISTORY.gte ? termKeysIn({ gte, lt }) : undefined;
-  const orders = gte < TERMS_IN_HISTORY.gte ? HISTORY_ORDERS : [];
+  const sortOrders = gte < TERMS_IN_HISTORY.gte ? HISTORY_SORT_ORDERS : [];
   for (const [recordKey, record] of records) {
     if (termKeysOf !== undefined)
       for (const key of termKeysOf(recordKey, record))
         pairs.push([key, record.subarray(0, EXPIRY_BYTES)]);
-    for (const { groupOf, keyOf, hasRecords } of orders) {
+    for (const { groupOf, keyOf, hasRecords } of sortOrders) {
       const group = groupOf(record);
       if (group < firstGroup || group >= lt) continue;
       const key = keyOf(recordKey.slice(1), record);
@@ -97,10 +97,10 @@ export async function writeRecords(
 
 /** Sorts one index at a time, so as not to block the event loop. */
 function* sortedIndexesOf(records: readonly Pair[]): Generator<readonly Pair[], void> {
-  for (const order of HISTORY_ORDERS) yield sortedBy(order, records);
+  for (const order of HISTORY_SORT_ORDERS) yield sortedBy(order, records);
   yield indexPairsOf(records, TERMS_IN_HISTORY).toSorted(byKey);
 }
 
-function sortedBy({ keyOf }: HistoryOrder, records: readonly Pair[]): readonly Pair[] {
+function sortedBy({ keyOf }: HistorySortOrder, records: readonly Pair[]): readonly Pair[] {
   return records.map(([key, record]): Pair => [keyOf(key.slice(1), record), record]).sort(byKey);
 }

@@ -23,8 +23,8 @@ export class Cursor {
   readonly #scan: Scan;
   #pairs: Pairs | undefined;
   #position = 0;
-  #run: readonly Buffer[] = [];
-  #runFrom = 0;
+  #readAhead: readonly Buffer[] = [];
+  #readAheadFrom = 0;
 
   constructor(file: HistoryFile, scan: Scan) {
     this.file = file;
@@ -39,13 +39,15 @@ export class Cursor {
 
   /** The current block as it is stored. Undefined until `fetch` has been awaited. */
   get stored(): Buffer | undefined {
-    return this.#run[this.block - this.#runFrom];
+    return this.#readAhead[this.block - this.#readAheadFrom];
   }
 
   async fetch(): Promise<void> {
     const { file, block } = this;
-    this.#run = (await file.read(block, file.index.runEnd(block, this.#scan.runBytes))).blocks;
-    this.#runFrom = block;
+    this.#readAhead = (
+      await file.read(block, file.index.runEnd(block, this.#scan.runBytes))
+    ).blocks;
+    this.#readAheadFrom = block;
   }
 
   decode(stored: Buffer): void {
@@ -85,7 +87,7 @@ export class Cursor {
     this.block = block;
     this.#pairs = undefined;
     // Frees the blocks read ahead: they may be one huge record, and each file has a cursor.
-    if (this.stored === undefined) this.#run = [];
+    if (this.stored === undefined) this.#readAhead = [];
     this.#setHead(block < index.blockCount ? index.lowerBoundOf(block) : undefined);
   }
 

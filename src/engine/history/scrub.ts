@@ -5,7 +5,7 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { HistoryDamage, isOutOfResources } from './errors.ts';
 import type { History } from './history.ts';
-import { HistoryFile, numberOfName } from './history-file.ts';
+import { fileNumberOf, HistoryFile } from './history-file.ts';
 
 export interface ScrubPace {
   readonly scrubIntervalMs: number;
@@ -80,7 +80,7 @@ export class HistoryScrub {
     }
     let bytesLeft = this.#pace.scrubBytesMax;
     for (let file = this.#unscrubbed.at(-1); file && bytesLeft > 0 && !this.#isStopped; ) {
-      const bytes = await this.#scrubNextRun(file, bytesLeft);
+      const bytes = await this.#scrubNextBlocks(file, bytesLeft);
       if (bytes === undefined) await this.#endFile();
       bytesLeft -= bytes ?? 0;
       file = this.#unscrubbed.at(-1);
@@ -91,7 +91,7 @@ export class HistoryScrub {
   async #findDeleted(): Promise<void> {
     const history = this.#history;
     const { files: before, folder } = history;
-    const present = new Set((await folder.files.list(folder.directory)).map(numberOfName));
+    const present = new Set((await folder.files.list(folder.directory)).map(fileNumberOf));
     for (const file of before) {
       if (!present.has(file.entry.number))
         history.markDamaged(file, new HistoryDamage(`${file.path}: it is missing`));
@@ -99,7 +99,7 @@ export class HistoryScrub {
   }
 
   /** Resolves to the bytes that it has read, or to undefined if it is done with the file. */
-  async #scrubNextRun(file: HistoryFile, bytesMax: number): Promise<number | undefined> {
+  async #scrubNextBlocks(file: HistoryFile, bytesMax: number): Promise<number | undefined> {
     const history = this.#history;
     // Skips a file that was merged or is damaged: a merge or repair reads all that it keeps.
     if (!history.healthyFiles.includes(file)) return undefined;

@@ -11,7 +11,7 @@ const SUBSCRIBERS_MAX = 1000;
 const URL_BYTES_MAX = 4096;
 const REMARK_BYTES_MAX = 1024;
 const MSG_ROWS_MAX = 10_000;
-const EXPANDED_URL_UNITS_MAX = 4 * 1024 * 1024;
+const EXPANDED_URL_CHARS_MAX = 4 * 1024 * 1024;
 
 export function changeTopic(tables: Tables, request: TopicRequest): void {
   const { topic: name } = request;
@@ -58,15 +58,15 @@ export function urlsOf(tables: Tables, step: StepInput): readonly string[] {
 export function canPublish(tables: Tables, { steps = [], protocol }: TransactionInput): boolean {
   const needsHttp = (protocol ?? 'http') === 'http';
   let rows = 0;
-  let units = 0;
+  let urlChars = 0;
   for (const step of steps) {
     const urls = urlsOf(tables, step);
     rows += urls.length;
     if (urls.length === 0 || rows > MSG_ROWS_MAX) return false;
     if (topicOf(step) === undefined) continue;
     if (needsHttp && !urls.every((url) => /^https?:\/\//.test(url))) return false;
-    for (const url of urls) units += url.length;
-    if (units > EXPANDED_URL_UNITS_MAX) return false;
+    for (const url of urls) urlChars += url.length;
+    if (urlChars > EXPANDED_URL_CHARS_MAX) return false;
   }
   return true;
 }

@@ -14,21 +14,21 @@ export interface EntryLocation {
   readonly timeMs: LogTimeMs;
 }
 
-const RUN_CAPACITY_MIN = 64;
+const INITIAL_CAPACITY = 64;
 /** Records begin at multiples of this. So an offset of up to 32 GiB can be stored in 32 bits. */
 const OFFSET_UNIT_BYTES = 8;
 
 /** The consecutive entries of one segment. */
-class Run {
+class SegmentEntries {
   readonly segment: number;
   /** The log index of the entry at array position `skipped`. */
   first: LogIndex;
   /** The number of leading array positions whose entries were dropped. */
   skipped = 0;
   count = 0;
-  #offsets = new Uint32Array(RUN_CAPACITY_MIN);
-  #lengths = new Uint32Array(RUN_CAPACITY_MIN);
-  #times = new Float64Array(RUN_CAPACITY_MIN);
+  #offsets = new Uint32Array(INITIAL_CAPACITY);
+  #lengths = new Uint32Array(INITIAL_CAPACITY);
+  #times = new Float64Array(INITIAL_CAPACITY);
 
   constructor(segment: number, first: LogIndex) {
     this.segment = segment;
@@ -67,47 +67,51 @@ class Run {
 }
 
 export class EntryIndex {
-  #runs: Run[] = [];
+  #segments: SegmentEntries[] = [];
 
   push(index: LogIndex, location: EntryLocation): void {
-    let run = this.#runs.at(-1);
-    if (run !== undefined && run.first + run.count !== index) {
+    let entries = this.#segments.at(-1);
+    if (entries !== undefined && entries.first + entries.count !== index) {
       throw new LogError('LOG_INVARIANT', `entry ${index} does not follow in the index`);
     }
-    if (run?.segment !== location.segment) {
-      run = new Run(location.segment, index);
-      this.#runs.push(run);
+    if (entries?.segment !== location.segment) {
+      entries = new SegmentEntries(location.segment, index);
+      this.#segments.push(entries);
     }
-    run.push(location.offset, location.payloadBytes, location.timeMs);
+    entries.push(location.offset, location.payloadBytes, location.timeMs);
   }
 
   /** Undefined when the log does not hold the entry. O(segments). */
   find(index: LogIndex): EntryLocation | undefined {
-    for (let at = this.#runs.length - 1; at >= 0; at -= 1) {
-      const run = this.#runs[at];
-      if (run === undefined || index >= run.first + run.count) return undefined;
-      if (index >= run.first) return run.at(index);
+    for (let at = this.#segments.length - 1; at >= 0; at -= 1) {
+      const entries = this.#segments[at];
+      if (entries === undefined || index >= entries.first + entries.count) return undefined;
+      if (index >= entries.first) return entries.at(index);
     }
     return undefined;
   }
 
   truncateFrom(index: LogIndex): void {
-    for (let run = this.#runs.at(-1); run !== undefined; run = this.#runs.at(-1)) {
-      run.count = Math.min(run.count, Math.max(0, index - run.first));
-      if (run.count > 0) return;
-      this.#runs.pop();
+    for (
+      let entries = this.#segments.at(-1);
+      entries !== undefined;
+      entries = this.#segments.at(-1)
+    ) {
+      entries.count = Math.min(entries.count, Math.max(0, index - entries.first));
+      if (entries.count > 0) return;
+      this.#segments.pop();
     }
   }
 
   /** Forgets entries at and below `index`. */
   dropThrough(index: LogIndex): void {
-    for (let run = this.#runs[0]; run !== undefined; run = this.#runs[0]) {
-      const drop = Math.min(run.count, Math.max(0, index + 1 - run.first));
-      run.first += drop;
-      run.skipped += drop;
-      run.count -= drop;
-      if (run.count > 0) return;
-      this.#runs.shift();
+    for (let entries = this.#segments[0]; entries !== undefined; entries = this.#segments[0]) {
+      const drop = Math.min(entries.count, Math.max(0, index + 1 - entries.first));
+      entries.first += drop;
+      entries.skipped += drop;
+      entries.count -= drop;
+      if (entries.count > 0) return;
+      this.#segments.shift();
     }
   }
 }

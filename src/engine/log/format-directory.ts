@@ -27,7 +27,7 @@ import { fillWithZeroes } from './segment-supply.ts';
 import { SlotFile } from './slots.ts';
 
 const FIRST_SEGMENT = 1;
-const IDENTITY_WRITTEN_NAME = 'identity.new';
+const IDENTITY_TEMP_NAME = 'identity.new';
 const SLICE_BYTES = 1024 * 1024;
 
 export interface FormatOptions {
@@ -60,7 +60,7 @@ async function clear(files: Files, directory: string): Promise<void> {
   const names = await files.list(directory);
   const ours = names.filter(
     (name) =>
-      [IDENTITY_NAME, SLOTS_NAME, IDENTITY_WRITTEN_NAME, FORMATTING_NAME].includes(name) ||
+      [IDENTITY_NAME, SLOTS_NAME, IDENTITY_TEMP_NAME, FORMATTING_NAME].includes(name) ||
       segmentSequence(name) !== undefined,
   );
   if (ours.length === 0) return;
@@ -123,9 +123,9 @@ export async function formatDirectory(
       generation,
     }),
   );
-  await withNewFile(files, at(IDENTITY_WRITTEN_NAME), (handle) => writeIdentity(handle, identity));
+  await withNewFile(files, at(IDENTITY_TEMP_NAME), (handle) => writeIdentity(handle, identity));
   await files.syncDirectory(directory);
-  await files.rename(at(IDENTITY_WRITTEN_NAME), at(IDENTITY_NAME));
+  await files.rename(at(IDENTITY_TEMP_NAME), at(IDENTITY_NAME));
   await files.syncDirectory(directory);
   await files.remove(at(FORMATTING_NAME));
   await files.syncDirectory(directory);

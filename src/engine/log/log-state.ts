@@ -24,7 +24,7 @@ import type { EntryRecord, FlushMark, InstalledSnapshot, LogRecord } from './rec
 import type { SegmentHeader } from './segment-header.ts';
 import { newerHardState } from './slots.ts';
 
-interface PlacedConfiguration {
+interface ConfigurationAtIndex {
   readonly index: LogIndex;
   readonly configuration: Configuration;
 }
@@ -45,7 +45,7 @@ export class LogState {
   /** Set while the node may have lost acknowledged entries, until it has caught up. */
   recovering: RecoveringInfo | undefined;
   #termRuns: TermRun[] = [];
-  #configurations: PlacedConfiguration[] = [];
+  #configurations: ConfigurationAtIndex[] = [];
 
   constructor(header: Omit<SegmentHeader, 'sequence' | 'previous'>) {
     this.base = header.base;
@@ -63,7 +63,7 @@ export class LogState {
     return this.#termRuns;
   }
 
-  get configurations(): readonly PlacedConfiguration[] {
+  get configurations(): readonly ConfigurationAtIndex[] {
     return this.#configurations;
   }
 

@@ -61,7 +61,7 @@ export class LogWriter {
   readonly #encoder: BatchEncoder;
   readonly #segments: Segment[];
   /** The last checksum written. The next record includes it, which chains them (batch.ts LB2). */
-  #chain: number;
+  #lastChecksum: number;
   #supply: SegmentSupply | undefined;
   /** Stays set after a failed write, so that nothing is written after a partial batch. */
   #isWriting = false;
@@ -75,7 +75,7 @@ export class LogWriter {
     this.#context = context;
     this.state = state;
     this.#segments = [...segments];
-    this.#chain = chain;
+    this.#lastChecksum = chain;
     this.#encoder = new BatchEncoder(identitySeed(context.identity), context.config.arenaBytesMax);
   }
 
@@ -98,11 +98,11 @@ export class LogWriter {
     const layout = sizeBatch(records);
     const active = await this.#segmentFor(layout.extentBytes);
     const place = { segment: active.sequence, offset: active.endOffset };
-    const batch = this.#encoder.encode(records, layout, place, this.#chain);
+    const batch = this.#encoder.encode(records, layout, place, this.#lastChecksum);
     await active.handle.writeAt(place.offset, batch.bytes);
     await active.handle.datasync();
     active.endOffset += layout.extentBytes;
-    this.#chain = batch.endChain;
+    this.#lastChecksum = batch.endChain;
     for (const { record, offset } of batch.placed) {
       invalidateBases(this.#segments, record, this.state);
       this.state.apply(record, active.sequence, offset);
@@ -137,7 +137,7 @@ export class LogWriter {
     const parsed = parseSegmentHeader(bytes, blank.sequence, this.#context.identity);
     if (parsed === undefined) throw new LogError('LOG_INVARIANT', 'unreadable segment header');
     this.#segments.push(new Segment(blank.handle, parsed));
-    this.#chain = parsed.chain;
+    this.#lastChecksum = parsed.chain;
   }
 
   /** Deletes the segments before `first`, once the slot file durably records the new start. */
@@ -201,7 +201,7 @@ export class LogWriter {
     const previous =
       active === undefined
         ? undefined
-        : { sequence: active.sequence, endOffset: active.endOffset, chain: this.#chain };
+        : { sequence: active.sequence, endOffset: active.endOffset, chain: this.#lastChecksum };
     await this.startSegment(await this.#supply.take(), previous);
     const started = this.#segments.at(-1);
     if (started === undefined) throw new LogError('LOG_INVARIANT', 'no active segment');

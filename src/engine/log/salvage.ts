@@ -51,7 +51,7 @@ export class Salvage {
 
   #header(header: SegmentHeader): void {
     this.hardState = newerHardState(this.hardState, header.hardState);
-    if (header.flushMark !== undefined) this.#mark(header.flushMark);
+    if (header.flushMark !== undefined) this.#flushMark(header.flushMark);
     if (header.installed !== undefined) this.#installed(header.installed);
   }
 
@@ -59,13 +59,13 @@ export class Salvage {
     if (record.kind === 'hardState') {
       this.hardState = newerHardState(this.hardState, record.hardState);
     } else if (record.kind === 'flushMark') {
-      this.#mark(record.mark);
+      this.#flushMark(record.mark);
     } else if (record.kind === 'installed') {
       this.#installed({ meta: record.meta, generation: record.generation });
     }
   }
 
-  #mark(mark: FlushMark): void {
+  #flushMark(mark: FlushMark): void {
     if (mark.appliedIndex >= (this.flushMark?.appliedIndex ?? 0)) this.flushMark = mark;
   }
 

@@ -86,13 +86,13 @@ export class SegmentedLog implements LogStorage {
    */
   #needsEndMark = true;
   #lastWriteMs: number;
-  #cancelMark: Cancel | undefined;
+  #cancelEndMark: Cancel | undefined;
 
   constructor(deps: SegmentedLogDeps) {
     this.#deps = deps;
     this.#tail = deps.tail;
     this.#lastWriteMs = deps.clock.monotonicMs();
-    this.#armMark();
+    this.#scheduleEndMark();
   }
 
   /** The recovered state from which the Raft core starts. Valid only before the first append. */
@@ -163,9 +163,12 @@ export class SegmentedLog implements LogStorage {
     return this.#job(async () => {
       const { writer } = this.#deps;
       const { state } = writer;
-      const proven = state.provenIndex;
-      if (index > proven) {
-        throw new LogError('LOG_INVARIANT', `compaction to ${index}, state proven to ${proven}`);
+      const durableStateIndex = state.provenIndex;
+      if (index > durableStateIndex) {
+        throw new LogError(
+          'LOG_INVARIANT',
+          `compaction to ${index}, state proven to ${durableStateIndex}`,
+        );
       }
       const first = writer.segments.findLast(
         (segment) => segment.baseIsLive && segment.base.index <= index,
@@ -257,10 +260,10 @@ export class SegmentedLog implements LogStorage {
   /** Resolves when all writes and the end mark are durable. Later calls are refused. */
   async close(): Promise<void> {
     if (this.#status === 'closed') return;
-    if (this.#status === 'open') this.#enqueue(() => this.#mark());
+    if (this.#status === 'open') this.#enqueue(() => this.#writeEndMark());
     const failed = this.#status === 'failed';
     this.#status = 'closed';
-    this.#cancelMark?.();
+    this.#cancelEndMark?.();
     if (!failed) await this.#draining;
     const { writer, slots, supply, space } = this.#deps;
     await space.close();
@@ -330,10 +333,10 @@ export class SegmentedLog implements LogStorage {
     await this.#deps.writer.write(records);
     this.#lastWriteMs = this.#deps.clock.monotonicMs();
     this.#needsEndMark = true;
-    this.#armMark();
+    this.#scheduleEndMark();
   }
 
-  async #mark(): Promise<void> {
+  async #writeEndMark(): Promise<void> {
     const { writer } = this.#deps;
     if (!this.#needsEndMark || !writer.hasSpace) return;
     await writer.write([{ kind: 'mark' }]);
@@ -341,15 +344,15 @@ export class SegmentedLog implements LogStorage {
   }
 
   /** Schedules an end mark. One timer serves many writes: it checks the idle time when it fires. */
-  #armMark(): void {
-    if (this.#cancelMark !== undefined || this.#status !== 'open') return;
+  #scheduleEndMark(): void {
+    if (this.#cancelEndMark !== undefined || this.#status !== 'open') return;
     const { clock, config } = this.#deps;
     const idleMs = clock.monotonicMs() - this.#lastWriteMs;
-    this.#cancelMark = clock.after(Math.max(1, config.markIdleMs - idleMs), () => {
-      this.#cancelMark = undefined;
+    this.#cancelEndMark = clock.after(Math.max(1, config.markIdleMs - idleMs), () => {
+      this.#cancelEndMark = undefined;
       if (!this.#needsEndMark) return;
-      if (clock.monotonicMs() - this.#lastWriteMs < config.markIdleMs) this.#armMark();
-      else this.#enqueue(() => this.#mark());
+      if (clock.monotonicMs() - this.#lastWriteMs < config.markIdleMs) this.#scheduleEndMark();
+      else this.#enqueue(() => this.#writeEndMark());
     });
   }
 
@@ -398,7 +401,7 @@ export class SegmentedLog implements LogStorage {
     if (this.#status === 'failed') return;
     this.#status = 'failed';
     this.#jobs.length = 0;
-    this.#cancelMark?.();
+    this.#cancelEndMark?.();
     const { writer, fatal } = this.#deps;
     const context = {
       component: 'log',

@@ -10,7 +10,6 @@ import {
   expireHistory,
   holdInherited,
   holdLeader,
-  inviteWorkflows,
   migrateHistory,
   recordAlerts,
   recordLeaderMove,
@@ -21,6 +20,7 @@ import {
   repairTransaction,
   restartHistoryMigration,
   signalWorkflow,
+  wakeQueuedWorkflows,
 } from '../admin/index.ts';
 import { changeToken, logIn, logOut, revokeLogin } from '../authorization/index.ts';
 
@@ -47,7 +47,7 @@ const BUILT_IN_COMMANDS: readonly AdminCommand[] = [
   recordLeaderMove,
   holdLeader,
   signalWorkflow,
-  inviteWorkflows,
+  wakeQueuedWorkflows,
 ];
 
 /** @throws if two commands have the same name. */

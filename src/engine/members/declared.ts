@@ -22,7 +22,7 @@ export interface PendingAddress {
 }
 
 /** A declared address, and the members that are recorded there. */
-export interface AddressSlot {
+export interface MembersAtAddress {
   readonly address: string;
   /** The newest member at the address. */
   readonly current: Member | undefined;
@@ -31,7 +31,7 @@ export interface AddressSlot {
 }
 
 export interface Assignment {
-  readonly slots: readonly AddressSlot[];
+  readonly slots: readonly MembersAtAddress[];
   /** The members that belong to no declared address. */
   readonly surplus: readonly Member[];
 }
@@ -51,7 +51,7 @@ export function assignmentOf(
 ): Assignment {
   const { voters } = configuration;
   const members = membersOf(configuration);
-  const slots = addresses.map((address): AddressSlot => {
+  const slots = addresses.map((address): MembersAtAddress => {
     const membersAtAddress = members.filter((member) => keyOf(member.address) === keyOf(address));
     const current = membersAtAddress.at(-1);
     const isTakingOver = current !== undefined && !voters.includes(current.nodeId);
@@ -63,7 +63,7 @@ export function assignmentOf(
   return { slots, surplus: members.filter((member) => !isAssigned(member)) };
 }
 
-export function hasVoter({ current }: AddressSlot, voters: readonly NodeId[]): boolean {
+export function hasVoter({ current }: MembersAtAddress, voters: readonly NodeId[]): boolean {
   return current !== undefined && voters.includes(current.nodeId);
 }
 
@@ -94,7 +94,7 @@ export function differencesOf(
 }
 
 /** Validates a list of well-formed addresses, and returns the error if there is one. */
-export function problemOfList(addresses: readonly string[]): string | undefined {
+export function validateAddressList(addresses: readonly string[]): string | undefined {
   if (addresses.length < DECLARED_MIN || addresses.length > VOTERS_MAX) {
     return `declare ${DECLARED_MIN} to ${VOTERS_MAX} addresses, not ${addresses.length}`;
   }

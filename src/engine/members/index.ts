@@ -1,5 +1,5 @@
 export type { Zones } from './candidates.ts';
-export { conflictOf, differencesOf, problemOfList } from './declared.ts';
+export { conflictOf, differencesOf, validateAddressList } from './declared.ts';
 export { LeaderPreference } from './leader-preference.ts';
 export { Management } from './management.ts';
 export { Members } from './members.ts';

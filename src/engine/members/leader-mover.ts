@@ -51,7 +51,7 @@ export class LeaderMover {
   #earlierIndex: LogIndex;
   /** The outcome of the last poll. */
   #last: PreferenceStatus | undefined;
-  #cancelPause: Cancel | undefined;
+  #cancelPoll: Cancel | undefined;
   #isStopped = false;
 
   constructor(deps: LeaderMoverDeps) {
@@ -70,7 +70,7 @@ export class LeaderMover {
 
   stop(): void {
     this.#isStopped = true;
-    this.#cancelPause?.();
+    this.#cancelPoll?.();
   }
 
   get #isOutsideZone(): boolean {
@@ -80,7 +80,7 @@ export class LeaderMover {
 
   #schedulePoll(): void {
     if (this.#isStopped) return;
-    this.#cancelPause = this.#deps.clock.after(POLL_INTERVAL_MS, () => {
+    this.#cancelPoll = this.#deps.clock.after(POLL_INTERVAL_MS, () => {
       void this.#step().then(() => this.#schedulePoll());
     });
   }

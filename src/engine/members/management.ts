@@ -8,7 +8,7 @@ import { DECLARATION, type Declaration, declarationOf, declareMembers } from '..
 import { CLUSTER_ACTOR, MANAGEMENT_VERSION } from '../commands/index.ts';
 import type { Identity } from '../log/index.ts';
 import type { Admin, PeerRpc } from '../operations/index.ts';
-import { differencesOf, type PendingAddress, problemOfList } from './declared.ts';
+import { differencesOf, type PendingAddress, validateAddressList } from './declared.ts';
 import type { MembersConsensus } from './leader-steps.ts';
 import { type PlanReport, Reconciler, type ReconcilerDeps } from './reconciler.ts';
 
@@ -113,7 +113,7 @@ export class Management {
       committed.voters.length === identity.voters.length &&
       identity.voters.some(({ nodeId }) => nodeId === highestId(committed));
     if (this.declaration.generation > 0 || !isUnchanged) return;
-    if (problemOfList(addresses) !== undefined) return;
+    if (validateAddressList(addresses) !== undefined) return;
     const input = { clusterId: identity.clusterId, addresses, generation: 0 };
     void admin.propose(declareMembers, input, { actor: CLUSTER_ACTOR });
     this.#cancelRetry = clock.after(electionTimeoutMs, () => this.#declareInitialMembers());

@@ -92,11 +92,13 @@ export class Members {
       members.some(
         (member) => member.id === id && (member.state === 'well' || member.state === 'older'),
       );
-    const halves = [configuration.voters, configuration.outgoing].filter((ids) => ids.length > 0);
+    const voterSets = [configuration.voters, configuration.outgoing].filter(
+      (ids) => ids.length > 0,
+    );
     return {
       clusterVersion: clusterVersionOf(configuration),
       leaderId: raft.leadership().leaderId,
-      tolerance: Math.min(...halves.map((voters) => toleranceOf(voters, isHealthy))),
+      tolerance: Math.min(...voterSets.map((voters) => toleranceOf(voters, isHealthy))),
       members,
     };
   }

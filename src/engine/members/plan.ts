@@ -24,7 +24,7 @@ import {
   VOTERS_MAX,
 } from '../../raft/index.ts';
 import type { Declaration } from '../admin/index.ts';
-import { type AddressSlot, assignmentOf, hasVoter, type PendingAddress } from './declared.ts';
+import { assignmentOf, hasVoter, type MembersAtAddress, type PendingAddress } from './declared.ts';
 import type { MemberDescription, MembershipRequest, ProbeResult } from './types.ts';
 
 export interface PlanTiming {
@@ -109,7 +109,7 @@ export function plan(context: PlanContext): readonly PlanItem[] {
 /** Plans for one declared address. Returns undefined if it has a voter that responds. */
 function planSlot(
   context: PlanContext,
-  slot: AddressSlot,
+  slot: MembersAtAddress,
   leaving: readonly Member[],
 ): PlanDecision | undefined {
   const { current } = slot;
@@ -120,7 +120,7 @@ function planSlot(
   return promotion(context, current, slot.predecessor, leaving);
 }
 
-function planVacancy(context: PlanContext, { address, current }: AddressSlot): PlanDecision {
+function planVacancy(context: PlanContext, { address, current }: MembersAtAddress): PlanDecision {
   const { configuration, probeResultAt } = context;
   const found = probeResultAt(address);
   if (found?.kind !== 'empty') {
@@ -199,7 +199,7 @@ function promotion(
 function planSurplus(
   context: PlanContext,
   { nodeId: id }: Member,
-  slots: readonly AddressSlot[],
+  slots: readonly MembersAtAddress[],
 ): PlanDecision {
   const { configuration, timing, viewOf } = context;
   const { state, roleMs } = viewOf(id);
@@ -221,7 +221,7 @@ function planSurplus(
 function demotionBlocker(
   { configuration: { voters }, viewOf }: PlanContext,
   id: NodeId,
-  slots: readonly AddressSlot[],
+  slots: readonly MembersAtAddress[],
 ): string | undefined {
   const isHealthy = (one: NodeId): boolean => viewOf(one).state === 'well';
   // A healthy voter waits until every declared address has a voter, in case one is mistyped. Such

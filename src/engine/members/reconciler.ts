@@ -48,7 +48,7 @@ export interface PlanReport {
   readonly pending: readonly PendingAddress[];
 }
 
-const ROUND_PAUSE_MS_MAX = 1_000;
+const ROUND_INTERVAL_MS_MAX = 1_000;
 /** A refused step is skipped for this many rounds, so that the others can run. */
 const BACKOFF_ROUNDS = 5;
 const UNSEEN: MemberView = { state: 'unreachable', stateMs: 0, roleMs: 0 };
@@ -69,7 +69,7 @@ export class Reconciler {
   #sinceMs = new Map<string, number>();
   #attempts = new Map<string, Attempt>();
   #round = 0;
-  #cancelPause: Cancel | undefined;
+  #cancelRoundTimer: Cancel | undefined;
   #isStopped = false;
 
   constructor(deps: ReconcilerDeps) {
@@ -79,13 +79,13 @@ export class Reconciler {
 
   stop(): void {
     this.#isStopped = true;
-    this.#cancelPause?.();
+    this.#cancelRoundTimer?.();
   }
 
   #scheduleRound(): void {
     const { clock, electionTimeoutMs } = this.#deps;
     if (this.#isStopped) return;
-    this.#cancelPause = clock.after(Math.min(electionTimeoutMs, ROUND_PAUSE_MS_MAX), () => {
+    this.#cancelRoundTimer = clock.after(Math.min(electionTimeoutMs, ROUND_INTERVAL_MS_MAX), () => {
       void this.#reconcile().then(() => this.#scheduleRound());
     });
   }

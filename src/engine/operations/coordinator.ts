@@ -17,7 +17,7 @@ import {
   COMMIT_POINT_VERSION,
   headerOptionsOf,
   LONG_WORKFLOWS_VERSION,
-  SLOT_MARK,
+  SIGNAL_NUMBER_SEPARATOR,
   type Transaction,
   type WorkflowEvent,
 } from '../transaction/index.ts';
@@ -156,7 +156,7 @@ export class LocalCoordinator implements Coordinator {
   }
 
   readonly #supportsAuthoring = (): boolean => this.#deps.isAtLeast(AUTHORING_VERSION);
-  readonly #supportsKeys = (): boolean => this.#deps.isAtLeast(PROVIDERS_VERSION);
+  readonly #supportsIdempotencyKeys = (): boolean => this.#deps.isAtLeast(PROVIDERS_VERSION);
   readonly #supportsCommitPoints = (): boolean => this.#deps.isAtLeast(COMMIT_POINT_VERSION);
   readonly #supportsLongWorkflows = (): boolean => this.#deps.isAtLeast(LONG_WORKFLOWS_VERSION);
   readonly #supportsAddedCompensations = (): boolean =>
@@ -186,9 +186,9 @@ export class LocalCoordinator implements Coordinator {
       const message = `a deploy has added a compensation to a recorded step, and ${notFinalized(ADDED_COMPENSATION_VERSION)}`;
       return this.#executeIfUpgraded(request, timeoutMs, this.#supportsAddedCompensations, message);
     }
-    if (usesKeys(request) && !this.#supportsKeys()) {
+    if (usesIdempotencyKeys(request) && !this.#supportsIdempotencyKeys()) {
       const message = `a step has an idempotency key, and ${notFinalized(PROVIDERS_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsKeys, message);
+      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsIdempotencyKeys, message);
     }
     if (hasCommitPoint(request) && !this.#supportsCommitPoints()) {
       const message = `the workflow has a commit point, and ${notFinalized(COMMIT_POINT_VERSION)}`;
@@ -334,17 +334,17 @@ const LONG_WORKFLOW_EVENTS: readonly string[] = [
 
 function usesLongWorkflow(request: OperationRequest): boolean {
   if (request.kind === 'changeWorkflow' && 'signal' in request.change)
-    return request.change.signal.name.includes(SLOT_MARK);
+    return request.change.signal.name.includes(SIGNAL_NUMBER_SEPARATOR);
   return eventsOf(request).some(
     (event) =>
       LONG_WORKFLOW_EVENTS.includes(event.type) ||
       'untilMs' in event ||
       'nowMs' in event ||
-      (event.type === 'wait' && event.name.includes(SLOT_MARK)),
+      (event.type === 'wait' && event.name.includes(SIGNAL_NUMBER_SEPARATOR)),
   );
 }
 
-function usesKeys(request: OperationRequest): boolean {
+function usesIdempotencyKeys(request: OperationRequest): boolean {
   const steps = 'transaction' in request && request.transaction.options.extensions?.steps;
   if (steps) return steps.some(({ provider }) => provider !== undefined);
   return eventsOf(request).some((event) =>

@@ -16,7 +16,7 @@ import {
 import type { Pattern, UncommittedResults } from './types.ts';
 
 /** The row's final status after this outcome. Undefined: it stays open, and is called again. */
-export function rowEnd(
+export function finalRowStatus(
   pattern: Pattern,
   op: BranchOp,
   outcome: Attempt['outcome'],
@@ -128,7 +128,10 @@ export function recordedResults(held: readonly BranchResult[]): readonly BranchR
  * The cluster time (the log's clock) by which the held results must be proposed. Setting a clock
  * back only makes it earlier.
  */
-export function proposeHeldMs(held: readonly BranchResult[], pending: UncommittedResults): number {
+export function heldResultsDeadlineMs(
+  held: readonly BranchResult[],
+  pending: UncommittedResults,
+): number {
   if (pending.commitEachResult) return Number.NEGATIVE_INFINITY;
   let earliestMs = Number.POSITIVE_INFINITY;
   for (const { outcome, atMs, durationMs } of held) {

@@ -30,15 +30,15 @@ export function joinsToNotify(
 ): readonly number[] {
   const { definition, state } = transaction;
   const rows: number[] = [];
-  let slots = 0;
+  let cancelsLeft = 0;
   for (const [row, stepRow] of compensatedRows(definition).toReversed()) {
     const [join, step] = [state.branches[row], state.branches[stepRow]];
     if (join?.status !== 'prepared' || step === undefined) continue;
-    if (row === turn) slots = join.details?.concurrency ?? 1;
-    else if (join.wanted && join.details?.concurrency === undefined) slots = 0;
+    if (row === turn) cancelsLeft = join.details?.concurrency ?? 1;
+    else if (join.wanted && join.details?.concurrency === undefined) cancelsLeft = 0;
     if (definition.branches[row]?.op !== 'join') continue;
-    const isDue = isJoinDue(state, join, step, slots > 0);
-    if (join.wanted) slots -= 1;
+    const isDue = isJoinDue(state, join, step, cancelsLeft > 0);
+    if (join.wanted) cancelsLeft -= 1;
     // `isTold`: the child has been notified already.
     if (isDue && join.details?.isTold !== true) rows.push(row);
   }

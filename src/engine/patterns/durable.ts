@@ -53,7 +53,7 @@ import {
   openTimers,
   standaloneCompensations,
 } from './journal.ts';
-import { resolvingFirst } from './keyed-steps.ts';
+import { withActionsResolvedFirst } from './keyed-steps.ts';
 import { freshProgress } from './new-transaction.ts';
 import type { NextActions, Pattern, RequestOutcome, UncommittedResults } from './types.ts';
 import { callbackOf } from './workflow-input.ts';
@@ -142,7 +142,7 @@ function nextInTurn(
       waitText(transaction, nowMs),
     );
   const actions = { call: [row], record: undefined, waitUntilMs: deadlineMs, waitingFor: response };
-  return resolvingFirst(transaction, pending, actions);
+  return withActionsResolvedFirst(transaction, pending, actions);
 }
 
 function isJoin({ definition }: Transaction, row: number | undefined): boolean {

@@ -112,8 +112,8 @@ function transactionOf(
   // dtm calls back an unfinished workflow in any status. Assent keeps it as `prepared`.
   const status = type === 'workflow' && !isFinal(record.status) ? 'prepared' : record.status;
   if (type === 'msg' && status === 'aborting') return 'a message cannot be aborting';
-  const shape = shapeOf(record);
-  if (typeof shape === 'string') return shape;
+  const content = importedContentOf(record);
+  if (typeof content === 'string') return content;
   const timeOf = (wallMs: number): number => Math.min(context.nowMs, wallMs + context.aheadMs);
   const createMs = timeOf(record.createMs);
   const updateMs = Math.max(createMs, timeOf(record.updateMs));
@@ -123,8 +123,8 @@ function transactionOf(
     protocol,
     queryPrepared,
     rollbackReason,
-    steps: shape.steps,
-    payloads: shape.payloads,
+    steps: content.steps,
+    payloads: content.payloads,
     customData: customDataOf(record, context),
     options: { ...record.options, isImported: true },
   };
@@ -136,8 +136,12 @@ function transactionOf(
   const ownCallRows = created.definition.branches.filter((row) => isOwnCall(row));
   const { baseIntervalMs } = created.definition;
   const progress = record.rows.map((row) => progressOf(record, row, timeOf, baseIntervalMs));
-  return resumed(record, context, {
-    definition: withRows(created.definition, [...ownCallRows, ...shape.branches], shape.payloads),
+  return withPendingCalls(record, context, {
+    definition: withRows(
+      created.definition,
+      [...ownCallRows, ...content.branches],
+      content.payloads,
+    ),
     state: {
       ...created.state,
       status,
@@ -169,7 +173,11 @@ function defaultsOf(
   };
 }
 
-function shapeOf({ type, rows, payloads: encoded }: ImportedRecord): ImportedContent | string {
+function importedContentOf({
+  type,
+  rows,
+  payloads: encoded,
+}: ImportedRecord): ImportedContent | string {
   const decoded = encoded.map(bytesOfBase64);
   const branches: BranchDefinition[] = [];
   for (const { branchId, op: word, url, payload } of rows) {
@@ -244,7 +252,7 @@ function customDataOf(record: ImportedRecord, context: ImportContext): string {
 }
 
 /** Marks the rows that are still to be called, and when. `wanted` marks a required undo call. */
-function resumed(
+function withPendingCalls(
   record: ImportedRecord,
   context: ImportContext,
   transaction: Transaction,

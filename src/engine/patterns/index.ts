@@ -8,13 +8,13 @@ import { createWorkflowPattern } from './workflow.ts';
 
 export {
   backoffOf,
+  finalRowStatus,
   hasPlannedAttempt,
   isOwnCall,
   nextAttempt,
   OWN_CALL_ROW,
   recordedResults,
   retryNow,
-  rowEnd,
 } from './attempts.ts';
 export { hasOpenJoins } from './children.ts';
 export { asDurable, dueJoins, returnedText, rollingBack, withReplayPlanned } from './durable.ts';
@@ -43,17 +43,17 @@ export {
 } from './journal.ts';
 export { type ClockReadings, mayBeForgotten, unnoticedAgeMs } from './key-age.ts';
 export {
+  asPossiblySent,
   asUnsent,
-  calledInsteadOf,
   hasKeys,
   isResolving,
   isSkipped,
   newKey,
   notRepeatedText,
   replacementKey,
+  rowToCall,
   UNTIL_RESOLVED_MS,
   withCompensationsAligned,
-  withKeyInDoubt,
   withKeysOfSteps,
   withoutRollback,
   workerKeyOf,

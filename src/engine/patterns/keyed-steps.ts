@@ -64,7 +64,7 @@ export function replacementKey(key: IdempotencyKey, { state }: Transaction): Ide
  * Marks the row's call as possibly sent by anybody. Used when the one leader or worker that was
  * allowed to send it can no longer vouch that it did not.
  */
-export function withKeyInDoubt(progress: BranchProgress): BranchProgress {
+export function asPossiblySent(progress: BranchProgress): BranchProgress {
   const { key } = progress;
   if (key === undefined || key.sender === SENDER.anybody || key.sender === SENDER.oldCluster)
     return progress;
@@ -88,7 +88,7 @@ export function isResolving({ definition, state }: Transaction, row: number): bo
  * The row to call when `row` is due: for a compensation, its action while the outcome of that is
  * unknown (IK2), and otherwise `row` itself.
  */
-export function calledInsteadOf(transaction: Transaction, row: number): number {
+export function rowToCall(transaction: Transaction, row: number): number {
   const { definition, state } = transaction;
   if (state.branches[row]?.key === undefined || !isCompensation(definition.branches[row]?.op))
     return row;
@@ -97,12 +97,12 @@ export function calledInsteadOf(transaction: Transaction, row: number): number {
 }
 
 /** Replaces each planned compensation with its action, if that has an unknown outcome (IK2). */
-export function resolvingFirst(
+export function withActionsResolvedFirst(
   transaction: Transaction,
   { inflight, held }: UncommittedResults,
   actions: NextActions,
 ): NextActions {
-  const rows = actions.call.map((row) => calledInsteadOf(transaction, row));
+  const rows = actions.call.map((row) => rowToCall(transaction, row));
   const resolved = rows.find((row, at) => row !== actions.call[at]);
   if (resolved === undefined) return actions;
   const branchId = transaction.definition.branches[resolved]?.branchId;

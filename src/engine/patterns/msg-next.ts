@@ -12,7 +12,13 @@ import {
   FAIL_MESSAGE_LOST,
   type Transaction,
 } from '../transaction/index.ts';
-import { earliest, heldResults, OWN_CALL_ROW, proposeHeldMs, recordedResults } from './attempts.ts';
+import {
+  earliest,
+  heldResults,
+  heldResultsDeadlineMs,
+  OWN_CALL_ROW,
+  recordedResults,
+} from './attempts.ts';
 import { deliverAtMs } from './msg-input.ts';
 
 import type { NextActions, UncommittedResults } from './types.ts';
@@ -82,7 +88,7 @@ function nextPrepared(view: MsgView, nowMs: number): NextActions {
 
 function nextSubmitted(view: MsgView, nowMs: number): NextActions {
   const { transaction, pending } = view;
-  const proposeMs = view.held.length === 0 ? undefined : proposeHeldMs(view.held, pending);
+  const proposeMs = view.held.length === 0 ? undefined : heldResultsDeadlineMs(view.held, pending);
   const deliverMs = deliverAtMs(transaction);
   if (deliverMs !== undefined && nowMs < deliverMs) {
     const record = isDue(proposeMs, nowMs) ? recordOf(view, undefined) : undefined;

@@ -47,8 +47,9 @@ export function newTransaction(
 ): Transaction {
   const { principals, subscribedBy } = at;
   const resolved = resolveOptions(input.options);
-  const authored = principals === undefined ? resolved : { principals, ...resolved };
-  const baseOptions = subscribedBy === undefined ? authored : { subscribedBy, ...authored };
+  const withPrincipals = principals === undefined ? resolved : { principals, ...resolved };
+  const baseOptions =
+    subscribedBy === undefined ? withPrincipals : { subscribedBy, ...withPrincipals };
   const commitsEach = defaults.commitEachResult === true && input.type === 'saga';
   const options: TransactionOptions = commitsEach
     ? { commitEachResult: true, ...baseOptions }

@@ -57,7 +57,7 @@ export function addRows(
   rows: readonly NewRow[],
   timeMs: number,
 ): RequestOutcome {
-  const full = boundReached(stored, request, rows);
+  const full = exceededLimitMessage(stored, request, rows);
   return full === undefined ? appendRows(stored, request, rows, timeMs) : { result: error(full) };
 }
 
@@ -85,7 +85,7 @@ export function appendRows(
   return { result: success(after), after };
 }
 
-function boundReached(
+function exceededLimitMessage(
   { definition }: Transaction,
   request: RegisterRequest,
   rows: readonly NewRow[],

@@ -32,7 +32,7 @@ export function validateSaga(input: TransactionInput): OperationResult | undefin
   }
   if (parsed.orders.size === 0 && input.options.extensions?.steps === undefined) return undefined;
   const predecessors = predecessorsOf({ ...parsed, stepCount });
-  const stuck = firstStuckStep(predecessors);
+  const stuck = firstBlockedByCycle(predecessors);
   if (stuck !== undefined) return error(`custom_data: orders let step ${stuck} wait for itself`);
   const problem = inputsProblem(input, predecessors);
   return problem === undefined ? undefined : error(problem);
@@ -101,20 +101,20 @@ function parseOrders(value: unknown): ReadonlyMap<number, readonly number[]> | s
 }
 
 /** A step that can never start because its predecessors form a cycle. */
-function firstStuckStep(predecessors: readonly (readonly number[])[]): number | undefined {
+function firstBlockedByCycle(predecessors: readonly (readonly number[])[]): number | undefined {
   const done = new Set<number>();
-  const followers = predecessors.map((): number[] => []);
+  const successors = predecessors.map((): number[] => []);
   const missing = predecessors.map((before, step) => {
-    for (const number of before) followers[number]?.push(step);
+    for (const number of before) successors[number]?.push(step);
     return before.length;
   });
   const ready = missing.flatMap((count, step) => (count === 0 ? [step] : []));
   for (let step = ready.pop(); step !== undefined; step = ready.pop()) {
     done.add(step);
-    for (const follower of followers[step] ?? []) {
-      const left = (missing[follower] ?? 0) - 1;
-      missing[follower] = left;
-      if (left === 0) ready.push(follower);
+    for (const successor of successors[step] ?? []) {
+      const left = (missing[successor] ?? 0) - 1;
+      missing[successor] = left;
+      if (left === 0) ready.push(successor);
     }
   }
   for (let step = 0; step < predecessors.length; step += 1) if (!done.has(step)) return step;

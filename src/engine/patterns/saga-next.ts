@@ -28,7 +28,7 @@ import {
   retryLimitReason,
   timeoutReason,
 } from '../transaction/index.ts';
-import { earliest, proposeHeldMs, recordedResults } from './attempts.ts';
+import { earliest, heldResultsDeadlineMs, recordedResults } from './attempts.ts';
 
 import { compensationsWanted } from './saga-compensation.ts';
 import { awaitedResult } from './saga-results.ts';
@@ -83,11 +83,12 @@ export function nextSubmitted(view: SagaView, nowMs: number): NextActions {
 
 export function nextAborting(view: SagaView, nowMs: number): NextActions {
   const { branches, repairs } = view.transaction.state;
-  const isUnwanted = (step: number): boolean => branches[compensateRow(step)]?.wanted !== true;
+  const needsNoCompensation = (step: number): boolean =>
+    branches[compensateRow(step)]?.wanted !== true;
   const isRolledBack = (step: number): boolean =>
-    isUnwanted(step) || effectiveStatus(view, compensateRow(step)) === 'succeed';
+    needsNoCompensation(step) || effectiveStatus(view, compensateRow(step)) === 'succeed';
   const isCommitted = (step: number): boolean =>
-    isUnwanted(step) || progressOf(view, compensateRow(step)).status === 'succeed';
+    needsNoCompensation(step) || progressOf(view, compensateRow(step)).status === 'succeed';
   const { followers } = view;
   const candidates: number[] = [];
   let open = 0;
@@ -96,8 +97,8 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
     open += 1;
     // If an operator has edited a payload, the action's result decides which payload is
     // compensated, so it must be committed first (execution/late-results.ts).
-    const awaitsRecord = repairs !== undefined && isHeld(view, actionRow(step));
-    const ownActionEnded = !view.pending.inflight.has(actionRow(step)) && !awaitsRecord;
+    const awaitsResultCommit = repairs !== undefined && isHeld(view, actionRow(step));
+    const ownActionEnded = !view.pending.inflight.has(actionRow(step)) && !awaitsResultCommit;
     if (ownActionEnded && (followers[step] ?? []).every(isRolledBack)) {
       candidates.push(compensateRow(step));
     }
@@ -148,7 +149,7 @@ interface Direction {
 function drive(view: SagaView, nowMs: number, direction: Direction): NextActions {
   const { pending, transaction } = view;
   const commitsEach = pending.commitEachResult || transaction.definition.options.commitEachResult;
-  const levelsMax = commitsEach === true ? 0 : 1;
+  const uncommittedLevelsMax = commitsEach === true ? 0 : 1;
   const call: number[] = [];
   const times: (number | undefined)[] = [direction.deadlineMs];
   const uncommittedLevels = uncommittedLevelsOf(direction.adjacency, direction.isCommitted);
@@ -157,7 +158,7 @@ function drive(view: SagaView, nowMs: number, direction: Direction): NextActions
   let blocked = false;
   for (const row of direction.candidates) {
     if (pending.inflight.has(row) || isHeld(view, row)) continue;
-    if (uncommittedLevels(stepOfRow(row)) > levelsMax) {
+    if (uncommittedLevels(stepOfRow(row)) > uncommittedLevelsMax) {
       blocked = true;
       continue;
     }
@@ -172,7 +173,7 @@ function drive(view: SagaView, nowMs: number, direction: Direction): NextActions
   }
   let record: NextActions['record'];
   if (view.held.length > 0) {
-    const proposeMs = blocked ? nowMs : proposeHeldMs(view.held, pending);
+    const proposeMs = blocked ? nowMs : heldResultsDeadlineMs(view.held, pending);
     if (proposeMs <= nowMs) record = recordOf(view, undefined);
     else times.push(proposeMs);
   }

@@ -270,12 +270,12 @@ export function withInputs(transaction: Transaction, row: number, payload: Uint8
     ? withFields(
         payload,
         inputValuesOf(transaction, row),
-        isActionRow(row) ? notOnRecord : undefined,
+        isActionRow(row) ? notRecordedError : undefined,
       )
     : payload;
 }
 
-function notOnRecord(field: string): Error {
+function notRecordedError(field: string): Error {
   return new Error(`the input ${field} is not on record; correct the payload of its step`);
 }
 

@@ -65,8 +65,9 @@ export function mayHaveRun(progress: BranchProgress): boolean {
   return progress.status !== 'prepared' || progress.attemptCount > 0;
 }
 
-export function everyAction(view: SagaView, holds: (row: number) => boolean): boolean {
-  for (let step = 0; step < view.stepCount; step += 1) if (!holds(actionRow(step))) return false;
+export function everyAction(view: SagaView, predicate: (row: number) => boolean): boolean {
+  for (let step = 0; step < view.stepCount; step += 1)
+    if (!predicate(actionRow(step))) return false;
   return true;
 }
 

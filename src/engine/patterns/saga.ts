@@ -7,7 +7,7 @@ import type {
   TransactionDefaults,
   TransactionInput,
 } from '../transaction/index.ts';
-import { resolvingFirst } from './keyed-steps.ts';
+import { withActionsResolvedFirst } from './keyed-steps.ts';
 import { type CreationContext, newTransaction } from './new-transaction.ts';
 import { recordedCompensations } from './saga-compensation.ts';
 import { sagaOrderOf, validateSaga } from './saga-input.ts';
@@ -28,7 +28,7 @@ export function createSagaPattern(): Pattern {
         case 'submitted':
           return nextSubmitted(view, nowMs);
         case 'aborting':
-          return resolvingFirst(transaction, pending, nextAborting(view, nowMs));
+          return withActionsResolvedFirst(transaction, pending, nextAborting(view, nowMs));
         case 'succeed':
         case 'failed':
           return nextFinished(view);
@@ -124,7 +124,7 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
       for (const [row, progress] of state.branches.entries()) {
         const relevant = forward ? isActionRow(row) : progress.wanted;
         if (!relevant || progress.status !== 'prepared') continue;
-        if (!hasTurn(transaction, row, forward)) continue;
+        if (!arePrerequisitesDone(transaction, row, forward)) continue;
         open += 1;
         due = Math.min(due, notBeforeMs(row) ?? nowMs + definition.baseIntervalMs);
       }
@@ -137,7 +137,11 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
  * Whether the row's prerequisites have succeeded: the earlier steps for an action, and the
  * compensations of the later steps for a compensation.
  */
-function hasTurn({ definition, state }: Transaction, row: number, forward: boolean): boolean {
+function arePrerequisitesDone(
+  { definition, state }: Transaction,
+  row: number,
+  forward: boolean,
+): boolean {
   const { predecessors, followers } = graphOf(definition);
   const step = stepOfRow(row);
   if (forward) {

@@ -12,7 +12,7 @@
 //        its second-phase call anyway, so it does not matter what an earlier leader has started.
 
 import type { BranchResult, Decision, Transaction } from '../transaction/index.ts';
-import { earliest, heldResults, proposeHeldMs, recordedResults } from './attempts.ts';
+import { earliest, heldResults, heldResultsDeadlineMs, recordedResults } from './attempts.ts';
 import { rowsInOrder, type TwoPhase, timeoutOf } from './two-phase-rows.ts';
 import type { NextActions, UncommittedResults } from './types.ts';
 
@@ -71,7 +71,7 @@ function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number)
   const times: (number | undefined)[] = free && !isDue ? [retryAtMs] : [];
   let record: NextActions['record'];
   if (held.length > 0) {
-    const proposeMs = blocked ? nowMs : proposeHeldMs(held, pending);
+    const proposeMs = blocked ? nowMs : heldResultsDeadlineMs(held, pending);
     if (proposeMs <= nowMs) record = recordOf(held, undefined);
     else times.push(proposeMs);
   }

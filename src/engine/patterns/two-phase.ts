@@ -89,10 +89,10 @@ function dueMs(phases: TwoPhase, transaction: Transaction, nowMs: number): numbe
     case 'submitted':
     case 'aborting': {
       const op = state.status === 'submitted' ? phases.forward : phases.backward;
-      const turn = rowsInOrder(phases, definition, op).find(
+      const nextRow = rowsInOrder(phases, definition, op).find(
         (row) => state.branches[row]?.status !== 'succeed',
       );
-      const retryAtMs = turn === undefined ? undefined : state.branches[turn]?.retryAtMs;
+      const retryAtMs = nextRow === undefined ? undefined : state.branches[nextRow]?.retryAtMs;
       return retryAtMs ?? nowMs + definition.baseIntervalMs;
     }
   }

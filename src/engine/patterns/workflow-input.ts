@@ -121,16 +121,16 @@ export function bytesOfBase64(text: string): Uint8Array {
   if (count === undefined) throw new Error('decoded without validation: not base64');
   const bytes = new Uint8Array(Math.floor((count * 3) / 4));
   let length = 0;
-  let held = 0;
-  let heldBits = 0;
+  let accumulator = 0;
+  let bitCount = 0;
   for (let at = 0; length < bytes.length; at += 1) {
     const code = CODES[text.charCodeAt(at)] ?? SPACE;
     if (code >= SPACE) continue;
-    held = ((held << 6) | code) & 0xffff;
-    heldBits += 6;
-    if (heldBits < 8) continue;
-    heldBits -= 8;
-    bytes[length] = held >> heldBits;
+    accumulator = ((accumulator << 6) | code) & 0xffff;
+    bitCount += 6;
+    if (bitCount < 8) continue;
+    bitCount -= 8;
+    bytes[length] = accumulator >> bitCount;
     length += 1;
   }
   return bytes;

@@ -5,10 +5,10 @@ import type { TimeSlice } from '../../base/time-slice.ts';
 import {
   dueOfKey,
   dueRange,
-  gidOfListingOrder,
+  gidOfListingSortKey,
   type Key,
   type KeyRange,
-  listingOrder,
+  listingSortKey,
   listRanges,
   type StateReader,
   stuckOfKey,
@@ -42,7 +42,7 @@ export const UNFINISHED_KINDS: readonly StatusAndType[] = TRANSACTION_STATUSES.f
  * service is paused: it has no failed attempt, but is rechecked this often (durable/pauses.ts).
  */
 const SOON_MS = 5 * 60_000 + 10_000;
-const KEYS_AT_ONCE = 1_000;
+const KEYS_PER_PAGE = 1_000;
 /** Bounds the memory for the gids. */
 const KEYS_MAX = 500_000;
 
@@ -61,7 +61,7 @@ export function listingScans(kind: StatusAndType): readonly IndexScan[] {
     createdToMs: undefined,
     position: '',
   });
-  const gidOf = (key: Key): string => gidOfListingOrder(listingOrder(key));
+  const gidOf = (key: Key): string => gidOfListingSortKey(listingSortKey(key));
   return (ranges ?? []).map((range) => ({ ...range, gidOf }));
 }
 
@@ -85,10 +85,10 @@ export async function* pagesOf(
   { gte, lt }: KeyRange,
 ): AsyncGenerator<readonly Key[], void> {
   for (let from: Key | undefined = gte; from !== undefined; ) {
-    const pairs = await reader().range({ gte: from, lt, limit: KEYS_AT_ONCE });
+    const pairs = await reader().range({ gte: from, lt, limit: KEYS_PER_PAGE });
     const keys: readonly Key[] = pairs.map(([key]) => key);
     if (keys.length > 0) yield keys;
-    const last = keys[KEYS_AT_ONCE - 1];
+    const last = keys[KEYS_PER_PAGE - 1];
     from = last === undefined ? undefined : `${last}\x00`;
   }
 }

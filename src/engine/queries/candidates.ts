@@ -11,8 +11,8 @@ import {
   type ListEntry,
   type ListQuery,
   listEntryOf,
+  listingSortKeyOf,
   listRanges,
-  orderOfKey,
   SEARCH_START_KEY,
   type StateReader,
   searchStartMs,
@@ -55,7 +55,7 @@ export async function candidatesAfter(
   if (!isByGid && terms.length > 0) return candidatesByTerms(reader, terms, query);
   const entries = isByGid
     ? await candidatesByGid(reader, gidPrefix, position, limit)
-    : (await ordersIn(reader, listingOf(query), limit))?.map(listEntryOf);
+    : (await sortKeysIn(reader, listingRangesOf(query), limit))?.map(listEntryOf);
   return entries && { entries, isLast: false, indexCount: 1 };
 }
 
@@ -74,9 +74,9 @@ async function candidatesByTerms(
   const indexes: (readonly (KeyRange | undefined)[])[] = terms.map((term) =>
     statuses.flatMap((status) => termRanges(term, { ...indexed, status })),
   );
-  if (query.type !== undefined) indexes.push(listingOf(indexed));
+  if (query.type !== undefined) indexes.push(listingRangesOf(indexed));
   const read = Number.isFinite(startMs) ? indexes : [[]];
-  const pages = await Promise.all(read.map((ranges) => ordersIn(reader, ranges, limit)));
+  const pages = await Promise.all(read.map((ranges) => sortKeysIn(reader, ranges, limit)));
   if (!pages.every((page) => page !== undefined)) return undefined;
   const { orders, isLast } = intersection(pages, limit);
   const indexCount = read.length;
@@ -84,7 +84,7 @@ async function candidatesByTerms(
   const capacity = limit - orders.length;
   const before = { ...query, createdToMs: Math.min(createdToMs, startMs - 1) };
   const unindexed = Number.isFinite(startMs) ? before : query;
-  const older = await ordersIn(reader, listingOf(unindexed), capacity);
+  const older = await sortKeysIn(reader, listingRangesOf(unindexed), capacity);
   if (older === undefined) return undefined;
   return {
     entries: [...orders, ...older].map(listEntryOf),
@@ -108,14 +108,14 @@ function intersection(
   const isLast = ended.length > 0;
   const others = pages.map((page) => ({ has: new Set(page), end: page[limit - 1] }));
   const orders = rarest.filter(
-    (order) =>
-      (!isLast && order === lastOf(rarest)) ||
-      others.every(({ has, end }) => has.has(order) || (end !== undefined && order > end)),
+    (sortKey) =>
+      (!isLast && sortKey === lastOf(rarest)) ||
+      others.every(({ has, end }) => has.has(sortKey) || (end !== undefined && sortKey > end)),
   );
   return { orders, isLast };
 }
 
-function listingOf(query: Query): readonly (KeyRange | undefined)[] {
+function listingRangesOf(query: Query): readonly (KeyRange | undefined)[] {
   const { statuses, type, createdFromMs, createdToMs, position } = query;
   return statuses.flatMap((status) =>
     listRanges({ status, type, createdFromMs, createdToMs, position }),
@@ -126,7 +126,7 @@ function listingOf(query: Query): readonly (KeyRange | undefined)[] {
  * Returns the first `limit` sort keys of all ranges. A transaction that is both in the live state
  * and in the history (the files of finished ones) has one sort key, so it appears once.
  */
-async function ordersIn(
+async function sortKeysIn(
   reader: () => StateReader,
   ranges: readonly (KeyRange | undefined)[],
   limit: number,
@@ -134,7 +134,7 @@ async function ordersIn(
   if (!ranges.every((range) => range !== undefined)) return undefined;
   // All reads start in one tick, so a transaction that changes status is in exactly one range.
   const pages = await Promise.all(ranges.map((range) => reader().range({ ...range, limit })));
-  return [...new Set(pages.flat().map(([key]) => orderOfKey(key)))].sort().slice(0, limit);
+  return [...new Set(pages.flat().map(([key]) => listingSortKeyOf(key)))].sort().slice(0, limit);
 }
 
 async function candidatesByGid(

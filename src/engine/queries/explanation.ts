@@ -134,7 +134,7 @@ function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
   if (blocker === undefined)
     return queuedWait(transaction, queryContext) ?? ordinaryWait(transaction, queryContext);
   const call = callName(transaction, blocker.row ?? 0, others.length);
-  if (awaitsOperator(transaction.state)) return limitWait(call, blocker);
+  if (awaitsOperator(transaction.state)) return retryLimitWait(call, blocker);
   if (blocker.errorKind === 'parked') return parkedWait(blocker);
   const hold = holdOn(transaction, blocker, holdOf);
   const wait =
@@ -196,7 +196,7 @@ function callName(transaction: Transaction, row: number, otherCount: number): st
   return otherCount === 0 ? name : `${otherCount + 1} calls, first for ${name}`;
 }
 
-function limitWait(call: string, { attemptCount }: Blocker): Wait {
+function retryLimitWait(call: string, { attemptCount }: Blocker): Wait {
   return {
     cause: 'parked',
     waitsFor: `${call}, and was parked by its retry limit at attempt ${attemptCount}`,

@@ -17,7 +17,7 @@ function secondOf(timeMs: number): SecondCounts {
   return { timeMs: Math.floor(timeMs / SECOND_MS) * SECOND_MS, begun: 0, succeeded: 0, failed: 0 };
 }
 
-export class Flow {
+export class ThroughputCounter {
   /** The seconds in which something happened, the oldest first. */
   readonly #seconds: SecondCounts[] = [];
   readonly #knownFromMs: number;

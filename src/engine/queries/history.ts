@@ -8,14 +8,14 @@
 //        time.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
-import type { Flow } from './flow.ts';
+import type { ThroughputCounter } from './flow.ts';
 import type { StuckSample } from './stuck-sample.ts';
 
-export interface HistoryDeps {
+export interface DayStatisticsDeps {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly nowMs: () => number;
   /** The transactions begun, succeeded and failed in each recent second. */
-  readonly seconds: Flow['history'];
+  readonly seconds: ThroughputCounter['history'];
   /** Whether this node has applied all earlier commits. Neither this nor `sampleStuck` rejects. */
   readonly isCurrent: () => Promise<boolean>;
   readonly sampleStuck: () => Promise<StuckSample | undefined>;
@@ -38,7 +38,7 @@ const UNSETTLED_SECONDS = 3;
 /** After a sample, the next one waits this many times as long as it took. */
 const COOLDOWN_FACTOR = 9;
 
-export class History {
+export class DayStatistics {
   /** The buckets by their start time. */
   readonly #buckets = new Map<number, Bucket>();
   /**
@@ -49,7 +49,7 @@ export class History {
   #countedMs = 0;
   #nextSampleMs = Number.NEGATIVE_INFINITY;
 
-  record(deps: HistoryDeps): Cancel {
+  record(deps: DayStatisticsDeps): Cancel {
     let isStopped = false;
     // Ticks in the middle of each bucket, so that a late timer skips none.
     const plan = (): Cancel =>
@@ -61,7 +61,7 @@ export class History {
       const nowMs = deps.nowMs();
       if (!(await deps.isCurrent()) || isStopped) return;
       this.#countedMs = Math.max(this.#countedMs, deps.nowMs() - this.#uptimeMs());
-      this.#addFlow(deps.seconds(nowMs).slice(0, -UNSETTLED_SECONDS));
+      this.#addSeconds(deps.seconds(nowMs).slice(0, -UNSETTLED_SECONDS));
       await this.#sample(deps);
     };
     const startedMs = deps.clock.monotonicMs();
@@ -92,7 +92,7 @@ export class History {
     return { sinceMs: Math.round(nowMs - this.#uptimeMs()), stepMs, points };
   }
 
-  #addFlow(seconds: ReturnType<Flow['history']>): void {
+  #addSeconds(seconds: ReturnType<ThroughputCounter['history']>): void {
     for (const { timeMs, begun, succeeded, failed } of seconds) {
       if (timeMs <= this.#countedMs) continue;
       this.#countedMs = timeMs;
@@ -104,7 +104,7 @@ export class History {
     }
   }
 
-  async #sample({ clock, nowMs, sampleStuck }: HistoryDeps): Promise<void> {
+  async #sample({ clock, nowMs, sampleStuck }: DayStatisticsDeps): Promise<void> {
     const beganMs = clock.monotonicMs();
     if (beganMs < this.#nextSampleMs) return;
     this.#nextSampleMs = Number.POSITIVE_INFINITY;

@@ -11,8 +11,8 @@ import { allRulesOf, pauseOf, type TargetRecord } from '../execution/index.ts';
 import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
 import { isFinal } from '../transaction/index.ts';
 import type { Hold, QueryContext } from './explanation.ts';
-import { Flow } from './flow.ts';
-import { History } from './history.ts';
+import { ThroughputCounter } from './flow.ts';
+import { DayStatistics } from './history.ts';
 import { OpenWorkflows } from './open-workflows.ts';
 import { type Count, Survey, type SurveyDeps } from './survey.ts';
 
@@ -33,9 +33,9 @@ const IDLE_MS = 120_000;
 
 export class Monitor {
   /** The statistics of the last 24 hours. Empty unless the node records them. */
-  readonly longHistory = new History();
+  readonly longHistory = new DayStatistics();
   readonly #deps: MonitorDeps;
-  #flow: Flow;
+  #flow: ThroughputCounter;
   #workflows: OpenWorkflows;
   #survey: Survey | undefined;
   #lastUsedMs = 0;
@@ -47,7 +47,7 @@ export class Monitor {
 
   constructor(deps: MonitorDeps) {
     this.#deps = deps;
-    this.#flow = new Flow(deps.store.apply.appliedTimeMs);
+    this.#flow = new ThroughputCounter(deps.store.apply.appliedTimeMs);
     this.#workflows = new OpenWorkflows(() => deps.store.reader);
   }
 
@@ -61,8 +61,8 @@ export class Monitor {
     const holdOf = (target: string, path: string): Hold | undefined =>
       isQuarantined ? { kind: 'quarantine' } : holdBy(this.#deps.conditionOf(target), path);
     const isLimited = (target: string, path: string): boolean => {
-      const condition = this.#deps.conditionOf(target);
-      const rules = condition === undefined ? [] : allRulesOf(condition, path);
+      const targetRecord = this.#deps.conditionOf(target);
+      const rules = targetRecord === undefined ? [] : allRulesOf(targetRecord, path);
       return rules.some(({ limits }) => (limits.callsPerSecond ?? limits.concurrency) !== null);
     };
     const prefixesOf = (target: string): readonly string[] =>
@@ -77,7 +77,7 @@ export class Monitor {
     };
   }
 
-  history(untilMs: number): ReturnType<Flow['history']> {
+  history(untilMs: number): ReturnType<ThroughputCounter['history']> {
     return this.#flow.history(untilMs);
   }
 
@@ -122,7 +122,7 @@ export class Monitor {
   }
 
   snapshotInstalled(): void {
-    this.#flow = new Flow(this.#deps.store.apply.appliedTimeMs);
+    this.#flow = new ThroughputCounter(this.#deps.store.apply.appliedTimeMs);
     this.#workflows = new OpenWorkflows(() => this.#deps.store.reader);
     this.#endSurvey();
   }
@@ -133,10 +133,10 @@ export class Monitor {
   }
 }
 
-function holdBy(condition: TargetRecord | undefined, path: string): Hold | undefined {
-  if (condition === undefined) return undefined;
-  const pause = pauseOf(condition, path);
+function holdBy(targetRecord: TargetRecord | undefined, path: string): Hold | undefined {
+  if (targetRecord === undefined) return undefined;
+  const pause = pauseOf(targetRecord, path);
   if (pause !== undefined)
     return { kind: 'paused', by: pause.by, untilMs: pause.untilMs ?? undefined, path: pause.path };
-  return condition.downSinceMs === null ? undefined : { kind: 'circuit_open' };
+  return targetRecord.downSinceMs === null ? undefined : { kind: 'circuit_open' };
 }

@@ -42,7 +42,7 @@ const PACE = { workMs: 4, restMs: 16 };
 export async function sampleStuck(source: BacklogSource, bounds = BOUNDS): Promise<StuckSample> {
   const timeSlice = new TimeSlice(source.clock, PACE);
   const nowMs = Math.floor(source.queryContext().nowMs);
-  const failed = new Set<string>();
+  const stuckIndexGids = new Set<string>();
   /** Returns false if `max` has truncated the result. */
   const collect = async (
     gids: Set<string>,
@@ -53,7 +53,7 @@ export async function sampleStuck(source: BacklogSource, bounds = BOUNDS): Promi
     for (let { gte } = range, keyCount = 0; keyCount < bounds.keysMax; keyCount += KEYS_AT_ONCE) {
       const pairs = await source.reader().range({ gte, lt: range.lt, limit: KEYS_AT_ONCE });
       for (const { gid } of pairs.map(([key]) => gidOf(key))) {
-        if (failed.has(gid)) continue;
+        if (stuckIndexGids.has(gid)) continue;
         if (gids.size >= max) return false;
         gids.add(gid);
       }
@@ -64,13 +64,16 @@ export async function sampleStuck(source: BacklogSource, bounds = BOUNDS): Promi
     }
     return false;
   };
-  const others = new Set<string>();
-  const hasAllFailed = await collect(failed, stuckRange(), stuckOfKey, bounds.keysMax);
-  const hasAllDue = await collect(others, dueRange(0, nowMs), dueOfKey, bounds.dueMax);
-  await collect(others, dueRange(nowMs, nowMs + SOON_MS), dueOfKey, others.size + bounds.soonMax);
-  const checked = [...failed].slice(0, bounds.checkedMax);
-  const found = await countStuck([...checked, ...others], source, timeSlice);
-  return { count: found + failed.size - checked.length, isComplete: hasAllFailed && hasAllDue };
+  const dueGids = new Set<string>();
+  const hasAllIndexed = await collect(stuckIndexGids, stuckRange(), stuckOfKey, bounds.keysMax);
+  const hasAllDue = await collect(dueGids, dueRange(0, nowMs), dueOfKey, bounds.dueMax);
+  await collect(dueGids, dueRange(nowMs, nowMs + SOON_MS), dueOfKey, dueGids.size + bounds.soonMax);
+  const checked = [...stuckIndexGids].slice(0, bounds.checkedMax);
+  const found = await countStuck([...checked, ...dueGids], source, timeSlice);
+  return {
+    count: found + stuckIndexGids.size - checked.length,
+    isComplete: hasAllIndexed && hasAllDue,
+  };
 }
 
 async function countStuck(

@@ -65,7 +65,7 @@ const ASLEEP_MS_MIN = 60_000;
  */
 const HORIZON_MS = 25 * 3_600_000;
 const COUNT_MS_MAX = 4_000;
-const KEYS_AT_ONCE = 1_000;
+const KEYS_PER_PAGE = 1_000;
 const PACE = { workMs: 4, restMs: 2 };
 
 export class Survey {
@@ -180,12 +180,12 @@ export class Survey {
    * the index meanwhile.
    */
   async #scan({ gte, lt, gidOf }: IndexScan): Promise<readonly IndexScan[]> {
-    const pairs = await this.#deps.store.reader.range({ gte, lt, limit: KEYS_AT_ONCE });
+    const pairs = await this.#deps.store.reader.range({ gte, lt, limit: KEYS_PER_PAGE });
     for (const [key] of pairs) {
       const gid = gidOf(key);
       if (!this.#summaries.has(gid)) this.changed(gid);
     }
-    const last = pairs[KEYS_AT_ONCE - 1];
+    const last = pairs[KEYS_PER_PAGE - 1];
     return last === undefined ? [] : [{ gte: `${last[0]}\x00`, lt, gidOf }];
   }
 

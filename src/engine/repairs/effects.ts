@@ -3,7 +3,7 @@
 // done. `row` is the index of a branch row (one op of one branch).
 
 import type { RepairContext } from '../commands/index.ts';
-import { errorKindOf, isUnreached } from '../descriptions/index.ts';
+import { errorKindOf, isConnectFailure } from '../descriptions/index.ts';
 import { compensationsOfAnyLeader, isDelayed } from '../patterns/index.ts';
 import { isFromOldCluster } from '../state/index.ts';
 import type { Attempt, Transaction } from '../transaction/index.ts';
@@ -14,7 +14,7 @@ const REJECTED =
 
 function hadNoEffect(attempt: Attempt): boolean {
   const kind = errorKindOf(attempt);
-  return isUnreached(kind) || REJECTED.test(kind ?? '');
+  return isConnectFailure(kind) || REJECTED.test(kind ?? '');
 }
 
 export function mayHaveTakenEffect(

@@ -28,7 +28,7 @@ import {
   isDurable,
   returnedText,
 } from '../patterns/index.ts';
-import { isFromOldCluster, withLostActions } from '../state/index.ts';
+import { isFromOldCluster, withAllStepsCompensated } from '../state/index.ts';
 import { type Decision, isFinal, type Transaction } from '../transaction/index.ts';
 
 const PATTERNS = createPatterns();
@@ -57,10 +57,10 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
   const compensated = wanted
     .filter(({ op, url }) => url !== '' || op === 'join')
     .map(({ branchId }) => branchId);
-  const left = isDurable(stored)
+  const uncompensated = isDurable(stored)
     ? notUndone(stored).filter((name) => !compensated.includes(name))
     : wanted.filter(({ url }) => url === '').map(({ branchId }) => branchId);
-  const inCode = isDurable(stored)
+  const undoneByWorker = isDurable(stored)
     ? wanted.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
     : [];
   const committed = committedSteps(stored);
@@ -69,17 +69,19 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
     : `The ${type} is rolled back. What ran or may have run is undone in ${branchesText(compensated)}.`;
   const warnings = [
     ...(risk === undefined ? [] : [`Find out first whether this is right: ${risk}.`]),
-    ...(left.length === 0
+    ...(uncompensated.length === 0
       ? []
-      : [`What ran in ${branchesText(left)} is NOT undone, because there is no URL for that.`]),
+      : [
+          `What ran in ${branchesText(uncompensated)} is NOT undone, because there is no URL for that.`,
+        ]),
     ...(committed.length === 0
       ? []
       : [`What ran in ${branchesText(committed)} is NOT undone, because it was committed.`]),
-    ...(inCode.length === 0
+    ...(undoneByWorker.length === 0
       ? []
-      : [`Only its program can undo ${branchesText(inCode)}, so it must be up.`]),
+      : [`Only its program can undo ${branchesText(undoneByWorker)}, so it must be up.`]),
   ];
-  return { kind: 'planned', after, summary, warnings, compensated, notUndone: left };
+  return { kind: 'planned', after, summary, warnings, compensated, notUndone: uncompensated };
 }
 
 /** The transaction after an abort. Undefined: its pattern does not allow one (GU2). */
@@ -102,7 +104,7 @@ function aborted(stored: Transaction, context: RepairContext): Transaction | und
     reason,
     compensate: compensationsOfAnyLeader(stored),
   };
-  return decide(stored, withLostActions(state, stored, decision), timeMs);
+  return decide(stored, withAllStepsCompensated(state, stored, decision), timeMs);
 }
 
 /** Why the outcome may have been decided elsewhere, so that a job must not abort it (GU3). */
@@ -123,22 +125,24 @@ export function planForceStop(stored: Transaction, context: RepairContext): Plan
   const { type, status, forced } = stored.state;
   if (forced !== undefined) return unchanged(stored, 'it was stopped already');
   if (isFinal(status)) return refuseAsEnded(stored);
-  const left = leftBehind(stored, context);
+  const uncompensated = uncompensatedBranches(stored, context);
   const summary = `The ${type} ends as failed at once. No further call is made, and nothing is undone.`;
   const warnings =
-    left.length === 0 ? [] : [`What ran or may have run in ${branchesText(left)} is NOT undone.`];
+    uncompensated.length === 0
+      ? []
+      : [`What ran or may have run in ${branchesText(uncompensated)} is NOT undone.`];
   if (type === 'tcc' || type === 'xa')
     warnings.push('Branches that are still open keep their reservations and locks.');
   if (type === 'msg') warnings.push('Whoever has not got the message yet never gets it.');
   const after = forceStopped(stored, context, context.timeMs);
-  return { kind: 'planned', after, summary, warnings, notUndone: left };
+  return { kind: 'planned', after, summary, warnings, notUndone: uncompensated };
 }
 
 /**
  * The branches that a force stop leaves without compensation, including those whose calls may have
  * been sent but are not recorded. For a message, any receiver may have been called.
  */
-function leftBehind(stored: Transaction, context: RepairContext): readonly string[] {
+function uncompensatedBranches(stored: Transaction, context: RepairContext): readonly string[] {
   const { type, status } = stored.state;
   if (type === 'msg' && status === 'submitted') {
     return stored.definition.branches

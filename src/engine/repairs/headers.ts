@@ -117,7 +117,7 @@ function editStepHeaders(
 ): Transaction | RefusedRepair {
   const { definition, state } = stored;
   if (definition.type === 'workflow')
-    return editKeyedRowHeaders(stored, { branchId, op, headers: changes });
+    return editWorkflowStepHeaders(stored, { branchId, op, headers: changes });
   const { steps, options } = definition;
   const at = /^(?:0[1-9]|[1-9]\d+)$/.test(branchId) ? Number(branchId) - 1 : steps.length;
   if (at >= steps.length) {
@@ -144,7 +144,7 @@ function editStepHeaders(
  * Edits the branch rows of a workflow step that has an idempotency key. Its action and its
  * compensation each have their own copy of the headers.
  */
-function editKeyedRowHeaders(
+function editWorkflowStepHeaders(
   stored: Transaction,
   { branchId, op, headers: changes }: HeaderCorrection,
 ): Transaction | RefusedRepair {

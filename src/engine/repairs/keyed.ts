@@ -22,7 +22,7 @@ import {
   retryNow,
   valuesNeededOf,
 } from '../patterns/index.ts';
-import { originOf } from '../state/index.ts';
+import { restorePointOf } from '../state/index.ts';
 import {
   callTimeoutMs,
   type IdempotencyKey,
@@ -36,7 +36,7 @@ import {
 import { hasStepOutcomes, openStepRows } from './steps.ts';
 
 /** Revokes a workflow's lease when set as its holder, because no run can have this id. */
-const NO_RUN = '(revoked)';
+const REVOKED_RUN_ID = '(revoked)';
 const CHECK_PROVIDER_FIRST =
   'Ask the provider first. A wrong outcome loses money, or moves it twice.';
 
@@ -78,7 +78,7 @@ export function planKeyedOutcome(
     if (!isAction || stored.state.type === 'msg')
       return impossible(`the ${name} cannot be refused; use not-done to send it with a new key`);
     const detail = attributionText('marked as refused', context);
-    const after = ended(
+    const after = withRowEnded(
       stored,
       row,
       'failed',
@@ -88,8 +88,8 @@ export function planKeyedOutcome(
     return planned(after, 'counts as refused, and is not compensated.');
   }
   const values = valuesNeededOf(stored, row, response ?? '');
-  const isResult = isAction && isDurable(stored);
-  if ((isResult || typeof values === 'string') && !isReadableJson(response ?? ''))
+  const isStepResult = isAction && isDurable(stored);
+  if ((isStepResult || typeof values === 'string') && !isReadableJson(response ?? ''))
     return impossible(`the ${name} needs the provider's response, as JSON in response`);
   if (typeof values === 'string')
     return impossible(`the ${name} needs another response: ${values}`);
@@ -98,8 +98,11 @@ export function planKeyedOutcome(
     data: response ?? '',
     values,
   };
-  const plan = planned(ended(stored, row, 'succeed', result, timeMs), 'counts as a success.');
-  return { ...plan, shapesCalls: isResult || values !== undefined };
+  const plan = planned(
+    withRowEnded(stored, row, 'succeed', result, timeMs),
+    'counts as a success.',
+  );
+  return { ...plan, shapesCalls: isStepResult || values !== undefined };
 }
 
 function outcomeRefusal(
@@ -146,7 +149,7 @@ function mayBeInFlight(
   // A workflow's worker sends only while it holds the lease (see `outcomeRefusal`). A parked
   // (suspended) transaction makes no calls, nor does a cluster in post-restore quarantine.
   if (isRunByWorker(stored, row) || stored.state.parked !== undefined) return false;
-  if (originOf(state)?.isQuarantined === true) return false;
+  if (restorePointOf(state)?.isQuarantined === true) return false;
   // With a retry limit, a retry can be sent before `retryAtMs`.
   const retriesEarly =
     stored.state.status === 'submitted' && stored.definition.options.retryLimit > 0;
@@ -165,7 +168,7 @@ function withNewKey(
   context: RepairContext,
 ): Transaction {
   const checkedForMs =
-    old.sender === SENDER.oldCluster ? originOf(context.state)?.timeMs : undefined;
+    old.sender === SENDER.oldCluster ? restorePointOf(context.state)?.timeMs : undefined;
   const key = { ...replacementKey(old, { definition, state }), checkedForMs };
   const branches = state.branches.map((progress, at) =>
     at === row
@@ -175,7 +178,7 @@ function withNewKey(
   return { definition, state: { ...state, branches } };
 }
 
-function ended(
+function withRowEnded(
   stored: Transaction,
   row: number,
   status: 'succeed' | 'failed',
@@ -214,7 +217,7 @@ function ended(
   // without this one, which would break their order (execution/durable/checkpoint.ts CP3).
   const { lease } = stored.state;
   if (lease !== undefined && leaseHolder(stored) !== undefined)
-    draft.state.lease = { ...lease, run: NO_RUN };
+    draft.state.lease = { ...lease, run: REVOKED_RUN_ID };
   return draft.transaction;
 }
 

@@ -5,7 +5,7 @@
 import {
   branchesText,
   impossible,
-  namedBranches,
+  listedBranchIds,
   type Plan,
   type PlannedRepair,
   type RefusedRepair,
@@ -26,7 +26,7 @@ import {
   withHold,
 } from '../execution/index.ts';
 import { retryNow } from '../patterns/index.ts';
-import { originOf } from '../state/index.ts';
+import { restorePointOf } from '../state/index.ts';
 import {
   hashPayload,
   isFinal,
@@ -113,7 +113,7 @@ function planOfAction(stored: Transaction, request: RepairRequest, context: Repa
 }
 
 /** Why retrying these rows has no effect yet. Names only the first blocking target service. */
-function holdText(
+function blockingTargetText(
   stored: Transaction,
   rows: readonly number[],
   { state, timeMs }: RepairContext,
@@ -147,7 +147,7 @@ function planRetry(stored: Transaction, context: RepairContext): Plan {
   const rows = awaitedRows(after, timeMs);
   const branchIds = rows.map((row) => definition.branches[row]?.branchId ?? '');
   if (branchIds.length === 0) return unchanged(stored, 'it does not wait for a call');
-  const hold = holdText(stored, rows, context);
+  const hold = blockingTargetText(stored, rows, context);
   const summary =
     hold === undefined
       ? `It is tried again now, in ${branchesText(branchIds)}. A call that is running is not repeated.`
@@ -219,10 +219,10 @@ export function repairReport(
 ) {
   const counted = (ids: readonly string[] = []) => ({
     count: ids.length,
-    branchIds: namedBranches(ids),
+    branchIds: listedBranchIds(ids),
   });
   const { status } = plan.after.state;
-  const waits = !isFinal(status) && originOf(state)?.isQuarantined === true;
+  const waits = !isFinal(status) && restorePointOf(state)?.isQuarantined === true;
   const hold = waits ? ' No service is called before the quarantine is released.' : '';
   return {
     planHash: hashOf(stored, request, plan),
@@ -239,7 +239,7 @@ export function repairReport(
 
 /** For each repair, whether it would change the transaction now. */
 export function possibleRepairs(stored: Transaction, context: RepairContext) {
-  const restoreActions = isUncertain(originOf(context.state), stored)
+  const restoreActions = isUncertain(restorePointOf(context.state), stored)
     ? (['release', 'reverse'] as const)
     : [];
   const transactionRepairs = (['retry', 'abort', 'force-stop', ...restoreActions] as const).map(

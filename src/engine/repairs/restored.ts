@@ -34,7 +34,7 @@ import {
   twoPhaseOf,
   withoutRollback,
 } from '../patterns/index.ts';
-import { originOf } from '../state/index.ts';
+import { restorePointOf } from '../state/index.ts';
 import {
   type BranchOp,
   isFinal,
@@ -52,21 +52,24 @@ const LAG_MS_MAX = 2_000;
 
 export function planRelease(stored: Transaction, context: RepairContext): Plan {
   const { timeMs, behindMs = 0, clusterVersion = 0 } = context;
-  const origin = originOf(context.state);
-  if (!isUncertain(origin, stored)) return unchanged(stored, 'it does not wait for a release');
+  const restorePoint = restorePointOf(context.state);
+  if (!isUncertain(restorePoint, stored))
+    return unchanged(stored, 'it does not wait for a release');
   // The repair is stamped with cluster time. If that lags, the release would seem too early, and
   // hide which idempotency keys the old cluster can have used by then (execution/keys.ts).
-  const isLate = origin !== undefined && isDurable(stored) && behindMs > LAG_MS_MAX;
-  if (isLate && clusterVersion < LONG_WORKFLOWS_VERSION)
+  const isClusterTimeBehind =
+    restorePoint !== undefined && isDurable(stored) && behindMs > LAG_MS_MAX;
+  if (isClusterTimeBehind && clusterVersion < LONG_WORKFLOWS_VERSION)
     return impossible(
       'cluster time is behind the clocks, so the age of its idempotency keys would be wrong. Release it when that has caught up, usually within 15 minutes',
     );
   const { type, status } = stored.state;
   // Compensate every step if the rollback decision may be uncommitted: the old cluster's majority
   // may have run steps that the recovered node did not know of when it decided.
-  const undoesAll = type === 'saga' && status === 'aborting' && mayBeUncommitted(origin, stored);
+  const undoesAll =
+    type === 'saga' && status === 'aborting' && mayBeUncommitted(restorePoint, stored);
   const { definition, state: released } = unparked(
-    isLate ? withReleaseTime(stored, origin, timeMs + behindMs) : stored,
+    isClusterTimeBehind ? withReleaseTime(stored, restorePoint, timeMs + behindMs) : stored,
   );
   const branches = released.branches.map((progress, row) =>
     undoesAll && definition.branches[row]?.op === 'compensate'
@@ -86,7 +89,7 @@ function refusalUnlessInherited(
   { state }: RepairContext,
 ): RefusedRepair | undefined {
   if (isFinal(stored.state.status)) return refuseAsEnded(stored);
-  return isHeld(stored) || originOf(state)?.isQuarantined === true
+  return isHeld(stored) || restorePointOf(state)?.isQuarantined === true
     ? undefined
     : impossible('this is only for a transaction from restored data, before its release');
 }
@@ -107,7 +110,7 @@ export function planAddBranch(stored: Transaction, lost: LostBranch, context: Re
     registration,
     payload: bytesOfBase64(payloadBase64),
   } as const;
-  const outcome = fits(registration, stored)
+  const outcome = matchesType(registration, stored)
     ? PATTERNS[type]?.register?.(undecided, request, context.timeMs)
     : undefined;
   if (outcome === undefined)
@@ -125,7 +128,7 @@ export function planAddBranch(stored: Transaction, lost: LostBranch, context: Re
   };
 }
 
-function fits({ kind }: Registration, { state }: Transaction): boolean {
+function matchesType({ kind }: Registration, { state }: Transaction): boolean {
   return kind !== 'workflow' && kind === state.type;
 }
 
@@ -139,7 +142,7 @@ export function planReverse(stored: Transaction, context: RepairContext): Plan {
   if (type === 'workflow') return impossible('the rollback of a workflow cannot be reversed');
   const isDecided = type === 'saga' ? status === 'aborting' : status !== 'prepared';
   if (!isDecided) return impossible(`this ${type} is ${status}, so it has no decision to reverse`);
-  if (!mayBeUncommitted(originOf(context.state), stored) || hasActedOnDecision(stored))
+  if (!mayBeUncommitted(restorePointOf(context.state), stored) || hasActedOnDecision(stored))
     return impossible('its decision was committed, and is final');
   const reason = attributionText('reversed', context);
   const after =

@@ -13,11 +13,11 @@
 
 import {
   attributionText,
+  type BranchRowRef,
   branchesText,
   bytesOfBase64,
   type Correction,
   impossible,
-  type NamedRow,
   type Plan,
   type RefusedRepair,
   type RepairContext,
@@ -66,7 +66,7 @@ interface FoundRow {
 
 function find(
   { definition: { branches } }: Transaction,
-  { branchId, op }: NamedRow,
+  { branchId, op }: BranchRowRef,
 ): FoundRow | RefusedRepair {
   const row = branches.findIndex((one) => one.branchId === branchId && one.op === op);
   const branch = branches[row];
@@ -106,11 +106,15 @@ export function editableRows(transaction: Transaction): readonly number[] {
  * the application, is never one, because no response ends it.
  */
 export function resolvableRows(transaction: Transaction, nowMs: number): readonly number[] {
-  const isUnkeyed = (row: number): boolean => transaction.state.branches[row]?.key === undefined;
-  return [...rowsInTurn(transaction, nowMs).filter(isUnkeyed), ...rowsInDoubt(transaction)];
+  const hasNoIdempotencyKey = (row: number): boolean =>
+    transaction.state.branches[row]?.key === undefined;
+  return [
+    ...rowsAwaitedNow(transaction, nowMs).filter(hasNoIdempotencyKey),
+    ...rowsInDoubt(transaction),
+  ];
 }
 
-function rowsInTurn(transaction: Transaction, nowMs: number): readonly number[] {
+function rowsAwaitedNow(transaction: Transaction, nowMs: number): readonly number[] {
   const { type, createTimeMs } = transaction.state;
   if (type === 'workflow') {
     // A workflow's actions are resolved in steps.ts. Here, only its next compensation qualifies.
@@ -387,8 +391,8 @@ function planDone(
   // `shapesCalls` makes the repair need an extra permission (admin/repairs.ts), because it chooses
   // the inputs of calls that carry secrets. A transaction without principals (the identities that
   // defined its calls) gets only credentials that everybody may use, so it is exempt.
-  const isTrusted =
+  const callsCarrySecrets =
     resolution.hasCallSecrets === true && definition.options.principals !== undefined;
-  const shapesCalls = values !== undefined && isTrusted;
+  const shapesCalls = values !== undefined && callsCarrySecrets;
   return { kind: 'planned', after, summary, warnings, notUndone, row, shapesCalls };
 }

@@ -20,7 +20,7 @@ import {
   OWN_CALL_ROW,
   openTimers,
 } from '../patterns/index.ts';
-import { originOf } from '../state/index.ts';
+import { restorePointOf } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { planRepair } from './repair.ts';
 
@@ -37,12 +37,12 @@ export function planBulkRelease(
   options: ReleaseOptions,
   context: RepairContext,
 ): Plan {
-  const origin = originOf(context.state);
-  if (!isUncertain(origin, stored)) return planRepair(stored, { action: 'release' }, context);
+  const restorePoint = restorePointOf(context.state);
+  if (!isUncertain(restorePoint, stored)) return planRepair(stored, { action: 'release' }, context);
   // Add the lag: after a restore, cluster time (the timestamp in log entries) can stay behind
   // wall-clock time, at that of the restored data, for a quarter of an hour.
   const nowMs = context.timeMs + (context.behindMs ?? 0);
-  const risk = mayBeUncommitted(origin, stored)
+  const risk = mayBeUncommitted(restorePoint, stored)
     ? 'its last change may not have been committed'
     : riskOf(stored, options, nowMs);
   if (risk !== undefined) return impossible(risk);
@@ -58,7 +58,8 @@ export function planBulkRelease(
  */
 function riskOf(stored: Transaction, options: ReleaseOptions, nowMs: number): string | undefined {
   if (!isDurable(stored)) return 'it is not a typed workflow';
-  if (hasRelatives(stored)) return 'its parent or a child may have gone on in the old cluster';
+  if (hasParentOrPendingChild(stored))
+    return 'its parent or a child may have gone on in the old cluster';
   if (!isSuspended(stored)) return 'it was not asleep, or was woken since';
   const wakesMs = WORKFLOW?.dueMs(stored, 0) ?? 0;
   if (wakesMs <= (options.oldClusterStoppedMs ?? nowMs))
@@ -68,7 +69,7 @@ function riskOf(stored: Transaction, options: ReleaseOptions, nowMs: number): st
     : undefined;
 }
 
-function hasRelatives({ state: { lineage, branches } }: Transaction): boolean {
+function hasParentOrPendingChild({ state: { lineage, branches } }: Transaction): boolean {
   if (lineage?.parent !== undefined) return true;
   return branches.some(
     ({ status, details }) => status === 'prepared' && details?.child !== undefined,

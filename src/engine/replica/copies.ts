@@ -25,7 +25,7 @@ import {
 } from '../../raft/index.ts';
 import { sessionBootOf } from '../execution/index.ts';
 import type { Consensus } from '../operations/index.ts';
-import { COPIES_VERSION, type CopiedState, originOf } from '../state/index.ts';
+import { COPY_QUARANTINE_VERSION, type CopiedState, restorePointOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 
 /** One boot (process start) of a node whose data directory is marked as a copy. */
@@ -113,7 +113,7 @@ export class Copies {
     this.#forgetVerified();
     const needsQuarantine =
       areQuorum([...this.#reports.values()], configuration) &&
-      clusterVersionOf(configuration) >= COPIES_VERSION;
+      clusterVersionOf(configuration) >= COPY_QUARANTINE_VERSION;
     if (!needsQuarantine) {
       this.#settledTerm = term;
       return undefined;
@@ -124,9 +124,10 @@ export class Copies {
   }
 
   /** Call when an entry has changed the restore point, which also records the quarantine. */
-  originChanged(): void {
+  restorePointChanged(): void {
     const pending = this.#pending;
-    if (pending === undefined || originOf(this.#deps.store.apply)?.index !== pending.index) return;
+    if (pending === undefined || restorePointOf(this.#deps.store.apply)?.index !== pending.index)
+      return;
     this.#settledTerm = pending.term;
     this.stopLeading();
   }

@@ -14,7 +14,7 @@ import type { Store, StoreConfig } from '../store/index.ts';
  * The space to keep for a LevelDB compaction, in write buffers. A compaction merges four buffers
  * with the level below before it deletes any of its inputs.
  */
-const MERGED_WRITE_BUFFERS = 6;
+const COMPACTION_WRITE_BUFFERS = 6;
 
 interface DiskComponents {
   readonly log: SegmentedLog;
@@ -38,7 +38,7 @@ function bytesLackingToFlush({ log, store }: DiskComponents, config: StoreConfig
   const { overlayBytes, flushingBytes } = store.metrics();
   // A change is written twice: to LevelDB's own log, and then to a table.
   const changesBytes = 2 * (overlayBytes + flushingBytes);
-  return changesBytes + MERGED_WRITE_BUFFERS * config.writeBufferBytes - log.spareBytes();
+  return changesBytes + COMPACTION_WRITE_BUFFERS * config.writeBufferBytes - log.spareBytes();
 }
 
 /** Cleans up after every free-space check, without waiting for a flush that may never come. */
@@ -51,8 +51,8 @@ export function manageDiskSpace(
   const freeSpace = async (): Promise<void> => {
     // The flush mark is the log's record of how far the state is on disk. While the state is being
     // rebuilt, the last one still describes the previous state, so no segment may be deleted.
-    const isMarked = (log.marks().flushMark?.appliedIndex ?? 0) <= store.flushedIndex;
-    const index = isMarked ? log.surplusIndex(store.flushedIndex) : undefined;
+    const isFlushMarkCurrent = (log.marks().flushMark?.appliedIndex ?? 0) <= store.flushedIndex;
+    const index = isFlushMarkCurrent ? log.surplusIndex(store.flushedIndex) : undefined;
     if (index !== undefined) {
       await compact(index);
     } else if (store.appliedIndex > store.flushedIndex) {

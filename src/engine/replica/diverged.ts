@@ -3,7 +3,7 @@
 
 import type { Fatal } from '../../base/ports.ts';
 import type { Files } from '../log/index.ts';
-import { DIVERGED_MARK, hasMark, setMark } from './marks.ts';
+import { DIVERGED_MARKER, hasMarker, setMarker } from './markers.ts';
 
 class DivergedError extends Error {
   readonly code = 'DATA_REFUSED';
@@ -27,10 +27,10 @@ export function stopAsDiverged(
 ): void {
   const stop = (): void =>
     deps.fatal(new DivergedError(directory, cause), { reason: cause.message });
-  setMark(deps.files, directory, DIVERGED_MARK).then(stop, stop);
+  setMarker(deps.files, directory, DIVERGED_MARKER).then(stop, stop);
 }
 
 /** @throws {DATA_REFUSED} */
 export async function requireNotDiverged(files: Files, directory: string): Promise<void> {
-  if (await hasMark(files, directory, DIVERGED_MARK)) throw new DivergedError(directory);
+  if (await hasMarker(files, directory, DIVERGED_MARKER)) throw new DivergedError(directory);
 }

@@ -38,11 +38,11 @@ export function engineTasks({
  * Wraps a component as a task for one leadership term. The component itself outlives the term,
  * because it also serves requests on followers.
  */
-function taskOf(part: Pick<Scheduler, 'becomeLeader' | 'stopLeading'>): LeaderTask {
+function taskOf(component: Pick<Scheduler, 'becomeLeader' | 'stopLeading'>): LeaderTask {
   return {
     start({ term }) {
-      part.becomeLeader(term);
-      return { stop: () => part.stopLeading() };
+      component.becomeLeader(term);
+      return { stop: () => component.stopLeading() };
     },
   };
 }

@@ -2,6 +2,6 @@ export { applyEffects } from './effects.ts';
 export { firstExpiredMs, historyHorizonMs } from './history-horizon.ts';
 export type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 export { changesOf } from './log-changes.ts';
-export { COPY_MARK, clearMark, hasMark, REBUILD_MARK, setMark } from './marks.ts';
+export { COPY_MARKER, clearMarker, hasMarker, REBUILD_MARKER, setMarker } from './markers.ts';
 export type { EngineFeature, ReplicaConfig, ReplicaDeps, ReplicaSelf } from './ports.ts';
 export { LocalReplica } from './replica.ts';

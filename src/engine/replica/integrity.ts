@@ -1,7 +1,7 @@
 // Wires up the checks by which a replica detects that its own data is corrupt or stale.
 //
 // A damaged history file (an immutable file of finished transactions) is repaired in place. Any
-// other failed check writes a marker file to the data directory, and restarts the node (marks.ts).
+// other failed check writes a marker file to the data directory, and restarts the node (markers.ts).
 //
 // A "copy" is a data directory that may be a stale copy of the node's real one (copies.ts).
 
@@ -20,13 +20,13 @@ import { Copies } from './copies.ts';
 import { HistoryPeers } from './history-peers.ts';
 import { LostRecordCheck } from './lost-record-check.ts';
 import {
-  COPY_MARK,
-  clearMark,
-  FROM_PEER_MARK,
-  REBUILD_MARK,
+  COPY_MARKER,
+  clearMarker,
+  FROM_PEER_MARKER,
+  REBUILD_MARKER,
   restartWith,
-  setMark,
-} from './marks.ts';
+  setMarker,
+} from './markers.ts';
 import type { Storage } from './open-storage.ts';
 import type { ReplicaConfig, ReplicaDeps } from './ports.ts';
 import { StartCheck } from './start-check.ts';
@@ -70,9 +70,9 @@ export function integrityChecks(
   const { directory } = config;
   const shared = { nodeId: replica.identity.nodeId, bootId, store, rpc, clock, logger };
   const rebuild = (context: Readonly<Record<string, unknown>>): void =>
-    restartWith(REBUILD_MARK, deps, directory, context);
+    restartWith(REBUILD_MARKER, deps, directory, context);
   const rebuildFromPeer = (context: Readonly<Record<string, unknown>>): void => {
-    setMark(files, directory, FROM_PEER_MARK).then(
+    setMarker(files, directory, FROM_PEER_MARKER).then(
       () => rebuild(context),
       (error: unknown) => deps.fatal(asError(error), context),
     );
@@ -101,9 +101,9 @@ export function integrityChecks(
         if (!isCopy) return;
         logger.info({}, 'the copied data directory has caught up');
         // If the marker file stays, the next start merely repeats the checks for a copy.
-        clearMark(files, directory, COPY_MARK).catch(() => undefined);
+        clearMarker(files, directory, COPY_MARKER).catch(() => undefined);
       },
-      onRolledBack: (context) => restartWith(COPY_MARK, deps, directory, context),
+      onRolledBack: (context) => restartWith(COPY_MARKER, deps, directory, context),
     }),
     lostRecords: new LostRecordCheck({ ...shared, rebuild }),
     historyPeers: new HistoryPeers({

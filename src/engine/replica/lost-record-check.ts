@@ -43,7 +43,9 @@ export class LostRecordCheck {
       void this.#decide(record)
         // A failed read is not retried if the state has been replaced meanwhile, which starts a new
         // generation of the store.
-        .catch((error: unknown) => generation !== this.#deps.store.generation || isFinal(error))
+        .catch(
+          (error: unknown) => generation !== this.#deps.store.generation || isPermanentError(error),
+        )
         .then((isDecided) => isDecided || this.check(record, attempt + 1));
     });
     this.#timers.add(cancel);
@@ -87,6 +89,6 @@ export class LostRecordCheck {
   }
 }
 
-function isFinal(error: unknown): boolean {
+function isPermanentError(error: unknown): boolean {
   return error instanceof StoreError && error.code !== 'STATE_NO_RESOURCES';
 }

@@ -1,5 +1,5 @@
 // Opens what a replica has on disk: the Raft log, and then the state (the state machine's store),
-// which is checked against the log. Marker files (marks.ts) carry findings from the last run.
+// which is checked against the log. Marker files (markers.ts) carry findings from the last run.
 //
 // If the state on disk is too old or damaged, and the log still has every entry, the state is
 // rebuilt from the log. Otherwise the log is restarted, as `recovering`: a leader then sends a
@@ -29,14 +29,14 @@ import {
 } from '../store/index.ts';
 import { hasSpaceToFlush } from './disk-space.ts';
 import {
-  COPY_MARK,
-  clearMark,
-  FROM_PEER_MARK,
-  hasMark,
-  REBUILD_MARK,
+  COPY_MARKER,
+  clearMarker,
+  FROM_PEER_MARKER,
+  hasMarker,
+  REBUILD_MARKER,
   restartWith,
-  setMark,
-} from './marks.ts';
+  setMarker,
+} from './markers.ts';
 
 export interface StorageDeps {
   readonly files: Files;
@@ -82,15 +82,15 @@ const FOUND_WHILE_RUNNING = { reason: 'damaged', detail: 'found while it ran' } 
  * may have missed many boots of its original. If it has missed more, it is detected as a copy
  * again.
  */
-const COPY_BOOT_STEP = 1_000;
+const COPY_BOOT_ID_INCREMENT = 1_000;
 
 /**
  * The increment varies with wall-clock time, so that a copy that is restored twice gets different
  * boot ids. Otherwise the leader would see no restart, keep its match index, and never send the
  * entries that the node lacks.
  */
-function copyBootStep(clock: Clock): number {
-  return COPY_BOOT_STEP + (Math.floor(Math.abs(clock.wallMs())) % COPY_BOOT_STEP);
+function copyBootIdIncrement(clock: Clock): number {
+  return COPY_BOOT_ID_INCREMENT + (Math.floor(Math.abs(clock.wallMs())) % COPY_BOOT_ID_INCREMENT);
 }
 
 /**
@@ -104,7 +104,7 @@ export async function openStorage(
 ): Promise<Storage> {
   const { files, clock, fatal, logger } = deps;
   const { directory } = config;
-  const isCopy = await hasMark(files, directory, COPY_MARK);
+  const isCopy = await hasMarker(files, directory, COPY_MARKER);
   const open = (startOver: boolean): Promise<OpenedSegmentedLog> =>
     openLog({
       files,
@@ -114,16 +114,16 @@ export async function openStorage(
       fatal,
       logger,
       startOver,
-      bootStep: isCopy ? copyBootStep(clock) : 1,
+      bootStep: isCopy ? copyBootIdIncrement(clock) : 1,
     });
   let opened = await open(false);
   const names = await files.list(directory);
-  const marked = names.includes(REBUILD_MARK);
+  const hasRebuildMarker = names.includes(REBUILD_MARKER);
   let result: Awaited<ReturnType<typeof openStore>> | undefined;
   const spaceLow = (): boolean =>
     result?.kind !== 'open' ||
     !hasSpaceToFlush({ log: opened.log, store: result.store }, config.store);
-  const isLogSuspect = marked && (await hasMark(files, directory, FROM_PEER_MARK));
+  const isLogSuspect = hasRebuildMarker && (await hasMarker(files, directory, FROM_PEER_MARKER));
   const isLogComplete = opened.opened.recovered.base.index === 0 && !isLogSuspect;
   const canRebuild = isLogComplete || canRebuildFromPeer(opened);
   const tryStore = (rebuild: boolean) =>
@@ -133,15 +133,17 @@ export async function openStorage(
         lastMark: opened.marks.flushMark,
         logBase: opened.log.opened().recovered.base,
         rebuild,
-        verify: marked && !rebuild,
+        verify: hasRebuildMarker && !rebuild,
       },
       { ...storeDeps(deps, directory, () => opened, node), spaceLow },
       config.store,
     );
   // With a rebuild marker, the state is opened only if it cannot be rebuilt. It is then verified
   // again, because the read error that set the marker may have been transient.
-  if (!marked || !canRebuild) result = await withSpaceFreed(opened, () => tryStore(false));
-  if (result?.kind === 'open' && marked) await clearMark(files, directory, REBUILD_MARK);
+  if (!hasRebuildMarker || !canRebuild)
+    result = await withSpaceFreed(opened, () => tryStore(false));
+  if (result?.kind === 'open' && hasRebuildMarker)
+    await clearMarker(files, directory, REBUILD_MARKER);
   if (result?.kind === 'stale' && !canRebuild) {
     await opened.log.close();
     throw new OnlyCopyDamaged(generationPath(directory, opened.marks.generation), result.detail);
@@ -161,8 +163,8 @@ export async function openStorage(
     );
     result = await tryStore(true);
     if (result.kind === 'stale') throw new StoreError('STATE_UNREADABLE', result.detail);
-    await clearMark(files, directory, REBUILD_MARK);
-    if (isLogSuspect) await clearMark(files, directory, FROM_PEER_MARK);
+    await clearMarker(files, directory, REBUILD_MARKER);
+    if (isLogSuspect) await clearMarker(files, directory, FROM_PEER_MARKER);
   }
   const { store } = result;
   if (opened.opened.recovering === undefined) await dropStateAside(files, directory);
@@ -178,7 +180,7 @@ async function discardState(
 ): Promise<OpenedSegmentedLog> {
   const { files, directory, names } = disk;
   // From here on a crash must not open the old state again.
-  await setMark(files, directory, REBUILD_MARK);
+  await setMarker(files, directory, REBUILD_MARKER);
   let opened = before;
   if (reopen !== undefined) {
     if (isAsideOutdated(before, names)) await dropStateAside(files, directory);
@@ -282,7 +284,7 @@ function storeDeps(
       damaged = true;
       const found = { key: hex(key), generation };
       logger.error(found, 'a value of the state is damaged; the state will be rebuilt');
-      restartWith(REBUILD_MARK, deps, directory, found);
+      restartWith(REBUILD_MARKER, deps, directory, found);
     },
   };
 }

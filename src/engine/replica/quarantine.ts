@@ -3,7 +3,7 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Fatal, Logger } from '../../base/ports.ts';
-import { originOf } from '../state/index.ts';
+import { restorePointOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 
 interface QuarantineDeps {
@@ -44,7 +44,7 @@ export class Quarantine {
     const wasActive = this.#isActive;
     this.#generation = store.generation;
     try {
-      this.#isActive = originOf(store.apply)?.isQuarantined === true;
+      this.#isActive = restorePointOf(store.apply)?.isQuarantined === true;
     } catch (error) {
       // The process may take a moment to exit, and must not call services meanwhile.
       this.#isActive = true;

@@ -45,7 +45,7 @@ import {
   type TransactionObserver,
   type TransactionSource,
 } from '../scheduler/index.ts';
-import { COPIES_VERSION } from '../state/index.ts';
+import { COPY_QUARANTINE_VERSION } from '../state/index.ts';
 import {
   isHistoryDamaged,
   isStateLost,
@@ -67,7 +67,7 @@ import { integrityChecks } from './integrity.ts';
 import { LeaderExecution } from './leader-execution.ts';
 import { LeaderTasks, type LoggingPart } from './leader-tasks.ts';
 import type { LostRecordCheck } from './lost-record-check.ts';
-import { REBUILD_MARK, restartWith } from './marks.ts';
+import { REBUILD_MARKER, restartWith } from './markers.ts';
 import { membership } from './membership.ts';
 import { MigrationWatch } from './migration-watch.ts';
 import { openStorage } from './open-storage.ts';
@@ -274,7 +274,8 @@ export class LocalReplica {
 
   /** For a damaged state, first writes a marker file, so that the next start rebuilds it. */
   #fatal(error: Error, context: Readonly<Record<string, unknown>>): void {
-    if (isStateLost(error)) restartWith(REBUILD_MARK, this.#deps, this.#config.directory, context);
+    if (isStateLost(error))
+      restartWith(REBUILD_MARKER, this.#deps, this.#config.directory, context);
     else if (error instanceof DivergedLogError)
       stopAsDiverged(this.#deps, this.#config.directory, error);
     else this.#deps.fatal(error, context);
@@ -325,9 +326,9 @@ export class LocalReplica {
         this.#observe(() => this.monitor.reindexed(name, before, after, timeMs)),
       onDocuments: (collections) => this.admin.changed(collections),
       // An entry has written the restore point of a restored cluster.
-      onOrigin: () => {
+      onRestorePoint: () => {
         this.quarantine.read();
-        this.#copies.originChanged();
+        this.#copies.restorePointChanged();
       },
       onNoop: (term) => {
         if (term !== this.#leadingTerm) return;
@@ -442,7 +443,8 @@ export class LocalReplica {
         clock: this.#deps.clock,
         read: (key) => this.store.apply.get(key),
         fullTargets: () => this.scheduler.backlog.fullTargets(),
-        isQuarantined: () => this.quarantine.isActive && this.admin.isAtLeast(COPIES_VERSION),
+        isQuarantined: () =>
+          this.quarantine.isActive && this.admin.isAtLeast(COPY_QUARANTINE_VERSION),
         clusterVersion: () => this.admin.clusterVersion,
         executed: this.#deps.onExecuted,
       },

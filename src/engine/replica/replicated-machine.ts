@@ -18,7 +18,7 @@ import {
   type Term,
 } from '../../raft/index.ts';
 import type { AppliedEntry } from '../commands/index.ts';
-import { collectionOfKey, gidOfChangedKey, type Key, ORIGIN_KEY } from '../state/index.ts';
+import { collectionOfKey, gidOfChangedKey, type Key, RESTORE_POINT_KEY } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 import { applyChange, applyEffects } from './effects.ts';
 import type { LeaderExecution } from './leader-execution.ts';
@@ -50,7 +50,7 @@ export interface ReplicatedMachineDeps {
    * An entry has written the restore point, which a cluster has after a restore from a backup.
    * Called before `onApplied`.
    */
-  readonly onOrigin?: () => void;
+  readonly onRestorePoint?: () => void;
   /** A leader's first entry (a no-op) is applied, and with it all earlier commits. */
   readonly onNoop: (term: Term) => void;
 }
@@ -58,7 +58,7 @@ export interface ReplicatedMachineDeps {
 export class ReplicatedMachine implements StateMachine {
   readonly #deps: ReplicatedMachineDeps;
   readonly #changedCollections = new Set<string>();
-  #hasOriginChanged = false;
+  #hasRestorePointChanged = false;
 
   constructor(deps: ReplicatedMachineDeps) {
     this.#deps = deps;
@@ -121,9 +121,9 @@ export class ReplicatedMachine implements StateMachine {
       this.#deps.onDocuments(this.#changedCollections);
       this.#changedCollections.clear();
     }
-    if (this.#hasOriginChanged) {
-      this.#hasOriginChanged = false;
-      this.#deps.onOrigin?.();
+    if (this.#hasRestorePointChanged) {
+      this.#hasRestorePointChanged = false;
+      this.#deps.onRestorePoint?.();
     }
     if (applied !== undefined) onApplied(applied);
     if (entry.kind === 'noop') onNoop(term);
@@ -146,7 +146,7 @@ export class ReplicatedMachine implements StateMachine {
   #noteCollection(key: Key): void {
     const collection = collectionOfKey(key);
     if (collection !== undefined) this.#changedCollections.add(collection);
-    else if (key === ORIGIN_KEY) this.#hasOriginChanged = true;
+    else if (key === RESTORE_POINT_KEY) this.#hasRestorePointChanged = true;
   }
 
   /** Decodes the changes, because this node did not execute the entry or has stepped down since. */

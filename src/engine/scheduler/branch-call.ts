@@ -5,10 +5,10 @@ import { retryAfterMsOf } from '../../base/retry-after.ts';
 import { errorKindOf } from '../descriptions/index.ts';
 import {
   backoffOf,
+  finalRowStatus,
   nextAttempt,
   type Pattern,
   providerRequestOf,
-  rowEnd,
   valuesNeededOf,
   withInputs,
 } from '../patterns/index.ts';
@@ -169,7 +169,7 @@ export function followsOverload(transaction: Transaction, row: number): boolean 
 }
 
 /** Whether continue-as-new has replaced the rows since the call started. */
-export function isFromEarlierRun({ state }: Transaction, call: StartedCall): boolean {
+export function isFromEarlierGeneration({ state }: Transaction, call: StartedCall): boolean {
   return call.generation !== state.lineage?.generation;
 }
 
@@ -216,7 +216,7 @@ export function resultOf(
   const { definition } = transaction;
   const progress = progressOf(transaction, call.row);
   const op = definition.branches[call.row]?.op;
-  const ends = op !== undefined && rowEnd(pattern, op, end.kind) !== undefined;
+  const ends = op !== undefined && finalRowStatus(pattern, op, end.kind) !== undefined;
   const plannedMs = lastAttempt(progress)?.retryAtMs;
   const next = ends
     ? { retryAtMs: undefined, intervalMs: progress.intervalMs }

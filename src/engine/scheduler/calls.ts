@@ -25,7 +25,7 @@ import {
   branchCall,
   type CallEnd,
   followsOverload,
-  isFromEarlierRun,
+  isFromEarlierGeneration,
   isWithdrawn,
   progressOf,
   resultOf,
@@ -58,7 +58,7 @@ export interface CallEvents {
 }
 
 /** The least delay before a retry, if the throttle's queue is too full to take the transaction. */
-const NO_SLOT_DELAY_MS = 1_000;
+const QUEUE_FULL_DELAY_MS = 1_000;
 
 type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
 
@@ -183,7 +183,7 @@ export class Calls {
         run.heldBackAt = (run.heldBackAt ?? new Set<Route>()).add(route);
         return false;
       }
-      this.#defer(run, target, NO_SLOT_DELAY_MS);
+      this.#defer(run, target, QUEUE_FULL_DELAY_MS);
     }
     run.isDeferred = true;
     this.#throttle.deferred(route, run.gid, nowMs);
@@ -264,14 +264,14 @@ export class Calls {
   #writeCheckOf(run: Run, call: StartedCall, target: string): () => boolean {
     const { row } = call;
     const leadershipId = this.#leadershipId;
-    const direction = run.transaction.state.status;
+    const initialStatus = run.transaction.state.status;
     const initialRetryAtMs = progressOf(run.transaction, row).retryAtMs;
     const { rulesVersion } = this.#throttle;
     return () => {
       if (!this.#throttle.mayWrite(target, rulesVersion)) return false;
-      if (isFromEarlierRun(run.transaction, call)) return false;
+      if (isFromEarlierGeneration(run.transaction, call)) return false;
       const wanted =
-        leadershipId === this.#leadershipId && run.transaction.state.status === direction;
+        leadershipId === this.#leadershipId && run.transaction.state.status === initialStatus;
       const writtenMs = this.#deps.logTimeNowMs();
       const { retryAtMs } = progressOf(run.transaction, row);
       const postponed = retryAtMs !== initialRetryAtMs && (retryAtMs ?? 0) > writtenMs;
@@ -322,7 +322,7 @@ export class Calls {
     { request, call }: { readonly request: BranchCall; readonly call: StartedCall },
     outcome: CallEnd,
   ): BranchResult | undefined {
-    if (isFromEarlierRun(run.transaction, call)) {
+    if (isFromEarlierGeneration(run.transaction, call)) {
       const { attempt } = call;
       this.#deps.observer?.callEnded({
         call: request,

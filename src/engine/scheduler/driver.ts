@@ -53,7 +53,7 @@ const DATE_RECHECK_MS_MIN = 1000;
 const DATE_RECHECK_MS_MAX = 10 * 60_000;
 const PROPOSE_RETRY_MS_MAX = 1000;
 /** Results per command. Each can have a kilobyte of text, and a command's size is limited. */
-const RESULTS_AT_ONCE_MAX = 512;
+const RESULTS_PER_COMMAND_MAX = 512;
 const NO_ROWS: readonly number[] = [];
 
 /** Callbacks that report the state of a run after it was driven. */
@@ -320,12 +320,12 @@ export class Driver {
       return this.#graceEndsMs;
     }
     const expectStatus = run.transaction.state.status;
-    const isWhole = record.results.length <= RESULTS_AT_ONCE_MAX;
+    const isWhole = record.results.length <= RESULTS_PER_COMMAND_MAX;
     const command: AdvanceCommand = {
       kind: 'advance',
       gid: run.gid,
       expectStatus,
-      results: isWhole ? record.results : record.results.slice(0, RESULTS_AT_ONCE_MAX),
+      results: isWhole ? record.results : record.results.slice(0, RESULTS_PER_COMMAND_MAX),
       // The decision waits until all results are recorded.
       decision: isWhole ? record.decision : undefined,
       retries: isWhole ? record.retries : 0,

@@ -157,7 +157,10 @@ export class DueWindow {
   sleep(gid: string, atMs: number | undefined, dueMs: number | undefined): void {
     this.#driven.delete(gid);
     this.#heldBack.delete(gid);
-    if (atMs === undefined || (dueMs !== undefined && atMs >= dueMs && this.#isAhead(dueMs))) {
+    if (
+      atMs === undefined ||
+      (dueMs !== undefined && atMs >= dueMs && this.#willRefillFind(dueMs))
+    ) {
       this.#idle.delete(gid);
       return;
     }
@@ -194,7 +197,7 @@ export class DueWindow {
   }
 
   /** Whether a later refill will find an entry with this due time. */
-  #isAhead(dueMs: number): boolean {
+  #willRefillFind(dueMs: number): boolean {
     // Of the transactions that are due exactly at the horizon, some may have been read already.
     const passedMs = this.#cursor === undefined ? this.#horizonMs - 1 : this.#horizonMs;
     return dueMs > passedMs && dueMs >= this.#readingToMs && dueMs >= (this.#rereadAtMs ?? 0);

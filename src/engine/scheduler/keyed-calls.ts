@@ -51,14 +51,14 @@ type Verdict = 'call' | 'announce' | 'unsent' | 'stuck';
 export function verdictOf(transaction: Transaction, row: number, at: ClockReadings): Verdict {
   const { key } = progressOf(transaction, row);
   if (key === undefined) return 'call';
-  const isOnlyToUndo = isResolving(transaction, row);
+  const isOnlyForRollback = isResolving(transaction, row);
   const hasExpired = mayBeForgotten(key, at, key.sender === at.term);
   // `sender` is the Raft term of the only leader that may have sent the key. If that is still this
   // term, nothing was sent: the result of a call would have changed `sender`.
-  if (key.sender === at.term && (isOnlyToUndo || hasExpired)) return 'unsent';
+  if (key.sender === at.term && (isOnlyForRollback || hasExpired)) return 'unsent';
   if (isLookup(transaction, row)) return 'call';
   const isRestored = key.sender === SENDER.oldCluster;
-  if (hasExpired || (isOnlyToUndo && isRestored)) return 'stuck';
+  if (hasExpired || (isOnlyForRollback && isRestored)) return 'stuck';
   return key.sinceMs === undefined || isRestored ? 'announce' : 'call';
 }
 

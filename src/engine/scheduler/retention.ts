@@ -44,7 +44,7 @@ export class Retention {
    * The delay after a batch. It backs off exponentially while the same batch comes back undeleted,
    * as when some of a transaction's records are missing.
    */
-  #busyMs(gids: readonly string[]): number {
+  #delayAfterBatchMs(gids: readonly string[]): number {
     const batch = `${gids.length} ${gids[0]} ${gids.at(-1)}`;
     this.#repeatCount = batch === this.#lastBatch ? this.#repeatCount + 1 : 0;
     this.#lastBatch = batch;
@@ -76,7 +76,7 @@ export class Retention {
         this.#deps.proposer.propose({ kind: 'purge', gids }, (outcome) => {
           if (!this.#isStopped) {
             const isAppended = outcome.kind === 'appended';
-            this.#sleep(isAppended ? this.#busyMs(gids) : this.#config.purgeIntervalMs);
+            this.#sleep(isAppended ? this.#delayAfterBatchMs(gids) : this.#config.purgeIntervalMs);
           }
         });
       },

@@ -211,7 +211,7 @@ const TRANSACTION_BYTES = 1000;
 const ROW_BYTES = 300;
 const ATTEMPT_BYTES = 150;
 /** One dependency between two steps: stored once in the definition, and twice in its graph. */
-const ORDER_BYTES = 24;
+const DEPENDENCY_BYTES = 24;
 
 export function memoryBytesOf({ definition, state }: Transaction): number {
   return definitionBytesOf(definition) + stateBytesOf(state);
@@ -224,7 +224,7 @@ function definitionBytesOf(definition: TransactionDefinition): number {
   for (const payload of payloads) bytes += payload.length;
   for (const { action, compensate } of steps) bytes += action.length + compensate.length;
   for (const { url } of branches) bytes += ROW_BYTES + url.length;
-  for (const before of orders.values()) bytes += before.length * ORDER_BYTES;
+  for (const before of orders.values()) bytes += before.length * DEPENDENCY_BYTES;
   for (const name of Object.keys(options.branchHeaders)) {
     bytes += name.length + (options.branchHeaders[name]?.length ?? 0);
   }

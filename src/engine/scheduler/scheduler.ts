@@ -26,7 +26,7 @@ import { IncompleteTransactionError } from '../state/index.ts';
 import { TargetBacklog, TargetThrottle } from '../targets/index.ts';
 import {
   type BranchResult,
-  isWhole,
+  hasAllPayloadsLoaded,
   type Transaction,
   withPayloadsOf,
 } from '../transaction/index.ts';
@@ -345,7 +345,7 @@ export class Scheduler {
     const { status, dueMs } = after.state;
     if (status === 'prepared') {
       this.#window.sleep(gid, dueMs, dueMs);
-    } else if (!isWhole(after.definition)) {
+    } else if (!hasAllPayloadsLoaded(after.definition)) {
       this.#ready.delete(gid);
       this.#loadLater(gid, dueMs);
     } else if (this.#ready.set(after)) {
@@ -489,7 +489,7 @@ export class Scheduler {
             : withPayloadsOf(latest, read);
         if (transaction === undefined) {
           this.#forgetForwarded(gid);
-        } else if (!isWhole(transaction.definition)) {
+        } else if (!hasAllPayloadsLoaded(transaction.definition)) {
           // New payloads were added while it was read.
           this.#load(gid, resumed);
         } else {

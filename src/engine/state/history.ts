@@ -38,7 +38,7 @@ import {
   gidOfBytes,
   gidOfStateKey,
   type KeyRange,
-  listingOrder,
+  listingSortKey,
   newestFirst,
   TERM_BYTES,
   u48,
@@ -194,27 +194,27 @@ export function encodeWatermark(untilMs: number): Uint8Array {
 // ------------------------------------------------------------------------------------- indexes
 
 /** The indexes with one key for each record, in key order. `encodedGid` is `gidBytes(gid)`. */
-export const HISTORY_ORDERS: readonly HistoryOrder[] = [
+export const HISTORY_SORT_ORDERS: readonly HistorySortOrder[] = [
   {
     groupOf: () => BY_EXPIRY,
     hasRecords: true,
-    keyOf: (name, record) => keyByExpiry(expiryOfValue(record), name),
+    keyOf: (encodedGid, record) => keyByExpiry(expiryOfValue(record), encodedGid),
   },
   { groupOf: () => BY_GID, hasRecords: false, keyOf: keyByGid },
   {
     groupOf: listingGroup,
     hasRecords: false,
-    keyOf: (name, record) =>
-      listingGroup(record) + newestFirst(readNumber(record, CREATED_AT, TIME_BYTES)) + name,
+    keyOf: (encodedGid, record) =>
+      listingGroup(record) + newestFirst(readNumber(record, CREATED_AT, TIME_BYTES)) + encodedGid,
   },
 ];
 
-export interface HistoryOrder {
+export interface HistorySortOrder {
   /** The key's prefix of `groupBytesOf` bytes, which is cheaper to build than the whole key. */
   readonly groupOf: (record: Uint8Array) => string;
   /** Whether the values are whole records. Otherwise they are their first `EXPIRY_BYTES`. */
   readonly hasRecords: boolean;
-  readonly keyOf: (name: string, record: Uint8Array) => Key;
+  readonly keyOf: (encodedGid: string, record: Uint8Array) => Key;
 }
 
 function listingGroup(record: Uint8Array): string {
@@ -247,14 +247,14 @@ export function termKeysIn({
 }
 
 /** The sort key (creation time and gid) of a listing or search key, live or in the history. */
-export function orderOfKey(key: Key): string {
-  return key.startsWith(BY_TERM) ? key.slice(BY_TERM.length + TERM_BYTES + 1) : listingOrder(key);
+export function listingSortKeyOf(key: Key): string {
+  return key.startsWith(BY_TERM) ? key.slice(BY_TERM.length + TERM_BYTES + 1) : listingSortKey(key);
 }
 
 export const EXPIRY_BYTES = TIME_BYTES;
 
-export function keyByExpiry(expiresMs: number, name: string): Key {
-  return BY_EXPIRY + u48(expiresMs) + name;
+export function keyByExpiry(expiresMs: number, encodedGid: string): Key {
+  return BY_EXPIRY + u48(expiresMs) + encodedGid;
 }
 
 /** The expiry in a key of the expiry index. */
@@ -269,8 +269,8 @@ export function historyKeyOfExpiryKey(key: Key): Key {
   return RECORD + key.slice(1 + TIME_BYTES);
 }
 
-export function keyByGid(name: string): Key {
-  return BY_GID + name;
+export function keyByGid(encodedGid: string): Key {
+  return BY_GID + encodedGid;
 }
 
 export function isKeyByExpiry(key: Key): boolean {

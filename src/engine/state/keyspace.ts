@@ -56,7 +56,7 @@ const TOPIC = '\x09';
 const ROWS = '\x0a';
 const PROGRESS = '\x0b';
 const PAYLOAD = '\x0c';
-export const ORIGIN_KEY: Key = '\x0d';
+export const RESTORE_POINT_KEY: Key = '\x0d';
 const CATALOG = '\x0e';
 const JOURNAL = '\x0f';
 const OUTBOX = '\x10';
@@ -160,7 +160,7 @@ export function recordRange(): KeyRange {
  * All definitions and states, their indexes and their parts. Sessions and topics lie between them.
  */
 export function transactionsRange(): KeyRange {
-  return { gte: DEFINITION, lt: ORIGIN_KEY };
+  return { gte: DEFINITION, lt: RESTORE_POINT_KEY };
 }
 
 export function isRecordKey(key: Key): boolean {
@@ -178,7 +178,7 @@ export function isIndexKey(key: Key): boolean {
 
 /** The definition and state keys for a record, part or listing key. */
 export function recordKeysOf(key: Key): readonly [Key, Key] | undefined {
-  const isPart = key >= ROWS && key < ORIGIN_KEY;
+  const isPart = key >= ROWS && key < RESTORE_POINT_KEY;
   if (!isPart && (key < DEFINITION || key >= DUE)) return undefined;
   const gidAt = isPart ? 1 + PART_BYTES : isRecordKey(key) ? 1 : LISTING_TIME_AT + TIME_BYTES;
   const gid = key.slice(gidAt);
@@ -186,19 +186,19 @@ export function recordKeysOf(key: Key): readonly [Key, Key] | undefined {
 }
 
 /** Where a transaction with missing records may have left keys: all indexes and all parts. */
-export function remainsRanges(): readonly KeyRange[] {
+export function leftoverKeyRanges(): readonly KeyRange[] {
   return [LISTING, DUE, EXPIRY, STUCK, ROWS, PROGRESS, PAYLOAD, TERM].map(prefixRange);
 }
 
 /** The bytes of the gid in a key of `leftoverKeyRanges`. */
-export function nameInKey(key: Key): string {
+export function gidBytesInKey(key: Key): string {
   if (key.startsWith(STUCK)) return key.slice(key.indexOf('\x00\x01') + 3);
-  if (key.startsWith(LISTING)) return nameInListing(key);
+  if (key.startsWith(LISTING)) return gidBytesInListing(key);
   if (key.startsWith(TERM)) return key.slice(TERM_TIME_AT + TIME_BYTES);
   return key.slice(1 + (key >= ROWS ? PART_BYTES : TIME_BYTES));
 }
 
-export function nameInListing(key: Key): string {
+export function gidBytesInListing(key: Key): string {
   return key.slice(LISTING_TIME_AT + TIME_BYTES);
 }
 
@@ -239,7 +239,7 @@ export function termPrefix(term: string, status: TransactionStatus): string {
 /**
  * The sort key for merging listings: creation time, then gid. Also for a search index key (0x13).
  */
-export function listingOrder(key: Key): string {
+export function listingSortKey(key: Key): string {
   return key.slice(key.startsWith(TERM) ? TERM_TIME_AT : LISTING_TIME_AT);
 }
 
@@ -264,8 +264,8 @@ export function listingRange(): KeyRange {
   return prefixRange(LISTING);
 }
 
-export function gidOfListingOrder(order: string): string {
-  return gidOfBytes(order.slice(TIME_BYTES));
+export function gidOfListingSortKey(sortKey: string): string {
+  return gidOfBytes(sortKey.slice(TIME_BYTES));
 }
 
 export function dueIndex(dueMs: number): string {

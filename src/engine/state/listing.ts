@@ -15,10 +15,10 @@ import { inHistory } from './history.ts';
 import {
   gidBytes,
   gidOfBytes,
-  gidOfListingOrder,
+  gidOfListingSortKey,
   type KeyRange,
-  listingOrder,
   listingPrefix,
+  listingSortKey,
   newestFirst,
   stateKey,
   termPrefix,
@@ -99,12 +99,12 @@ export interface ListEntry {
  * the history has the same sort key in both, and appears once.
  */
 function listingEntries(keys: readonly Key[], limit: number): readonly ListEntry[] {
-  return [...new Set(keys.map(listingOrder))].sort().slice(0, limit).map(listEntryOf);
+  return [...new Set(keys.map(listingSortKey))].sort().slice(0, limit).map(listEntryOf);
 }
 
 /** `sortKey`: a creation time and a gid, encoded as in an index key. */
-export function listEntryOf(order: string): ListEntry {
-  return { gid: gidOfListingOrder(order), position: toOpaque(order) };
+export function listEntryOf(sortKey: string): ListEntry {
+  return { gid: gidOfListingSortKey(sortKey), position: toOpaque(sortKey) };
 }
 
 /**
@@ -143,15 +143,15 @@ const TIME_BYTES = 6;
 
 /** The sort key just after the entry that the cursor names. */
 function decodePosition(position: string): string | undefined {
-  const order = fromOpaque(position);
+  const sortKey = fromOpaque(position);
   // Every cursor that was issued holds a creation time and a gid.
-  if (order === undefined || order.length <= TIME_BYTES) return undefined;
+  if (sortKey === undefined || sortKey.length <= TIME_BYTES) return undefined;
   try {
-    if (gidBytes(gidOfListingOrder(order)) !== order.slice(TIME_BYTES)) return undefined;
+    if (gidBytes(gidOfListingSortKey(sortKey)) !== sortKey.slice(TIME_BYTES)) return undefined;
   } catch {
     return undefined;
   }
-  return `${order}\x00`;
+  return `${sortKey}\x00`;
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -60,8 +60,10 @@ export function* readingOf(
     const hasParts = isInParts(state);
     const small =
       hasParts || isInParts(definition) ? undefined : decodeTransaction(definition, state);
-    const fit = hasParts ? isInParts(definition) : small !== undefined && belongTogether(small);
-    if (!fit) {
+    const recordsMatch = hasParts
+      ? isInParts(definition)
+      : small !== undefined && belongTogether(small);
+    if (!recordsMatch) {
       // A log entry applied between the two reads has added a row, or split the transaction into
       // parts.
       const pair = hashPayload(definition) + hashPayload(state);
@@ -149,8 +151,8 @@ function* joinParts(
   stateBytes: Uint8Array,
 ): ReadGenerator<Transaction | undefined> {
   const head = decodeStateHead(stateBytes);
-  const bare = decodeDefinitionHead(definitionBytes);
-  const steps = packSteps(bare.steps);
+  const definitionHead = decodeDefinitionHead(definitionBytes);
+  const steps = packSteps(definitionHead.steps);
   const parts = yield partKeys(gid, stateBytes);
   const rows = [];
   const progress = [];
@@ -165,7 +167,7 @@ function* joinParts(
   // Drop the rows added since the heads were read. Only continue-as-new ever removes rows.
   const branches = rows.flatMap((part) => part.branches).slice(0, head.extent.rows);
   const payloads = rows.flatMap((part) => part.payloads).slice(0, head.extent.payloads);
-  const definition = { ...bare, branches, payloads };
+  const definition = { ...definitionHead, branches, payloads };
   return { definition, state: head.stateWith(definition, progress) };
 }
 

@@ -413,8 +413,9 @@ export function unpackProgress(row: number | readonly unknown[], baseMs: number)
     lastAttempts: last.map((attempt) => unpackAttempt(attempt, baseMs)),
   };
   const key = fields[13] ?? null;
-  const keyed = key === null ? progress : { ...progress, key: JSON.parse(key) as IdempotencyKey };
-  const committed: BranchProgress = fields[14] === true ? { ...keyed, isCommitted: true } : keyed;
+  const withKey = key === null ? progress : { ...progress, key: JSON.parse(key) as IdempotencyKey };
+  const committed: BranchProgress =
+    fields[14] === true ? { ...withKey, isCommitted: true } : withKey;
   const details = fields[15];
   return details === undefined
     ? committed

@@ -69,9 +69,9 @@ export async function auditState(
   expected: AuditExpectation,
   config: Pick<StoreConfig, 'pageKeysMax'>,
 ): Promise<IntactState | StaleState> {
-  const sealedMeta = await kv.get(META_KEY);
-  if (sealedMeta === undefined) return auditEmpty(kv, expected);
-  const decoded = decodeMeta(sealedMeta);
+  const checksummedMeta = await kv.get(META_KEY);
+  if (checksummedMeta === undefined) return auditEmpty(kv, expected);
+  const decoded = decodeMeta(checksummedMeta);
   if (decoded.kind === 'unknownFormat') {
     throw new StoreError('STATE_FORMAT_UNKNOWN', `state format ${decoded.format} is not known`);
   }
@@ -81,15 +81,17 @@ export async function auditState(
     (await auditLedger(kv, meta, expected.lastMark, config.pageKeysMax)) ??
     compareWithLog(meta, expected);
   if (problem !== undefined) return problem;
-  const sealedConfiguration = await kv.get(CONFIGURATION_KEY);
+  const checksummedConfiguration = await kv.get(CONFIGURATION_KEY);
   const configuration =
-    sealedConfiguration === undefined ? undefined : unseal(CONFIGURATION_KEY, sealedConfiguration);
+    checksummedConfiguration === undefined
+      ? undefined
+      : unseal(CONFIGURATION_KEY, checksummedConfiguration);
   if (configuration === undefined) {
     return stale('damaged', 'the configuration is damaged or missing', meta.index);
   }
-  const sealedPosition = await kv.get(SCRUB_KEY);
+  const checksummedPosition = await kv.get(SCRUB_KEY);
   // With a damaged position the scrub simply starts over.
-  const scrubPosition = sealedPosition && unseal(SCRUB_KEY, sealedPosition);
+  const scrubPosition = checksummedPosition && unseal(SCRUB_KEY, checksummedPosition);
   return { kind: 'sound', meta, configuration, scrubPosition };
 }
 
@@ -124,8 +126,8 @@ async function auditLedger(
   let from = LEDGER_FROM;
   for (;;) {
     const page = await kv.range({ gte: from, lt: LEDGER_TO, limit: pageKeysMax });
-    for (const [key, sealed] of page) {
-      const entry = decodeLedger(key, sealed);
+    for (const [key, checksummed] of page) {
+      const entry = decodeLedger(key, checksummed);
       if (entry === undefined)
         return stale('damaged', `ledger entry ${next} is damaged`, meta.index);
       if (entry.ledger !== next || entry.appliedIndex < (previous?.appliedIndex ?? 0)) {

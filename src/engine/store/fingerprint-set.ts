@@ -13,15 +13,15 @@ const BUCKET_KEYS_MAX = 2_048;
 const GROWTH = 1.25;
 
 /** A bucket's entries as parallel arrays: `KeyHash.first`, and the upper half of `second`. */
-interface Slots {
+interface BucketEntries {
   readonly firsts: Int32Array;
   readonly seconds: Uint16Array;
 }
 
-const EMPTY = newSlots(0);
+const EMPTY = newBucketEntries(0);
 
 export class FingerprintSet {
-  readonly #buckets = new Map<number, Slots>();
+  readonly #buckets = new Map<number, BucketEntries>();
   readonly #sizes = new Uint16Array(BUCKETS);
   readonly #hash = new KeyHash();
 
@@ -34,16 +34,16 @@ export class FingerprintSet {
     const bucket = this.#bucket();
     const size = this.#sizes[bucket] ?? 0;
     if (size === BUCKET_KEYS_MAX) return;
-    let slots = this.#buckets.get(bucket) ?? EMPTY;
-    if (size === slots.firsts.length) {
-      const larger = newSlots(Math.min(BUCKET_KEYS_MAX, Math.ceil(GROWTH * size) + 8));
-      larger.firsts.set(slots.firsts);
-      larger.seconds.set(slots.seconds);
-      slots = larger;
-      this.#buckets.set(bucket, slots);
+    let entries = this.#buckets.get(bucket) ?? EMPTY;
+    if (size === entries.firsts.length) {
+      const larger = newBucketEntries(Math.min(BUCKET_KEYS_MAX, Math.ceil(GROWTH * size) + 8));
+      larger.firsts.set(entries.firsts);
+      larger.seconds.set(entries.seconds);
+      entries = larger;
+      this.#buckets.set(bucket, entries);
     }
-    slots.firsts[size] = this.#hash.first;
-    slots.seconds[size] = this.#hash.second >>> 16;
+    entries.firsts[size] = this.#hash.first;
+    entries.seconds[size] = this.#hash.second >>> 16;
     this.#sizes[bucket] = size + 1;
   }
 
@@ -83,6 +83,6 @@ export class FingerprintSet {
   }
 }
 
-function newSlots(length: number): Slots {
+function newBucketEntries(length: number): BucketEntries {
   return { firsts: new Int32Array(length), seconds: new Uint16Array(length) };
 }

@@ -85,7 +85,7 @@ export class Generation {
   readonly #config: StoreConfig;
   readonly #spaceLow: () => boolean;
   readonly #lease: KvLease;
-  readonly #sealed: SealedReader;
+  readonly #verifyingReader: SealedReader;
   readonly #records: RecordFilter;
   readonly #lost: LostRecords;
   readonly #layers: StateLayers;
@@ -106,8 +106,8 @@ export class Generation {
     this.#config = config;
     this.#spaceLow = () => deps.spaceLow();
     this.#lease = new KvLease(start.kv);
-    this.#sealed = new SealedReader(start.sums, deps);
-    const disk = { lease: this.#lease, reader: this.#sealed };
+    this.#verifyingReader = new SealedReader(start.sums, deps);
+    const disk = { lease: this.#lease, reader: this.#verifyingReader };
     this.#records = new RecordFilter(deps.clock, disk, config, (key) => lost.checkListed(key));
     this.#layers = new StateLayers(config.readCacheBytesMax, this.#records);
     const lost: LostRecords = new LostRecords(
@@ -133,7 +133,7 @@ export class Generation {
     this.#ledger = new Ledger(meta, config);
     const position = start.scrubPosition && toKey(start.scrubPosition);
     this.#scrub = new Scrub(deps.clock, components, position, config);
-    const onUnreadable = (error: unknown): void => void this.#sealed.failure(error, '');
+    const onUnreadable = (error: unknown): void => void this.#verifyingReader.failure(error, '');
     this.#historyScrub = new HistoryScrub(
       start.history,
       { clock: deps.clock, onUnreadable },
@@ -257,11 +257,11 @@ export class Generation {
       const image = await kv.checkpoint().catch(async (error: unknown) => {
         await history.close();
         this.#lease.release();
-        throw this.#sealed.failure(error, KEYS_FROM);
+        throw this.#verifyingReader.failure(error, KEYS_FROM);
       });
       return new SnapshotSender(
         { meta: { index, term, timeMs, configuration }, digest },
-        { kv, image, history, reader: this.#sealed },
+        { kv, image, history, reader: this.#verifyingReader },
         this.#config,
         () => this.#lease.release(),
       );
@@ -290,7 +290,7 @@ export class Generation {
       flushingBytes: this.#layers.frozenBytes,
       readCacheBytes: this.#layers.cacheBytes,
       diskReadCount: this.#apply.diskReadCount,
-      damagedCount: this.#sealed.damagedCount + this.#lost.count + this.#damagedFileCount,
+      damagedCount: this.#verifyingReader.damagedCount + this.#lost.count + this.#damagedFileCount,
       flush: this.#flusher.metrics,
       scrub: this.#scrub.metrics,
       history: this.#history.metrics(),

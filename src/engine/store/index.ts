@@ -17,7 +17,7 @@ export type {
   OrderedKv,
 } from './ports.ts';
 export { checksumOfRange } from './range-checksum.ts';
-export type { DividedImage, StateImage, StatePair } from './snapshot-sender.ts';
+export type { SplitImage, StateImage, StatePair } from './snapshot-sender.ts';
 export { openImage, requireUnlocked, type StoredImage, writeImage } from './state-image.ts';
 export { readListed, readTransaction } from './state-reader.ts';
 export {

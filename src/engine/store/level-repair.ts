@@ -127,11 +127,11 @@ export async function compactOnce(
 ): Promise<void> {
   const marker = join(directory, COMPACTED_NAME);
   if ((await readFile(marker, 'utf8').catch(ifAbsent(undefined))) === tag) return;
-  for (let kind = from; kind < to; kind += 1) {
+  for (let firstByte = from; firstByte < to; firstByte += 1) {
     if (!(await mayContinue())) return;
     await (db as unknown as NativeMethods).compactRange(
-      Uint8Array.of(kind),
-      Uint8Array.of(kind + 1),
+      Uint8Array.of(firstByte),
+      Uint8Array.of(firstByte + 1),
     );
   }
   await writeFile(marker, tag);

@@ -33,6 +33,7 @@ export async function checksumOfRange(
     bytes += key.length + value.length;
   }
   const last = pairs.at(-1);
-  const isCut = last !== undefined && (pairs.length >= range.limit || bytes >= range.bytesMax);
-  return { checksum: digest.value(), next: isCut ? `${last[0]}\x00` : range.lt };
+  const isTruncated =
+    last !== undefined && (pairs.length >= range.limit || bytes >= range.bytesMax);
+  return { checksum: digest.value(), next: isTruncated ? `${last[0]}\x00` : range.lt };
 }

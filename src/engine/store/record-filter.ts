@@ -47,10 +47,10 @@ export class RecordFilter {
   /** For each page being read, the keys that were deleted since the read began (RF4). */
   readonly #deletedMeanwhile = new Set<Set<Key>>();
   /** The filter in use. Undefined until everything that LevelDB had at the start has been read. */
-  #complete: KeySet | undefined;
+  #complete: ScalableBloomFilter | undefined;
   /** The key count of `#complete` when its scan ended. */
   #countAfterFill = 0;
-  #filling: KeySet | undefined;
+  #filling: ScalableBloomFilter | undefined;
   #cancel: (() => void) | undefined;
   #isStopped = false;
 
@@ -103,7 +103,7 @@ export class RecordFilter {
   /** Loads LevelDB's records in the background. `add` covers those flushed meanwhile. */
   fill(): void {
     if (this.#filling !== undefined || this.#isStopped) return;
-    const filling = new KeySet();
+    const filling = new ScalableBloomFilter();
     this.#filling = filling;
     const visit = (key: Key, isDeleted: boolean): void => {
       filling.add(key);
@@ -184,7 +184,7 @@ interface Part {
   count: number;
 }
 
-export class KeySet {
+export class ScalableBloomFilter {
   readonly #parts: Part[] = [newPart(FIRST_PART_KEYS)];
   #count = 0;
   readonly #hash = new KeyHash();

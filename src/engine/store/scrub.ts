@@ -27,11 +27,11 @@ const NO_KEY: Key = '';
 
 export class Scrub {
   readonly #clock: Clock;
-  readonly #lease: KvLease;
+  readonly #sharedKv: KvLease;
   readonly #reader: SealedReader;
   readonly #config: StoreConfig;
   #position: Key;
-  #written: Key;
+  #savedPosition: Key;
   #phase: 'keys' | 'files' = 'keys';
   #file: string | undefined;
   #passCount = 0;
@@ -48,11 +48,11 @@ export class Scrub {
     config: StoreConfig,
   ) {
     this.#clock = clock;
-    this.#lease = deps.lease;
+    this.#sharedKv = deps.lease;
     this.#reader = deps.reader;
     this.#config = config;
     this.#position = position ?? KEYS_FROM;
-    this.#written = this.#position;
+    this.#savedPosition = this.#position;
   }
 
   get metrics(): ScrubMetrics {
@@ -80,8 +80,8 @@ export class Scrub {
    * The position for the next flush to save, or undefined if it has not moved since the last call.
    */
   takePosition(): Uint8Array | undefined {
-    if (this.#position === this.#written) return undefined;
-    this.#written = this.#position;
+    if (this.#position === this.#savedPosition) return undefined;
+    this.#savedPosition = this.#position;
     return toBytes(this.#position);
   }
 
@@ -123,7 +123,7 @@ export class Scrub {
   async #readKeys(): Promise<boolean> {
     const { scrubKeysMax, scrubBytesMax } = this.#config;
     const bounds = { limit: scrubKeysMax, bytesMax: scrubBytesMax };
-    const page = await this.#lease.use((kv) => {
+    const page = await this.#sharedKv.use((kv) => {
       const snapshot = kv.snapshot();
       return this.#reader.page(snapshot, this.#position, bounds).finally(() => snapshot.close());
     });
@@ -137,7 +137,7 @@ export class Scrub {
 
   /** True when no files are left. */
   async #checkFile(): Promise<boolean> {
-    const check = await this.#lease.use(async (kv) => kv.checkFile?.(this.#file));
+    const check = await this.#sharedKv.use(async (kv) => kv.checkFile?.(this.#file));
     this.#file = check?.kind === 'whole' ? check.file : undefined;
     return check?.kind !== 'whole';
   }

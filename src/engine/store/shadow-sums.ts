@@ -29,21 +29,21 @@ export class ShadowSums {
   }
 
   /** `flushSeq` is the sequence number of the last flush in `kv`. */
-  static async open(kv: OrderedKv, ledger: number): Promise<ShadowSums> {
+  static async open(kv: OrderedKv, flushSeq: number): Promise<ShadowSums> {
     const sealed = await kv.get(EPOCH_KEY);
     const value = sealed && unseal(EPOCH_KEY, sealed);
     const bytes = value?.length === 2 * NUMBER_BYTES ? Buffer.from(value) : undefined;
-    const isSameEpoch = bytes?.readUIntBE(NUMBER_BYTES, NUMBER_BYTES) === ledger;
-    return new ShadowSums(isSameEpoch ? bytes.readUIntBE(0, NUMBER_BYTES) : ledger + 1);
+    const isSameEpoch = bytes?.readUIntBE(NUMBER_BYTES, NUMBER_BYTES) === flushSeq;
+    return new ShadowSums(isSameEpoch ? bytes.readUIntBE(0, NUMBER_BYTES) : flushSeq + 1);
   }
 
   /**
    * The epoch marker that every flush writes. `open` starts a new epoch if a flush lacks it (SH2).
    */
-  stamp(ledger: number): KvOperation {
+  stamp(flushSeq: number): KvOperation {
     const bytes = Buffer.alloc(2 * NUMBER_BYTES);
     bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);
-    bytes.writeUIntBE(ledger, NUMBER_BYTES, NUMBER_BYTES);
+    bytes.writeUIntBE(flushSeq, NUMBER_BYTES, NUMBER_BYTES);
     return sealedPut(EPOCH_KEY, bytes);
   }
 

@@ -38,7 +38,7 @@ export interface StateImage {
  * The state, split for incremental backups: each settled history file (one that is unlikely to be
  * merged again), and all the rest. `watermarkMs` is the time up to which the history has expired.
  */
-export interface DividedImage extends Pick<StateImage, 'pairs'> {
+export interface SplitImage extends Pick<StateImage, 'pairs'> {
   readonly watermarkMs: number;
   readonly settled: readonly (Pick<StateImage, 'pairs'> & {
     readonly lastExpiryMs: number;
@@ -101,7 +101,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
     return this.#pairsWith(this.#history.files);
   }
 
-  divided(): DividedImage {
+  divided(): SplitImage {
     const { watermarkMs } = this.#history;
     // Skips files that have expired, as one can during a merge. Stored as a separate part of a
     // backup, such a file would be deleted while the backup still refers to it.

@@ -80,13 +80,13 @@ export async function writeImage(
   // A digest covers the changes made within one cluster, so a new cluster starts a new one.
   const header = { meta: image.meta, digest: new StateDigest().value() };
   await directories.removeDirectory(directory);
-  const chunks = snapshotChunks(header, sealedPairs(image), config);
+  const chunks = snapshotChunks(header, checksummedPairs(image), config);
   await receiveSnapshot({ opener, files, directory, config }, image.meta, chunks);
   await directories.syncDirectory(directory);
   await directories.syncDirectory(location.directory);
 }
 
-async function* sealedPairs(image: StateImage): AsyncGenerator<KvPair, void> {
+async function* checksummedPairs(image: StateImage): AsyncGenerator<KvPair, void> {
   for await (const [name, value] of image.pairs()) {
     const key = toBytes(name);
     yield [key, seal(key, value)];

@@ -17,7 +17,7 @@ const OVERLOAD_COUNT_MIN = 5;
  * if that is higher), or after `WINDOW_IDLE_MS` without calls.
  */
 const WINDOW_CALLS_MIN = 50;
-const WINDOW_PAUSE_MS = 60_000;
+const WINDOW_IDLE_MS = 60_000;
 const HEADROOM = 0.98;
 const FIRST_STEP = 0.03;
 /**
@@ -29,10 +29,10 @@ const CAPACITY_FOUND_SHARE = 0.75;
  * The next probe waits for this many successes per overloaded call. After a collapse, it also waits
  * this many times the duration of the failed call.
  */
-const HOLD_FACTOR = 25;
+const PROBE_DELAY_FACTOR = 25;
 /** The delay after a collapse doubles each time that a probe finds the capacity again. */
-const HOLD_DOUBLINGS_MAX = 3;
-const HOLD_MS_MAX = 120_000;
+const PROBE_DELAY_DOUBLINGS_MAX = 3;
+const PROBE_DELAY_MS_MAX = 120_000;
 /** A limit that has not restricted any call for this long is lifted. */
 const UNUSED_MS = 60_000;
 
@@ -92,7 +92,7 @@ export class AdaptiveLimit {
   #foundCount = 0;
   /** The next probe waits for this many successes, and until this time. */
   #successesDue = 0;
-  #holdUntilMs = 0;
+  #nextProbeAtMs = 0;
   #step = 0;
   #usedMs = 0;
 
@@ -106,7 +106,7 @@ export class AdaptiveLimit {
     if (this.#limit === UNLIMITED || nowMs - this.#usedMs < UNUSED_MS) return;
     this.#limit = UNLIMITED;
     this.#capacity = UNLIMITED;
-    this.#holdUntilMs = 0;
+    this.#nextProbeAtMs = 0;
     this.#foundCount = 0;
   }
 
@@ -127,7 +127,7 @@ export class AdaptiveLimit {
   ended(permit: Permit, result: CallResult, inflight: number, nowMs: number): void {
     const isOver = this.#endedCount >= Math.max(WINDOW_CALLS_MIN, this.#inflightMax);
     const isOld =
-      this.#endedCount > 0 && nowMs - result.durationMs - this.#endedMs > WINDOW_PAUSE_MS;
+      this.#endedCount > 0 && nowMs - result.durationMs - this.#endedMs > WINDOW_IDLE_MS;
     if (isOver || isOld) this.#beginWindow(inflight + 1);
     this.#endedMs = nowMs;
     if (permit.epoch === this.#epoch) this.#endedCount += 1;
@@ -149,7 +149,7 @@ export class AdaptiveLimit {
     this.#usedMs = nowMs;
     if (permit.capacity !== this.#capacity || 2 * demand <= this.#capacity) return;
     this.#successesDue -= 1;
-    if (this.#successesDue > 0 || nowMs < this.#holdUntilMs) return;
+    if (this.#successesDue > 0 || nowMs < this.#nextProbeAtMs) return;
     const least = Math.ceil(FIRST_STEP * this.#capacity);
     this.#step = Math.min(this.#capacity, Math.max(least, 2 * this.#step));
     this.#capacity += this.#step;
@@ -161,8 +161,9 @@ export class AdaptiveLimit {
     if (permit.epoch !== this.#epoch) {
       const hasCollapsed = this.#limit <= Math.max(LIMIT_MIN, this.#capacity / 2);
       if (this.#foundCount === 0 || !hasCollapsed) return;
-      const factor = HOLD_FACTOR * 2 ** Math.min(HOLD_DOUBLINGS_MAX, this.#foundCount - 1);
-      this.#holdUntilMs = nowMs + Math.min(HOLD_MS_MAX, factor * durationMs);
+      const factor =
+        PROBE_DELAY_FACTOR * 2 ** Math.min(PROBE_DELAY_DOUBLINGS_MAX, this.#foundCount - 1);
+      this.#nextProbeAtMs = nowMs + Math.min(PROBE_DELAY_MS_MAX, factor * durationMs);
     } else if (!isSuspect) {
       this.#overloadCount += 1;
       // Calls that still run count as healthy, because a rejection comes sooner than a success.
@@ -181,9 +182,9 @@ export class AdaptiveLimit {
     // Without any success it is an outage, which says nothing about the capacity.
     if (proven > 0 || !wasLimited)
       this.#capacity = Math.max(LIMIT_MIN, Math.floor(HEADROOM * (proven > 0 ? proven : tried)));
-    const taken = tried - this.#overloadCount;
-    this.#limit = Math.max(LIMIT_MIN, Math.min(this.#limit, this.#capacity, taken));
-    this.#successesDue = isFound ? HOLD_FACTOR * this.#overloadCount : this.#capacity;
+    const acceptedCount = tried - this.#overloadCount;
+    this.#limit = Math.max(LIMIT_MIN, Math.min(this.#limit, this.#capacity, acceptedCount));
+    this.#successesDue = isFound ? PROBE_DELAY_FACTOR * this.#overloadCount : this.#capacity;
     this.#successInflightMax = 0;
     this.#step = 0;
     this.#usedMs = nowMs;

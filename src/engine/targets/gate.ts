@@ -11,7 +11,7 @@ export class Gate {
   rules: CallRules;
   inflight = 0;
   /** The capacity reserved for queued calls that were woken, and have not started yet. */
-  invitedCount = 0;
+  reservedCount = 0;
   readonly rate = new Bucket();
   /** Paces the backlog after a pause or an outage, so that it does not flood the service. */
   readonly release = new Bucket();

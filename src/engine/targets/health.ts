@@ -6,8 +6,8 @@ const SLICE_COUNT = 6;
 /**
  * The latency histogram's buckets each grow by a fifth, from a millisecond to more than an hour.
  */
-const STEPS_PER_DOUBLING = 4;
-const STEP_COUNT = 90;
+const BUCKETS_PER_DOUBLING = 4;
+const BUCKET_COUNT = 90;
 /** The number of error kinds is bounded, because a service chooses its status codes. */
 const KINDS_MAX = 8;
 
@@ -32,7 +32,7 @@ export interface HealthStats {
 export class Health {
   /** The slices, the newest first. */
   #slices: readonly Slice[] = [];
-  #lastAnswerMs = 0;
+  #lastResponseMs = 0;
   #lastErrorMs = 0;
 
   /** Without `errorKind`, the response was usable. */
@@ -41,18 +41,18 @@ export class Health {
     if (slice === undefined || nowMs >= slice.startMs + SLICE_MS) {
       slice = {
         startMs: nowMs,
-        steps: new Uint32Array(STEP_COUNT),
+        steps: new Uint32Array(BUCKET_COUNT),
         errors: new Map(),
         longestMs: 0,
       };
       this.#slices = [slice, ...this.#recent(nowMs)];
     }
     const doublings = Math.log2(Math.max(1, durationMs));
-    const step = Math.min(STEP_COUNT - 1, Math.ceil(STEPS_PER_DOUBLING * doublings));
-    slice.steps[step] = (slice.steps[step] ?? 0) + 1;
+    const bucket = Math.min(BUCKET_COUNT - 1, Math.ceil(BUCKETS_PER_DOUBLING * doublings));
+    slice.steps[bucket] = (slice.steps[bucket] ?? 0) + 1;
     slice.longestMs = Math.max(slice.longestMs, durationMs);
     if (errorKind === undefined) {
-      this.#lastAnswerMs = nowMs;
+      this.#lastResponseMs = nowMs;
     } else {
       this.#lastErrorMs = nowMs;
       addErrors(slice.errors, errorKind, 1);
@@ -62,25 +62,25 @@ export class Health {
   stats(nowMs: number): HealthStats {
     const slices = this.#recent(nowMs);
     const byKind = new Map<string, number>();
-    const upToStep: number[] = [];
+    const cumulativeCounts: number[] = [];
     let calls = 0;
-    for (let step = 0; step < STEP_COUNT; step += 1) {
-      for (const { steps } of slices) calls += steps[step] ?? 0;
-      upToStep.push(calls);
+    for (let bucket = 0; bucket < BUCKET_COUNT; bucket += 1) {
+      for (const { steps } of slices) calls += steps[bucket] ?? 0;
+      cumulativeCounts.push(calls);
     }
     for (const [kind, count] of slices.flatMap(({ errors }) => [...errors]))
       addErrors(byKind, kind, count);
     const max = Math.ceil(Math.max(...slices.map(({ longestMs }) => longestMs)));
     const quantile = (share: number): number => {
-      const step = upToStep.findIndex((count) => count >= share * calls);
-      return Math.min(max, Math.round(2 ** (step / STEPS_PER_DOUBLING)));
+      const bucket = cumulativeCounts.findIndex((count) => count >= share * calls);
+      return Math.min(max, Math.round(2 ** (bucket / BUCKETS_PER_DOUBLING)));
     };
     return {
       calls,
       errors: [...byKind.values()].reduce((sum, count) => sum + count, 0),
       errorsByKind: Object.fromEntries([...byKind].sort((one, other) => other[1] - one[1])),
       latencyMs: calls === 0 ? null : { p50: quantile(0.5), p99: quantile(0.99), max },
-      lastAnswerMs: this.#lastAnswerMs === 0 ? null : Math.round(this.#lastAnswerMs),
+      lastAnswerMs: this.#lastResponseMs === 0 ? null : Math.round(this.#lastResponseMs),
       lastErrorMs: this.#lastErrorMs === 0 ? null : Math.round(this.#lastErrorMs),
     };
   }

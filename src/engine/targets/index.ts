@@ -7,4 +7,4 @@ export { PermitTask } from './permit-task.ts';
 export type { Route } from './queue.ts';
 export { type TargetStats, Targets } from './targets.ts';
 export { TargetThrottle, type ThrottleConfig } from './throttle.ts';
-export { findTarget, HEALTHS, limitText, viewOfTarget } from './view.ts';
+export { findTarget, HEALTH_STATES, limitText, viewOfTarget } from './view.ts';

@@ -101,8 +101,8 @@ export function transactionWaitAt(
 }
 
 /** Whether the transaction is subject to the rate at which a backlog is drained. */
-function isPaced({ backlog, invited }: Route, gid: string): boolean {
-  return backlog.has(gid) || invited.get(gid) === true;
+function isPaced({ backlog, reservations }: Route, gid: string): boolean {
+  return backlog.has(gid) || reservations.get(gid) === true;
 }
 
 function adaptiveLimitOf(route: Route): number | null {

@@ -3,7 +3,7 @@
 // where it stopped. Without a queue it does nothing.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
-import { inviteWorkflows } from '../admin/index.ts';
+import { wakeQueuedWorkflows } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
 import { PERMIT_ACCOUNTS, PERMIT_QUEUES, PermitLedger, TARGETS } from '../execution/index.ts';
 import type { Admin } from '../operations/index.ts';
@@ -36,8 +36,10 @@ export class PermitTask {
   constructor(deps: PermitTaskDeps) {
     this.#deps = deps;
     deps.watch(PERMIT_QUEUES, () => {
-      const waited = new Set(PERMIT_QUEUES.names(deps.admin.state));
-      this.#targets = [...new Set([...this.#targets.filter((one) => waited.has(one)), ...waited])];
+      const withQueues = new Set(PERMIT_QUEUES.names(deps.admin.state));
+      this.#targets = [
+        ...new Set([...this.#targets.filter((one) => withQueues.has(one)), ...withQueues]),
+      ];
       this.#pollSoon();
     });
     for (const collection of [PERMIT_ACCOUNTS, TARGETS])
@@ -72,15 +74,19 @@ export class PermitTask {
       if (ready.length === TARGETS_AT_ONCE_MAX) break;
     }
     this.#state = ready.length > 0 ? 'proposing' : 'idle';
-    if (ready.length > 0) void this.#invite(ready);
+    if (ready.length > 0) void this.#wake(ready);
     else if (this.#targets.length > 0) this.#pollIn(Math.max(POLL_GAP_MS, nextMs - timeMs));
   }
 
-  async #invite(targets: readonly string[]): Promise<void> {
+  async #wake(targets: readonly string[]): Promise<void> {
     const { admin } = this.#deps;
     // Rotate, because the first target may use up the read budget of the command.
     this.#targets = [...this.#targets.filter((one) => one !== targets[0]), ...targets.slice(0, 1)];
-    const { kind } = await admin.propose(inviteWorkflows, { targets }, { actor: CLUSTER_ACTOR });
+    const { kind } = await admin.propose(
+      wakeQueuedWorkflows,
+      { targets },
+      { actor: CLUSTER_ACTOR },
+    );
     if (this.#state === 'stopped') return;
     this.#state = kind === 'done' ? 'idle' : 'soon';
     if (kind === 'done') this.#pollSoon();

@@ -7,7 +7,7 @@
 //
 // Each route has two queues (route-queue.ts). Its `backlog` built up during a pause or an outage,
 // and is *paced*: it drains at the release rate. Its `line` waits only for the other limits. A
-// transaction whose turn has come is woken, with capacity reserved for it (`invited`). A gate holds
+// transaction whose turn has come is woken, with capacity reserved for it (`reservations`). A gate holds
 // an operator's pause and limits for the target or a path prefix (gate.ts).
 
 import type { GidQueue } from '../../base/unique-queue.ts';
@@ -20,7 +20,7 @@ import { RouteTable } from './route-table.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 /** The most reservations. Woken transactions of all targets share one queue of state reads. */
-const INVITED_MAX = 64;
+const RESERVATIONS_MAX = 64;
 /** A target counts as having gone down or come back when it has stayed so for this long. */
 export const STEADY_MS = 1_000;
 /**
@@ -119,9 +119,9 @@ export class TargetQueue {
   admit(route: Route, gid: string, sinceMs: number, nowMs: number): boolean {
     const isEmpty = route.held.size === 0;
     route.liftUnusedLimits(nowMs);
-    const invitation = isEmpty ? undefined : route.invited.get(gid);
-    const isPaced = invitation ?? this.#isBacklog(route, sinceMs, nowMs);
-    const isNew = invitation === undefined;
+    const reservation = isEmpty ? undefined : route.reservations.get(gid);
+    const isPaced = reservation ?? this.#isBacklog(route, sinceMs, nowMs);
+    const isNew = reservation === undefined;
     if (isNew && this.#waitingCount > 0 && this.#mustQueue(route, gid, isPaced)) return false;
     if (this.#waitMs(route, isNew, isPaced, nowMs) > 0) return false;
     for (const gate of route.gates) if (gate.rules.limits.callsPerSecond !== null) gate.rate.take();
@@ -133,7 +133,7 @@ export class TargetQueue {
   /** A transaction that is already queued keeps its position. */
   enqueue(route: Route, gid: string, sinceMs: number, nowMs: number): void {
     if (route.backlog.has(gid) || route.line.has(gid)) return;
-    const isPaced = route.invited.get(gid) === true || this.#isBacklog(route, sinceMs, nowMs);
+    const isPaced = route.reservations.get(gid) === true || this.#isBacklog(route, sinceMs, nowMs);
     (isPaced ? route.backlog : route.line).add(gid);
     if (route.held.has(gid)) return;
     route.held.set(gid, nowMs);
@@ -143,7 +143,7 @@ export class TargetQueue {
 
   /** The scheduler has evaluated the transaction, so its reservation ends. */
   evaluated(route: Route, gid: string, stillWaits: boolean): void {
-    route.endInvitation(gid);
+    route.endReservation(gid);
     if (stillWaits || !route.held.delete(gid)) return;
     route.backlog.delete(gid);
     route.line.delete(gid);
@@ -152,11 +152,11 @@ export class TargetQueue {
   }
 
   /** Returns the transactions to wake, and reserves capacity for each. */
-  invite(nowMs: number): readonly string[] {
+  reserve(nowMs: number): readonly string[] {
     const gids: string[] = [];
     for (let route = this.#next(nowMs); route !== undefined; route = this.#next(nowMs)) {
       const isFromBacklog = this.#turnInMs(route, route.backlog, nowMs) === 0;
-      gids.push(route.invite(isFromBacklog ? route.backlog : route.line));
+      gids.push(route.reserve(isFromBacklog ? route.backlog : route.line));
       this.#waitingRoutes.delete(route);
       this.#waitingRoutes.add(route);
     }
@@ -244,7 +244,7 @@ export class TargetQueue {
         this.#isCrowded ||
         route.gates.some(hasConcurrency) ||
         this.adaptiveLimitOf(route.first) < NEVER;
-      const load = competes ? route.inflight + route.invited.size : 0;
+      const load = competes ? route.inflight + route.reservations.size : 0;
       if (load >= leastLoad || this.#nextTurnOfRouteInMs(route, nowMs) > 0) continue;
       next = route;
       leastLoad = load;
@@ -260,7 +260,7 @@ export class TargetQueue {
   }
 
   #turnInMs(route: Route, queue: GidQueue, nowMs: number): number {
-    if (queue.size === 0 || this.routes.gate.invitedCount >= INVITED_MAX) return NEVER;
+    if (queue.size === 0 || this.routes.gate.reservedCount >= RESERVATIONS_MAX) return NEVER;
     return this.#waitMs(route, true, queue === route.backlog, nowMs);
   }
 
@@ -269,7 +269,7 @@ export class TargetQueue {
    * reserved capacity free.
    */
   #waitMs(route: Route, isNew: boolean, isPaced: boolean, nowMs: number): number {
-    const countAt = (gate: Gate): number => (isNew ? gate.invitedCount + 1 : 1);
+    const countAt = (gate: Gate): number => (isNew ? gate.reservedCount + 1 : 1);
     for (const gate of route.gates)
       if (gate.pausedUntilMs > nowMs) return this.#heldBy('pause', gate.pausedUntilMs - nowMs);
     const count = countAt(this.routes.gate);
@@ -285,7 +285,7 @@ export class TargetQueue {
     }
     if (this.#config.limits.adaptiveConcurrency && route.adaptiveHeadroom(isNew) < 1)
       return this.#heldBy('adaptive', NEVER);
-    const routeCalls = route.inflight + (isNew ? route.invited.size + 1 : 1);
+    const routeCalls = route.inflight + (isNew ? route.reservations.size + 1 : 1);
     if (!this.#fitsNode(this.inflight + count, routeCalls))
       return this.#heldBy('connections', NEVER);
     const gate = isPaced ? route.releasingGate : undefined;

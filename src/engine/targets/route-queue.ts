@@ -8,7 +8,7 @@
 // the backlog, so a busy service that has recovered is not capped at the release rate.
 //
 // A transaction whose turn has come is woken. It must be read from the state first, and a
-// concurrency slot is reserved for it meanwhile (`invited`). The limits are applied only when its
+// concurrency slot is reserved for it meanwhile (`reservations`). The limits are applied only when its
 // call starts, so a slow read cannot lead to a burst.
 
 import { GidQueue } from '../../base/unique-queue.ts';
@@ -60,7 +60,7 @@ export class RouteQueue<Target> {
   readonly backlog = new GidQueue();
   readonly line = new GidQueue();
   /** The woken transactions, which have a slot reserved. True if the release rate applies. */
-  readonly invited = new Map<string, boolean>();
+  readonly reservations = new Map<string, boolean>();
   /** Since when each queued or woken transaction has waited, the oldest first. */
   readonly held = new Map<string, number>();
   /** Since when each transaction has waited for capacity in the scheduler. */
@@ -80,11 +80,11 @@ export class RouteQueue<Target> {
   }
 
   /** How many more calls the adaptive limits allow. The flag also counts reserved slots as used. */
-  adaptiveHeadroom(countsInvited: boolean): number {
+  adaptiveHeadroom(countsReserved: boolean): number {
     const { first } = this;
-    const own = this.#load(countsInvited);
+    const own = this.#load(countsReserved);
     const sibling = this.isOfRetries ? first : this.retries;
-    const other = sibling === undefined ? 0 : sibling.#load(countsInvited);
+    const other = sibling === undefined ? 0 : sibling.#load(countsReserved);
     const shared = first.adaptive.limit - own - other;
     return this.isOfRetries
       ? Math.min(this.adaptive.limit - own, shared)
@@ -146,16 +146,16 @@ export class RouteQueue<Target> {
   }
 
   /** Takes the next gid to wake from the backlog or the line, and reserves a slot for it. */
-  invite(queue: GidQueue): string {
+  reserve(queue: GidQueue): string {
     const gid = queue.take() ?? '';
-    if (!this.invited.has(gid)) for (const gate of this.gates) gate.invitedCount += 1;
-    this.invited.set(gid, queue === this.backlog);
+    if (!this.reservations.has(gid)) for (const gate of this.gates) gate.reservedCount += 1;
+    this.reservations.set(gid, queue === this.backlog);
     return gid;
   }
 
   /** Frees the slot that was reserved for a woken transaction. */
-  endInvitation(gid: string): void {
-    if (this.invited.delete(gid)) for (const gate of this.gates) gate.invitedCount -= 1;
+  endReservation(gid: string): void {
+    if (this.reservations.delete(gid)) for (const gate of this.gates) gate.reservedCount -= 1;
   }
 
   /**
@@ -171,8 +171,8 @@ export class RouteQueue<Target> {
     return this.first.inflight + (this.first.retries?.inflight ?? 0);
   }
 
-  #load(countsInvited: boolean): number {
-    return this.inflight + (countsInvited ? this.invited.size : 0);
+  #load(countsReserved: boolean): number {
+    return this.inflight + (countsReserved ? this.reservations.size : 0);
   }
 
   #addInflight(count: number): void {

@@ -66,7 +66,7 @@ export class RouteTable<Target> {
     this.#pathGates = new Map(
       paths.map((rules) => {
         const gate = this.#pathGates.get(rules.path) ?? new Gate(rules);
-        return [rules.path, Object.assign(gate, { rules, inflight: 0, invitedCount: 0 })];
+        return [rules.path, Object.assign(gate, { rules, inflight: 0, reservedCount: 0 })];
       }),
     );
     this.#nameOfPath.clear();
@@ -75,7 +75,7 @@ export class RouteTable<Target> {
       for (const gate of route.gates.slice(1)) {
         gate.inflight += route.inflight;
         // Slots that are reserved for woken transactions whose calls have not started yet.
-        gate.invitedCount += route.invited.size;
+        gate.reservedCount += route.reservations.size;
       }
       if (route.gates.some(({ pausedUntilMs }) => pausedUntilMs > nowMs)) route.moveLineToBacklog();
     }

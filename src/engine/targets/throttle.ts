@@ -14,7 +14,7 @@
 //        they then have no statistics, and nothing is held back for them.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
-import { errorKindOf, isUnreached } from '../descriptions/index.ts';
+import { errorKindOf, isConnectFailure } from '../descriptions/index.ts';
 import { defaultTargetRecord, type TargetRecord } from '../execution/index.ts';
 import type { CallOutcome } from './caller-port.ts';
 import { type TransactionWait, transactionWaitAt } from './live.ts';
@@ -190,8 +190,9 @@ export class TargetThrottle {
       const errorKind = kind === 'unknown' ? errorKindOf({ outcome: kind, detail }) : undefined;
       queue.health.count(nowMs, durationMs, errorKind);
       if (errorKind === undefined) queue.lastRespondingUrl = url;
-      if (!isUnreached(errorKind) || queue.isUsualSpelling(url)) end = { errorKind, durationMs };
-      if (wasDown && !isUnreached(errorKind)) queue.reached(nowMs);
+      if (!isConnectFailure(errorKind) || queue.isUsualSpelling(url))
+        end = { errorKind, durationMs };
+      if (wasDown && !isConnectFailure(errorKind)) queue.reached(nowMs);
     }
     route.ended(permits, end, nowMs);
     if (queue.isDown !== wasDown) this.#deps.reachabilityChanged();
@@ -253,7 +254,7 @@ export class TargetThrottle {
     armed?.cancel();
     const cancel = clock.after(delayMs, () => {
       this.#timers.delete(queue);
-      for (const gid of queue.invite(nowMs())) wake(gid);
+      for (const gid of queue.reserve(nowMs())) wake(gid);
       this.#arm(queue);
     });
     this.#timers.set(queue, { atMs, cancel });

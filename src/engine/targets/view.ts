@@ -9,7 +9,7 @@ import type { LiveTarget } from './live.ts';
 import type { WaitLimit } from './route-queue.ts';
 
 /** The health states, those that need attention first. */
-export const HEALTHS = [
+export const HEALTH_STATES = [
   'paused',
   'down',
   'failing',
@@ -54,7 +54,7 @@ const NEVER_CALLED: LiveTarget = {
 
 export interface TargetView
   extends Pick<TargetRecord, 'target' | 'pause' | 'limits' | 'downSinceMs'> {
-  readonly health: (typeof HEALTHS)[number];
+  readonly health: (typeof HEALTH_STATES)[number];
   readonly summary: string;
   readonly paths: readonly Omit<PathRules, 'backMs'>[];
   readonly live: LiveTarget | null;

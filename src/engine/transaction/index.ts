@@ -1,5 +1,6 @@
 export * from './calls.ts';
 export * from './durable.ts';
+export * from './enums.ts';
 export * from './extensions.ts';
 export * from './form-encoding.ts';
 export * from './header-options.ts';
@@ -15,4 +16,3 @@ export * from './target-name.ts';
 export * from './texts.ts';
 export * from './throttle.ts';
 export type * from './types.ts';
-export * from './words.ts';

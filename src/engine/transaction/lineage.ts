@@ -137,11 +137,11 @@ export interface ChildReport {
 }
 
 /** No step name contains this character, so ids made with it cannot collide with those of steps. */
-export const LINEAGE_MARK = '~';
+export const GENERATION_SEPARATOR = '~';
 
 /** The gid under which an earlier run stays on record, until its retention is over. */
 export function gidOfRun(gid: string, generation: number): string {
-  return `${gid}${LINEAGE_MARK}${generation}`;
+  return `${gid}${GENERATION_SEPARATOR}${generation}`;
 }
 
 /**
@@ -149,13 +149,13 @@ export function gidOfRun(gid: string, generation: number): string {
  * for a duplicate of the one with the same name in an earlier run.
  */
 export function branchIdOf(name: string, generation = 1): string {
-  return generation === 1 ? name : `${name}${LINEAGE_MARK}${generation}`;
+  return generation === 1 ? name : `${name}${GENERATION_SEPARATOR}${generation}`;
 }
 
 export function stepNameOf(branchId: string): string {
-  const at = branchId.indexOf(LINEAGE_MARK);
+  const at = branchId.indexOf(GENERATION_SEPARATOR);
   return at < 0 ? branchId : branchId.slice(0, at);
 }
 
 /** The signals of a repeatable name are numbered, and so are its waits: `plan#1`, `plan#2`. */
-export const SLOT_MARK = '#';
+export const SIGNAL_NUMBER_SEPARATOR = '#';

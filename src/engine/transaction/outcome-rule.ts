@@ -11,7 +11,7 @@ export const READ_RESPONSE_LENGTH_MAX = 64 * 1024;
 
 const VERDICTS = ['success', 'failure', 'ongoing'] as const satisfies readonly Verdict[];
 const DTM_STATUSES = { success: 200, failure: 409, ongoing: 425 } as const;
-const NO_RESULT = 500;
+const UNKNOWN_OUTCOME_STATUS = 500;
 /** These statuses ask for a retry, so the class `4xx` leaves them out. */
 const TRANSIENT: ReadonlySet<number> = new Set([408, 429]);
 
@@ -24,9 +24,9 @@ export function statusByRule(rule: OutcomeRule, status: number): number {
   const listed = VERDICTS.find((verdict) => rule[verdict]?.includes(status));
   if (listed !== undefined) return DTM_STATUSES[listed];
   if (isDtmStatus(status) || TRANSIENT.has(status)) return status;
-  const family = `${Math.floor(status / 100)}xx`;
-  const ofFamily = VERDICTS.find((verdict) => rule[verdict]?.includes(family));
-  return ofFamily === undefined ? status : DTM_STATUSES[ofFamily];
+  const statusClass = `${Math.floor(status / 100)}xx`;
+  const classVerdict = VERDICTS.find((verdict) => rule[verdict]?.includes(statusClass));
+  return classVerdict === undefined ? status : DTM_STATUSES[classVerdict];
 }
 
 /**
@@ -35,7 +35,7 @@ export function statusByRule(rule: OutcomeRule, status: number): number {
  */
 function statusOfProvider({ failure = [] }: OutcomeRule, status: number): number {
   if (failure.includes(status)) return DTM_STATUSES.failure;
-  return status >= 200 && status < 300 ? DTM_STATUSES.success : NO_RESULT;
+  return status >= 200 && status < 300 ? DTM_STATUSES.success : UNKNOWN_OUTCOME_STATUS;
 }
 
 /** Whether the rule needs the whole response body, and not only its beginning. */

@@ -39,7 +39,7 @@ export function payloadBytes(payload: Payload): Uint8Array {
  */
 export function withPayloadsOf(transaction: Transaction, earlier: Transaction): Transaction {
   const { definition, state } = transaction;
-  if (isWhole(definition)) return transaction;
+  if (hasAllPayloadsLoaded(definition)) return transaction;
   // Continue-as-new starts a new generation with other payloads, so do not mix generations: return
   // the newer. That can be `earlier`, if it was read ahead of the reported changes.
   const ahead = (earlier.state.lineage?.generation ?? 1) - (state.lineage?.generation ?? 1);
@@ -52,7 +52,7 @@ export function withPayloadsOf(transaction: Transaction, earlier: Transaction): 
 }
 
 /** Whether all payloads are loaded as bytes. */
-export function isWhole({ payloads }: TransactionDefinition): boolean {
+export function hasAllPayloadsLoaded({ payloads }: TransactionDefinition): boolean {
   return payloads.every((payload) => payload instanceof Uint8Array);
 }
 

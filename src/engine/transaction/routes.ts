@@ -28,10 +28,10 @@ const cache = new Map<string, string>();
 export function calledPathOf(protocol: Protocol, url: string): string {
   let path = cache.get(url) ?? PLAIN.exec(url)?.[1];
   if (path === undefined) {
-    const isOfRegistry = /^(?!https?:)\w+:\/\//i.test(url);
-    path = joined(segmentsOf(rawPathOf(isOfRegistry ? unambiguousUrl(protocol, url) : url)));
+    const isRegistryUrl = /^(?!https?:)\w+:\/\//i.test(url);
+    path = joined(segmentsOf(rawPathOf(isRegistryUrl ? unambiguousUrl(protocol, url) : url)));
     if (cache.size >= CACHED_MAX) cache.clear();
-    if (!isOfRegistry || !/^(?:discovery|nacos):\/\/\w/.test(url)) cache.set(url, path);
+    if (!isRegistryUrl || !/^(?:discovery|nacos):\/\/\w/.test(url)) cache.set(url, path);
   }
   return path;
 }

@@ -237,7 +237,7 @@ function queryOf(scope: Scope): string {
 }
 
 /** Whether version 0.12 can call the URL and name its target. */
-export function isReadBy012(text: string): boolean {
+export function isSupportedByVersion012(text: string): boolean {
   const isEtcd = ETCD.test(text) && parseServiceUrl(text)?.transport === 'grpc';
   return isEtcd || !text.includes('://') || /^(?:https?:\/\/|dns:\/\/\/)/.test(text);
 }

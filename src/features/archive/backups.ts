@@ -149,8 +149,9 @@ async function backUp(
       await readBack(context, stored ?? (await write(part.name, part.pieces)));
       context.verifiedParts.add(part.name);
     }
-    const mark = encrypts && watermarkMs !== undefined ? `.${Math.floor(watermarkMs)}` : '';
-    return await write(`${stamp}${mark}.backup${suffixOf(packing)}`, pieces);
+    const watermarkSuffix =
+      encrypts && watermarkMs !== undefined ? `.${Math.floor(watermarkMs)}` : '';
+    return await write(`${stamp}${watermarkSuffix}.backup${suffixOf(packing)}`, pieces);
   } finally {
     listener[Symbol.dispose]();
     await backup.close();

@@ -56,9 +56,9 @@ export function folderOfCluster({
   clusterId,
   voters,
 }: Pick<LocalReplica['identity'], 'clusterId' | 'voters'>): string {
-  const id = clusterId.replace(/[^a-z\d-]/gi, (odd) => `_${odd.charCodeAt(0)}_`);
-  const births = voters.map(({ birthId }) => birthId).sort();
-  return `${id}-${createHash('sha256').update(births.join()).digest('hex').slice(0, 8)}`;
+  const id = clusterId.replace(/[^a-z\d-]/gi, (unsafeChar) => `_${unsafeChar.charCodeAt(0)}_`);
+  const birthIds = voters.map(({ birthId }) => birthId).sort();
+  return `${id}-${createHash('sha256').update(birthIds.join()).digest('hex').slice(0, 8)}`;
 }
 
 /**

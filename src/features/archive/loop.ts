@@ -6,7 +6,7 @@ import { messageOf } from '../../base/errors.ts';
 import { archiveIfDue } from './archive.ts';
 import { backUpIfDue } from './backups.ts';
 import { ExportContext, type ExportDeps } from './context.ts';
-import { holdOf } from './status.ts';
+import { exportBlockerOf } from './status.ts';
 
 const STEPS = { archive: archiveIfDue, backup: backUpIfDue };
 const RETRY_MS_MIN = 500;
@@ -26,7 +26,7 @@ export async function runExportLoop(deps: ExportDeps): Promise<void> {
     try {
       // `hold` says why exports are suspended, if they are. The read is linearizable, because a new
       // leader may not have applied yet what the previous one recorded.
-      const hold = await replica.coordinator.readNewest(async () => holdOf(replica));
+      const hold = await replica.coordinator.readNewest(async () => exportBlockerOf(replica));
       if (hold.kind === 'value' && hold.value === null) {
         waitMs = Math.min(await STEPS[use](context, needsProbe), POLL_MS_MAX);
         if (context.recorded.problem !== null) await context.record({ problem: null });

@@ -29,7 +29,7 @@ export async function readBack(context: ExportContext, file: StoredFile): Promis
     }
   } catch (error) {
     if (error instanceof BackupError) await destination.remove(file.name);
-    if (!mayNotRead(error)) throw error;
+    if (!isReadForbidden(error)) throw error;
     logger.warn({ file: path }, 'the backup was not read back, because the key may not read it');
   }
 }
@@ -39,13 +39,13 @@ export async function watermarkOfBackup(context: ExportContext, file: StoredFile
   try {
     return (await open(context, file)).increment?.watermarkMs ?? 0;
   } catch (error) {
-    if (error instanceof BackupError || mayNotRead(error)) return 0;
+    if (error instanceof BackupError || isReadForbidden(error)) return 0;
     throw error;
   }
 }
 
 /** Operators may choose write-only credentials as a protection. */
-function mayNotRead(error: unknown): boolean {
+function isReadForbidden(error: unknown): boolean {
   return error instanceof DestinationError && error.status === 403;
 }
 

@@ -28,7 +28,7 @@ const TIMEOUT_MS = 5_000;
  * takes as long.
  */
 const RENEW_BEFORE_MS = 5 * 60_000;
-const RENEW_PAUSE_MS = 10_000;
+const RENEW_RETRY_MS = 10_000;
 const ignore = (): void => undefined;
 /** The libraries would write to the console. */
 const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
@@ -83,7 +83,7 @@ export class RoleCredentials {
     const nowMs = this.#wallMs();
     const leftMs = (this.#cached?.expiration?.getTime() ?? nowMs) - nowMs;
     const valid = leftMs > 0 ? this.#cached : undefined;
-    if (valid && (leftMs > RENEW_BEFORE_MS || nowMs - this.#triedMs < RENEW_PAUSE_MS)) return valid;
+    if (valid && (leftMs > RENEW_BEFORE_MS || nowMs - this.#triedMs < RENEW_RETRY_MS)) return valid;
     this.#triedMs = nowMs;
     try {
       this.#cached = await SOURCES[this.#source](this.#region, this.#egress);

@@ -21,7 +21,7 @@ type Status = ResponseOf<'GET /v1/backup/status'>;
  * Why no archive or backup is written at present: the upgrade is not finalized, or the cluster is
  * in post-restore quarantine. Otherwise null.
  */
-export function holdOf({ store, quarantine }: LocalReplica): Status['hold'] {
+export function exportBlockerOf({ store, quarantine }: LocalReplica): Status['hold'] {
   if (clusterVersionOf(store.apply.configuration) < PLATFORM_VERSION) return 'upgrade';
   return quarantine.isActive ? 'quarantine' : null;
 }
@@ -40,8 +40,8 @@ export async function archiveDueMs(
   // A finished transaction can have a record in the history (immutable files) and a newer copy in
   // LevelDB, which is not deleted before the record (state/history.ts HR1). A clock jump may delay
   // the record's expiry. Nothing is due then, or the copy would be archived again and again.
-  const held = await store.reader.range({ ...historyExpiryRange(liveMs), limit: 1 });
-  return held.length > 0 ? null : liveMs + archive.intervalMs;
+  const expiredRecords = await store.reader.range({ ...historyExpiryRange(liveMs), limit: 1 });
+  return expiredRecords.length > 0 ? null : liveMs + archive.intervalMs;
 }
 
 export function backupDueMs({ backup }: ExportConfig, lastMs: number): number {
@@ -61,7 +61,7 @@ export async function exportStatus(replica: LocalReplica, config: ExportConfig):
   const [archive, backup] = [of('archive'), of('backup')];
   return {
     nowMs,
-    hold: holdOf(replica),
+    hold: exportBlockerOf(replica),
     backup: backup && {
       ...backup,
       ...config.backup,

@@ -98,7 +98,7 @@ export class Nacos implements Registry {
           weight !== 0 &&
           (clusters?.includes(textOf(clusterName)) ?? true),
       );
-      return distinct(wanted.map((one) => instanceIn(one, url)));
+      return distinct(wanted.map((one) => instanceOfEntry(one, url)));
     });
   }
 
@@ -236,7 +236,7 @@ function codeOf({ body }: RegistryResponse): unknown {
   return fieldsOf(jsonIn(body))['code'];
 }
 
-function instanceIn(entry: Fields, { framework }: ServiceUrl): Instance | undefined {
+function instanceOfEntry(entry: Fields, { framework }: ServiceUrl): Instance | undefined {
   const { ip, port, weight } = entry;
   const { kind = 'grpc', gRPC_port: grpcPort } = fieldsOf(entry['metadata']);
   if (framework === 'kratos' && kind !== 'grpc') return undefined;

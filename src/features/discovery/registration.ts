@@ -52,14 +52,14 @@ export class Registration {
 
   async #tick(): Promise<void> {
     const isReady = this.#deps.isReady();
-    this.#step = isReady ? this.#keepListed() : this.#withdraw();
+    this.#step = isReady ? this.#keepRegistered() : this.#withdraw();
     await this.#step;
     if (this.#isStopped) return;
     const delayMs = isReady ? RENEW_EVERY_MS : UNREADY_POLL_MS;
     this.#cancelTick = this.#deps.clock.after(delayMs, () => void this.#tick());
   }
 
-  async #keepListed(): Promise<void> {
+  async #keepRegistered(): Promise<void> {
     const { listing, own, logger, metrics } = this.#deps;
     const before = this.#problem;
     let hasWritten = false;

@@ -16,7 +16,7 @@
 
 import {
   adminCommand,
-  STEP_BYTES_MAX,
+  BULK_COMMAND_BYTES_MAX,
   saveRepaired,
   stateBytesOf,
 } from '../../engine/admin/index.ts';
@@ -32,9 +32,9 @@ import { type AdminContext, load } from '../../engine/execution/index.ts';
 import {
   Catalog,
   Journal,
-  originOf,
   positionAfter,
   type ReadableState,
+  restorePointOf,
 } from '../../engine/state/index.ts';
 import { LONG_WORKFLOWS_VERSION, type Transaction } from '../../engine/transaction/index.ts';
 import { JOB_MEMBERS, type JobMembers, membershipOf } from './members.ts';
@@ -186,7 +186,7 @@ export const advanceJob = adminCommand({
   run(context: AdminContext, step: JobStep): AdminOutcome<number> {
     let job = RUNNING_JOBS.get(context.state, step.id);
     if (job?.index !== step.index || job.cursor !== step.from) return { kind: 'done', result: 0 };
-    if (job.index <= (originOf(context.state)?.index ?? 0)) {
+    if (job.index <= (restorePointOf(context.state)?.index ?? 0)) {
       const reason = 'the cluster was restored, and the job may have been stopped in the old one';
       const stopped = { by: context.actor.name, reason };
       return { ...end(context, { ...job, status: 'stopped', stopped }, 'job.stop'), result: 0 };
@@ -201,7 +201,7 @@ export const advanceJob = adminCommand({
       job = repairOne(context, job, stored, members);
       count += 1;
       bytes += stateBytesOf(stored);
-      if (bytes < STEP_BYTES_MAX && !context.table.hasReadEnough) continue;
+      if (bytes < BULK_COMMAND_BYTES_MAX && !context.table.hasReadEnough) continue;
       to = positionAfter(stored.state);
       break;
     }
@@ -243,15 +243,17 @@ function repairOne(
   if (job.done === countMax) {
     return failed(`more transactions have come to match than the ${job.done} that were agreed to`);
   }
-  const left = action === 'abort' ? (plan.notUndone ?? []) : [];
-  const notUndone = job.notUndone + (left.length > 0 ? 1 : 0);
+  const notUndoneBranches = action === 'abort' ? (plan.notUndone ?? []) : [];
+  const notUndone = job.notUndone + (notUndoneBranches.length > 0 ? 1 : 0);
   // Ties the `notUndoneMax` allowance to the transactions that the preview warned of: if one of
   // those has ended meanwhile, another must not use its share.
   const isUnwarned =
-    left.length > 0 && membership === 'member' && job.notUndoneMax <= (members?.warnedCount ?? 0);
+    notUndoneBranches.length > 0 &&
+    membership === 'member' &&
+    job.notUndoneMax <= (members?.warnedCount ?? 0);
   if (notUndone > job.notUndoneMax || isUnwarned) {
     return failed(
-      `what may have run in ${branchesText(left)} cannot be undone, and that was agreed to for ${job.notUndoneMax} transactions; look at it, and abort it on its own`,
+      `what may have run in ${branchesText(notUndoneBranches)} cannot be undone, and that was agreed to for ${job.notUndoneMax} transactions; look at it, and abort it on its own`,
     );
   }
   // A sleeping workflow that is released from quarantine keeps the due time of its timer, so that

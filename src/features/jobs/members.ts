@@ -26,7 +26,7 @@ const DIGITS = 10;
 const WIDTH = DIGITS + 1;
 const encoder = new TextEncoder();
 
-export function memberOf(gid: string, isWarned: boolean): string {
+export function memberEntryOf(gid: string, isWarned: boolean): string {
   return hashPayload(encoder.encode(gid)).slice(0, DIGITS) + (isWarned ? '!' : ' ');
 }
 
@@ -39,7 +39,7 @@ export function membershipOf(
   { sorted }: JobMembers,
   gid: string,
 ): 'stranger' | 'member' | 'warned' {
-  const sought = memberOf(gid, false).slice(0, DIGITS);
+  const sought = memberEntryOf(gid, false).slice(0, DIGITS);
   let low = 0;
   let high = sorted.length / WIDTH;
   while (low < high) {

@@ -8,7 +8,7 @@ import { searchTransactions } from '../../engine/queries/index.ts';
 import type { StateReader } from '../../engine/state/index.ts';
 import { hashPayload, type TransactionState } from '../../engine/transaction/index.ts';
 import type { JobSpec } from './commands.ts';
-import { JOB_MEMBERS_MAX, type JobMembers, memberOf, membersOf } from './members.ts';
+import { JOB_MEMBERS_MAX, type JobMembers, memberEntryOf, membersOf } from './members.ts';
 import { planJob } from './plan.ts';
 
 export interface JobPreview {
@@ -78,7 +78,7 @@ export async function previewJob(
       else if (plan.after !== transaction) preview.changedCount += 1;
       const isWarned = plan.kind === 'planned' && (plan.notUndone?.length ?? 0) > 0;
       if (isWarned) preview.notUndoneCount += 1;
-      const member = memberOf(gid, isWarned);
+      const member = memberEntryOf(gid, isWarned);
       preview.hash = hashPayload(encoder.encode(preview.hash + member));
       if (members.length <= JOB_MEMBERS_MAX) members.push(member);
       if (preview.samples.length === SAMPLES_MAX) continue;

@@ -6,7 +6,7 @@ import { type JobAction, permissionDenial } from '../../engine/commands/index.ts
 import type { TransactionFilter } from '../../engine/descriptions/index.ts';
 import { notFinalized } from '../../engine/operations/index.ts';
 import type { ReleaseOptions } from '../../engine/repairs/index.ts';
-import { type Origin, originOf } from '../../engine/state/index.ts';
+import { type RestorePoint, restorePointOf } from '../../engine/state/index.ts';
 import { LONG_WORKFLOWS_VERSION } from '../../engine/transaction/index.ts';
 import { ApiError, type Call } from '../../server/admin/call.ts';
 
@@ -14,7 +14,7 @@ import { ApiError, type Call } from '../../server/admin/call.ts';
 export async function checkRelease(
   { action, oldClusterStoppedMs, includeWaiting }: ReleaseOptions & { readonly action: JobAction },
   call: Call,
-): Promise<{ readonly terms: ReleaseOptions; readonly origin: Origin } | undefined> {
+): Promise<{ readonly terms: ReleaseOptions; readonly origin: RestorePoint } | undefined> {
   if (action !== 'release') {
     if ((oldClusterStoppedMs ?? includeWaiting) === undefined) return undefined;
     throw new ApiError(
@@ -24,9 +24,9 @@ export async function checkRelease(
   }
   const denial = permissionDenial(call.actor, 'cluster:admin');
   if (denial !== undefined) throw new ApiError('FORBIDDEN', denial);
-  const { isUpgraded, origin } = await call.read((state) => ({
+  const { isUpgraded, origin: restorePoint } = await call.read((state) => ({
     isUpgraded: call.replica.admin.isAtLeast(LONG_WORKFLOWS_VERSION),
-    origin: originOf(state),
+    origin: restorePointOf(state),
   }));
   // A leader of an older version would release every matching transaction, asleep or not.
   if (!isUpgraded)
@@ -34,33 +34,39 @@ export async function checkRelease(
       'NOT_POSSIBLE',
       `this is a bulk release, and ${notFinalized(LONG_WORKFLOWS_VERSION)}`,
     );
-  if (origin === undefined)
+  if (restorePoint === undefined)
     throw new ApiError(
       'NOT_POSSIBLE',
       'this cluster was not restored, so nothing waits for a release',
     );
-  if ((oldClusterStoppedMs ?? origin.timeMs) < Math.floor(origin.timeMs)) {
+  if ((oldClusterStoppedMs ?? restorePoint.timeMs) < Math.floor(restorePoint.timeMs)) {
     throw new ApiError(
       'BAD_REQUEST',
-      `the old cluster cannot have stopped before ${timeOf(origin)}, which is the time of the restored data`,
+      `the old cluster cannot have stopped before ${timeOf(restorePoint)}, which is the time of the restored data`,
     );
   }
-  return { terms: { oldClusterStoppedMs, includeWaiting: includeWaiting === true }, origin };
+  return {
+    terms: { oldClusterStoppedMs, includeWaiting: includeWaiting === true },
+    origin: restorePoint,
+  };
 }
 
 /**
  * Narrows the filter to transactions from before the restore point, because those created in this
  * cluster need no release. The running job stops at the newest one that its preview counted.
  */
-export function inheritedOf(filter: TransactionFilter, { timeMs }: Origin): TransactionFilter {
+export function limitToRestored(
+  filter: TransactionFilter,
+  { timeMs }: RestorePoint,
+): TransactionFilter {
   return { ...filter, createdToMs: Math.min(filter.createdToMs ?? timeMs, Math.floor(timeMs)) };
 }
 
 /** Warns that requests which the old cluster received after the backup are lost without a trace. */
-export function releaseWarning(origin: Origin): string {
-  return `Cancellations, signals and repairs after ${timeOf(origin)} are lost: repeat them first, or those workflows go on without them.`;
+export function releaseWarning(restorePoint: RestorePoint): string {
+  return `Cancellations, signals and repairs after ${timeOf(restorePoint)} are lost: repeat them first, or those workflows go on without them.`;
 }
 
-function timeOf({ timeMs }: Origin): string {
+function timeOf({ timeMs }: RestorePoint): string {
   return new Date(timeMs).toISOString();
 }

@@ -10,7 +10,7 @@ import {
   ROUTES_VERSION,
 } from '../../engine/commands/index.ts';
 import { notFinalized } from '../../engine/operations/index.ts';
-import type { Origin, ReadableState } from '../../engine/state/index.ts';
+import type { ReadableState, RestorePoint } from '../../engine/state/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { Previews, previewKey } from '../../server/admin/previews.ts';
 import { repairContextOf } from '../../server/admin/repairs.ts';
@@ -28,7 +28,7 @@ import {
 } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers } from './members.ts';
 import { type JobPreview, previewJob } from './preview.ts';
-import { checkRelease, inheritedOf, releaseWarning } from './release.ts';
+import { checkRelease, limitToRestored, releaseWarning } from './release.ts';
 
 const PAST_PARTICIPLES = {
   retry: 'retried',
@@ -102,8 +102,8 @@ async function start(
   checkFilter(rawFilter, all);
   const restored = await checkRelease({ action, oldClusterStoppedMs, includeWaiting }, call);
   const release = restored?.terms;
-  await checkNamesAreKnown(rawFilter, call);
-  if (action !== 'retry') await checkPathIsKnown(rawFilter, call);
+  await checkNameFilterIsSupported(rawFilter, call);
+  if (action !== 'retry') await checkPathFilterIsSupported(rawFilter, call);
   const filter = await withTargetName(rawFilter, call);
   // Reject a target with a path. `target` matches a whole service, but the operator may expect
   // transactions on other paths to be spared, and these actions are irreversible.
@@ -113,7 +113,7 @@ async function start(
       `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
     );
   }
-  const scope = restored === undefined ? filter : inheritedOf(filter, restored.origin);
+  const scope = restored === undefined ? filter : limitToRestored(filter, restored.origin);
   const preview = await previewOf({ id, action, release, filter: scope }, call);
   const { count, notUndoneCount, refusals, samples, newestMs, hash } = preview;
   const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
@@ -133,9 +133,12 @@ async function start(
   }
   // A job is limited to the transactions of its preview. That is not needed for a retry, which is
   // harmless, nor for a repeated start, which returns the existing job.
-  const isBound = action !== 'retry' && jobOf(call.replica.admin.state, id) === undefined;
+  const isLimitedToPreview =
+    action !== 'retry' && jobOf(call.replica.admin.state, id) === undefined;
   const seen = planHash === hash ? preview : previews.get(planHash ?? key);
-  const members = isBound ? agreedMembers({ seen, preview, planHash, filter }, call) : undefined;
+  const members = isLimitedToPreview
+    ? previewedMembers({ seen, preview, planHash, filter }, call)
+    : undefined;
   const { result } = await call.propose(startJob, { ...spec, members }, reason);
   previews.delete(key);
   return { ...report, job: jobView(result), index: result.index };
@@ -154,7 +157,7 @@ interface PreviewComparison {
  * The transactions that the operator saw in the preview, to which the job is limited. Undefined if
  * they are too many to store, or the cluster version is too old. @throws ApiError
  */
-function agreedMembers(
+function previewedMembers(
   { seen, preview, planHash, filter }: PreviewComparison,
   call: Call,
 ): JobMembers | undefined {
@@ -199,7 +202,10 @@ function checkFilter(filter: JobSpec['filter'], all: boolean): void {
  * Rejects a filter by name or labels until the cluster version supports it. An older leader would
  * ignore these fields, and change transactions that do not match.
  */
-async function checkNamesAreKnown({ name, labels }: JobSpec['filter'], call: Call): Promise<void> {
+async function checkNameFilterIsSupported(
+  { name, labels }: JobSpec['filter'],
+  call: Call,
+): Promise<void> {
   if ((name ?? labels) === undefined) return;
   if (await call.read(() => call.replica.admin.isAtLeast(AUTHORING_VERSION))) return;
   throw new ApiError(
@@ -208,7 +214,7 @@ async function checkNamesAreKnown({ name, labels }: JobSpec['filter'], call: Cal
   );
 }
 
-async function checkPathIsKnown({ path }: JobSpec['filter'], call: Call): Promise<void> {
+async function checkPathFilterIsSupported({ path }: JobSpec['filter'], call: Call): Promise<void> {
   if (path === undefined) return;
   if (await call.read(() => call.replica.admin.isAtLeast(ROUTES_VERSION))) return;
   throw new ApiError('NOT_POSSIBLE', `the filter has a path, and ${notFinalized(ROUTES_VERSION)}`);
@@ -241,7 +247,7 @@ function formatCount(count: number): string {
 function summaryOf(
   { action, ratePerSecond }: JobSpec,
   { count, changedCount, refusedCount, notUndoneCount }: JobPreview,
-  origin: Origin | undefined,
+  restorePoint: RestorePoint | undefined,
 ): string {
   if (count === 0) return 'No unfinished transaction matches.';
   const matching =
@@ -254,7 +260,7 @@ function summaryOf(
     sentences.push(
       `In ${formatCount(notUndoneCount)}, something ran or may have run that will NOT be undone.`,
     );
-  if (origin !== undefined && changedCount > 0) sentences.push(releaseWarning(origin));
+  if (restorePoint !== undefined && changedCount > 0) sentences.push(releaseWarning(restorePoint));
   return sentences.join(' ');
 }
 

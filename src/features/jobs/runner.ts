@@ -16,8 +16,8 @@ import { isHistoryDamaged, StoreError } from '../../engine/store/index.ts';
 import { advanceJob, RUNNING_JOBS, scopeOf, stopJob } from './commands.ts';
 
 const STEPS_PER_SECOND = 10;
-const STEP_LENGTH_MAX = 100;
-const AFTER_REFUSAL_MS = 500;
+const BATCH_SIZE_MAX = 100;
+const RETRY_DELAY_MS = 500;
 const PACE = { workMs: 4, restMs: 4 };
 
 interface ActiveJob {
@@ -61,7 +61,7 @@ export class JobRunner implements RunningTask {
     active.cancel = this.#leader.clock.after(delayMs, () => {
       this.#step(active).catch((error: unknown) => {
         if (!this.#isCurrent(active)) return;
-        if (isHistoryDamaged(error)) this.#schedule(active, AFTER_REFUSAL_MS);
+        if (isHistoryDamaged(error)) this.#schedule(active, RETRY_DELAY_MS);
         else this.#leader.fatal(asError(error), { component: 'jobs' });
       });
     });
@@ -76,7 +76,7 @@ export class JobRunner implements RunningTask {
     }
     const { id, index, cursor, ratePerSecond } = job;
     const beganMs = clock.monotonicMs();
-    const limit = Math.min(Math.ceil(ratePerSecond / STEPS_PER_SECOND), STEP_LENGTH_MAX);
+    const limit = Math.min(Math.ceil(ratePerSecond / STEPS_PER_SECOND), BATCH_SIZE_MAX);
     const timeSlice = new TimeSlice(clock, PACE);
     const search = { filter: scopeOf(job), cursor, limit, nowMs: nowMs(), timeSlice };
     const page = await searchTransactions(reader, search).catch((error: unknown) => {
@@ -111,6 +111,6 @@ export class JobRunner implements RunningTask {
         { actor, reason: 'internal error on one of the next transactions' },
       );
     }
-    this.#schedule(active, AFTER_REFUSAL_MS);
+    this.#schedule(active, RETRY_DELAY_MS);
   }
 }

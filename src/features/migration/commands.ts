@@ -58,7 +58,7 @@ interface Migration {
 
 const MIGRATION = new Catalog<Migration>('migration', 1);
 const NAME = 'dtm';
-const ROUTER_SILENCE_MS = 10_000;
+const ROUTER_HEARTBEAT_TIMEOUT_MS = 10_000;
 /** An interrupted import can be resumed for this long (MG2). */
 const RESUME_MS = 30 * 86_400_000;
 
@@ -67,7 +67,7 @@ export function migrationOf(state: ReadableState): Migration {
 }
 
 export function isLive({ router }: Migration, nowMs: number): boolean {
-  return router !== null && nowMs - router.seenMs < ROUTER_SILENCE_MS;
+  return router !== null && nowMs - router.seenMs < ROUTER_HEARTBEAT_TIMEOUT_MS;
 }
 
 /** Converts a record to a transaction, or returns why that is impossible. */
@@ -190,7 +190,7 @@ export const importTopic = adminCommand({
 });
 
 /** For each phase, the phases from which it can be entered. */
-const SOURCES: Readonly<Record<Phase, readonly Phase[]>> = {
+const PREVIOUS_PHASES: Readonly<Record<Phase, readonly Phase[]>> = {
   dtm: [],
   split: ['dtm', 'hold', 'back'],
   hold: ['split'],
@@ -202,7 +202,7 @@ const SOURCES: Readonly<Record<Phase, readonly Phase[]>> = {
 /** Why the migration cannot go on to this phase. */
 function phaseChangeError(migration: Migration, phase: Phase, nowMs: number): string | undefined {
   if (phase === migration.phase) return undefined;
-  if (!SOURCES[phase].includes(migration.phase)) {
+  if (!PREVIOUS_PHASES[phase].includes(migration.phase)) {
     return `the phase ${phase} cannot follow the phase ${migration.phase}`;
   }
   if (phase === 'assent') return undefined;

@@ -111,8 +111,8 @@ async function importRecords(
   }
   const config = deps.settings.current;
   const rules = { inputs: new TransactionInputs(inputLimits(config)), egress: deps.egress };
-  const { hasLateResults, ...ofDtm } = settings;
-  const defaults = { ...transactionDefaults(config), ...ofDtm };
+  const { hasLateResults, ...dtmDefaults } = settings;
+  const defaults = { ...transactionDefaults(config), ...dtmDefaults };
   const problems: { gid: string; problem: string }[] = [];
   let records = rawRecords.flatMap((record): ImportedRecord | [] => {
     try {

@@ -25,7 +25,7 @@ const TEXT_LENGTH_MAX = 512;
 /** The OTLP specification lists these statuses as retryable. */
 const RETRYABLE: ReadonlySet<number> = new Set([429, 502, 503, 504]);
 const SCOPE = { name: 'assent' };
-const FORMS = {
+const ENCODINGS = {
   'http/protobuf': { serializer: ProtobufTraceSerializer, type: 'application/x-protobuf' },
   'http/json': { serializer: JsonTraceSerializer, type: 'application/json' },
 } as const;
@@ -42,7 +42,7 @@ export function otlpCollector(
   self: () => Attributes,
 ): Collector {
   const url = new URL(config.endpoint);
-  const { serializer, type } = FORMS[config.protocol];
+  const { serializer, type } = ENCODINGS[config.protocol];
   const isCompressed = config.compression === 'gzip';
   const headers = {
     ...readPairs(config.headers),
@@ -74,7 +74,9 @@ export function otlpCollector(
     send: async (spans) => {
       try {
         const resource = resourceFromAttributes({ ...self(), ...attributes });
-        const batch = serializer.serializeRequest(spans.map((span) => readable(span, resource)));
+        const batch = serializer.serializeRequest(
+          spans.map((span) => toReadableSpan(span, resource)),
+        );
         return deliveryOf(await post(batch ?? new Uint8Array()), serializer);
       } catch (error) {
         disconnect();
@@ -113,7 +115,7 @@ function deliveryOf({ status, headers, body }: GuardedResponse, serializer: Seri
   }
 }
 
-function readable(span: Span, resource: Resource): ReadableSpan {
+function toReadableSpan(span: Span, resource: Resource): ReadableSpan {
   const { traceId, parentId, link, error } = span;
   const contextOf = (spanId: string) => ({ traceId, spanId, traceFlags: TraceFlags.SAMPLED });
   return {

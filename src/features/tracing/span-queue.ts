@@ -10,7 +10,7 @@ const QUEUED_MAX = 8_192;
 const BATCH_MAX = 512;
 /** Short, because a node that is killed loses the buffered spans. */
 const BATCH_DELAY_MS = 200;
-const PAUSE_MS_MAX = 10_000;
+const BACKOFF_MS_MAX = 10_000;
 const FLUSH_MS_MAX = 1_000;
 /** A backoff grows by up to this fraction, so that nodes do not all retry at once. */
 const JITTER = 0.5;
@@ -102,7 +102,7 @@ export class SpanQueue {
     const batch = this.#spans.slice(0, BATCH_MAX);
     const delivery = await this.#collector.send(batch);
     this.#sending = undefined;
-    this.#note(delivery);
+    this.#trackDelivery(delivery);
     if (delivery.kind !== 'unavailable') {
       const { length } = this.#spans.splice(0, batch.length);
       const rejected =
@@ -111,17 +111,17 @@ export class SpanQueue {
       this.#deps.count('rejected', rejected);
     }
     if (this.#isStopped || this.#spans.length === 0) return;
-    this.#sendAfter(this.#pauseMsAfter(delivery));
+    this.#sendAfter(this.#delayMsAfter(delivery));
   }
 
-  #pauseMsAfter(delivery: Delivery): number {
+  #delayMsAfter(delivery: Delivery): number {
     if (delivery.kind === 'taken') return this.#spans.length >= BATCH_MAX ? 0 : BATCH_DELAY_MS;
-    const ownMs = backoffMs(this.#failureCount, BATCH_DELAY_MS, PAUSE_MS_MAX);
+    const ownMs = backoffMs(this.#failureCount, BATCH_DELAY_MS, BACKOFF_MS_MAX);
     const jitterMs = Math.floor(JITTER * ownMs * this.#deps.random.next());
     return Math.max(ownMs, delivery.retryAfterMs ?? 0) + jitterMs;
   }
 
-  #note(delivery: Delivery): void {
+  #trackDelivery(delivery: Delivery): void {
     const { logger, clock } = this.#deps;
     if (delivery.kind === 'taken') {
       if (this.#failureCount > 0) logger.info({}, 'the collector accepts spans again');

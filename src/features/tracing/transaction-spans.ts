@@ -20,7 +20,7 @@ import { newSpanId, readContext, traceparentOf } from './context.ts';
 import type { Attributes, SpanDeps } from './span.ts';
 
 /** How many resent anchors are remembered. Beyond this, an anchor may be sent once more. */
-const REPEATED_ANCHORS_MAX = 50_000;
+const RESENT_ANCHORS_MAX = 50_000;
 
 interface Attempt {
   readonly context: SpanContext;
@@ -32,7 +32,7 @@ interface Attempt {
 export class TransactionSpans implements TransactionObserver {
   readonly #deps: SpanDeps;
   readonly #attempts = new WeakMap<BranchCall, Attempt>();
-  readonly #repeatedAnchors = new Set<string>();
+  readonly #resentAnchors = new Set<string>();
 
   constructor(deps: SpanDeps) {
     this.#deps = deps;
@@ -47,7 +47,7 @@ export class TransactionSpans implements TransactionObserver {
       if (after?.definition.trace?.anchor === undefined) continue;
       if (before === undefined) this.#emitAnchor(after);
       else if (isFinal(before)) continue;
-      this.#repeatAnchor(after, term);
+      this.#resendAnchor(after, term);
       if (isFinal(after.state.status)) this.#emitEnd(after, after.definition.trace.context);
     }
   }
@@ -65,7 +65,7 @@ export class TransactionSpans implements TransactionObserver {
         : call;
     if (anchor !== undefined) {
       const term = this.#deps.leadership()?.term;
-      this.#repeatAnchor(transaction, term);
+      this.#resendAnchor(transaction, term);
       this.#attempts.set(traced, { context, spanId, link: readContext(clientTraceparent), term });
     }
     return traced;
@@ -101,12 +101,12 @@ export class TransactionSpans implements TransactionObserver {
     });
   }
 
-  #repeatAnchor(transaction: Transaction, term: number | undefined): void {
+  #resendAnchor(transaction: Transaction, term: number | undefined): void {
     const { trace } = transaction.definition;
     if (trace === undefined || trace.anchor?.term === term) return;
-    if (this.#repeatedAnchors.has(trace.context.spanId)) return;
-    if (this.#repeatedAnchors.size >= REPEATED_ANCHORS_MAX) this.#repeatedAnchors.clear();
-    this.#repeatedAnchors.add(trace.context.spanId);
+    if (this.#resentAnchors.has(trace.context.spanId)) return;
+    if (this.#resentAnchors.size >= RESENT_ANCHORS_MAX) this.#resentAnchors.clear();
+    this.#resentAnchors.add(trace.context.spanId);
     this.#emitAnchor(transaction);
   }
 
@@ -127,7 +127,7 @@ export class TransactionSpans implements TransactionObserver {
   }
 
   #emitEnd({ state }: Transaction, { traceId, spanId }: SpanContext): void {
-    this.#repeatedAnchors.delete(spanId);
+    this.#resentAnchors.delete(spanId);
     this.#deps.emit({
       name: 'assent.end',
       kind: 'INTERNAL',

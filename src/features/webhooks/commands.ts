@@ -23,7 +23,7 @@ import { DEAD_QUEUE, NEW_QUEUE, Outbox, WEBHOOKS, type Webhook } from './outbox.
 export const ABANDONED_OUTBOXES = new Catalog<true>('abandonedOutboxes', 100);
 
 /** One command works on no more events than this. */
-export const EVENTS_AT_ONCE_MAX = 1_000;
+export const EVENTS_PER_COMMAND_MAX = 1_000;
 
 /** Identifies a hook. The id distinguishes it from a later one of the same name. */
 type WebhookRef = Pick<Webhook, 'id' | 'name'>;
@@ -214,7 +214,7 @@ export const sweepOutbox = adminCommand({
   needs: 'cluster:admin',
   run({ state }: AdminContext, id: string): AdminOutcome<null> {
     const isAbandoned = ABANDONED_OUTBOXES.get(state, id) === true;
-    if (isAbandoned && new Outbox(state, id).sweep(EVENTS_AT_ONCE_MAX))
+    if (isAbandoned && new Outbox(state, id).sweep(EVENTS_PER_COMMAND_MAX))
       ABANDONED_OUTBOXES.delete(state, id);
     return { kind: 'done', result: null };
   },
@@ -297,8 +297,9 @@ export function planDeadLetters(outbox: Outbox, hook: Webhook, choice: DeadLette
   const { first, last, count } = outbox.bounds(DEAD_QUEUE);
   const { action, numbers } = choice;
   const through = Math.min(choice.through ?? last, last);
-  const capacity = action === 'discard' ? EVENTS_AT_ONCE_MAX : hook.eventsMax - outbox.waitingCount;
-  const scannedMax = Math.min(EVENTS_AT_ONCE_MAX, through + 1 - first);
+  const capacity =
+    action === 'discard' ? EVENTS_PER_COMMAND_MAX : hook.eventsMax - outbox.waitingCount;
+  const scannedMax = Math.min(EVENTS_PER_COMMAND_MAX, through + 1 - first);
   const { letters, next } =
     numbers === undefined
       ? outbox.page(DEAD_QUEUE, first, Math.max(1, capacity), scannedMax)
@@ -341,7 +342,7 @@ export const settleDeadLetters = adminCommand({
       if (choice.action === 'redeliver') outbox.append(NEW_QUEUE, { event });
     }
     // Dead letters chosen by number leave a gap, which would grow until the first pages are empty.
-    const rest = outbox.page(DEAD_QUEUE, first, 1, EVENTS_AT_ONCE_MAX);
+    const rest = outbox.page(DEAD_QUEUE, first, 1, EVENTS_PER_COMMAND_MAX);
     outbox.beginAt(DEAD_QUEUE, rest.letters[0]?.number ?? rest.next);
     outbox.save();
     const auditEvent = {

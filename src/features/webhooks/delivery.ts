@@ -15,7 +15,7 @@ import type { Admin } from '../../engine/operations/index.ts';
 import type { Rejection } from '../../server/egress/signed-poster.ts';
 import {
   type DeliveryResult,
-  EVENTS_AT_ONCE_MAX,
+  EVENTS_PER_COMMAND_MAX,
   recordDeliveries,
   recordGoneReceiver,
 } from './commands.ts';
@@ -46,9 +46,9 @@ export interface DeliveryDeps {
   readonly fail: (error: unknown) => void;
 }
 
-const RECORD_MS = 50;
+const RECORD_DELAY_MS = 50;
 /** Limits the uncommitted results, because the next leader would send those events again. */
-const UNRECORDED_MAX = 4 * EVENTS_AT_ONCE_MAX;
+const UNRECORDED_MAX = 4 * EVENTS_PER_COMMAND_MAX;
 /**
  * After this many failures in a row, the receiver counts as failing. It then gets only probes: one
  * request at a time, with backoff.
@@ -141,8 +141,8 @@ export class Delivery {
     for (let queue = NEW_QUEUE + 1 + this.#retries.length; queue < outbox.queueCount; queue += 1)
       this.#retries.push(new QueueReader(queue, this.hook.restartedMs));
     const warnMs = this.#warnOfLosses(outbox);
-    const pauseMs = backoffMs(this.#probeCount, PROBE_MS_MIN, PROBE_MS_MAX);
-    const probeMs = this.#isFailing ? this.#failedAtMs + pauseMs - clock.monotonicMs() : 0;
+    const probeBackoffMs = backoffMs(this.#probeCount, PROBE_MS_MIN, PROBE_MS_MAX);
+    const probeMs = this.#isFailing ? this.#failedAtMs + probeBackoffMs - clock.monotonicMs() : 0;
     const remainingMs = Math.max(probeMs, this.#notBeforeMs - nowMs());
     const sleepMs = Math.min(
       warnMs,
@@ -228,7 +228,7 @@ export class Delivery {
 
   #recordSoon(): void {
     if (this.#results.length === 0) return;
-    const delayMs = this.#results.length < EVENTS_AT_ONCE_MAX ? RECORD_MS : 0;
+    const delayMs = this.#results.length < EVENTS_PER_COMMAND_MAX ? RECORD_DELAY_MS : 0;
     this.#cancelRecord ??= this.#deps.clock.after(delayMs, () => this.#record());
   }
 
@@ -238,7 +238,7 @@ export class Delivery {
     const readers = [this.#new, ...this.#retries];
     // Closing an event lets its queue's `first` move past it before the result is committed. That
     // skips no event, because a batch that fails is proposed again at the start of the next one.
-    const results = this.#results.slice(0, EVENTS_AT_ONCE_MAX);
+    const results = this.#results.slice(0, EVENTS_PER_COMMAND_MAX);
     for (const [queue, number] of results) readers[queue - NEW_QUEUE]?.close(number);
     const firsts = readers.map(({ queue, first }) => [queue, first] as const);
     const progress = {
@@ -257,7 +257,7 @@ export class Delivery {
         // Until the cluster upgrade is finalized, a 410 cannot pause the hook, and is a plain
         // failure.
         if (outcome.code === 'NOT_POSSIBLE') this.#gone = undefined;
-        this.#cancelRecord = clock.after(10 * RECORD_MS, () => this.#record());
+        this.#cancelRecord = clock.after(10 * RECORD_DELAY_MS, () => this.#record());
         return;
       }
       this.#results.splice(0, results.length);

@@ -10,7 +10,7 @@ import { NEW_QUEUE, type Outbox, type StatusEvent } from './outbox.ts';
  * The backoff before the second attempt, the third, and so on. The last value applies to all
  * further attempts.
  */
-const PAUSES_SECONDS = [1, 5, 30, 120, 600, 1_800, 3_600, 4 * 3_600, 8 * 3_600];
+const BACKOFF_SECONDS = [1, 5, 30, 120, 600, 1_800, 3_600, 4 * 3_600, 8 * 3_600];
 /**
  * The most event numbers that one `take` scans. An earlier leader can have left a long run of
  * deleted events, which is then skipped over several calls.
@@ -25,12 +25,12 @@ export interface TakenEvent {
 
 export class QueueReader {
   readonly queue: number;
-  readonly #pauseMs: number;
+  readonly #backoffMs: number;
   readonly #restartedMs: number;
   /** The events that were taken for delivery, and whose results are not yet proposed to the log. */
-  readonly #open = new Set<number>();
+  readonly #inFlight = new Set<number>();
   /** The events that `takeNewest` took before the cursor reached them. */
-  readonly #ahead = new Set<number>();
+  readonly #takenOutOfOrder = new Set<number>();
   #next = 0;
   #dueMs = 0;
 
@@ -41,11 +41,11 @@ export class QueueReader {
   constructor(queue: number, restartedMs = 0) {
     this.queue = queue;
     this.#restartedMs = restartedMs;
-    this.#pauseMs = 1_000 * (PAUSES_SECONDS.slice(0, queue - NEW_QUEUE).at(-1) ?? 0);
+    this.#backoffMs = 1_000 * (BACKOFF_SECONDS.slice(0, queue - NEW_QUEUE).at(-1) ?? 0);
   }
 
   get first(): number {
-    return Math.min(this.#next, ...this.#open);
+    return Math.min(this.#next, ...this.#inFlight);
   }
 
   /** When `take` may next return an event, in cluster time (the log's clock). */
@@ -59,29 +59,32 @@ export class QueueReader {
     const { first, last } = outbox.bounds(this.queue);
     if (first > this.#next) {
       this.#next = first;
-      for (const number of this.#ahead) if (number < first) this.#ahead.delete(number);
+      for (const number of this.#takenOutOfOrder)
+        if (number < first) this.#takenOutOfOrder.delete(number);
     }
     const end = Math.min(last + 1, this.#next + SCANNED_MAX);
     for (; this.#next < end; this.#next += 1) {
       const number = this.#next;
-      const entry = this.#ahead.delete(number) ? undefined : outbox.get(this.queue, number);
+      const entry = this.#takenOutOfOrder.delete(number)
+        ? undefined
+        : outbox.get(this.queue, number);
       if (entry === undefined) continue;
       const failedMs = entry.failure?.atMs ?? 0;
-      this.#dueMs = failedMs < this.#restartedMs ? 0 : failedMs + this.#pauseMs;
+      this.#dueMs = failedMs < this.#restartedMs ? 0 : failedMs + this.#backoffMs;
       if (nowMs < this.#dueMs) return undefined;
       this.#next += 1;
-      return this.#opened(number, entry.event);
+      return this.#track(number, entry.event);
     }
     return undefined;
   }
 
   takeNewest(outbox: Outbox): TakenEvent | undefined {
     const { last } = outbox.bounds(this.queue);
-    const isTaken = last < this.#next || this.#ahead.has(last);
+    const isTaken = last < this.#next || this.#takenOutOfOrder.has(last);
     const entry = isTaken ? undefined : outbox.get(this.queue, last);
     if (entry === undefined) return undefined;
-    this.#ahead.add(last);
-    return this.#opened(last, entry.event);
+    this.#takenOutOfOrder.add(last);
+    return this.#track(last, entry.event);
   }
 
   /**
@@ -89,11 +92,11 @@ export class QueueReader {
    * new `first`.
    */
   close(number: number): void {
-    this.#open.delete(number);
+    this.#inFlight.delete(number);
   }
 
-  #opened(number: number, event: StatusEvent): TakenEvent {
-    this.#open.add(number);
+  #track(number: number, event: StatusEvent): TakenEvent {
+    this.#inFlight.add(number);
     return { queue: this.queue, number, event };
   }
 }

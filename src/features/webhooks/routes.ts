@@ -11,7 +11,7 @@ import { isPostableUrl } from '../../server/config/index.ts';
 import { newSigningSecret } from '../../server/egress/signed-poster.ts';
 import {
   addWebhook,
-  EVENTS_AT_ONCE_MAX,
+  EVENTS_PER_COMMAND_MAX,
   edited,
   editWebhook,
   pauseWebhook,
@@ -96,7 +96,7 @@ export const webhookHandlers = {
 
   'GET /v1/webhooks/{name}/dead-letters': async ({ name, from, limit }, call) => {
     const outbox = outboxOf(await requireWebhook(name, call), call);
-    const { letters, next } = outbox.page(DEAD_QUEUE, from, limit, EVENTS_AT_ONCE_MAX);
+    const { letters, next } = outbox.page(DEAD_QUEUE, from, limit, EVENTS_PER_COMMAND_MAX);
     const deadLetters = letters.map(({ number, event, failure = null }) => {
       const { gid, type, status, timeMs } = event;
       return { number, id: eventIdOf(event), gid, type, status, timeMs, failure };

@@ -76,7 +76,7 @@ export class ClusterClock {
   #errorMs = 0;
   /** When a majority last agreed; at first, when this node became the leader. */
   #agreedAtMs: MonotonicMs;
-  #tookOver = false;
+  #hasAgreedSinceElection = false;
   #suspect = false;
   #aheadMs = 0;
   #wasAhead = false;
@@ -107,7 +107,7 @@ export class ClusterClock {
 
   /** Whether a majority of the wall clocks has agreed since this node became the leader. */
   get tookOver(): boolean {
-    return this.#tookOver;
+    return this.#hasAgreedSinceElection;
   }
 
   /**
@@ -213,7 +213,7 @@ export class ClusterClock {
       this.#steadySinceMs = this.read(now);
       this.#behindMs = 0;
     }
-    this.#tookOver = true;
+    this.#hasAgreedSinceElection = true;
     if (!this.#suspect && this.#jumpPendingSinceMs === undefined)
       this.#errorMs = medianMs - this.#timeMs;
   }
@@ -222,11 +222,12 @@ export class ClusterClock {
     const byMs = Math.floor(medianMs - this.#timeMs);
     if (byMs <= STEP_MS_MAX) {
       this.#jumpPendingSinceMs = undefined;
-      if (!this.#tookOver) this.#timeMs = Math.max(this.#timeMs, medianMs);
+      if (!this.#hasAgreedSinceElection) this.#timeMs = Math.max(this.#timeMs, medianMs);
       return;
     }
     this.#jumpPendingSinceMs ??= nowMs;
-    const isImmediate = !this.#tookOver && byMs <= IMMEDIATE_JUMP_MS_MAX[this.#continuity];
+    const isImmediate =
+      !this.#hasAgreedSinceElection && byMs <= IMMEDIATE_JUMP_MS_MAX[this.#continuity];
     if (!isImmediate && nowMs - this.#jumpPendingSinceMs < JUMP_HOLD_MS) return;
     this.#jumpPendingSinceMs = undefined;
     this.#timeMs += byMs;

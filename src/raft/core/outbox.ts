@@ -15,7 +15,7 @@ export class Outbox {
   #effects: RaftEffect[] = [];
   #late: LateEffect[] = [];
   #sends: Message[] = [];
-  #release: Message[] = [];
+  #sendsAfterPersist: Message[] = [];
   #hardState: HardState | undefined;
   #truncateFrom: LogIndex | undefined;
   #entries: Entry[] = [];
@@ -28,7 +28,7 @@ export class Outbox {
 
   /** Sends a message when everything decided so far is on disk. */
   release(message: Message): void {
-    this.#release.push(message);
+    this.#sendsAfterPersist.push(message);
   }
 
   role(effect: Extract<RaftEffect, { readonly kind: 'role' }>): void {
@@ -63,7 +63,10 @@ export class Outbox {
       this.#effects.push({ kind: 'send', messages: this.#sends });
       this.#sends = [];
     }
-    if (this.#writesSomething() || (this.#release.length > 0 && writes.outstandingCount > 0)) {
+    if (
+      this.#writesSomething() ||
+      (this.#sendsAfterPersist.length > 0 && writes.outstandingCount > 0)
+    ) {
       this.#effects.push({
         kind: 'persist',
         writeId: writes.begin(
@@ -75,16 +78,16 @@ export class Outbox {
         truncateFrom: this.#truncateFrom,
         entries: this.#entries,
         recovered: this.#recovered,
-        release: this.#release,
+        release: this.#sendsAfterPersist,
       });
       this.#hardState = undefined;
       this.#truncateFrom = undefined;
       this.#entries = [];
       this.#recovered = false;
-      this.#release = [];
-    } else if (this.#release.length > 0) {
-      this.#effects.push({ kind: 'send', messages: this.#release });
-      this.#release = [];
+      this.#sendsAfterPersist = [];
+    } else if (this.#sendsAfterPersist.length > 0) {
+      this.#effects.push({ kind: 'send', messages: this.#sendsAfterPersist });
+      this.#sendsAfterPersist = [];
     }
     if (this.#late.length > 0) {
       for (const effect of this.#late) this.#effects.push(effect);

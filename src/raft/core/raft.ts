@@ -161,9 +161,15 @@ export class RaftCore {
     if (state.leader !== undefined) {
       const { heartbeatDeadlineMs, checkQuorumDeadlineMs } = state.leader;
       // Appends are delayed for followers that the quorum does not need (spares), and by pacing.
-      const sparingMs = sparingDeadlineMs(state, state.leader);
+      const sparesDeadlineMs = sparingDeadlineMs(state, state.leader);
       const pacingMs = pacingDeadlineMs(state.leader);
-      return Math.min(heartbeatDeadlineMs, checkQuorumDeadlineMs, sparingMs, pacingMs, transferMs);
+      return Math.min(
+        heartbeatDeadlineMs,
+        checkQuorumDeadlineMs,
+        sparesDeadlineMs,
+        pacingMs,
+        transferMs,
+      );
     }
     const readsMs = state.forwarded.request?.deadlineMs ?? Number.POSITIVE_INFINITY;
     return Math.min(state.electionDeadlineMs, readsMs, transferMs);

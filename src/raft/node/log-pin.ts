@@ -27,7 +27,7 @@ export interface PinLimits {
 
 const LOG_BYTES_PER_SNAPSHOT_BYTE = 2;
 /** The log is sampled each time it grows by the pin's byte limit divided by this. */
-const READINGS_PER_BOUND = 32;
+const SAMPLES_PER_LIMIT = 32;
 
 export class LogPin {
   /** Entries above this index are kept. */
@@ -38,7 +38,7 @@ export class LogPin {
    * The last sample that the receiver has reached, and later ones. They estimate its lag in bytes.
    */
   #reached: LogReading;
-  #ahead: LogReading[] = [];
+  #laterSamples: LogReading[] = [];
   /** When the receiver last made progress. Undefined while the snapshot is being sent. */
   #progressAtMs: MonotonicMs | undefined;
 
@@ -70,10 +70,10 @@ export class LogPin {
       if (log.nowMs - this.#progressAtMs > this.#limits.snapshotStallMsMax) return false;
     }
     const isReached = ({ appliedIndex }: LogReading): boolean => appliedIndex <= this.index;
-    this.#reached = this.#ahead.findLast(isReached) ?? this.#reached;
-    this.#ahead = this.#ahead.filter((reading) => !isReached(reading));
-    const newBytes = log.totalBytes - (this.#ahead.at(-1) ?? this.#reached).totalBytes;
-    if (newBytes > this.#bytesMax / READINGS_PER_BOUND) this.#ahead.push(log);
+    this.#reached = this.#laterSamples.findLast(isReached) ?? this.#reached;
+    this.#laterSamples = this.#laterSamples.filter((reading) => !isReached(reading));
+    const newBytes = log.totalBytes - (this.#laterSamples.at(-1) ?? this.#reached).totalBytes;
+    if (newBytes > this.#bytesMax / SAMPLES_PER_LIMIT) this.#laterSamples.push(log);
     return log.totalBytes - this.#reached.totalBytes <= this.#bytesMax;
   }
 }

@@ -123,7 +123,7 @@ export class RaftNode<Command = Uint8Array> {
       this.#dispatch({ kind: 'timeout' });
       this.#selfCheck.checkTime(this.#core.status(this.#instant()));
     });
-    this.#lease = new DispatchLease(this.#reading(), {
+    this.#lease = new DispatchLease(this.#clockReading(), {
       divergenceMsMax: config.clockDivergenceMsMax,
       leaseMsMax: LEASE_SHARE * config.electionTimeoutMs,
     });
@@ -213,7 +213,7 @@ export class RaftNode<Command = Uint8Array> {
 
   /** Whether the leader's lease is valid, so that it may call a service at this moment. */
   leaseValid(): boolean {
-    return !this.#stopped && this.#lease.valid(this.#reading(), this.#core.leaseUntilMs());
+    return !this.#stopped && this.#lease.valid(this.#clockReading(), this.#core.leaseUntilMs());
   }
 
   /** Cluster time: the clock that timestamps log entries. */
@@ -365,7 +365,7 @@ export class RaftNode<Command = Uint8Array> {
         return;
       case 'send':
         if (effect.messages.some((message) => message.kind === 'heartbeat')) {
-          this.#lease.roundSent(this.#reading());
+          this.#lease.roundSent(this.#clockReading());
         }
         this.#deps.transport.send(effect.messages);
         return;
@@ -492,7 +492,7 @@ export class RaftNode<Command = Uint8Array> {
     return { monotonicMs: clock.monotonicMs(), wallMs: Math.floor(clock.wallMs()) };
   }
 
-  #reading(): { monotonicMs: number; wallMs: number } {
+  #clockReading(): { monotonicMs: number; wallMs: number } {
     const { clock } = this.#deps;
     return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
   }

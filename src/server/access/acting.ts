@@ -5,7 +5,7 @@ import { newGid } from '../../base/gid.ts';
 import { denialOfOperation } from '../../engine/authorization/index.ts';
 import {
   type Actor,
-  isOwnGid,
+  isAllowedGid,
   type OperationRequest,
   type Requester,
 } from '../../engine/commands/index.ts';
@@ -42,7 +42,7 @@ export function actingAs(
       });
     },
     query: (gid) =>
-      isOwnGid(actor, gid)
+      isAllowedGid(actor, gid)
         ? engine.query(gid)
         : Promise.resolve({ kind: 'value', value: undefined }),
     waitResult: (gid) => engine.waitResult(gid),

@@ -29,7 +29,7 @@ export class AuditThrottle {
   readonly #perClient = new TokenBuckets(60, PERIOD_MS);
   readonly #perKind = new TokenBuckets(240, PERIOD_MS);
   readonly #payloadReads = new TokenBuckets(1_000, PERIOD_MS);
-  readonly #lines = new TokenBuckets(60, 60_000);
+  readonly #logLines = new TokenBuckets(60, 60_000);
   readonly #omitted = new Map<string, number>();
 
   constructor(deps: AuditThrottleDeps) {
@@ -48,7 +48,7 @@ export class AuditThrottle {
     const kind = hasNoRole && action === 'access.deny' ? 'stranger' : action;
     const client = `${kind} ${hasNoRole ? networkOf(address) : `${method} ${name}`}`;
     const isNew = this.#repeats.take(`${client} ${address} ${code ?? ''} ${subject}`, nowMs) === 0;
-    if (isNew && this.#lines.take(kind, nowMs) === 0) {
+    if (isNew && this.#logLines.take(kind, nowMs) === 0) {
       this.#deps.logger.info(
         { type: action, actor: name, address, subject, code },
         'an access was audited',

@@ -41,7 +41,7 @@ export function invalid(reason: string): InvalidCredentials {
 const ALGORITHMS = 'RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA Ed25519'.split(' ');
 /** Enough for a thousand groups that are named by GUIDs. */
 const BEARER_LENGTH_MAX = 64 * 1_024;
-const TOLERANCE_S = 30;
+const CLOCK_TOLERANCE_S = 30;
 /** Verifying a signature costs more than running a saga, so the result is cached this long. */
 const CACHE_MS = 60_000;
 
@@ -210,7 +210,7 @@ export class Jwts {
         issuer: this.#security.jwtIssuer,
         audience,
         requiredClaims: ['exp'],
-        clockTolerance: TOLERANCE_S,
+        clockTolerance: CLOCK_TOLERANCE_S,
         currentDate: new Date(this.#deps.clock.wallMs()),
       });
       return typeof payload.sub === 'string' && payload.sub !== ''
@@ -237,5 +237,5 @@ export class Jwts {
 }
 
 function expiryMsOf(expS: number): number {
-  return Math.min(Number.MAX_SAFE_INTEGER, Math.floor((expS + TOLERANCE_S) * 1_000));
+  return Math.min(Number.MAX_SAFE_INTEGER, Math.floor((expS + CLOCK_TOLERANCE_S) * 1_000));
 }

@@ -18,8 +18,10 @@ const LISTEN = '0A';
 const IS_LITTLE_ENDIAN = endianness() === 'LE';
 const MAPPED_PREFIX = `${'0'.repeat(16)}${IS_LITTLE_ENDIAN ? 'FFFF0000' : '0000FFFF'}`;
 
-function unmapped(end: string): string {
-  return end.startsWith(MAPPED_PREFIX) ? end.slice(MAPPED_PREFIX.length) : end;
+function unmapped(socketAddress: string): string {
+  return socketAddress.startsWith(MAPPED_PREFIX)
+    ? socketAddress.slice(MAPPED_PREFIX.length)
+    : socketAddress;
 }
 
 /** Returns undefined for the header line. */
@@ -41,13 +43,13 @@ export function socketAddressOf(address: string, port: number): string {
   return `${bytes.toString('hex')}:${port.toString(16).padStart(4, '0')}`.toUpperCase();
 }
 
-function isLoopbackSocketAddress(end: string): boolean {
-  const bytes = Buffer.from(end.slice(0, end.indexOf(':')), 'hex');
+function isLoopbackSocketAddress(socketAddress: string): boolean {
+  const bytes = Buffer.from(socketAddress.slice(0, socketAddress.indexOf(':')), 'hex');
   if (IS_LITTLE_ENDIAN) bytes.swap32();
   return ipaddr.fromByteArray([...bytes]).range() === 'loopback';
 }
 
-const portOf = (end: string): string => end.slice(-4);
+const portOf = (socketAddress: string): string => socketAddress.slice(-4);
 
 export class SocketTable {
   readonly #connected = new Map<string, SocketRow>();

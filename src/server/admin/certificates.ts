@@ -12,11 +12,11 @@ import { trustOf } from '../peer/index.ts';
 import { type Certificates, expiryMsOf, namesOf } from '../tls/index.ts';
 import type { Handlers, V1Deps } from './call.ts';
 
-type Uses = ResponseOf<'GET /v1/certificates'>['uses'];
+type CertificatesByUse = ResponseOf<'GET /v1/certificates'>['uses'];
 
 export const certificatesHandlers = {
   'GET /v1/certificates': (_input, { deps }) => {
-    const uses = usesOf(deps.certificates);
+    const uses = certificatesByUse(deps.certificates);
     const warnings = warningsOf(deps);
     return warnings.length === 0 ? { uses } : { uses, warnings };
   },
@@ -29,9 +29,9 @@ export const certificatesHandlers = {
   }),
 
   'POST /v1/certificates/reload': async ({ reason }, { deps, replica, actor }) => {
-    const before = fingerprintsOf(usesOf(deps.certificates));
+    const before = fingerprintsOf(certificatesByUse(deps.certificates));
     deps.certificates.reload();
-    const uses = usesOf(deps.certificates);
+    const uses = certificatesByUse(deps.certificates);
     const auditEvent = {
       action: 'certificates.reload',
       subject: `node ${replica.identity.nodeId}`,
@@ -55,7 +55,7 @@ function warningsOf({ settings: { started }, status }: V1Deps): readonly string[
   return [...warnings, 'nodes that prove no secret are accepted until the upgrade is finalized'];
 }
 
-function usesOf({ keyrings, others }: Certificates): Uses {
+function certificatesByUse({ keyrings, others }: Certificates): CertificatesByUse {
   const callCertificates = others.map(({ use, certificates, loadedAtMs, problem }) => ({
     use,
     material: { certificates, authorities: [] },
@@ -71,7 +71,9 @@ function usesOf({ keyrings, others }: Certificates): Uses {
   }));
 }
 
-function certificateView(certificate: X509Certificate): Uses[number]['certificates'][number] {
+function certificateView(
+  certificate: X509Certificate,
+): CertificatesByUse[number]['certificates'][number] {
   // The subject may be undefined, in a certificate that has subject alternative names.
   const line = (name = ''): string => name.replaceAll('\n', ', ');
   return {
@@ -84,7 +86,7 @@ function certificateView(certificate: X509Certificate): Uses[number]['certificat
   };
 }
 
-function fingerprintsOf(uses: Uses): Readonly<Record<string, readonly string[]>> {
+function fingerprintsOf(uses: CertificatesByUse): Readonly<Record<string, readonly string[]>> {
   return Object.fromEntries(
     uses.map(({ use, certificates, authorities }) => [
       use,

@@ -21,7 +21,7 @@ export function handleDebugging(replica: LocalReplica, deps: ReportDeps): void {
 
   function on<N extends DebuggingName>(
     name: N,
-    answer: (
+    respond: (
       input: CheckedInputOf<N>,
       actor: unknown,
     ) => LocalResponse<N> | Promise<LocalResponse<N>>,
@@ -30,7 +30,7 @@ export function handleDebugging(replica: LocalReplica, deps: ReportDeps): void {
       const { data } = ENDPOINTS[name].input.safeParse(input);
       if (data === undefined) return undefined;
       try {
-        return { answer: await answer(data as CheckedInputOf<N>, actor) };
+        return { answer: await respond(data as CheckedInputOf<N>, actor) };
       } catch (error) {
         // A debugging request must never crash the node.
         logger.error({ error, type: name }, 'a request for debugging has failed');

@@ -32,7 +32,7 @@ export function loginHandlers() {
         actor.loginHash === undefined ? undefined : secretOfCookie(request.arrival, 'login'),
       ),
 
-    'GET /v1/login': (_input, call) => loginWays(call),
+    'GET /v1/login': (_input, call) => loginMethodsView(call),
 
     'POST /v1/login': async (_input, call) => {
       const { actor, deps, request } = call;
@@ -104,7 +104,7 @@ export function loginHandlers() {
   } satisfies Partial<Handlers>;
 }
 
-function loginWays({ deps, request }: Call): ResponseOf<'GET /v1/login'> {
+function loginMethodsView({ deps, request }: Call): ResponseOf<'GET /v1/login'> {
   const { profile, oidcClientId } = deps.settings.current.security;
   const has = {
     local: deps.authorizer.identities.isLocal(request.arrival),

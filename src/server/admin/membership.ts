@@ -4,7 +4,7 @@
 import { addressText } from '../../base/addresses.ts';
 import type { ResponseOf } from '../../contract/index.ts';
 import { declareMembers } from '../../engine/admin/index.ts';
-import { problemOfList } from '../../engine/members/index.ts';
+import { validateAddressList } from '../../engine/members/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import { peerAddress } from './cluster.ts';
 
@@ -15,7 +15,7 @@ export const membershipHandlers = {
 
   'POST /v1/membership': async ({ addresses: rawAddresses, generation, reason }, call) => {
     const addresses = rawAddresses.map((address) => addressText(peerAddress(address)));
-    const problem = problemOfList(addresses);
+    const problem = validateAddressList(addresses);
     if (problem !== undefined) throw new ApiError('BAD_REQUEST', problem);
     const { clusterId } = call.replica.identity;
     await call.propose(declareMembers, { clusterId, addresses, generation }, reason);

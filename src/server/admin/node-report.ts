@@ -29,7 +29,7 @@ const DISK_MS_MAX = 3_000;
 const SAMPLE_EVERY_US = 2_000;
 const PROFILE_LENGTH_MAX = 8_000_000;
 
-const profiled = new WeakSet<LocalReplica>();
+const beingProfiled = new WeakSet<LocalReplica>();
 
 export async function nodeReport(
   replica: LocalReplica,
@@ -134,10 +134,10 @@ async function cpuProfile(
   signal: AbortSignal,
 ): Promise<string> {
   const { Session } = await import('node:inspector/promises');
-  if (profiled.has(replica)) throw new Error('another profile is being taken');
+  if (beingProfiled.has(replica)) throw new Error('another profile is being taken');
   const session = new Session();
   session.connect();
-  profiled.add(replica);
+  beingProfiled.add(replica);
   try {
     await session.post('Profiler.enable');
     await session.post('Profiler.setSamplingInterval', { interval: SAMPLE_EVERY_US });
@@ -147,7 +147,7 @@ async function cpuProfile(
     if (text.length > PROFILE_LENGTH_MAX) throw new Error('it is too large; take a shorter one');
     return text;
   } finally {
-    profiled.delete(replica);
+    beingProfiled.delete(replica);
     session.disconnect();
   }
 }

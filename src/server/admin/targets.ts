@@ -17,7 +17,12 @@ import {
   PermitLedger,
   type TargetRecord,
 } from '../../engine/execution/index.ts';
-import { findTarget, HEALTHS, type LiveTarget, viewOfTarget } from '../../engine/targets/index.ts';
+import {
+  findTarget,
+  HEALTH_STATES,
+  type LiveTarget,
+  viewOfTarget,
+} from '../../engine/targets/index.ts';
 import { INVALID_TARGET, PREFIX_FORM, prefixOf } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
@@ -44,7 +49,9 @@ export const targetHandlers = {
     const { names, stats, alerts } = await readTargets(call);
     const targets = names
       .map((name) => viewOfTarget(recordOf(call, name), stats, alerts))
-      .sort((one, other) => HEALTHS.indexOf(one.health) - HEALTHS.indexOf(other.health));
+      .sort(
+        (one, other) => HEALTH_STATES.indexOf(one.health) - HEALTH_STATES.indexOf(other.health),
+      );
     return { targets: targets.slice(0, limit), total: targets.length };
   },
   'GET /v1/targets/{target}': async ({ target }, call) => {

@@ -265,16 +265,16 @@ function stepView(
   visibility: Visibility,
 ): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'idempotencyKey' | 'needsResponse' | 'values'> {
   const { headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
-  const more = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
+  const extraInputs = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
   const progress = state.branches[row];
-  const isKeyed = progress?.key !== undefined;
+  const hasIdempotencyKey = progress?.key !== undefined;
   const isResult = isDurable({ definition }) && definition.branches[row]?.op === 'action';
   const name = nameOfStep({ definition, state }, row) ?? null;
   const isBranchId = isDurable({ definition }) && name === definition.branches[row]?.branchId;
   return {
     stepName: isBranchId ? null : name,
-    idempotencyKey: isKeyed ? keyTextOf({ definition, state }, row) : undefined,
-    inputs: more === undefined ? inputs : { ...inputs, ...more },
+    idempotencyKey: hasIdempotencyKey ? keyTextOf({ definition, state }, row) : undefined,
+    inputs: extraInputs === undefined ? inputs : { ...inputs, ...extraInputs },
     needsResponse: isResult || valuesIn(definition, row, '') !== undefined ? true : undefined,
     ...(visibility.payloads ? { headers, values: progress && lastAttempt(progress)?.values } : {}),
   };

@@ -96,13 +96,13 @@ export class BootstrapRounds {
       });
       version = Math.min(version, result.newcomer.clusterVersionMax);
     }
-    const births = [...new Set(voters.map((voter) => voter.birthId))].sort();
-    if (births.length < expect) return wait('two of cluster.seeds lead to the same node');
+    const birthIds = [...new Set(voters.map((voter) => voter.birthId))].sort();
+    if (birthIds.length < expect) return wait('two of cluster.seeds lead to the same node');
     if (new Set(voters.map(({ address }) => address)).size < expect) {
       return wait('two nodes have the same listen.advertisedAddress');
     }
-    if (!births.includes(birthId)) return wait('none of cluster.seeds leads to this node');
-    if (births[0] !== birthId)
+    if (!birthIds.includes(birthId)) return wait('none of cluster.seeds leads to this node');
+    if (birthIds[0] !== birthId)
       return wait('all seeds have answered, and another one bootstraps the cluster');
     return { kind: 'found', voters, version };
   }

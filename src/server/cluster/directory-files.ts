@@ -8,7 +8,7 @@ import { NodeFiles } from '../../engine/log/index.ts';
  * The file in which a node that waits to join a cluster keeps its birth id (the random id of its
  * data directory) across restarts.
  */
-export const BIRTH_NAME = 'birth';
+export const BIRTH_ID_FILE_NAME = 'birth';
 
 /** This node may not run on the data directory. */
 export class ForeignDataError extends Error {

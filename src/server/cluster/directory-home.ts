@@ -19,7 +19,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { IDENTITY_NAME, type Identity, NodeFiles, SLOTS_NAME } from '../../engine/log/index.ts';
-import { COPY_MARK, clearMark, setMark } from '../../engine/replica/index.ts';
+import { COPY_MARKER, clearMarker, setMarker } from '../../engine/replica/index.ts';
 
 const HOME_NAME = 'identity.home';
 /**
@@ -32,7 +32,7 @@ const RENEWAL_MS = 500;
 const STAMP_BYTES_MIN = 128;
 const STAMP_SIZES = 64;
 
-export class DirectoryHome {
+export class DirectoryCopyDetector {
   readonly #directory: string;
   /** The content of `identity.home`. */
   readonly #home: string;
@@ -55,7 +55,7 @@ export class DirectoryHome {
     directory: string,
     { birthId }: Identity,
     statAt = statOf,
-  ): Promise<DirectoryHome> {
+  ): Promise<DirectoryCopyDetector> {
     const files = new NodeFiles();
     const { ino, birthtimeNs } = await statAt(directory, IDENTITY_NAME);
     // Without birth times, Node reports the ctime instead, which `chown` changes.
@@ -64,11 +64,11 @@ export class DirectoryHome {
     const before = await textOf(directory, HOME_NAME);
     const isSameInode = before.startsWith(`${birthId} ${ino} `);
     const home = isSameInode && !hasBirthTimes ? before : `${birthId} ${ino} ${birthtimeNs}\n`;
-    const self = new DirectoryHome(directory, home, hasBirthTimes);
+    const self = new DirectoryCopyDetector(directory, home, hasBirthTimes);
     const isCopy = before === home ? await self.#wasRestored() : before.startsWith(`${birthId} `);
-    if (isCopy) await setMark(files, directory, COPY_MARK);
+    if (isCopy) await setMarker(files, directory, COPY_MARKER);
     // The directory was reformatted, so the earlier node's copy marker no longer applies.
-    else if (before !== home && before !== '') await clearMark(files, directory, COPY_MARK);
+    else if (before !== home && before !== '') await clearMarker(files, directory, COPY_MARKER);
     // A full disk must not stop the start. The next one tries again.
     if (before !== home)
       await writeFile(join(directory, HOME_NAME), home, { flush: true }).catch(() => undefined);

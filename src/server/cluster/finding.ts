@@ -28,7 +28,7 @@ export function refusalToAdd(
   return 'was removed from another cluster, and still has its data; empty its directory';
 }
 
-export async function findAt(
+export async function probeForEmptyNode(
   address: string,
   dialing: DialDeps,
   trust: PeerTrust,

@@ -27,15 +27,15 @@ import {
   type DialDeps,
   type JoiningNode,
   JoinListener,
+  joiningSecrets,
   probe,
   probeSecrets,
   trustOf,
-  waitingSecrets,
 } from '../peer/index.ts';
 import { BootstrapRounds } from './bootstrap.ts';
 import { deleteBootstrapFile, mayBootstrap } from './bootstrap-file.ts';
 import { LOCK_NAME } from './data-directory-claim.ts';
-import { BIRTH_NAME, ForeignDataError, writeDurably } from './directory-files.ts';
+import { BIRTH_ID_FILE_NAME, ForeignDataError, writeDurably } from './directory-files.ts';
 import {
   hasMetCluster,
   isLeftByRemoval,
@@ -44,9 +44,9 @@ import {
   unmarkRemoved,
 } from './removal.ts';
 
-const ROUND_PAUSE_MS_MIN = 100;
-const ROUND_PAUSE_MS_MAX = 5_000;
-const SEEDS_PAUSE_MS = 2_000;
+const ROUND_BACKOFF_MS_MIN = 100;
+const ROUND_BACKOFF_MS_MAX = 5_000;
+const SEEDS_REFRESH_MS = 2_000;
 
 const HAS_MET_CLUSTER =
   'it has met a cluster, so it bootstraps none unless its directory is emptied (assent-node data reset)';
@@ -105,7 +105,7 @@ export class Joining {
     if (former !== undefined) await moveAside(dataDir, former);
     await unmarkRemoved(dataDir);
     await formatDirectory(new NodeFiles(), dataDir, identity, config.log);
-    await forgetBirth(dataDir);
+    await deleteBirthIdFile(dataDir);
     return identity;
   }
 
@@ -123,7 +123,7 @@ export class Joining {
     const { config, logger, dialing } = this.#deps;
     const trust = trustOf(config);
     const listener = new JoinListener(dialing, self, {
-      secretsFor: (address) => waitingSecrets(trust, self.birthId, this.#isLocalOrSeed(address)),
+      secretsFor: (address) => joiningSecrets(trust, self.birthId, this.#isLocalOrSeed(address)),
       admitted: adopt,
       metCluster: () => void this.#giveUpBootstrap().catch(fail),
     });
@@ -134,7 +134,8 @@ export class Joining {
     else if (self.expect > 0) await this.#bootstrap(self, adopt);
     else {
       this.#report(this.#howToAdd());
-      if (config.cluster.expect > 0 && this.#metCluster !== undefined) await this.#followSeeds();
+      if (config.cluster.expect > 0 && this.#metCluster !== undefined)
+        await this.#keepResolvingSeeds();
     }
   }
 
@@ -171,14 +172,14 @@ export class Joining {
       self,
     );
     let lastReason = '';
-    let pauseMs = ROUND_PAUSE_MS_MIN;
+    let pauseMs = ROUND_BACKOFF_MS_MIN;
     for (let round = await rounds.next(); !this.#isOver; round = await rounds.next()) {
       if (round.kind === 'exists' || this.#metCluster !== undefined) {
         await this.#giveUpBootstrap();
         this.#report(
           round.kind === 'exists' ? `${round.reason}; ${HAS_MET_CLUSTER}` : this.#howToAdd(),
         );
-        return this.#followSeeds();
+        return this.#keepResolvingSeeds();
       }
       if (round.kind === 'found') {
         const { voters, version } = round;
@@ -190,7 +191,7 @@ export class Joining {
       const hasChanged = round.reason !== lastReason;
       if (hasChanged) this.#report(round.reason);
       lastReason = round.reason;
-      pauseMs = hasChanged ? ROUND_PAUSE_MS_MIN : Math.min(1.3 * pauseMs, ROUND_PAUSE_MS_MAX);
+      pauseMs = hasChanged ? ROUND_BACKOFF_MS_MIN : Math.min(1.3 * pauseMs, ROUND_BACKOFF_MS_MAX);
       await this.#pause(pauseMs);
     }
   }
@@ -199,10 +200,10 @@ export class Joining {
    * Keeps resolving the seeds' host names. Without a cluster secret, only a seed may admit this
    * node, and a seed's address can change.
    */
-  async #followSeeds(): Promise<void> {
+  async #keepResolvingSeeds(): Promise<void> {
     while (!this.#isOver) {
       await Promise.all(seedsOf(this.#deps.config).map(({ host }) => this.#resolve(host)));
-      await this.#pause(SEEDS_PAUSE_MS);
+      await this.#pause(SEEDS_REFRESH_MS);
     }
   }
 
@@ -250,7 +251,7 @@ function randomId(): string {
 export async function birthIdOf(directory: string, bootstrapFile = ''): Promise<string> {
   const names = await readdir(directory);
   const allowed = [
-    BIRTH_NAME,
+    BIRTH_ID_FILE_NAME,
     LOCK_NAME,
     'lost+found',
     relative(directory, bootstrapFile || directory),
@@ -272,18 +273,18 @@ export async function birthIdOf(directory: string, bootstrapFile = ''): Promise<
 }
 
 async function loadOrCreateBirthId(directory: string): Promise<string> {
-  const kept = (await readdir(directory)).includes(BIRTH_NAME)
-    ? await readFile(join(directory, BIRTH_NAME), 'utf8')
+  const kept = (await readdir(directory)).includes(BIRTH_ID_FILE_NAME)
+    ? await readFile(join(directory, BIRTH_ID_FILE_NAME), 'utf8')
     : '';
   // An incomplete id can be replaced, because the node exited before it announced that id.
   if (/^[0-9a-f]{32}$/.test(kept)) return kept;
   const birthId = randomId();
-  await writeDurably(directory, BIRTH_NAME, birthId);
+  await writeDurably(directory, BIRTH_ID_FILE_NAME, birthId);
   return birthId;
 }
 
-export async function forgetBirth(directory: string): Promise<void> {
-  if (!(await readdir(directory)).includes(BIRTH_NAME)) return;
-  await rm(join(directory, BIRTH_NAME));
+export async function deleteBirthIdFile(directory: string): Promise<void> {
+  if (!(await readdir(directory)).includes(BIRTH_ID_FILE_NAME)) return;
+  await rm(join(directory, BIRTH_ID_FILE_NAME));
   await new NodeFiles().syncDirectory(directory);
 }

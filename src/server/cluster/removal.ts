@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { isNodeFileName } from '../../engine/backup/index.ts';
 import { IDENTITY_NAME, type Identity, NodeFiles } from '../../engine/log/index.ts';
 import { LOCK_NAME } from './data-directory-claim.ts';
-import { BIRTH_NAME, ForeignDataError, writeDurably } from './directory-files.ts';
+import { BIRTH_ID_FILE_NAME, ForeignDataError, writeDurably } from './directory-files.ts';
 
 const REMOVED_NAME = 'removed';
 const ASIDE_NAME = /^removed-node-\d+$/;
@@ -60,7 +60,7 @@ export async function moveAside(directory: string, { nodeId }: Identity): Promis
   await markRemoved(directory);
   await deleteAside(directory, name);
   await mkdir(aside, { recursive: true });
-  const staying = [name, REMOVED_NAME, IDENTITY_NAME, BIRTH_NAME, LOCK_NAME];
+  const staying = [name, REMOVED_NAME, IDENTITY_NAME, BIRTH_ID_FILE_NAME, LOCK_NAME];
   const first = (await readdir(directory)).filter(
     (one) => isNodeFileName(one) && !staying.includes(one),
   );

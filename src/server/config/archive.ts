@@ -99,7 +99,7 @@ export function archiveProblems({ archive, backup, s3 }: Config): readonly strin
 }
 
 /** Rejects the settings that are valid only for the whole cluster in a node's own settings. */
-export function ownArchiveProblems({ archive, backup }: Config): readonly string[] {
+export function nodeLocalArchiveProblems({ archive, backup }: Config): readonly string[] {
   const advice = 'set it for the cluster with "assent config set"';
   return [
     archive.destination !== '' &&

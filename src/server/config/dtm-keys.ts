@@ -7,7 +7,7 @@
  * How a value is parsed (dtm-values.ts). `secondsFromTen` must be at least 10, and `switch` is an
  * integer that is true unless zero. With `secondsOrNever`, zero or less means no limit.
  */
-export type DtmForm =
+export type DtmValueFormat =
   | 'same'
   | 'seconds'
   | 'secondsFromTen'
@@ -22,7 +22,7 @@ export type DtmKey = { readonly key: string } & (
       readonly kind: 'sets';
       /** Path of our setting. */
       readonly path: string;
-      readonly form: DtmForm;
+      readonly form: DtmValueFormat;
     }
   | {
       readonly kind: 'ignored';
@@ -37,7 +37,7 @@ export type DtmKey = { readonly key: string } & (
 const builtIn = 'the nodes store everything themselves; see node.dataDir and cluster.peers';
 const unused = 'dtm does not use it either';
 
-function sets(key: string, path: string, form: DtmForm = 'same'): DtmKey {
+function sets(key: string, path: string, form: DtmValueFormat = 'same'): DtmKey {
   return { kind: 'sets', key, path, form };
 }
 function ignored(because: string, ...keys: readonly string[]): readonly DtmKey[] {

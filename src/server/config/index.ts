@@ -5,7 +5,7 @@
 //
 // Invariant: whoever holds a Config holds a valid one; all problems are reported at once.
 
-import { ownArchiveProblems, readAwsEnvironment } from './archive.ts';
+import { nodeLocalArchiveProblems, readAwsEnvironment } from './archive.ts';
 import { configProblems } from './checks.ts';
 import { GRPC_CERTIFICATES_KEY } from './deprecated-keys.ts';
 import { discoveryDefaults, discoveryWarnings, isUnknownDriver } from './discovery.ts';
@@ -167,7 +167,10 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   // dropped.
   const isKnown = (problem: string): boolean =>
     !invalidPaths.some((path) => problem.includes(path)) && !hasUnreadSources;
-  findings.problems.push(...configProblems(config).filter(isKnown), ...ownArchiveProblems(config));
+  findings.problems.push(
+    ...configProblems(config).filter(isKnown),
+    ...nodeLocalArchiveProblems(config),
+  );
   const { file } = sources;
   const hints = file === undefined ? [] : lookalikesIn(file.name, file.text);
   if (findings.problems.length > 0) throw new ConfigError([...findings.problems, ...hints]);

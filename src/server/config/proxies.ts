@@ -13,7 +13,7 @@ export type ProxyChoice = (url: URL) => HttpProxy | undefined;
 type Bypass = (host: string, port: string) => boolean;
 
 /** The error text. It never quotes the configured value, which may contain a password. */
-const FORM = 'must be an HTTP proxy, such as http://user:password@proxy.example:3128';
+const INVALID_PROXY_TEXT = 'must be an HTTP proxy, such as http://user:password@proxy.example:3128';
 
 const VARIABLES = {
   'egress.httpProxy': ['HTTP_PROXY', 'http_proxy'],
@@ -35,7 +35,7 @@ export function readGoEnvironment(
     const origin = `environment ${name}`;
     // An invalid proxy is only a warning, because the variable may be meant for other programs.
     if (path.startsWith('egress.http') && parseProxy(value) === undefined)
-      warnings.push(`${origin} has no effect: it ${FORM}`);
+      warnings.push(`${origin} has no effect: it ${INVALID_PROXY_TEXT}`);
     else assignments.push({ path, name, value, origin, rank: 'environment' });
   }
 }
@@ -43,7 +43,7 @@ export function readGoEnvironment(
 export function proxyProblems(egress: Config['egress']): readonly string[] {
   return (['httpProxy', 'httpsProxy'] as const)
     .filter((key) => egress[key] !== '' && parseProxy(egress[key]) === undefined)
-    .map((key) => `egress.${key} ${FORM}`);
+    .map((key) => `egress.${key} ${INVALID_PROXY_TEXT}`);
 }
 
 /** gRPC counts as HTTPS, as in grpc-go. */

@@ -94,8 +94,8 @@ function isStrict(
 /** Adds the options that are not blank, by their names in lower case. Returns the unknown keys. */
 function readQuery(query: string, known: readonly string[], into: Map<string, string>): string[] {
   const unknown: string[] = [];
-  for (const [queryValue, value] of new URLSearchParams(query)) {
-    const key = SYNONYMS.get(queryValue.toLowerCase()) ?? queryValue.toLowerCase();
+  for (const [fromQuery, value] of new URLSearchParams(query)) {
+    const key = SYNONYMS.get(fromQuery.toLowerCase()) ?? fromQuery.toLowerCase();
     if (!known.some((one) => one.toLowerCase() === key)) unknown.push(key);
     else if (value !== '' && !into.has(key)) into.set(key, value);
   }
@@ -175,10 +175,10 @@ interface ConsulSettings {
 /** `fromQuery` is the token in the target's query. It overrides the settings. */
 function tokenOf(
   kind: RegistryTarget['kind'],
-  queryValue: string | undefined,
+  fromQuery: string | undefined,
   { consulToken, consulTokenFile }: ConsulSettings,
 ): Pick<RegistryTarget, 'token' | 'tokenFile'> {
   if (kind !== 'consul') return {};
-  const token = queryValue ?? consulToken;
+  const token = fromQuery ?? consulToken;
   return token === '' ? { tokenFile: consulTokenFile || undefined } : { token };
 }

@@ -5,7 +5,7 @@ import { DEPRECATED_KEYS } from './deprecated-keys.ts';
 import { DTM_KEYS, type DtmKey, dtmEnvironmentName, isInEnvironment } from './dtm-keys.ts';
 import { convertDtmValue } from './dtm-values.ts';
 import { SETTINGS } from './schema.ts';
-import { suggestion, withSection } from './suggestions.ts';
+import { fullPathSuggestion, suggestion } from './suggestions.ts';
 
 export type SourceRank = 'file' | 'environment' | 'flag';
 
@@ -111,7 +111,7 @@ export function readFlags(flags: ReadonlyMap<string, string>, findings: Findings
     } else if (!record(findings, { rank: 'flag', name, origin }, value)) {
       const known = [...SETTINGS.keys(), ...DTM_BY_KEY.keys()];
       findings.problems.push(
-        `${origin}: unknown flag${withSection(name, SETTINGS.keys()) ?? suggestion(name, known)}`,
+        `${origin}: unknown flag${fullPathSuggestion(name, SETTINGS.keys()) ?? suggestion(name, known)}`,
       );
     }
   }

@@ -46,7 +46,7 @@ export function suggestion(unknown: string, known: Iterable<string>): string {
 }
 
 /** Suggests the full setting paths for a name that lacks its section, such as `--data-dir`. */
-export function withSection(name: string, paths: Iterable<string>): string | undefined {
+export function fullPathSuggestion(name: string, paths: Iterable<string>): string | undefined {
   const end = name.replaceAll('-', '').toLowerCase();
   const found = [...paths].filter((path) => path.toLowerCase().endsWith(end));
   if (found.length === 0 || found.length > 4) return undefined;

@@ -113,13 +113,13 @@ class Variables {
   /** Reads the traces-specific OTLP variable, or else the general one. */
   ofExporter(
     key: Key,
-    end: string,
+    suffix: string,
     convert?: Convert,
     general = convert,
   ): EnvironmentValue | undefined {
     return (
-      this.setting(key, `OTEL_EXPORTER_OTLP_TRACES_${end}`, convert) ??
-      this.setting(key, `OTEL_EXPORTER_OTLP_${end}`, general)
+      this.setting(key, `OTEL_EXPORTER_OTLP_TRACES_${suffix}`, convert) ??
+      this.setting(key, `OTEL_EXPORTER_OTLP_${suffix}`, general)
     );
   }
 
@@ -159,7 +159,7 @@ function collectorOf(variables: Variables, { assignments }: Findings): Environme
   if (explicitEndpoint && endpoint && originOf(explicitEndpoint.value) !== originOf(endpoint.value))
     return {};
   const named = ['TRACES_PROTOCOL', 'PROTOCOL']
-    .map((end) => `OTEL_EXPORTER_OTLP_${end}`)
+    .map((suffix) => `OTEL_EXPORTER_OTLP_${suffix}`)
     .find((name) => variables.text(name) !== '');
   // With the protocol grpc, the endpoint is a gRPC port, where our HTTP exports would always fail.
   if (named && explicit('protocol') === undefined && lower(variables.text(named)) === 'grpc') {

@@ -17,7 +17,7 @@ import { isObject } from '../../base/parse.ts';
 import { DTM_KEYS } from './dtm-keys.ts';
 import { SCHEMA, SETTINGS } from './schema.ts';
 import { type Findings, record } from './sources.ts';
-import { nearest, suggestion, withSection } from './suggestions.ts';
+import { fullPathSuggestion, nearest, suggestion } from './suggestions.ts';
 
 const FILE_BYTES_MAX = 1_048_576;
 const HINTS_MAX = 5;
@@ -96,7 +96,8 @@ class YamlReader {
       }
       const plain = this.#plain(value);
       if (record(this.#findings, { rank: 'file', name, origin }, plain)) return;
-      const hint = suggestion(name, TOP_LEVEL_NAMES) || (withSection(name, SETTINGS.keys()) ?? '');
+      const hint =
+        suggestion(name, TOP_LEVEL_NAMES) || (fullPathSuggestion(name, SETTINGS.keys()) ?? '');
       const isOurs = seemsOurs(name) || holdsOurSection(name, plain);
       this.#unknown(origin, `"${name}"${hint}`, isDtmFile && !isOurs);
     });

@@ -33,10 +33,10 @@ export function checkCorrection(
   if (url !== undefined) checkBranchUrl(url, definition.protocol, 'url');
   if (payloadBase64 === undefined) return;
   const payload = payloadOf(payloadBase64, limits);
-  const isParsed =
+  const isJsonRpc =
     definition.protocol === 'json-rpc' &&
     definition.branches.some((row) => row.branchId === branchId && mayBeJsonRpc(row.url));
-  if (!isParsed) return;
+  if (!isJsonRpc) return;
   const excess = scanJson(textOf(payload), limits);
   if (excess !== undefined) throw new InvalidRequestError(`the payload has ${excess}`);
   if (!isJsonPayload(payload))

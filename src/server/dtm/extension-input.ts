@@ -20,7 +20,7 @@ import {
   objectOf,
   parseJson,
   type RawStep,
-  readTexts,
+  readStringMap,
   STEP_FIELDS,
   wrongType,
 } from './json-body.ts';
@@ -119,7 +119,7 @@ function objectIn(
 }
 
 function textsIn(value: unknown, field: string, limits: JsonLimits): ReadonlyMap<string, string> {
-  return readTexts(new Map([[field, objectIn(value, field, limits)]]), field);
+  return readStringMap(new Map([[field, objectIn(value, field, limits)]]), field);
 }
 
 function nameOf(value: unknown, field: string, lengthMax: number): string | undefined {

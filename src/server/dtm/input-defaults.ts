@@ -40,6 +40,6 @@ export function inputLimits({ api, transactions }: Config): InputLimits {
  * The largest response body. It must fit into `api.inflightBytesMax` with some headroom, or it
  * could never be sent.
  */
-export function answerBytesMax({ api }: Config): number {
+export function responseBytesMax({ api }: Config): number {
   return Math.min(api.answerBytesMax, Math.floor((3 * api.inflightBytesMax) / 4));
 }

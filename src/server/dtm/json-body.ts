@@ -17,7 +17,7 @@ export type Fields<Name extends string> = Pick<ReadonlyMap<Name, unknown>, 'get'
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-const NO_TEXTS: ReadonlyMap<string, string> = new Map();
+const NO_STRINGS: ReadonlyMap<string, string> = new Map();
 
 export function wrongType(field: string, wanted: string, value: unknown): InvalidRequestError {
   const got = value === undefined ? 'nothing' : shownValue(value);
@@ -26,8 +26,8 @@ export function wrongType(field: string, wanted: string, value: unknown): Invali
 
 export function parseJson(text: string, limits: JsonLimits, subject = 'the body'): unknown {
   if (text === '') throw new InvalidRequestError('unexpected end of JSON input');
-  const broken = scanJson(text, limits);
-  if (broken !== undefined) throw new InvalidRequestError(`${subject} has ${broken}`);
+  const violation = scanJson(text, limits);
+  if (violation !== undefined) throw new InvalidRequestError(`${subject} has ${violation}`);
   try {
     return JSON.parse(text) as unknown;
   } catch (error) {
@@ -104,19 +104,19 @@ export function readBoolean<Name extends string>(
 }
 
 /** An object of strings. PHP sends an empty array for an empty object (docs/protocol.md §12.35). */
-export function readTexts<Name extends string>(
+export function readStringMap<Name extends string>(
   fields: Fields<Name>,
   name: Name,
 ): ReadonlyMap<string, string> {
   const value = fields.get(name);
-  if (value === undefined || (Array.isArray(value) && value.length === 0)) return NO_TEXTS;
-  const object = objectOfTexts(value, name);
+  if (value === undefined || (Array.isArray(value) && value.length === 0)) return NO_STRINGS;
+  const object = objectOfStrings(value, name);
   const texts = new Map<string, string>();
   for (const key of Object.keys(object)) texts.set(key, wellFormed(object[key] ?? ''));
   return texts;
 }
 
-function objectOfTexts(value: unknown, name: string): Readonly<Record<string, string | null>> {
+function objectOfStrings(value: unknown, name: string): Readonly<Record<string, string | null>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw wrongType(name, 'an object of strings', value);
   }
@@ -209,7 +209,7 @@ function hasStepOptions(item: unknown): item is JsonObject {
 }
 
 function plainStep(item: unknown, position: number): RawStep {
-  const { action, compensate, data } = objectOfTexts(item ?? {}, `steps[${position}]`);
+  const { action, compensate, data } = objectOfStrings(item ?? {}, `steps[${position}]`);
   return {
     action: wellFormed(action ?? ''),
     compensate: wellFormed(compensate ?? ''),

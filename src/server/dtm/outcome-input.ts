@@ -20,13 +20,15 @@ interface ItemRule<T> {
   readonly fits: (value: unknown, verdict: Verdict) => value is T;
 }
 
-const FAMILIES: Partial<Record<Verdict, string>> = { success: '2xx', failure: '4xx' };
+const STATUS_CLASSES: Partial<Record<Verdict, string>> = { success: '2xx', failure: '4xx' };
 
 const STATUS: ItemRule<number | string> = {
   wanted: (verdict) =>
-    `statuses from 200 to 599 other than 3xx${verdict in FAMILIES ? `, or "${FAMILIES[verdict]}"` : ''}`,
+    `statuses from 200 to 599 other than 3xx${verdict in STATUS_CLASSES ? `, or "${STATUS_CLASSES[verdict]}"` : ''}`,
   fits: (value, verdict): value is number | string =>
-    typeof value === 'number' ? /^[245]\d\d$/.test(String(value)) : value === FAMILIES[verdict],
+    typeof value === 'number'
+      ? /^[245]\d\d$/.test(String(value))
+      : value === STATUS_CLASSES[verdict],
 };
 
 const VALUE: ItemRule<FieldValue> = {

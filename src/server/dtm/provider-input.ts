@@ -14,7 +14,13 @@ import {
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { checkBytes } from './input-limits.ts';
-import { type JsonObject, objectOf, PROVIDER_FIELDS, readTexts, wrongType } from './json-body.ts';
+import {
+  type JsonObject,
+  objectOf,
+  PROVIDER_FIELDS,
+  readStringMap,
+  wrongType,
+} from './json-body.ts';
 import { outcomeRuleOf } from './outcome-input.ts';
 import { refusalsOf } from './refusal-input.ts';
 import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
@@ -85,7 +91,7 @@ function isKeyHeader(name: unknown): name is string {
  * Rejects an outcome rule that lists statuses: it may only name a field of the response body.
  * @throws InvalidRequestError
  */
-function checkOnlyField(rule: OutcomeRule | undefined, field: string): void {
+function checkRuleHasNoStatuses(rule: OutcomeRule | undefined, field: string): void {
   if ((rule?.success ?? rule?.failure ?? rule?.ongoing) === undefined) return;
   throw new InvalidRequestError(
     `${field} can only have a field: its step has an idempotency key, so refused_by lists its statuses`,
@@ -165,8 +171,8 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
     throw new InvalidRequestError(`${path}.${ineffectiveField} has no effect, because ${why}`);
   }
   const { outcome, compensateOutcome, inputs = {}, compensateInputs = {} } = options;
-  checkOnlyField(outcome, `${path}.outcome`);
-  checkOnlyField(compensateOutcome, `${path}.compensate_outcome`);
+  checkRuleHasNoStatuses(outcome, `${path}.outcome`);
+  checkRuleHasNoStatuses(compensateOutcome, `${path}.compensate_outcome`);
   checkProviderUrl(action, Object.keys(inputs), `${path}.action`);
   const idempotency = objectOf(fields['idempotency'], `${path}.idempotency`);
   const raw = { idempotency, holder: fields, path };
@@ -250,13 +256,13 @@ function codeCallOf({ idempotency, path }: RawProviderOptions): ProviderCall {
 function fieldRuleOf(holder: JsonObject, path: string): ProviderCall['field'] {
   const [raw, field] = [holder['outcome'] ?? {}, `${path}.outcome`];
   const rule = outcomeRuleOf(objectOf(raw, field), field);
-  checkOnlyField(rule, field);
+  checkRuleHasNoStatuses(rule, field);
   return rule.field;
 }
 
 function textsOf(holder: JsonObject, name: string, path: string): ReadonlyMap<string, string> {
   const field = `${path}.${name}`;
-  return readTexts(new Map([[field, holder[name] ?? undefined]]), field);
+  return readStringMap(new Map([[field, holder[name] ?? undefined]]), field);
 }
 
 function headersOf(holder: JsonObject, path: string): ProviderCall['headers'] {

@@ -16,7 +16,7 @@ import {
   checkBranchUrl,
   checkGid,
   checkPrintable,
-  checkRun,
+  checkRunId,
   shownValue,
 } from './validation.ts';
 
@@ -93,7 +93,7 @@ function registrationOf(type: string, texts: ReadonlyMap<string, string>): Regis
 function workflowRegistration(op: string, status: string, run: string): Registration {
   const kind = 'workflow';
   if (run === '') return { kind, op: opOf(op), status: statusOf(status) };
-  checkRun(run, 'run');
+  checkRunId(run, 'run');
   if (op === 'renew' || op === 'release') return { kind, op, status: '', run };
   return { kind, op: opOf(op), status: statusOf(status), run };
 }

@@ -9,8 +9,8 @@ const FRAME_BYTES_MAX = 256;
 
 export function traceOf(stack: string, thrownAt: string): { readonly trace?: StackTrace } {
   if (stack === '') return {};
-  const cut = truncateText(stack, STACK_BYTES_MAX);
-  const whole = cut === stack ? cut : cut.replace(/\n[^\n]*$/, '');
+  const truncated = truncateText(stack, STACK_BYTES_MAX);
+  const wholeLines = truncated === stack ? truncated : truncated.replace(/\n[^\n]*$/, '');
   const frame = truncateText(thrownAt.split('\n', 1)[0] ?? '', FRAME_BYTES_MAX);
-  return { trace: { stack: whole, thrownAt: frame || undefined } };
+  return { trace: { stack: wholeLines, thrownAt: frame || undefined } };
 }

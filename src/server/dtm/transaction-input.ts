@@ -24,7 +24,7 @@ import {
   checkBranchUrl,
   checkGid,
   checkPrintable,
-  checkRun,
+  checkRunId,
   shownValue,
 } from './validation.ts';
 
@@ -113,7 +113,7 @@ export class TransactionInputs {
     const { type } = raw;
     if (!isTransactionType(type)) throw wrongTransactionType(type);
     const protocol = protocolOf(raw.protocol);
-    if (protocol === 'grpc' || (protocol === 'json-rpc' && namesGrpc(raw))) {
+    if (protocol === 'grpc' || (protocol === 'json-rpc' && hasGrpcUrl(raw))) {
       checkPrintable(gid, 'gid');
     }
     const steps = this.#steps(raw, type, protocol ?? 'http');
@@ -206,7 +206,7 @@ export class TransactionInputs {
 }
 
 /** Whether a URL will be called by gRPC, unless the protocol is `http`. */
-function namesGrpc({ steps, queryPrepared }: RawTransaction): boolean {
+function hasGrpcUrl({ steps, queryPrepared }: RawTransaction): boolean {
   const isGrpc = (url: string) => url !== '' && !url.startsWith(TOPIC) && !isOnlyHttp(url);
   return (
     isGrpc(queryPrepared) || steps.some((step) => isGrpc(step.action) || isGrpc(step.compensate))
@@ -243,7 +243,7 @@ function workflowFieldsOf(
   const run = extra.get('run') ?? '';
   return run === ''
     ? { workflowEnd }
-    : { workflowEnd, workflowRun: checkRun(run, 'req_extra.run') };
+    : { workflowEnd, workflowRun: checkRunId(run, 'req_extra.run') };
 }
 
 /** How the client's execution of a workflow ended, according to its submit request. */

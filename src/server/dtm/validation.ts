@@ -76,7 +76,7 @@ export function checkShownText(text: string, field: string, lengthMax: number): 
 }
 
 /** The id of one run of a workflow. */
-export function checkRun(run: string, field: string): string {
+export function checkRunId(run: string, field: string): string {
   if (/^[\w-]{1,64}$/.test(run)) return run;
   throw new InvalidRequestError(
     `${field} must be at most 64 letters, digits, _ and -, got ${shownValue(run)}`,

@@ -13,7 +13,7 @@ import {
   DETAIL_BYTES_MAX,
   isHttpUrl,
   placeholdersIn,
-  SLOT_MARK,
+  SIGNAL_NUMBER_SEPARATOR,
   truncateText,
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
@@ -23,7 +23,7 @@ import { checkBytes, type InputLimits } from './input-limits.ts';
 import { parseJson, wrongType } from './json-body.ts';
 import { checkObjectPayload, workflowActionOf, workflowCompensationOf } from './provider-input.ts';
 import { traceOf } from './stack-input.ts';
-import { checkBranchUrl, checkRun } from './validation.ts';
+import { checkBranchUrl, checkRunId } from './validation.ts';
 
 /**
  * The leading letter keeps a step's name distinct from 00, the branch id of the worker callback.
@@ -31,7 +31,7 @@ import { checkBranchUrl, checkRun } from './validation.ts';
 const NAME = /^[A-Za-z][\w.:-]{0,99}$/;
 const NAME_RULE = 'a letter, then at most 99 letters, digits and _ . : -';
 /** The suffix `#n` in the name of the nth wait for a repeatable signal. */
-const SLOT = /#[1-9]\d{0,5}$/;
+const OCCURRENCE_SUFFIX = /#[1-9]\d{0,5}$/;
 const EVENTS_MAX = 1_000;
 /** Limits the child workflows per checkpoint, because one command records and creates them all. */
 const CHILDREN_MAX = 200;
@@ -44,7 +44,7 @@ const CALLBACK_CHARS_MAX = 8_192;
 const SIGNAL_BYTES_MAX = 64 * 1024;
 
 /** The members of one JSON object. Errors name their path in the body. */
-export class Members {
+export class JsonFields {
   readonly #object: Readonly<Record<string, unknown>>;
   readonly #prefix: string;
 
@@ -101,8 +101,8 @@ export class Members {
     return reader(this.#object, this.#prefix.slice(0, -1));
   }
 
-  nested(key: string): Members {
-    return new Members(this.#object[key], this.pathOf(key));
+  nested(key: string): JsonFields {
+    return new JsonFields(this.#object[key], this.pathOf(key));
   }
 }
 
@@ -120,14 +120,14 @@ export interface WorkflowReader {
  * Parses a checkpoint: a worker's request that records a workflow's last results and next steps.
  * @throws InvalidRequestError
  */
-export function checkpointOf(body: Members, reader: WorkflowReader, gid: string): Checkpoint {
+export function checkpointOf(body: JsonFields, reader: WorkflowReader, gid: string): Checkpoint {
   const generation = body.has('generation')
     ? body.count('generation', Number.MAX_SAFE_INTEGER, 2)
     : undefined;
   const parent = { gid, generation };
   const events = body
     .list('events')
-    .map((event, at) => eventOf(new Members(event, `events[${at}]`), reader, parent));
+    .map((event, at) => eventOf(new JsonFields(event, `events[${at}]`), reader, parent));
   if (events.filter(({ type }) => type === 'child').length > CHILDREN_MAX)
     throw new InvalidRequestError(`a checkpoint starts at most ${CHILDREN_MAX} children`);
   const firstEndingAt = events.findIndex(({ type }) =>
@@ -138,7 +138,7 @@ export function checkpointOf(body: Members, reader: WorkflowReader, gid: string)
       `events[${firstEndingAt}] must be the last event, as it ends the run`,
     );
   return {
-    run: checkRun(body.text('run'), 'run'),
+    run: checkRunId(body.text('run'), 'run'),
     seq: body.count('seq', Number.MAX_SAFE_INTEGER),
     known: body.count('known', Number.MAX_SAFE_INTEGER),
     events,
@@ -182,16 +182,16 @@ const REPORT_EVENTS = [
   ...(['started', 'complete', 'continue', 'fail', 'error', 'suspend'] as const),
 ] as const;
 
-function nameOf(event: Members): string {
+function nameOf(event: JsonFields): string {
   return checkName(event.text('name'), event.pathOf('name'));
 }
 
-function nameOrSlotOf(event: Members): string {
-  checkName(event.text('name').replace(SLOT, ''), event.pathOf('name'));
+function nameWithOccurrenceOf(event: JsonFields): string {
+  checkName(event.text('name').replace(OCCURRENCE_SUFFIX, ''), event.pathOf('name'));
   return event.text('name');
 }
 
-function eventOf(event: Members, reader: WorkflowReader, parent: ParentRun): WorkflowEvent {
+function eventOf(event: JsonFields, reader: WorkflowReader, parent: ParentRun): WorkflowEvent {
   const type = event.word('type', ...START_EVENTS, ...REPORT_EVENTS);
   const startType = START_EVENTS.find((one) => one === type);
   return startType === undefined
@@ -201,7 +201,7 @@ function eventOf(event: Members, reader: WorkflowReader, parent: ParentRun): Wor
 
 function startEventOf(
   type: (typeof START_EVENTS)[number],
-  event: Members,
+  event: JsonFields,
   reader: WorkflowReader,
   parent: ParentRun,
 ): WorkflowEvent {
@@ -210,7 +210,7 @@ function startEventOf(
     case 'step':
       return stepOf(event, nameOf(event), limits);
     case 'keyed_step':
-      return keyedStepOf(event, nameOf(event), limits);
+      return idempotentStepOf(event, nameOf(event), limits);
     case 'compensation':
       return { type, name: nameOf(event), compensation: compensationOf(event, limits) };
     case 'cleanup':
@@ -226,7 +226,7 @@ function startEventOf(
     case 'wait':
       return {
         type,
-        name: nameOrSlotOf(event),
+        name: nameWithOccurrenceOf(event),
         durationMs: event.count('duration_ms', DURATION_MS_MAX),
       };
     case 'sleep_until':
@@ -239,14 +239,14 @@ function startEventOf(
     case 'wait_until':
       return {
         type: 'wait',
-        name: nameOrSlotOf(event),
+        name: nameWithOccurrenceOf(event),
         durationMs: 0,
         untilMs: event.count('until_ms', DATE_MS_MAX),
       };
   }
 }
 
-function reportEventOf(event: Members, limits: InputLimits): WorkflowEvent {
+function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
   const type = event.word('type', ...REPORT_EVENTS);
   const data = (key: string): string => event.text(key, limits.transactionBytesMax);
   const detail = (): string => truncateText(event.text('detail'), DETAIL_BYTES_MAX);
@@ -256,7 +256,7 @@ function reportEventOf(event: Members, limits: InputLimits): WorkflowEvent {
     case 'timed_result':
       return {
         type: 'result',
-        name: nameOrSlotOf(event),
+        name: nameWithOccurrenceOf(event),
         status: event.word('status', 'succeed', 'failed'),
         data: data('data'),
         ...(type === 'timed_result' && { nowMs: event.count('now_ms', DATE_MS_MAX) }),
@@ -282,7 +282,7 @@ function reportEventOf(event: Members, limits: InputLimits): WorkflowEvent {
     case 'compensated':
       return { type, name: nameOf(event) };
     case 'reject':
-      return { type, name: nameOrSlotOf(event), detail: detail() };
+      return { type, name: nameWithOccurrenceOf(event), detail: detail() };
     case 'commit':
       return {
         type,
@@ -308,13 +308,13 @@ function reportEventOf(event: Members, limits: InputLimits): WorkflowEvent {
 
 type StepEvent = Extract<WorkflowEvent, { readonly type: 'step' }>;
 
-function urlOf(holder: Members): string {
+function urlOf(holder: JsonFields): string {
   const url = holder.text('url');
   checkBranchUrl(url, 'http', holder.pathOf('url'));
   return url;
 }
 
-function stepOf(event: Members, name: string, limits: InputLimits): StepEvent {
+function stepOf(event: JsonFields, name: string, limits: InputLimits): StepEvent {
   const url = urlOf(event);
   if (url !== '' && !isHttpUrl(url)) throw wrongType(event.pathOf('url'), 'an HTTP URL', url);
   return {
@@ -328,7 +328,7 @@ function stepOf(event: Members, name: string, limits: InputLimits): StepEvent {
 }
 
 /** `service` is the URL that a step's own code calls. It is only recorded, never called here. */
-function serviceOf(event: Members): { readonly service?: string } {
+function serviceOf(event: JsonFields): { readonly service?: string } {
   if (!event.has('service')) return {};
   const service = event.text('service');
   checkBranchUrl(service, 'http', event.pathOf('service'));
@@ -336,7 +336,7 @@ function serviceOf(event: Members): { readonly service?: string } {
   return { service };
 }
 
-function keyedStepOf(event: Members, name: string, limits: InputLimits): StepEvent {
+function idempotentStepOf(event: JsonFields, name: string, limits: InputLimits): StepEvent {
   // The action is validated first, because a client copies its options to the compensation, and an
   // error in them should name the action.
   const provider = event.read((raw, path) => workflowActionOf(raw, path, urlOf(event)));
@@ -348,14 +348,14 @@ function keyedStepOf(event: Members, name: string, limits: InputLimits): StepEve
   return { ...step, provider, body };
 }
 
-function cleanupOf(event: Members, limits: InputLimits): Compensation {
+function cleanupOf(event: JsonFields, limits: InputLimits): Compensation {
   const call = event.nested('compensation');
   return { url: urlOf(call), payload: call.text('payload', limits.transactionBytesMax) };
 }
 
 /** The event's `start` has the fields of `startWorkflow`. */
 function childOf(
-  event: Members,
+  event: JsonFields,
   name: string,
   reader: WorkflowReader,
   parent: ParentRun,
@@ -382,7 +382,7 @@ function childOf(
   }
 }
 
-function compensationOf(event: Members, limits: InputLimits): Compensation {
+function compensationOf(event: JsonFields, limits: InputLimits): Compensation {
   const undo = event.nested('compensation');
   const [url, payload] = [urlOf(undo), undo.text('payload', limits.transactionBytesMax)];
   if (!undo.has('idempotency')) return { url, payload };
@@ -402,8 +402,8 @@ function compensationOf(event: Members, limits: InputLimits): Compensation {
 export function signalOf(name: string, data: string, limits: InputLimits): Signal {
   checkBytes('data', Buffer.byteLength(data), SIGNAL_BYTES_MAX);
   return {
-    name: name.endsWith(SLOT_MARK)
-      ? checkName(name.slice(0, -1), 'name') + SLOT_MARK
+    name: name.endsWith(SIGNAL_NUMBER_SEPARATOR)
+      ? checkName(name.slice(0, -1), 'name') + SIGNAL_NUMBER_SEPARATOR
       : checkName(name, 'name'),
     data: canonicalJson(parseJson(data || 'null', limits, 'data')),
   };

@@ -11,7 +11,7 @@ import { IMPORT_VERSION, PLATFORM_VERSION } from '../../engine/commands/index.ts
 import { EGRESS_REFUSAL, type EgressPolicy } from '../../engine/targets/index.ts';
 import {
   isHttpUrl,
-  isReadBy012,
+  isSupportedByVersion012,
   parseServiceUrl,
   withoutPlainScheme,
 } from '../../engine/transaction/index.ts';
@@ -71,7 +71,7 @@ const WARN_EVERY_MS = 1_000;
 const AMBIGUOUS_HOST = /^https?:\/\/[^/?#]*[\\\s]/i;
 const SERVICE_CREDENTIALS =
   /^\w+:\/\/[^/?]*@|^(?:consul|nacos):[^?]*\?(?:[^/]*&)?(?:token|password)=/i;
-const NO_CREDENTIALS = wrongForm(
+const NO_CREDENTIALS = malformedUrlStep(
   'security.profile strict allows no user or password in a URL; use branch_headers',
 );
 
@@ -115,7 +115,7 @@ export class Egress implements EgressPolicy {
     };
     this.authorities = readTrustedCas(egress, deps.logger);
     this.#policy = this.#currentPolicy();
-    deps.settings.follow(() => this.#renew());
+    deps.settings.follow(() => this.#rebuildPolicy());
   }
 
   /**
@@ -138,7 +138,7 @@ export class Egress implements EgressPolicy {
    */
   refusalUntilUpgrade(text: string): string | undefined {
     if (isHttpUrl(text) || !(text.startsWith('_') || text.includes('://'))) return undefined;
-    const isOlderForm = isReadBy012(text);
+    const isOlderForm = isSupportedByVersion012(text);
     if (this.#deps.awaitsUpgrade?.(isOlderForm ? PLATFORM_VERSION : IMPORT_VERSION) !== true)
       return undefined;
     const isUrl =
@@ -208,7 +208,7 @@ export class Egress implements EgressPolicy {
     const hosts = this.#hostsOf(text);
     if (hosts === undefined) {
       const url = this.#urlOf(text);
-      if (typeof url === 'string') return { addresses: [], steps: [wrongForm(url)] };
+      if (typeof url === 'string') return { addresses: [], steps: [malformedUrlStep(url)] };
       const malformed = this.#validateForm(text, url);
       return malformed === undefined
         ? this.#explainUrl(url)
@@ -270,18 +270,18 @@ export class Egress implements EgressPolicy {
       .filter((host) => isIP(host) === 0);
     const known = new Map(names.map((name) => [name, this.#memberAddresses.get(name) ?? []]));
     this.#memberAddresses = known;
-    this.#renew();
+    this.#rebuildPolicy();
     for (const name of known.keys()) {
       void this.#addressesOf(name).then((addresses) => {
         // A member keeps its addresses while its name server is down.
         if (addresses.length === 0) return;
         known.set(name, addresses);
-        this.#renew();
+        this.#rebuildPolicy();
       });
     }
   }
 
-  #renew(): void {
+  #rebuildPolicy(): void {
     const before = this.#policy;
     this.#policy = this.#currentPolicy();
     if (!isDeepStrictEqual(before, this.#policy)) this.#deps.changed?.();
@@ -336,11 +336,12 @@ export class Egress implements EgressPolicy {
     const { dockerHost, settings } = this.#deps;
     const named = dockerHost ? url.members.map(outsideContainer) : url.members;
     const hosts = named.length > 0 ? named : ownHostsOf(url, settings.current);
-    if (typeof hosts === 'string') return wrongForm(hosts);
+    if (typeof hosts === 'string') return malformedUrlStep(hosts);
     const isDialled = url.registry === 'direct' || url.registry === 'dapr';
     const scheme = isDialled ? url.transport : 'http';
     const urls = hosts.map((host) => `${url.registry === 'k8s' ? 'https' : scheme}://${host}`);
-    if (!urls.every((one) => URL.canParse(one))) return wrongForm('one of its hosts is malformed');
+    if (!urls.every((one) => URL.canParse(one)))
+      return malformedUrlStep('one of its hosts is malformed');
     return urls.map((one) => new URL(one));
   }
 
@@ -353,8 +354,8 @@ export class Egress implements EgressPolicy {
 
   #validateForm(text: string, url: URL): Step | undefined {
     if (AMBIGUOUS_HOST.test(text))
-      return wrongForm('its host must not have a backslash or a blank');
-    if (url.port === '0') return wrongForm('its port must be from 1 to 65535, not 0');
+      return malformedUrlStep('its host must not have a backslash or a blank');
+    if (url.port === '0') return malformedUrlStep('its port must be from 1 to 65535, not 0');
     if (!this.#policy.isStrict || (url.username === '' && url.password === '')) return undefined;
     return NO_CREDENTIALS;
   }
@@ -412,7 +413,7 @@ function destinationOf(url: URL, address: string): Destination {
   };
 }
 
-function wrongForm(message: string): Step {
+function malformedUrlStep(message: string): Step {
   return { check: 'form', subject: '', result: 'denied', message };
 }
 

@@ -14,6 +14,6 @@ export type Network = Pick<
  */
 export function withoutPolicy(egress: Egress): Network {
   const { lookup, services, reading, authorities, secureContext } = egress;
-  const open = { guard: (unguarded: Egress['lookup']) => unguarded, refusal: () => undefined };
-  return { lookup, services, reading, authorities, secureContext, ...open };
+  const allowAll = { guard: (unguarded: Egress['lookup']) => unguarded, refusal: () => undefined };
+  return { lookup, services, reading, authorities, secureContext, ...allowAll };
 }

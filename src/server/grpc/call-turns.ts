@@ -25,7 +25,7 @@ export class CallTurns {
   /** The time spent on calls in this event loop iteration. Undefined: there was none so far. */
   #spentMs: number | undefined;
   /** How many connections are resumed next. */
-  #nextCount = 1;
+  #resumeCount = 1;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -87,7 +87,7 @@ export class CallTurns {
   }
 
   #stopReading(): void {
-    this.#nextCount = 1;
+    this.#resumeCount = 1;
     for (const connection of this.#reading) {
       connection.pause();
       this.#paused.add(connection);
@@ -97,8 +97,8 @@ export class CallTurns {
 
   /** Resumes twice as many connections each time, unless calls had to wait again. */
   #readNext(): void {
-    let left = this.#nextCount;
-    this.#nextCount *= 2;
+    let left = this.#resumeCount;
+    this.#resumeCount *= 2;
     for (const connection of this.#paused) {
       if (left === 0) return;
       if (this.#waiting.has(connection)) continue;

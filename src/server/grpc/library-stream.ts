@@ -48,11 +48,11 @@ export class LibraryStream extends Duplex {
 
   respond(headers: OutgoingHttpHeaders, options?: { readonly endStream?: boolean }): void {
     if (options?.endStream === true) this.sendTrailers(headers);
-    else this.#stream.respond(asTexts(headers));
+    else this.#stream.respond(asStringHeaders(headers));
   }
 
   sendTrailers(trailers: OutgoingHttpHeaders): void {
-    this.#stream.end(undefined, asTexts(trailers));
+    this.#stream.end(undefined, asStringHeaders(trailers));
   }
 
   override _read(): void {
@@ -71,7 +71,7 @@ export class LibraryStream extends Duplex {
   }
 }
 
-function asTexts(headers: OutgoingHttpHeaders): Headers {
+function asStringHeaders(headers: OutgoingHttpHeaders): Headers {
   return Object.fromEntries(
     Object.entries(headers).map(([name, value]) => [name, value?.toString()]),
   );

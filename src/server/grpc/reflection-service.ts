@@ -58,7 +58,7 @@ function indexOf(reflected: readonly ReflectedService[]): Index {
 export class ReflectionService {
   readonly #reflected: readonly ReflectedService[];
   readonly #services: readonly string[];
-  #madeIndex: Index | undefined;
+  #cachedIndex: Index | undefined;
 
   constructor(reflected: readonly ReflectedService[]) {
     this.#reflected = reflected;
@@ -67,8 +67,8 @@ export class ReflectionService {
 
   /** Built on the first request, because it would slow every start. */
   get #index(): Index {
-    this.#madeIndex ??= indexOf(this.#reflected);
-    return this.#madeIndex;
+    this.#cachedIndex ??= indexOf(this.#reflected);
+    return this.#cachedIndex;
   }
 
   get implementation(): UntypedServiceImplementation {

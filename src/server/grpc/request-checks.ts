@@ -54,7 +54,7 @@ export function checkFlag(flag: number, headers: Headers): CallStatus | undefine
   return { code: Status.UNIMPLEMENTED, message };
 }
 
-export function secondMessage(path: string): CallStatus {
+export function secondMessageError(path: string): CallStatus {
   return { code: Status.UNIMPLEMENTED, message: `Received a second request message for ${path}` };
 }
 
@@ -94,7 +94,8 @@ export class PrefixCheck {
   }
 
   #begin(flag: number): CallStatus | undefined {
-    if (this.#hasMessage && !this.#isStreaming) return secondMessage(this.#headers[':path'] ?? '');
+    if (this.#hasMessage && !this.#isStreaming)
+      return secondMessageError(this.#headers[':path'] ?? '');
     this.#hasMessage = true;
     return checkFlag(flag, this.#headers);
   }

@@ -25,7 +25,7 @@ export const ACCEPTED_ENCODINGS = 'identity';
 const MESSAGE_BYTES_MAX = 6_000;
 
 /** The statuses that error codes may map to. The two for transaction outcomes are excluded. */
-const CATALOGUED: ReadonlyMap<number, Status> = new Map(
+const ERROR_STATUSES: ReadonlyMap<number, Status> = new Map(
   [
     Status.INVALID_ARGUMENT,
     Status.DEADLINE_EXCEEDED,
@@ -38,7 +38,7 @@ const CATALOGUED: ReadonlyMap<number, Status> = new Map(
   ].map((code) => [code, code]),
 );
 
-const ALL = Object.values(Status).filter((code) => typeof code !== 'string');
+const ALL_STATUSES = Object.values(Status).filter((code) => typeof code !== 'string');
 
 /** The status of a call that ends without a response message. */
 export interface CallStatus {
@@ -84,7 +84,7 @@ export function libraryStatus(status: CallStatus): StatusObject {
   for (const [name, value] of Object.entries(metadataOf(status))) {
     if (value !== undefined) metadata.set(name, value);
   }
-  const code = ALL.find((one: number) => one === status.code) ?? Status.UNKNOWN;
+  const code = ALL_STATUSES.find((one: number) => one === status.code) ?? Status.UNKNOWN;
   return { code, details: shortened(wellFormed(status.message)), metadata };
 }
 
@@ -114,7 +114,7 @@ function codeOf({ code }: ErrorReply, invalid: InvalidStatus): Status {
   // clients try another node.
   if (code === undefined) return Status.UNKNOWN;
   if (code === 'INVALID_REQUEST') return invalid;
-  return CATALOGUED.get(ERROR_CODES[code].grpc) ?? Status.UNKNOWN;
+  return ERROR_STATUSES.get(ERROR_CODES[code].grpc) ?? Status.UNKNOWN;
 }
 
 function shortened(text: string): string {

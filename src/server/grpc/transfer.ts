@@ -55,13 +55,13 @@ export class Transfer {
   readonly #priority: Priority;
   readonly #isOpenToAll: boolean;
   readonly #bytesMax: number;
-  readonly #finished: () => void;
+  readonly #requestFinished: () => void;
   #requestBytes = 0;
   #responseBytes = 0;
   readonly #receiveTimer: NodeJS.Timeout | undefined;
   #sendTimer: NodeJS.Timeout | undefined;
   /** Set while an unread response makes this count as an unfinished call. Calling it ends that. */
-  #sent: (() => void) | undefined;
+  #responseFinished: (() => void) | undefined;
 
   /** `priority` is defined only for the transaction methods: those of dtm that use the engine. */
   constructor(
@@ -75,7 +75,7 @@ export class Transfer {
     this.#priority = priority ?? 'admission';
     this.#isOpenToAll = priority === undefined;
     this.#bytesMax = priority === undefined && !isStreaming ? UNPRIORITIZED_BYTES_MAX : Infinity;
-    this.#finished = host.messageBegan();
+    this.#requestFinished = host.messageBegan();
     this.#receiveTimer =
       isStreaming || stream.hasArrived
         ? undefined
@@ -85,9 +85,12 @@ export class Transfer {
   /** False: the bytes exceed a limit, and the stream has been reset. */
   received(bytes: number): boolean {
     const host = this.#host;
-    const held = this.#requestBytes;
+    const reservedBytes = this.#requestBytes;
     host.contentArrived(bytes);
-    if (held + bytes > this.#bytesMax || !host.admission.takeBytes(bytes, this.#priority, held)) {
+    if (
+      reservedBytes + bytes > this.#bytesMax ||
+      !host.admission.takeBytes(bytes, this.#priority, reservedBytes)
+    ) {
       this.#stream.reset(ERROR.ENHANCE_YOUR_CALM);
       return false;
     }
@@ -103,7 +106,7 @@ export class Transfer {
   /** The client has sent everything. */
   arrived(): void {
     clearTimeout(this.#receiveTimer);
-    this.#finished();
+    this.#requestFinished();
     this.messageTaken();
   }
 
@@ -121,11 +124,11 @@ export class Transfer {
     if (this.#sendTimer !== undefined) return;
     // Responses of transaction methods count only after the grace period, because thousands of
     // calls that wait for a result may be woken together.
-    if (this.#isOpenToAll) this.#sent = this.#host.messageBegan();
+    if (this.#isOpenToAll) this.#responseFinished = this.#host.messageBegan();
     const { sendTimeoutMs } = this.#host.limits;
     const graceMs = Math.min(SEND_GRACE_MS, sendTimeoutMs);
     this.#ifUnreadAfter(graceMs, () => {
-      this.#sent ??= this.#host.messageBegan();
+      this.#responseFinished ??= this.#host.messageBegan();
       this.#ifUnreadAfter(sendTimeoutMs - graceMs, () => stream.reset(ERROR.CANCEL));
     });
   }
@@ -143,8 +146,8 @@ export class Transfer {
   #stopSending(): void {
     clearTimeout(this.#sendTimer);
     this.#sendTimer = undefined;
-    this.#sent?.();
-    this.#sent = undefined;
+    this.#responseFinished?.();
+    this.#responseFinished = undefined;
   }
 
   closed(): void {

@@ -14,7 +14,7 @@ import {
   type StreamReader,
   sendMessage,
 } from '../http2/index.ts';
-import { checkFlag, secondMessage, timeoutMsOf } from './request-checks.ts';
+import { checkFlag, secondMessageError, timeoutMsOf } from './request-checks.ts';
 import { ACCEPTED_ENCODINGS, type CallStatus, sendStatus } from './status.ts';
 import { Transfer, type TransferHost } from './transfer.ts';
 
@@ -24,7 +24,7 @@ export interface UnaryMethod {
   readonly messageBytesMax: number;
 }
 
-const HEAD: Headers = {
+const RESPONSE_HEADERS: Headers = {
   ':status': '200',
   'content-type': 'application/grpc+proto',
   'grpc-accept-encoding': ACCEPTED_ENCODINGS,
@@ -67,7 +67,7 @@ export class UnaryCall implements StreamReader {
   /** Like `fail`, it does nothing if the call has ended. */
   succeed(message: Uint8Array): void {
     clearTimeout(this.#deadline);
-    this.#stream.respond(HEAD);
+    this.#stream.respond(RESPONSE_HEADERS);
     sendMessage(this.#stream, message, OK);
     this.#transfer.responded(message.length);
   }
@@ -88,7 +88,7 @@ export class UnaryCall implements StreamReader {
     else if (length > messageBytesMax) {
       const text = `Received message larger than max (${length} vs ${messageBytesMax})`;
       this.#end(Status.RESOURCE_EXHAUSTED, text);
-    } else if (received.length > MESSAGE_PREFIX_BYTES + length) this.fail(secondMessage(path));
+    } else if (received.length > MESSAGE_PREFIX_BYTES + length) this.fail(secondMessageError(path));
   }
 
   end(): void {

@@ -26,7 +26,7 @@ import { FastPath } from './fast-path.ts';
 import { type Https, serveHttps } from './https.ts';
 import { clientErrorCode, registerUnknownRoutes, respondToClientError } from './not-served.ts';
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
-import { FedMessage, takeParser } from './parser-feed.ts';
+import { TrackedMessage, takeParser } from './parser-feed.ts';
 import { type HttpRequest, httpProtocol } from './protocol.ts';
 import { type ApiResponse, errorResponse, overloadedResponse, replyResponse } from './response.ts';
 import type { Route } from './route.ts';
@@ -99,7 +99,7 @@ export class ApiServer {
    * them.
    */
   readonly #endTurns = new TurnQueue(systemClock);
-  #isTracking = false;
+  #isTrackingConnections = false;
 
   constructor(limits: ApiServerLimits, deps: ApiServerDeps) {
     this.#limits = limits;
@@ -148,8 +148,8 @@ export class ApiServer {
     const { connectionsMax, sendTimeoutMs } = this.#limits;
     await this.#app.ready();
     // Node begins to track connections and their timeouts on this event.
-    if (!this.#isTracking) server.emit('listening');
-    this.#isTracking = true;
+    if (!this.#isTrackingConnections) server.emit('listening');
+    this.#isTrackingConnections = true;
     return threads.listen({
       host,
       port,
@@ -176,7 +176,7 @@ export class ApiServer {
       this.#app.server.closeAllConnections();
     }, CLOSE_GRACE_MS);
     // Fastify closes only a server that it has bound itself.
-    if (this.#isTracking) this.#app.server.close();
+    if (this.#isTrackingConnections) this.#app.server.close();
     await Promise.all([this.#ioThreads?.stopListening(), this.#app.close()]);
     clearTimeout(timer);
   }
@@ -192,7 +192,7 @@ export class ApiServer {
       requestTimeout: receiveTimeoutMs,
       keepAliveTimeout: keepAliveTimeoutMs,
       http: {
-        IncomingMessage: FedMessage,
+        IncomingMessage: TrackedMessage,
         maxHeaderSize: headerBytesMax,
         // Also set here, because Node checks `headersTimeout` against it before Fastify sets it.
         requestTimeout: receiveTimeoutMs,

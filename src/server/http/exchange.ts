@@ -36,7 +36,7 @@ export interface Exchange {
   takeOver(): ServerResponse;
 }
 
-export const NOTHING = {};
+export const NO_PARAMETERS = {};
 
 /** Parsed by Node, which streams the body. */
 class ParsedExchange {
@@ -57,8 +57,8 @@ class ParsedExchange {
 
 /** A request that matched an exact path, so it has no query and no path parameters. */
 export class DirectExchange extends ParsedExchange implements Exchange {
-  readonly query = NOTHING;
-  readonly parameters = NOTHING;
+  readonly query = NO_PARAMETERS;
+  readonly parameters = NO_PARAMETERS;
   readonly #response: ServerResponse;
 
   constructor(request: IncomingMessage, response: ServerResponse) {

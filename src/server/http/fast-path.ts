@@ -14,7 +14,7 @@
 import { type IncomingHttpHeaders, type Server, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Connections } from '../listener/listening.ts';
-import { type Exchange, type Incoming, lengthOf, NOTHING, wholeText } from './exchange.ts';
+import { type Exchange, type Incoming, lengthOf, NO_PARAMETERS, wholeText } from './exchange.ts';
 import type { ChunkedText } from './long-json.ts';
 import type { Feed } from './parser-feed.ts';
 import { type BodyReader, takeWholeBody } from './request-body.ts';
@@ -132,8 +132,8 @@ class FastConnection {
 /** A request on the fast path, and its response writer. It writes the same bytes as Node would. */
 class FastExchange implements Exchange, Incoming {
   readonly request: Incoming = this;
-  readonly query = NOTHING;
-  readonly parameters = NOTHING;
+  readonly query = NO_PARAMETERS;
+  readonly parameters = NO_PARAMETERS;
   readonly method = 'POST';
   readonly httpVersion = '1.1';
   readonly complete = true;

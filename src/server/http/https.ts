@@ -25,7 +25,7 @@ export function serveHttps(
   const handshakes = new Handshakes(tls, {
     protocol: { ALPNProtocols: ['http/1.1', 'http/1.0'] },
     timeoutMs,
-    explain,
+    explain: rejectionResponse,
     secured: (socket, wire) => {
       connections.forget(wire);
       for (const listener of listeners) listener.call(server, socket);
@@ -50,7 +50,7 @@ export function serveHttps(
   return { isRetired: (socket) => retired.has(socket), close: () => handshakes.close() };
 }
 
-function explain(reason: Rejection): string {
+function rejectionResponse(reason: Rejection): string {
   const [status, code, message] =
     reason === 'plain_text'
       ? [400, 'MALFORMED_HTTP', `${REJECTIONS[reason]}: write https:// in place of http://`]

@@ -17,7 +17,7 @@ export function requestSlice(): TimeSlice {
 export class ConcurrencyLimit {
   readonly #limits: { readonly atOnceMax: number; readonly waitingMax: number };
   readonly #waiting: (() => void)[] = [];
-  #atOnce = 0;
+  #running = 0;
 
   constructor(limits: { readonly atOnceMax: number; readonly waitingMax: number }) {
     this.#limits = limits;
@@ -26,7 +26,7 @@ export class ConcurrencyLimit {
   /** @throws CrowdedError if the queue is full, or the client has left */
   async serve<T>({ isGone }: Pick<ApiRequest, 'isGone'>, work: () => Promise<T>): Promise<T> {
     const { atOnceMax, waitingMax } = this.#limits;
-    if (this.#atOnce < atOnceMax) this.#atOnce += 1;
+    if (this.#running < atOnceMax) this.#running += 1;
     else if (this.#waiting.length >= waitingMax) throw new CrowdedError();
     // A request that finishes hands its slot to the next.
     else await new Promise<void>((begin) => this.#waiting.push(begin));
@@ -35,7 +35,7 @@ export class ConcurrencyLimit {
       return await work();
     } finally {
       const next = this.#waiting.shift();
-      if (next === undefined) this.#atOnce -= 1;
+      if (next === undefined) this.#running -= 1;
       else next();
     }
   }

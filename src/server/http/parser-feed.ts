@@ -27,7 +27,7 @@ let begun: IncomingMessage | undefined;
  * The class for the HTTP server's `IncomingMessage` option, which reveals each request that the
  * parser creates. The server's `request` event omits those that Node responds to itself.
  */
-export class FedMessage extends IncomingMessage {
+export class TrackedMessage extends IncomingMessage {
   constructor(socket: Socket) {
     super(socket);
     noteBegun(this);

@@ -17,7 +17,7 @@ export interface SimpleHead {
 /** Both limits are below those of Node's parser, whatever the settings. */
 const HEAD_BYTES_MAX = 4_000;
 const HEADERS_MAX = 50;
-const KNOWN_MAX = 256;
+const CACHE_SIZE_MAX = 256;
 
 const END = Buffer.from('\r\n\r\n');
 const REQUEST_LINE = /^(GET|POST|DELETE) (\/[!-~]*) HTTP\/1\.1$/;
@@ -34,19 +34,19 @@ const SPECIAL: ReadonlySet<string> = new Set([
 
 export class SimpleHeads {
   /** A cache, because a client sends the same few heads again and again. */
-  readonly #known = new Map<string, SimpleHead>();
+  readonly #cache = new Map<string, SimpleHead>();
 
   /** The head that `bytes` begin with. Undefined: it is incomplete, or not simple. */
   read(bytes: Buffer): SimpleHead | undefined {
     const end = bytes.indexOf(END);
     if (end === -1 || end > HEAD_BYTES_MAX) return undefined;
     const text = bytes.toString('latin1', 0, end);
-    const known = this.#known.get(text);
+    const known = this.#cache.get(text);
     if (known !== undefined) return known;
     const head = parse(text);
     if (head === undefined) return undefined;
-    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
-    this.#known.set(text, head);
+    if (this.#cache.size >= CACHE_SIZE_MAX) this.#cache.clear();
+    this.#cache.set(text, head);
     return head;
   }
 }

@@ -15,12 +15,12 @@ export async function sendStream(
   stream: Stream,
   response: ServerResponse,
   headers: Readonly<Record<string, string>>,
-  pieceTaken: () => void,
+  onChunkConsumed: () => void,
 ): Promise<void> {
   async function* counted(): AsyncGenerator<Uint8Array | string, void> {
     for await (const piece of stream.pieces) {
       yield piece;
-      pieceTaken();
+      onChunkConsumed();
     }
   }
   let wasSent = false;
@@ -31,8 +31,9 @@ export async function sendStream(
     wasSent = true;
   } catch (error) {
     response.destroy();
-    const hasLeft = (error as NodeJS.ErrnoException).code === 'ERR_STREAM_PREMATURE_CLOSE';
-    if (!hasLeft) throw error;
+    const hasClientDisconnected =
+      (error as NodeJS.ErrnoException).code === 'ERR_STREAM_PREMATURE_CLOSE';
+    if (!hasClientDisconnected) throw error;
   } finally {
     await stream.close(wasSent);
   }

@@ -119,13 +119,16 @@ export class FrameReader {
         return;
       }
       case FRAME.priority:
-        sized(payload, PRIORITY_BYTES);
+        requireLength(payload, PRIORITY_BYTES);
         return;
       case FRAME.reset:
-        this.#listener.reset(streamId, sized(payload, 4).readUInt32BE(0));
+        this.#listener.reset(streamId, requireLength(payload, 4).readUInt32BE(0));
         return;
       case FRAME.windowUpdate:
-        this.#listener.windowUpdate(streamId, sized(payload, 4).readInt32BE(0) & LOW_31_BITS);
+        this.#listener.windowUpdate(
+          streamId,
+          requireLength(payload, 4).readInt32BE(0) & LOW_31_BITS,
+        );
         return;
       default:
         // Frames of unknown types are extensions, and are ignored.
@@ -137,21 +140,21 @@ export class FrameReader {
     const isAck = (flags & FLAG.ack) !== 0;
     switch (type) {
       case FRAME.settings:
-        if (isAck) sized(payload, 0);
+        if (isAck) requireLength(payload, 0);
         else {
           this.#hasSettings = true;
           this.#listener.settings(settingsOf(payload));
         }
         return;
       case FRAME.ping:
-        this.#listener.ping(sized(payload, 8), isAck);
+        this.#listener.ping(requireLength(payload, 8), isAck);
         return;
       case FRAME.goaway:
         if (payload.length < 8) throw wrongSize();
         this.#listener.goaway(payload.readInt32BE(0) & LOW_31_BITS, payload.readUInt32BE(4));
         return;
       case FRAME.windowUpdate:
-        this.#listener.windowUpdate(0, sized(payload, 4).readInt32BE(0) & LOW_31_BITS);
+        this.#listener.windowUpdate(0, requireLength(payload, 4).readInt32BE(0) & LOW_31_BITS);
         return;
       default:
         if (type <= FRAME.continuation)
@@ -196,7 +199,7 @@ function settingsOf(payload: Buffer): ReadonlyMap<number, number> {
   return settings;
 }
 
-function sized(payload: Buffer, length: number): Buffer {
+function requireLength(payload: Buffer, length: number): Buffer {
   if (payload.length !== length) throw wrongSize();
   return payload;
 }

@@ -34,19 +34,19 @@ export class FrameWriter {
   }
 
   frame(type: number, flags: number, streamId: number, payload?: Uint8Array): void {
-    this.#head(type, flags, streamId, payload?.length ?? 0);
+    this.#writeFrameHeader(type, flags, streamId, payload?.length ?? 0);
     if (payload !== undefined) this.#out.append(payload);
   }
 
   /** Writes a frame whose payload is unsigned 32-bit integers. */
   numbers(type: number, streamId: number, ...numbers: readonly number[]): void {
-    this.#head(type, 0, streamId, 4 * numbers.length);
+    this.#writeFrameHeader(type, 0, streamId, 4 * numbers.length);
     const out = this.#out;
     for (const number of numbers) out.length = out.bytes.writeUInt32BE(number, out.length);
   }
 
   settings(settings: readonly (readonly [id: number, value: number])[]): void {
-    this.#head(FRAME.settings, 0, 0, 6 * settings.length);
+    this.#writeFrameHeader(FRAME.settings, 0, 0, 6 * settings.length);
     const out = this.#out;
     for (const [id, value] of settings) {
       out.length = out.bytes.writeUInt32BE(value, out.bytes.writeUInt16BE(id, out.length));
@@ -57,7 +57,7 @@ export class FrameWriter {
     const out = this.#out;
     const start = out.length;
     const endStream = isEnd ? FLAG.endStream : 0;
-    this.#head(FRAME.headers, endStream | FLAG.endHeaders, streamId, 0);
+    this.#writeFrameHeader(FRAME.headers, endStream | FLAG.endHeaders, streamId, 0);
     this.#encoder.encode(out, headerSets);
     const length = out.length - start - FRAME_HEAD_BYTES;
     if (length <= FRAME_BYTES_MAX) {
@@ -80,7 +80,7 @@ export class FrameWriter {
   };
 
   /** Writes a frame header, and reserves capacity for the payload. */
-  #head(type: number, flags: number, streamId: number, length: number): void {
+  #writeFrameHeader(type: number, flags: number, streamId: number, length: number): void {
     const out = this.#out;
     const bytes = out.reserve(FRAME_HEAD_BYTES + length);
     bytes.writeUInt32BE(length * 256 + type, out.length);

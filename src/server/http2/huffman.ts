@@ -65,17 +65,17 @@ const STEPS = Uint32Array.from({ length: 8 * TREE.length }, (_, at) => {
 });
 
 /** The tree nodes at which a string may end: after a symbol and up to seven padding bits of 1. */
-const LAST_NODES = [0];
-while (LAST_NODES.length <= PADDING_BITS_MAX) {
-  LAST_NODES.push(TREE[2 * (LAST_NODES.at(-1) ?? 0) + 1] ?? 0);
+const ACCEPTING_NODES = [0];
+while (ACCEPTING_NODES.length <= PADDING_BITS_MAX) {
+  ACCEPTING_NODES.push(TREE[2 * (ACCEPTING_NODES.at(-1) ?? 0) + 1] ?? 0);
 }
 
-const SHORT_TEXT = Buffer.alloc(1024);
+const SCRATCH_BUFFER = Buffer.alloc(1024);
 
 /** @throws ConnectionError */
 export function huffmanDecoded(bytes: Buffer, start: number, end: number): string {
   const lengthMax = Math.ceil((8 * (end - start)) / CODE_BITS_MIN);
-  const text = lengthMax <= SHORT_TEXT.length ? SHORT_TEXT : Buffer.allocUnsafe(lengthMax);
+  const text = lengthMax <= SCRATCH_BUFFER.length ? SCRATCH_BUFFER : Buffer.allocUnsafe(lengthMax);
   let length = 0;
   let node = 0;
   let seen = 0;
@@ -88,7 +88,7 @@ export function huffmanDecoded(bytes: Buffer, start: number, end: number): strin
     text[length] = step >> 8;
     length += 1;
   }
-  if ((seen & IS_INVALID) !== 0 || !LAST_NODES.includes(node)) {
+  if ((seen & IS_INVALID) !== 0 || !ACCEPTING_NODES.includes(node)) {
     throw new ConnectionError(ERROR.COMPRESSION_ERROR, 'an invalid Huffman code');
   }
   return text.toString('latin1', 0, length);

@@ -33,7 +33,7 @@ type Listen<T> = (address: { readonly host: string; readonly port: number }) => 
  * How long to wait for a port that an outgoing connection holds. dtm's ports lie in the ephemeral
  * range, so that can happen, and lasts a minute after the connection has ended (TIME_WAIT).
  */
-const OUTGOING_MS_MAX = 70_000;
+const PORT_WAIT_MS_MAX = 70_000;
 const RETRY_MS = 100;
 const PROBE_MS_MAX = 5_000;
 
@@ -42,19 +42,19 @@ export async function listening<T>(
   { host, port, keys }: ListenAddress,
   listen: Listen<T>,
   logger: Logger,
-  waitMsMax = OUTGOING_MS_MAX,
+  waitMsMax = PORT_WAIT_MS_MAX,
 ): Promise<T> {
   const untilMs = performance.now() + waitMsMax;
   let isLogged = false;
-  let isOutgoing: boolean | undefined;
+  let isHeldByOutgoing: boolean | undefined;
   try {
     for (;;) {
       try {
         return await listenOnEitherStack({ host, port }, listen);
       } catch (error) {
         if (codeOf(error) !== 'EADDRINUSE') throw error;
-        isOutgoing = !(await isServed(host, port));
-        if (!isOutgoing || performance.now() >= untilMs) throw error;
+        isHeldByOutgoing = !(await isServed(host, port));
+        if (!isHeldByOutgoing || performance.now() >= untilMs) throw error;
       }
       if (!isLogged) {
         logger.warn(
@@ -73,7 +73,7 @@ export async function listening<T>(
       case 'EADDRINUSE':
         throw new ListenError(
           'ADDRESS_IN_USE',
-          isOutgoing !== true
+          isHeldByOutgoing !== true
             ? `cannot listen on ${address}: the port is in use (EADDRINUSE); stop the other process, or change ${keys.port}`
             : `cannot listen on ${address}: the port is in use (EADDRINUSE) after ${waitMsMax / 1_000} s, though nothing accepts connections there. An outgoing connection can take any port of the ephemeral range (net.ipv4.ip_local_port_range); find it with "ss -tanp sport = :${port}", and add the port to net.ipv4.ip_local_reserved_ports, or change ${keys.port}`,
           error,

@@ -4,7 +4,7 @@
 // A target that is no longer called is evicted.
 
 import type { Registry } from 'prom-client';
-import { errorKindOf, isUnreached } from '../../engine/descriptions/index.ts';
+import { errorKindOf, isConnectFailure } from '../../engine/descriptions/index.ts';
 import type { CallOutcome } from '../../engine/targets/index.ts';
 import { targetNameOf } from '../../engine/transaction/index.ts';
 import { FastCounter, FastHistogram } from './hot-path.ts';
@@ -88,5 +88,5 @@ function resultOf({ kind, detail }: SentCallOutcome): (typeof RESULTS)[number] {
   if (errorKind === 'timeout') return errorKind;
   if (errorKind.startsWith('http_4')) return 'http_4xx';
   if (errorKind.startsWith('http_5')) return 'http_5xx';
-  return isUnreached(errorKind) ? 'unreachable' : 'error';
+  return isConnectFailure(errorKind) ? 'unreachable' : 'error';
 }

@@ -14,7 +14,7 @@ import { LastResult } from './last-result.ts';
 
 type Sample = readonly [labels: Readonly<Record<string, string>>, value: number | undefined];
 
-const MEAN_SECONDS = 60;
+const RATE_WINDOW_SECONDS = 60;
 
 export class TransactionMetrics {
   readonly #registry: Registry;
@@ -53,7 +53,7 @@ export class TransactionMetrics {
       'per_second',
       'Transactions started, succeeded or failed per second, averaged over the last minute.',
       ['event'],
-      () => this.#flow(),
+      () => this.#rates(),
     );
   }
 
@@ -79,9 +79,9 @@ export class TransactionMetrics {
     this.#stuckScan = lastOf(collectStuckStats);
   }
 
-  #flow(): readonly Sample[] {
+  #rates(): readonly Sample[] {
     const recent =
-      this.#monitor?.history(this.#monitor.queryContext().nowMs).slice(-MEAN_SECONDS) ?? [];
+      this.#monitor?.history(this.#monitor.queryContext().nowMs).slice(-RATE_WINDOW_SECONDS) ?? [];
     if (recent.length === 0) return [];
     return (['begun', 'succeeded', 'failed'] as const).map((event) => [
       { event },

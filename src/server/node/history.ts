@@ -5,7 +5,7 @@ import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { sampleStuck } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 
-export function recordHistory(replica: LocalReplica, clock: Clock, logger: Logger): Cancel {
+export function recordChartHistory(replica: LocalReplica, clock: Clock, logger: Logger): Cancel {
   const { store, monitor, coordinator, raft } = replica;
   const source = {
     reader: () => store.reader,

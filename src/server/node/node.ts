@@ -281,16 +281,16 @@ export class Node {
     // respond to requests accepted later.
     const hasDelay = drainDelayMs > 0 && !this.#isRemoved;
     // A standby (a learner in a managed cluster) has been reporting not ready all along.
-    const isBalanced = hasDelay || this.#health.isStandby;
+    const isOutOfRotation = hasDelay || this.#health.isStandby;
     if (hasDelay) await delay(drainDelayMs);
-    if (isBalanced) {
+    if (isOutOfRotation) {
       // The load balancer sends new connections elsewhere by now. Clients with keep-alive
       // connections must move too, before any request is rejected.
       this.#api.closeIdleConnections();
     }
     await Promise.all([
       this.#replica.handOverLeadership(handOverTimeoutMs),
-      ...(isBalanced ? [this.#grpc.dismiss(handOverTimeoutMs, drainTimeoutMs)] : []),
+      ...(isOutOfRotation ? [this.#grpc.dismiss(handOverTimeoutMs, drainTimeoutMs)] : []),
     ]);
     logger.debug({}, 'this node accepts no more requests, and drains those in flight');
     // New requests are refused from here on. Otherwise a node under load would never drain.

@@ -25,10 +25,10 @@ import type { Cluster } from '../admin/call.ts';
 import { deleteBootstrapFile } from '../cluster/bootstrap-file.ts';
 import { DataDirectoryClaim } from '../cluster/data-directory-claim.ts';
 import { ForeignDataError } from '../cluster/directory-files.ts';
-import { DirectoryHome } from '../cluster/directory-home.ts';
-import { findAt } from '../cluster/finding.ts';
+import { DirectoryCopyDetector } from '../cluster/directory-home.ts';
+import { probeForEmptyNode } from '../cluster/finding.ts';
 import { addressesOf, matchesConfiguredNodes, nodesOf } from '../cluster/format.ts';
-import { forgetBirth, Joining, PEER_KEYS } from '../cluster/joining.ts';
+import { deleteBirthIdFile, Joining, PEER_KEYS } from '../cluster/joining.ts';
 import { deleteAside, isMarkedRemoved, markRemoved, removedError } from '../cluster/removal.ts';
 import { configProblems, waitsWhenEmpty } from '../config/checks.ts';
 import { type Config, ConfigError } from '../config/index.ts';
@@ -59,7 +59,7 @@ import {
 import { loggedObserver } from '../peer/logged-observer.ts';
 import { liveReplicaConfig, participantsConfig } from './engine-config.ts';
 import { withFlushDelay } from './flush-delay.ts';
-import { recordHistory } from './history.ts';
+import { recordChartHistory } from './history.ts';
 import type { ProcessReplicaDeps, Replica, ReplicaFactory } from './replica-port.ts';
 import { ReplicaStatus } from './status.ts';
 import { requireRealTime } from './time-skipping/data.ts';
@@ -79,9 +79,9 @@ class ProcessReplica implements Replica {
   #replica: LocalReplica | undefined;
   #claim: DataDirectoryClaim | undefined;
   #joining: Joining | undefined;
-  #home: DirectoryHome | undefined;
+  #copyDetector: DirectoryCopyDetector | undefined;
   #cancelRemovalCheck: Cancel | undefined;
-  #stopHistory: Cancel | undefined;
+  #stopChartHistory: Cancel | undefined;
 
   constructor(deps: ProcessReplicaDeps) {
     this.#deps = deps;
@@ -110,7 +110,7 @@ class ProcessReplica implements Replica {
     this.status.nodeId = isRemoved ? 0 : (identity?.nodeId ?? 0);
     if (identity === undefined) await new NodeFiles().makeDirectory(dataDir);
     this.#claim = await DataDirectoryClaim.take(dataDir);
-    if (identity !== undefined && !isRemoved) return forgetBirth(dataDir);
+    if (identity !== undefined && !isRemoved) return deleteBirthIdFile(dataDir);
     const waitsFor = (reason: string): void => this.status.phase('waiting', reason);
     this.#joining = new Joining({
       config,
@@ -134,7 +134,10 @@ class ProcessReplica implements Replica {
     await deleteBootstrapFile(config, logger);
     this.status.phase('auditingLog');
     const { dataDir } = config.node;
-    this.#home = await DirectoryHome.check(dataDir, await identityOf(new NodeFiles(), dataDir));
+    this.#copyDetector = await DirectoryCopyDetector.check(
+      dataDir,
+      await identityOf(new NodeFiles(), dataDir),
+    );
     const { transactionLog, observers, raftObserver } = observersOf(
       this.#deps,
       () => this.#replica,
@@ -154,7 +157,8 @@ class ProcessReplica implements Replica {
           return { transport: network, forward: network };
         },
         caller: this.#caller,
-        probe: (address) => findAt(address, this.#dialing, trustOf(config), this.#clusterId),
+        probe: (address) =>
+          probeForEmptyNode(address, this.#dialing, trustOf(config), this.#clusterId),
         ...(this.#webHook === undefined ? {} : { alerts: this.#webHook }),
         raftObserver,
         features: this.#deps.features,
@@ -178,8 +182,8 @@ class ProcessReplica implements Replica {
       if (leaderId !== undefined) systemClock.defer(() => replica.startCheck.checkNow());
     });
     replica.start();
-    this.#home.follow(systemClock, () => replica.raft.durableIndex);
-    this.#stopHistory = recordHistory(replica, systemClock, logger);
+    this.#copyDetector.follow(systemClock, () => replica.raft.durableIndex);
+    this.#stopChartHistory = recordChartHistory(replica, systemClock, logger);
     this.#started(replica);
     this.status.phase('running');
     return transactionLog.wrapCoordinator(replica.coordinator);
@@ -193,12 +197,12 @@ class ProcessReplica implements Replica {
 
   async stop(timeoutMs: number): Promise<void> {
     this.#joining?.stop();
-    this.#stopHistory?.();
+    this.#stopChartHistory?.();
     await waitAtMost(
       timeoutMs,
       (async () => {
         await this.#replica?.stop();
-        await this.#home?.stop();
+        await this.#copyDetector?.stop();
         await this.#caller.close();
         await this.#webHook?.close();
         await this.#network?.close();

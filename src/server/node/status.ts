@@ -73,11 +73,11 @@ export class ReplicaStatus implements NodeStatusSource {
     const responsive = raft.peers.filter(
       ({ state, lastContactMs = sinceMs }) => state !== 'snapshot' && lastContactMs > sinceMs,
     );
-    const works = (id: number): boolean =>
+    const isResponsive = (id: number): boolean =>
       [raft, ...responsive].some(({ nodeId }) => nodeId === id);
     const { voters, outgoing } = raft.configuration;
-    const halves = [voters, outgoing].filter((ids) => ids.length > 0);
-    return Math.min(...halves.map((ids) => toleranceOf(ids, works)));
+    const voterSets = [voters, outgoing].filter((ids) => ids.length > 0);
+    return Math.min(...voterSets.map((ids) => toleranceOf(ids, isResponsive)));
   }
 
   log(): LogStatus | undefined {

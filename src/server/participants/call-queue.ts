@@ -12,7 +12,7 @@ export class CallQueue<Call> {
   /** Most calls find the queue empty and leave it at once, so the first needs no `RouteQueue`. */
   #first: Call | undefined;
   /** The non-empty queues by route, in round-robin order. */
-  readonly #lanes = new Map<string | undefined, RouteQueue<Call>>();
+  readonly #queues = new Map<string | undefined, RouteQueue<Call>>();
   #size = 0;
 
   get size(): number {
@@ -25,29 +25,29 @@ export class CallQueue<Call> {
       this.#first = call;
       return;
     }
-    const lane = this.#lanes.get(route);
-    if (lane === undefined) this.#lanes.set(route, { calls: [call], head: 0 });
-    else lane.calls.push(call);
+    const queue = this.#queues.get(route);
+    if (queue === undefined) this.#queues.set(route, { calls: [call], head: 0 });
+    else queue.calls.push(call);
   }
 
   take(): Call | undefined {
-    const call = this.#first ?? this.#takeFromLane();
+    const call = this.#first ?? this.#takeFromNextRoute();
     this.#first = undefined;
     if (call !== undefined) this.#size -= 1;
     return call;
   }
 
-  #takeFromLane(): Call | undefined {
-    const [next] = this.#lanes;
+  #takeFromNextRoute(): Call | undefined {
+    const [next] = this.#queues;
     if (next === undefined) return undefined;
-    const [route, lane] = next;
-    const call = lane.calls[lane.head];
-    lane.head += 1;
-    this.#lanes.delete(route);
-    if (lane.head < lane.calls.length) this.#lanes.set(route, lane);
-    if (lane.head === COMPACT_AT) {
-      lane.calls = lane.calls.slice(COMPACT_AT);
-      lane.head = 0;
+    const [route, queue] = next;
+    const call = queue.calls[queue.head];
+    queue.head += 1;
+    this.#queues.delete(route);
+    if (queue.head < queue.calls.length) this.#queues.set(route, queue);
+    if (queue.head === COMPACT_AT) {
+      queue.calls = queue.calls.slice(COMPACT_AT);
+      queue.head = 0;
     }
     return call;
   }

@@ -7,7 +7,7 @@ import type { Clock } from '../../base/ports.ts';
 const TURN_MS_MAX = 2;
 
 /** A task that does its work piece by piece. */
-export interface Worker {
+export interface PacedTask {
   readonly target: string;
   /** Runs in the task's turn. It may then do one piece, and more if no other task waits. */
   readonly proceed: () => void;
@@ -18,36 +18,36 @@ export class FairTurns {
   readonly #clock: Clock;
   /** When work began in this event loop iteration. */
   #startedAtMs: number | undefined;
-  #chosen: Worker | undefined;
+  #chosen: PacedTask | undefined;
   /** Waiting tasks by target. Targets and their tasks are in FIFO order. */
-  readonly #waiting = new Map<string, Worker[]>();
+  readonly #waiting = new Map<string, PacedTask[]>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** Call this before each piece of work. A task that must wait is called back in its turn. */
-  mayContinue(worker: Worker): boolean {
-    if (this.#chosen === worker) {
+  mayContinue(task: PacedTask): boolean {
+    if (this.#chosen === task) {
       this.#chosen = undefined;
       return true;
     }
     if (this.#waiting.size === 0 && !this.#isBudgetSpent()) {
       return true;
     }
-    if (!worker.isWaiting) {
-      this.#wait(worker);
+    if (!task.isWaiting) {
+      this.#wait(task);
     }
     return false;
   }
 
-  #wait(worker: Worker): void {
-    worker.isWaiting = true;
-    const others = this.#waiting.get(worker.target);
+  #wait(task: PacedTask): void {
+    task.isWaiting = true;
+    const others = this.#waiting.get(task.target);
     if (others === undefined) {
-      this.#waiting.set(worker.target, [worker]);
+      this.#waiting.set(task.target, [task]);
     } else {
-      others.push(worker);
+      others.push(task);
     }
   }
 
@@ -63,23 +63,23 @@ export class FairTurns {
   #nextTurn(): void {
     this.#startedAtMs = undefined;
     while (this.#waiting.size > 0 && !this.#isBudgetSpent()) {
-      const worker = this.#takeFirst();
-      if (worker === undefined) {
+      const task = this.#takeFirst();
+      if (task === undefined) {
         return;
       }
-      worker.isWaiting = false;
-      this.#chosen = worker;
-      worker.proceed();
+      task.isWaiting = false;
+      this.#chosen = task;
+      task.proceed();
       this.#chosen = undefined;
     }
   }
 
-  #takeFirst(): Worker | undefined {
-    for (const [target, workers] of this.#waiting) {
-      const first = workers.shift();
+  #takeFirst(): PacedTask | undefined {
+    for (const [target, tasks] of this.#waiting) {
+      const first = tasks.shift();
       this.#waiting.delete(target);
-      if (workers.length > 0) {
-        this.#waiting.set(target, workers);
+      if (tasks.length > 0) {
+        this.#waiting.set(target, tasks);
       }
       return first;
     }
@@ -107,7 +107,7 @@ export class PacedReading {
   /** Patches `socket.read`: without a size, it returns one piece, and only in the socket's turn. */
   pace(socket: Socket, target: string): void {
     const read = socket.read.bind(socket);
-    const reader: Worker = {
+    const reader: PacedTask = {
       target,
       proceed: () => {
         // The last read returned nothing, so the reader waits for this event.

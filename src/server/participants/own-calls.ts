@@ -10,15 +10,15 @@
 import { unescape as percentDecoded } from 'node:querystring';
 import { isCallOfNode } from './http/call-headers.ts';
 
-const REDIRECT_MARK = 'assent-redirected';
+const REDIRECT_MARKER_HEADER = 'assent-redirected';
 /** Matched anywhere in a path, because a proxy may strip a prefix or normalize the path. */
 const COORDINATOR_WORDS = /dtmsvr|json-rpc/i;
-const ROUTES_OF_SERVICES = /^\/api\/(?:dtmsvr\/|json-rpc)/;
+const ROUTES_CALLED_BY_SERVICES = /^\/api\/(?:dtmsvr\/|json-rpc)/;
 
 /** The headers with which a redirect to `url` is followed. */
 export function markedForRedirect(headers: string[], url: URL): string[] {
   const isSuspect = COORDINATOR_WORDS.test(percentDecoded(url.pathname));
-  return isSuspect ? [REDIRECT_MARK, '1', ...headers] : headers;
+  return isSuspect ? [REDIRECT_MARKER_HEADER, '1', ...headers] : headers;
 }
 
 /**
@@ -28,7 +28,9 @@ export function markedForRedirect(headers: string[], url: URL): string[] {
 export function isCallLoop(headers: Readonly<Record<string, unknown>>, target: string): boolean {
   if (!isCallOfNode(headers)) return false;
   const [path = ''] = target.split('?', 1);
-  if (!ROUTES_OF_SERVICES.test(path)) return path !== '/api/ping';
+  if (!ROUTES_CALLED_BY_SERVICES.test(path)) return path !== '/api/ping';
   const query = new URLSearchParams(target.slice(path.length));
-  return query.has('branch_id') || query.has('method') || headers[REDIRECT_MARK] !== undefined;
+  return (
+    query.has('branch_id') || query.has('method') || headers[REDIRECT_MARKER_HEADER] !== undefined
+  );
 }

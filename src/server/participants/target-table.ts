@@ -225,8 +225,9 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
         idle = target;
       }
     }
-    const mayForget = idle?.hasResponded === false || unresponsiveCount <= this.#targets.size / 2;
-    if (idle === undefined || !mayForget) {
+    const mayEvictIdle =
+      idle?.hasResponded === false || unresponsiveCount <= this.#targets.size / 2;
+    if (idle === undefined || !mayEvictIdle) {
       const hasCapacity = this.#evictSilent(1);
       if (!hasCapacity) this.#fullUntilMs = nowMs + EVICTION_INTERVAL_MS;
       return hasCapacity;

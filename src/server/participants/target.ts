@@ -5,7 +5,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
 import { CallQueue } from './call-queue.ts';
 import type { ParticipantsConfig } from './config.ts';
-import type { Worker } from './fair-turns.ts';
+import type { PacedTask } from './fair-turns.ts';
 
 /**
  * The calls of one target that may wait for a new connection. Thousands of connects at once would
@@ -49,7 +49,7 @@ export class Target<T extends Connections, C extends QueuedCall> {
   readonly circuit: Circuit;
   readonly connections: T;
   /** Sends calls from the queue. The senders of all targets take turns (fair-turns.ts). */
-  readonly sender: Worker;
+  readonly sender: PacedTask;
   inflightCount = 0;
   /**
    * The last call ended with neither a response nor a timeout, as on a broken connection. That

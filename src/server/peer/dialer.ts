@@ -143,7 +143,7 @@ class Attempt {
       this.#onResponse(type, payload);
     } else {
       const refusal = type === FRAME.refuse ? decodeRefusal(payload) : undefined;
-      this.#fail({ kind: 'handshake', refusal: unproven(refusal) });
+      this.#fail({ kind: 'handshake', refusal: unauthenticatedRefusal(refusal) });
     }
   }
 
@@ -183,7 +183,7 @@ class Attempt {
  * The refusal to report for a peer that has not proven the secret. It may be shown to an operator,
  * but must not be acted on.
  */
-function unproven(refusal: Refusal | undefined): Refusal {
+function unauthenticatedRefusal(refusal: Refusal | undefined): Refusal {
   const tooOld = 'the node at this address proves no secret; upgrade it first';
   if (refusal?.code === 'waiting' && refusal.newcomer !== undefined)
     return { code: 'waiting', message: tooOld };

@@ -40,7 +40,7 @@ export class ForwardClient {
   readonly #clock: Clock;
   readonly #limits: PeerLimits;
   readonly #send: SendFrame;
-  readonly #open = new SlotMap<number, PendingForward>();
+  readonly #pending = new SlotMap<number, PendingForward>();
   #nextId = 1;
   #cancelSweep: Cancel | undefined;
 
@@ -51,12 +51,12 @@ export class ForwardClient {
   }
 
   get inflight(): number {
-    return this.#open.size;
+    return this.#pending.size;
   }
 
   forward(request: Uint8Array, done: (result: ForwardResult) => void): void {
     const notSent = (): void => this.#clock.defer(() => done({ kind: 'notSent' }));
-    if (this.#open.size >= this.#limits.forwardInflightMax) {
+    if (this.#pending.size >= this.#limits.forwardInflightMax) {
       notSent();
       return;
     }
@@ -66,24 +66,24 @@ export class ForwardClient {
       expiresAtMs: this.#clock.monotonicMs() + this.#limits.forwardTimeoutMs,
       written: false,
     };
-    const taken = this.#send(makeFrame(FRAME.forwardRequest, idBytes(id), request), () => {
+    const isQueued = this.#send(makeFrame(FRAME.forwardRequest, idBytes(id), request), () => {
       open.written = true;
     });
-    if (!taken) {
+    if (!isQueued) {
       notSent();
       return;
     }
-    this.#open.set(id, open);
+    this.#pending.set(id, open);
     this.#cancelSweep ??= this.#sweepLater();
   }
 
   /** @throws {PeerError} `malformed`. */
   reply(payload: Buffer): void {
     const { id, body } = splitId(payload);
-    const open = this.#open.get(id);
+    const open = this.#pending.get(id);
     // The reply is late: the request has already been reported as lost.
     if (open === undefined) return;
-    this.#open.delete(id);
+    this.#pending.delete(id);
     open.done({ kind: 'reply', bytes: body });
   }
 
@@ -91,8 +91,8 @@ export class ForwardClient {
   disconnected(): void {
     this.#cancelSweep?.();
     this.#cancelSweep = undefined;
-    const opens = [...this.#open.values()];
-    this.#open.clear();
+    const opens = [...this.#pending.values()];
+    this.#pending.clear();
     for (const open of opens) {
       this.#clock.defer(() => open.done({ kind: open.written ? 'lost' : 'notSent' }));
     }
@@ -101,14 +101,14 @@ export class ForwardClient {
   #sweepLater(): Cancel {
     return this.#clock.after(this.#limits.forwardTimeoutMs / SWEEPS_PER_TIMEOUT, () => {
       const now = this.#clock.monotonicMs();
-      for (const id of this.#open.keys()) {
-        const open = this.#open.get(id);
+      for (const id of this.#pending.keys()) {
+        const open = this.#pending.get(id);
         // Ids and deadlines grow together, and the map keeps the order of insertion.
         if (open === undefined || open.expiresAtMs > now) break;
-        this.#open.delete(id);
+        this.#pending.delete(id);
         open.done({ kind: 'lost' });
       }
-      this.#cancelSweep = this.#open.size > 0 ? this.#sweepLater() : undefined;
+      this.#cancelSweep = this.#pending.size > 0 ? this.#sweepLater() : undefined;
     });
   }
 }

@@ -32,7 +32,7 @@ const LENGTH_BYTES = 4;
 const CHECK_BYTES = 8;
 
 /** Writes the header into the first bytes of `bytes`, which the payload follows. */
-export function sealFrame(type: number, bytes: Uint8Array): Buffer {
+export function writeFrameHeader(type: number, bytes: Uint8Array): Buffer {
   const frame = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   frame.writeUInt32BE(frame.length - LENGTH_BYTES, 0);
   frame.writeUInt8(type, LENGTH_BYTES);
@@ -49,7 +49,7 @@ export function makeFrame(type: number, ...parts: readonly Uint8Array[]): Buffer
     frame.set(part, at);
     at += part.length;
   }
-  return sealFrame(type, frame);
+  return writeFrameHeader(type, frame);
 }
 
 export function withChecksum(frame: Buffer): Buffer {

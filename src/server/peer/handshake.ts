@@ -103,11 +103,11 @@ export interface KnownPeer {
 }
 
 export function encodeHello(hello: Hello): Buffer {
-  return encodeIdentified(hello);
+  return encodePrefixed(hello);
 }
 
 export function encodeWelcome(self: SelfIdentity): Buffer {
-  return encodeIdentified(self);
+  return encodePrefixed(self);
 }
 
 /**
@@ -115,16 +115,16 @@ export function encodeWelcome(self: SelfIdentity): Buffer {
  * ignores the nonce, and responds to any hello.
  */
 export function encodeOpening(nonce: string, hello: Buffer | undefined): Buffer {
-  return encodeIdentified({ ...(hello && parseObject(hello.subarray(PREFIX_BYTES))), nonce });
+  return encodePrefixed({ ...(hello && parseObject(hello.subarray(PREFIX_BYTES))), nonce });
 }
 
 export function nonceOfOpening(payload: Buffer): string | undefined {
-  const content = readIdentified(payload);
+  const content = readPrefixed(payload);
   const nonce = content.ok ? content.value['nonce'] : undefined;
   return typeof nonce === 'string' && /^[0-9a-f]{32}$/.test(nonce) ? nonce : undefined;
 }
 
-function encodeIdentified(content: object): Buffer {
+function encodePrefixed(content: object): Buffer {
   const body = Buffer.from(JSON.stringify(content), 'utf8');
   const bytes = Buffer.alloc(PREFIX_BYTES + body.length);
   bytes.writeUInt32BE(MAGIC, 0);
@@ -150,7 +150,8 @@ export function decodeRefusal(payload: Buffer): Refusal {
 
 function readJoiningNode(value: unknown): JoiningNode | undefined {
   const { birthId, clusterVersionMax, expect, address, formerClusterId } = (value ?? {}) as Fields;
-  if (!isId(birthId) || !isCount(clusterVersionMax) || typeof expect !== 'number') return undefined;
+  if (!isId(birthId) || !isPositiveInteger(clusterVersionMax) || typeof expect !== 'number')
+    return undefined;
   const isAddress = typeof address === 'string' && parseAddress(address) !== undefined;
   return {
     birthId,
@@ -164,11 +165,11 @@ function readJoiningNode(value: unknown): JoiningNode | undefined {
 function readInitialConfig(value: unknown): InitialConfig | undefined {
   const { voters: named, version = 1 } = (value ?? {}) as Fields;
   if (!Array.isArray(named) || named.length === 0) return undefined;
-  if (!isCount(version) || version > CLUSTER_VERSION_MAX) return undefined;
+  if (!isPositiveInteger(version) || version > CLUSTER_VERSION_MAX) return undefined;
   const voters: Member[] = [];
   for (const voter of named as readonly unknown[]) {
     const { nodeId, birthId, address } = (voter ?? {}) as Fields;
-    if (!isCount(nodeId) || !isId(birthId)) return undefined;
+    if (!isPositiveInteger(nodeId) || !isId(birthId)) return undefined;
     voters.push(typeof address === 'string' ? { nodeId, birthId, address } : { nodeId, birthId });
   }
   return version > 1 ? { voters, version } : { voters };
@@ -176,12 +177,13 @@ function readInitialConfig(value: unknown): InitialConfig | undefined {
 
 function readListeners(value: unknown): Listeners | undefined {
   const { hosts, httpPort, grpcPort, peerPort } = (value ?? {}) as Fields;
-  if (!isCount(httpPort) || !isCount(grpcPort) || !isCount(peerPort)) return undefined;
+  if (!isPositiveInteger(httpPort) || !isPositiveInteger(grpcPort) || !isPositiveInteger(peerPort))
+    return undefined;
   if (!Array.isArray(hosts)) return undefined;
   return { hosts: hosts.filter((host) => typeof host === 'string'), httpPort, grpcPort, peerPort };
 }
 
-function isCount(value: unknown): value is number {
+function isPositiveInteger(value: unknown): value is number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value > 0;
 }
 
@@ -190,7 +192,7 @@ function isId(value: unknown): value is string {
 }
 
 export function readHello(payload: Buffer): Validated<Hello> {
-  const content = readIdentified(payload);
+  const content = readPrefixed(payload);
   if (!content.ok) return content;
   const sender = readIdentity(content.value);
   const lane = LANES.find((known) => known === content.value['lane']);
@@ -204,7 +206,9 @@ export function readHello(payload: Buffer): Validated<Hello> {
   ) {
     return refuse('malformed', 'the hello lacks a field');
   }
-  const founding = isCount(toNodeId) ? readInitialConfig(content.value['founding']) : undefined;
+  const founding = isPositiveInteger(toNodeId)
+    ? readInitialConfig(content.value['founding'])
+    : undefined;
   return { ok: true, value: { ...sender, lane, toNodeId, toBirthId, founding } };
 }
 
@@ -234,7 +238,7 @@ export function validateWelcome(
   self: SelfIdentity,
   peer: KnownPeer,
 ): Validated<SelfIdentity> {
-  const content = readIdentified(payload);
+  const content = readPrefixed(payload);
   if (!content.ok) return content;
   const sender = readIdentity(content.value);
   if (sender === undefined) return refuse('malformed', 'the welcome lacks a field');
@@ -288,7 +292,7 @@ function refuse(code: RefusalCode, message: string): { ok: false; refusal: Refus
 
 type Fields = Readonly<Record<string, unknown>>;
 
-function readIdentified(payload: Buffer): Validated<Fields> {
+function readPrefixed(payload: Buffer): Validated<Fields> {
   if (payload.length < PREFIX_BYTES || payload.readUInt32BE(0) !== MAGIC) {
     return refuse('badMagic', 'this is not an Assent peer');
   }
@@ -317,7 +321,7 @@ function readIdentity(content: Fields): SelfIdentity | undefined {
     birthId,
     clusterId,
     bootId,
-    clusterVersionMax: isCount(clusterVersionMax) ? clusterVersionMax : 1,
+    clusterVersionMax: isPositiveInteger(clusterVersionMax) ? clusterVersionMax : 1,
     address: typeof address === 'string' ? address : undefined,
     origin: typeof origin === 'number' ? origin : undefined,
     listeners: readListeners(content['listeners']),

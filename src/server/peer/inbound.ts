@@ -18,7 +18,7 @@ import { encodeRefusal, type Hello, type Refusal, type Validated } from './hands
 import type { PeerLimits } from './limits.ts';
 import { Link } from './link.ts';
 import { ListenerHandshake, type Secrets } from './sealing.ts';
-import { SnapshotReceiver, type TakeSnapshot } from './snapshot-receiver.ts';
+import { type SnapshotConsumer, SnapshotReceiver } from './snapshot-receiver.ts';
 
 export interface InboundDeps {
   readonly clock: Clock;
@@ -33,7 +33,7 @@ export interface InboundDeps {
   readonly message: (message: Message) => void;
   readonly forwardHandler: () => ForwardHandler | undefined;
   readonly notified: (from: NodeId, bytes: Uint8Array) => void;
-  readonly takeSnapshot: (from: NodeId) => TakeSnapshot;
+  readonly takeSnapshot: (from: NodeId) => SnapshotConsumer;
 }
 
 /**

@@ -7,4 +7,4 @@ export { DEFAULT_PEER_LIMITS, type PeerLimits, peerLimitsFor } from './limits.ts
 export { mutualTls } from './mutual-tls.ts';
 export type { PeerObserver } from './peer.ts';
 export { PeerNetwork } from './peer-network.ts';
-export { type PeerTrust, probeSecrets, trustOf, waitingSecrets } from './secrets.ts';
+export { joiningSecrets, type PeerTrust, probeSecrets, trustOf } from './secrets.ts';

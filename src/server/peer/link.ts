@@ -71,12 +71,12 @@ export class Link {
 
   /** False: the frame was not queued, because the link is closed or its queue is full. */
   send(frame: Buffer, written?: () => void): boolean {
-    return !this.#closed && this.#queue.push(this.#checked(frame), written);
+    return !this.#closed && this.#queue.push(this.#withChecksumIfEnabled(frame), written);
   }
 
   /** As `send`, without waiting to coalesce with the other frames of this event-loop turn. */
   sendNow(frame: Buffer): boolean {
-    return !this.#closed && this.#queue.writeNow(this.#checked(frame));
+    return !this.#closed && this.#queue.writeNow(this.#withChecksumIfEnabled(frame));
   }
 
   pause(): void {
@@ -108,7 +108,7 @@ export class Link {
     this.#end(undefined, { keepSocket: true });
   }
 
-  #checked(frame: Buffer): Buffer {
+  #withChecksumIfEnabled(frame: Buffer): Buffer {
     return this.#parser.hasChecksums ? withChecksum(frame) : frame;
   }
 

@@ -34,7 +34,7 @@ export function mutualTls(
   const tcp = plainTcp();
   return {
     ...tcp,
-    secure: stage === 'accept' ? undefined : securing(tls),
+    secure: stage === 'accept' ? undefined : tlsUpgraderOf(tls),
     createServer: (onSocket) => {
       const take: typeof onSocket = (socket) => {
         if (server.listening) onSocket(socket);
@@ -62,7 +62,7 @@ export function mutualTls(
   };
 }
 
-function securing(tls: PortTls): Secure {
+function tlsUpgraderOf(tls: PortTls): Secure {
   const { keyring } = tls;
   const newContext = (): SecureContext =>
     createSecureContext({ ...PROTOCOL, ...optionsOf(keyring.material.pem) });

@@ -36,14 +36,14 @@ export interface OutboundDeps {
  * The delays before the first attempts after a loss. Then the backoff is exponential, up to the
  * cap.
  */
-const FIRST_PAUSES_MS = [0, 4, 10, 20, 40] as const;
+const FIRST_BACKOFFS_MS = [0, 4, 10, 20, 40] as const;
 /** A connection that breaks sooner counts as a failed attempt, so that backoff applies. */
 const STABLE_MS = 50;
 /**
  * The minimum backoff after a TLS rejection. A wrong certificate costs both nodes milliseconds per
  * attempt, until an operator fixes it.
  */
-const REJECTED_PAUSE_MS = 500;
+const TLS_REJECTED_BACKOFF_MS = 500;
 
 export class OutboundLane {
   readonly #deps: OutboundDeps;
@@ -51,7 +51,7 @@ export class OutboundLane {
   #openedAtMs = 0;
   #failures = 0;
   #cancelAttempt: Cancel | undefined;
-  #cancelPause: Cancel | undefined;
+  #cancelBackoff: Cancel | undefined;
   #closed = false;
 
   constructor(deps: OutboundDeps) {
@@ -84,7 +84,7 @@ export class OutboundLane {
 
   /** Skips the backoff, because the peer is known to be alive. */
   retryNow(): void {
-    if (this.#cancelPause !== undefined) this.#attempt();
+    if (this.#cancelBackoff !== undefined) this.#attempt();
   }
 
   /** Drops the connection and reconnects. For when the peer process at its other end is gone. */
@@ -95,14 +95,14 @@ export class OutboundLane {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#cancelPause?.();
+    this.#cancelBackoff?.();
     this.#cancelAttempt?.();
     this.#link?.finish();
   }
 
   #attempt(): void {
-    this.#cancelPause?.();
-    this.#cancelPause = undefined;
+    this.#cancelBackoff?.();
+    this.#cancelBackoff = undefined;
     if (this.#closed) return;
     this.#cancelAttempt = dial(this.#deps, this.#deps.target(), {
       opened: (socket, parser, identity) => {
@@ -121,7 +121,7 @@ export class OutboundLane {
         this.#cancelAttempt = undefined;
         this.#failures += 1;
         const isRejected = failure.kind === 'handshake' && failure.refusal.code === 'tls';
-        this.#pause(isRejected ? REJECTED_PAUSE_MS : 0);
+        this.#scheduleAttempt(isRejected ? TLS_REJECTED_BACKOFF_MS : 0);
         this.#deps.failed(failure);
       },
     });
@@ -131,17 +131,17 @@ export class OutboundLane {
     this.#link = undefined;
     const livedMs = this.#deps.clock.monotonicMs() - this.#openedAtMs;
     this.#failures = livedMs >= STABLE_MS ? 0 : this.#failures + 1;
-    if (!this.#closed) this.#pause();
+    if (!this.#closed) this.#scheduleAttempt();
     this.#deps.lost(error);
   }
 
-  #pause(pauseMsMin = 0): void {
+  #scheduleAttempt(pauseMsMin = 0): void {
     const { clock, limits, random } = this.#deps;
-    const last = FIRST_PAUSES_MS.length - 1;
+    const last = FIRST_BACKOFFS_MS.length - 1;
     const base =
-      FIRST_PAUSES_MS[this.#failures] ??
-      backoffMs(this.#failures - last, FIRST_PAUSES_MS[4], limits.reconnectMsMax);
+      FIRST_BACKOFFS_MS[this.#failures] ??
+      backoffMs(this.#failures - last, FIRST_BACKOFFS_MS[4], limits.reconnectMsMax);
     const pauseMs = Math.min(base, limits.reconnectMsMax) * (0.5 + 0.5 * random.next());
-    this.#cancelPause = clock.after(Math.max(pauseMsMin, pauseMs), () => this.#attempt());
+    this.#cancelBackoff = clock.after(Math.max(pauseMsMin, pauseMs), () => this.#attempt());
   }
 }

@@ -19,7 +19,7 @@ import { type BootId, encodeMessage, type Message, type NodeId } from '../../raf
 import type { DialFailure, DialTarget, SocketFactory } from './dialer.ts';
 import { PeerError } from './errors.ts';
 import { ForwardClient } from './forwarding.ts';
-import { FRAME, FRAME_HEADER_BYTES, makeFrame, sealFrame } from './frames.ts';
+import { FRAME, FRAME_HEADER_BYTES, makeFrame, writeFrameHeader } from './frames.ts';
 import {
   encodeHello,
   type Hello,
@@ -146,7 +146,7 @@ export class Peer {
 
   send(message: Message): void {
     const lane = laneOf(message);
-    const frame = sealFrame(
+    const frame = writeFrameHeader(
       FRAME.message,
       encodeMessage(this.#downgraded(message), FRAME_HEADER_BYTES),
     );
@@ -267,7 +267,7 @@ export class Peer {
 
   #failed(failure: DialFailure, address: HostPort): void {
     const refusal = failure.kind === 'handshake' ? failure.refusal : undefined;
-    this.isEmpty = refusal?.code === 'waiting' && !this.#awaitsItsId(refusal);
+    this.isEmpty = refusal?.code === 'waiting' && !this.#awaitsAdmission(refusal);
     switch (failure.kind) {
       case 'refused':
         this.#report(this.#isGone(address) ? 'refused' : 'unreachable');
@@ -286,7 +286,7 @@ export class Peer {
    * before waits again, it was restored from a disk copy and forgot its votes, so it does not
    * count.
    */
-  #awaitsItsId({ newcomer }: Refusal): boolean {
+  #awaitsAdmission({ newcomer }: Refusal): boolean {
     const { nodeId, birthId } = this.contact;
     if (newcomer?.birthId !== birthId || this.#bootId !== undefined) return false;
     return this.#deps.hasRun?.(nodeId) !== true;
@@ -295,7 +295,7 @@ export class Peer {
   #onRefusal(refusal: Refusal): void {
     const { code, message } = refusal;
     const { observer, logger, removed } = this.#deps;
-    this.#isWaiting = this.#awaitsItsId(refusal);
+    this.#isWaiting = this.#awaitsAdmission(refusal);
     if (this.#isWaiting) return;
     observer.handshakeRefused(code);
     if (code === 'removed') removed();

@@ -59,8 +59,8 @@ export class Roster {
   constructor(nodeId: NodeId, settings: RosterSettings) {
     this.#nodeId = nodeId;
     this.#settings = settings;
-    const births = settings.founding.voters.map((one) => `${one.nodeId}=${one.birthId}`);
-    this.origin = crc32(births.sort().join());
+    const voterIdentities = settings.founding.voters.map((one) => `${one.nodeId}=${one.birthId}`);
+    this.origin = crc32(voterIdentities.sort().join());
   }
 
   get ownAddress(): string | undefined {

@@ -59,8 +59,10 @@ export function memberSecrets(
   { clusterId, founding, clusterVersion }: Membership,
   emptyBirthId?: string,
 ): Secrets {
-  const births = founding.voters.map(({ nodeId, birthId }) => `${nodeId}=${birthId}`).sort();
-  const derived = [`founders ${clusterId} ${births.join()}`];
+  const founderIdentities = founding.voters
+    .map(({ nodeId, birthId }) => `${nodeId}=${birthId}`)
+    .sort();
+  const derived = [`founders ${clusterId} ${founderIdentities.join()}`];
   if (emptyBirthId !== undefined) derived.push(`birth ${emptyBirthId}`);
   return {
     keys: isSecretOptional ? [...secrets, ...derived] : secrets,
@@ -82,7 +84,7 @@ export function probeSecrets({ secrets, isSecretOptional }: PeerTrust): Secrets 
  * The secrets that a node accepts while it waits to join a cluster. `isLocalOrSeed`: the connection
  * is from this machine, or from one of `cluster.seeds`.
  */
-export function waitingSecrets(trust: PeerTrust, birthId: string, isLocalOrSeed: boolean): Secrets {
+export function joiningSecrets(trust: PeerTrust, birthId: string, isLocalOrSeed: boolean): Secrets {
   const isOpen = trust.isSecretOptional && (isLocalOrSeed || trust.isCertified);
   const keys = isOpen ? [...trust.secrets, NO_SECRET, `birth ${birthId}`] : trust.secrets;
   return { keys, allowsUnsealed: isOpen };

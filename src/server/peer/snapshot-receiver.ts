@@ -14,7 +14,10 @@ import type { PeerLimits } from './limits.ts';
 import type { Link } from './link.ts';
 import { CHUNK_HEADER_BYTES, END_BYTES } from './snapshot-sender.ts';
 
-export type TakeSnapshot = (meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>) => Promise<void>;
+export type SnapshotConsumer = (
+  meta: SnapshotMeta,
+  chunks: AsyncIterable<Uint8Array>,
+) => Promise<void>;
 
 const REASON_BYTES_MAX = 1024;
 
@@ -22,7 +25,7 @@ export class SnapshotReceiver {
   readonly #link: Link;
   readonly #clock: Clock;
   readonly #limits: PeerLimits;
-  readonly #take: TakeSnapshot;
+  readonly #consume: SnapshotConsumer;
   #chunks: Buffer[] = [];
   #bufferedBytes = 0;
   #totalBytes = 0;
@@ -32,13 +35,13 @@ export class SnapshotReceiver {
   #complete = false;
   #error: PeerError | undefined;
   #wake: (() => void) | undefined;
-  #cancelProgress: Cancel | undefined;
+  #cancelKeepalive: Cancel | undefined;
 
-  constructor(link: Link, clock: Clock, limits: PeerLimits, take: TakeSnapshot) {
+  constructor(link: Link, clock: Clock, limits: PeerLimits, consume: SnapshotConsumer) {
     this.#link = link;
     this.#clock = clock;
     this.#limits = limits;
-    this.#take = take;
+    this.#consume = consume;
   }
 
   /** @throws {PeerError} if the frame is not valid in a snapshot stream. */
@@ -60,7 +63,7 @@ export class SnapshotReceiver {
 
   /** The connection is gone. */
   disconnected(): void {
-    this.#cancelProgress?.();
+    this.#cancelKeepalive?.();
     if (!this.#complete) this.#fail(new PeerError('snapshotCut', 'the stream ended early'));
   }
 
@@ -75,7 +78,7 @@ export class SnapshotReceiver {
       throw cause;
     }
     this.#sendKeepalives();
-    this.#take(meta, { [Symbol.asyncIterator]: () => this.#iterate() }).then(
+    this.#consume(meta, { [Symbol.asyncIterator]: () => this.#iterate() }).then(
       () => this.#sendVerdict(makeFrame(FRAME.snapshotDone)),
       (cause: unknown) => {
         const reason = Buffer.from(String(cause), 'utf8').subarray(0, REASON_BYTES_MAX);
@@ -85,7 +88,7 @@ export class SnapshotReceiver {
   }
 
   #sendVerdict(frame: Buffer): void {
-    this.#cancelProgress?.();
+    this.#cancelKeepalive?.();
     this.#complete = true;
     this.#chunks = [];
     this.#link.send(frame);
@@ -94,7 +97,7 @@ export class SnapshotReceiver {
 
   /** Sends keepalives to the sender, also while the state machine syncs what it has received. */
   #sendKeepalives(): void {
-    this.#cancelProgress = this.#clock.after(this.#limits.snapshotStallMs / 4, () => {
+    this.#cancelKeepalive = this.#clock.after(this.#limits.snapshotStallMs / 4, () => {
       if (!this.#link.isOpen) return;
       this.#link.send(makeFrame(FRAME.snapshotBegin));
       this.#sendKeepalives();

@@ -119,9 +119,9 @@ function beat(): void {
 }
 
 /** Reports whether this thread stalled during the handshake. */
-function timeHandshake(id: number, socket: TLSSocket, target: string, carrier: Duplex): void {
+function timeHandshake(id: number, socket: TLSSocket, target: string, rawSocket: Duplex): void {
   let stallsBefore = 0;
-  carrier.once('connect', () => {
+  rawSocket.once('connect', () => {
     handshakes.set(socket, target);
     beat();
     stallsBefore = stallCount;

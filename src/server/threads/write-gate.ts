@@ -4,13 +4,13 @@
 
 import { performance } from 'node:perf_hooks';
 
-const POLICY_VERSION = 0;
-const UNTIL_MS = 1;
+const POLICY_VERSION_CELL = 0;
+const LEASE_END_CELL = 1;
 /**
  * The lease's end in wall-clock time too, because the monotonic clock stops while a VM is suspended
  * (raft/node/lease.ts).
  */
-const UNTIL_WALL_MS = 2;
+const LEASE_END_WALL_CELL = 2;
 
 /** Monotonic, and the same in all threads. */
 export function sharedNowMs(): number {
@@ -38,20 +38,20 @@ export class WriteGate {
     const leftMs = Math.min(untilMs - performance.now(), Number.MAX_SAFE_INTEGER);
     const endOf = (startMs: number): bigint =>
       leftMs > 0 ? BigInt(Math.floor(startMs + leftMs)) : 0n;
-    Atomics.store(this.#cells, UNTIL_MS, endOf(nowMs));
-    Atomics.store(this.#cells, UNTIL_WALL_MS, endOf(wallMs));
+    Atomics.store(this.#cells, LEASE_END_CELL, endOf(nowMs));
+    Atomics.store(this.#cells, LEASE_END_WALL_CELL, endOf(wallMs));
   }
 
   policyChanged(): void {
     this.policyVersion += 1;
-    Atomics.store(this.#cells, POLICY_VERSION, BigInt(this.policyVersion));
+    Atomics.store(this.#cells, POLICY_VERSION_CELL, BigInt(this.policyVersion));
   }
 
   admits(policyVersion: number): boolean {
     return (
-      Number(Atomics.load(this.#cells, POLICY_VERSION)) === policyVersion &&
-      sharedNowMs() < Atomics.load(this.#cells, UNTIL_MS) &&
-      Date.now() < Atomics.load(this.#cells, UNTIL_WALL_MS)
+      Number(Atomics.load(this.#cells, POLICY_VERSION_CELL)) === policyVersion &&
+      sharedNowMs() < Atomics.load(this.#cells, LEASE_END_CELL) &&
+      Date.now() < Atomics.load(this.#cells, LEASE_END_WALL_CELL)
     );
   }
 }

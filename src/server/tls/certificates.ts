@@ -13,7 +13,7 @@ import type { PortTls } from './handshakes.ts';
 import { Keyring, type KeyringDeps, type Use } from './keyring.ts';
 import { expiryMsOf, type Files, UnusableFilesError } from './material.ts';
 import type { Reloadable } from './secret-files.ts';
-import { REJECTIONS, type Rejection, requireOwnPeer, type Trust } from './trust.ts';
+import { REJECTIONS, type Rejection, requireValidAsPeer, type Trust } from './trust.ts';
 
 interface CertificatesDeps {
   readonly clock: Clock;
@@ -57,7 +57,7 @@ export class Certificates {
       const peerNames = itemsOf(peerTls.allowedNames);
       const keyring = this.#open('peer', {
         files: files.peer,
-        check: (material) => requireOwnPeer(files.peer, material, peerNames),
+        check: (material) => requireValidAsPeer(files.peer, material, peerNames),
       });
       this.peer = this.#port('peer', keyring, { isCertificateRequired: true, peerNames });
     }

@@ -62,13 +62,13 @@ export class Handshakes {
   readonly #pending = new Map<Socket, Pending>();
   readonly #shares = new FairShare<Socket>();
   /** A handshake costs a millisecond or more, and thousands of clients may connect at once. */
-  readonly #turns: HandshakeTurns<Socket>;
+  readonly #pacer: HandshakeTurns<Socket>;
   readonly #servers = new WeakMap<Material, Server>();
 
   constructor(tls: PortTls, options: HandshakesOptions) {
     this.#tls = tls;
     this.#options = options;
-    this.#turns = new HandshakeTurns({
+    this.#pacer = new HandshakeTurns({
       clock: tls.clock,
       begin: (wire) => {
         if (!wire.destroyed) this.#server().emit('connection', wire);
@@ -87,7 +87,7 @@ export class Handshakes {
     for (const event of ['error', 'end', 'close']) {
       wire.on(event, () => this.#drop(wire, 'handshake'));
     }
-    wire.once('data', (bytes: Buffer) => this.#began(wire, bytes));
+    wire.once('data', (bytes: Buffer) => this.#onFirstBytes(wire, bytes));
   }
 
   /** Closes the connections that have not been handed on. */
@@ -98,7 +98,7 @@ export class Handshakes {
     }
   }
 
-  #began(wire: Socket, bytes: Buffer): void {
+  #onFirstBytes(wire: Socket, bytes: Buffer): void {
     const pending = this.#pending.get(wire);
     if (pending === undefined) return;
     pending.isCountable = true;
@@ -106,7 +106,7 @@ export class Handshakes {
     wire.unshift(bytes);
     const { plain } = this.#options;
     if (bytes[0] === HANDSHAKE_RECORD) {
-      this.#turns.add(clientOf(wire), wire);
+      this.#pacer.add(clientOf(wire), wire);
     } else if (plain === undefined) {
       this.#reject(wire, wire, 'plain_text');
     } else {
@@ -175,7 +175,7 @@ export class Handshakes {
   #release(wire: Socket): boolean {
     this.#pending.get(wire)?.cancel();
     this.#shares.delete(wire);
-    this.#turns.delete(wire);
+    this.#pacer.delete(wire);
     return this.#pending.delete(wire);
   }
 }

@@ -45,7 +45,7 @@ interface WatchedConnection {
   retiredAtMs?: number;
 }
 
-const LATE_MS = 5_000;
+const DISCONNECT_GRACE_MS = 5_000;
 /** A retired connection is destroyed after this long. */
 const RETIRED_MS_MAX = 60_000;
 
@@ -154,7 +154,7 @@ export class Keyring {
       if (watched.retiredAtMs === undefined) continue;
       const retiredMs = nowMs - watched.retiredAtMs;
       if (retiredMs >= RETIRED_MS_MAX) socket.destroy();
-      else watched.retire(retiredMs >= LATE_MS);
+      else watched.retire(retiredMs >= DISCONNECT_GRACE_MS);
     }
   }
 }

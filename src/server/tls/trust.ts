@@ -54,7 +54,11 @@ export function rejectionOf(
  *
  * @throws UnusableFilesError
  */
-export function requireOwnPeer(files: Files, material: Material, names: readonly string[]): void {
+export function requireValidAsPeer(
+  files: Files,
+  material: Material,
+  names: readonly string[],
+): void {
   const [leaf] = material.certificates;
   if (leaf === undefined) return;
   if (!leadsToRoot(leaf, material)) {

@@ -23,30 +23,30 @@ export class Application {
   report: ((text: string) => void) | undefined;
   readonly #cluster: MemoryCluster;
   readonly #newClient: MemoryCluster['newClient'];
-  #deps: VirtualProcess;
+  #process: VirtualProcess;
   readonly #restarts: (() => void)[] = [];
   readonly #onCrash = new Set<() => void>();
 
   /** From now on the cluster hands out clients whose workers survive a crash. */
   constructor(cluster: MemoryCluster) {
     this.#cluster = cluster;
-    this.#deps = new VirtualProcess(cluster);
+    this.#process = new VirtualProcess(cluster);
     this.#newClient = cluster.newClient.bind(cluster);
     cluster.newClient = (options) => this.#client(options);
     cluster.client = this.#client();
   }
 
   canCrash({ deps, activity }: Sender): boolean {
-    return deps === this.#deps || activity !== undefined;
+    return deps === this.#process || activity !== undefined;
   }
 
   crash({ deps, activity }: Sender): void {
     const { work } = this.#cluster.time;
     // Kill the calling code only if it used a plain client. The crash of a worker's background run
     // does not kill the function that started it.
-    if (deps !== this.#deps && activity !== undefined) work.kill(activity);
-    this.#deps.crash();
-    this.#deps = new VirtualProcess(this.#cluster);
+    if (deps !== this.#process && activity !== undefined) work.kill(activity);
+    this.#process.crash();
+    this.#process = new VirtualProcess(this.#cluster);
     for (const restart of this.#restarts) restart();
     for (const listener of [...this.#onCrash]) listener();
   }
@@ -57,12 +57,12 @@ export class Application {
     };
     const options = { onHiddenError, ...args };
     const client = this.#newClient(options);
-    const inProgram = (): DtmClient => this.#newClient(options, this.#deps);
+    const crashableClient = (): DtmClient => this.#newClient(options, this.#process);
     // Skip the worker's self-test of its callback URL, which would add a second transaction to
     // every test run.
     client.worker = (own) =>
-      this.#worker(client, () => inProgram().worker({ ...own, verifyCallback: false }));
-    client.workflows = (own) => this.#engine(() => inProgram().workflows(own));
+      this.#worker(client, () => crashableClient().worker({ ...own, verifyCallback: false }));
+    client.workflows = (own) => this.#engine(() => crashableClient().workflows(own));
     return client;
   }
 

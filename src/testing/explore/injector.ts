@@ -66,7 +66,7 @@ export class Injector {
   readonly #typed = new Set<string>();
   readonly #waiting: PendingPoint[] = [];
   readonly #late: PendingPoint[] = [];
-  #slow: PendingPoint[] = [];
+  #concurrent: PendingPoint[] = [];
   readonly #outages = new Map<string, { readonly untilMs: number; attemptsLeft: number }>();
   readonly #seen = new Set<string>();
   readonly #served = new Set<string>();
@@ -104,7 +104,7 @@ export class Injector {
 
   /** Delivers one call that is still in the network. Returns false if there is none. */
   deliverLate(): boolean {
-    const late = this.#late.shift() ?? this.#slow.shift();
+    const late = this.#late.shift() ?? this.#concurrent.shift();
     if (late !== undefined) void this.#serve(late, `At last, ${nameOf(late.operation)} arrives`);
     return late !== undefined;
   }
@@ -256,7 +256,7 @@ export class Injector {
           point.disconnect();
         });
       }),
-      concurrent: unserved(() => this.#slow.push(point)),
+      concurrent: unserved(() => this.#concurrent.push(point)),
       outage: unserved(() => this.#outages.set(point.key, outage)),
       arrival: instead(() => {
         this.#waiting.unshift(point);
@@ -312,9 +312,9 @@ export class Injector {
     this.#seen.add(key);
     const isConcurrent = ({ operation: { gid, branchId } }: PendingPoint): boolean =>
       gid === operation.gid && branchId === operation.branchId;
-    for (const slow of this.#slow.filter(isConcurrent))
+    for (const slow of this.#concurrent.filter(isConcurrent))
       void this.#serve(slow, `At the same moment, ${nameOf(slow.operation)} arrives`);
-    this.#slow = this.#slow.filter((slow) => !isConcurrent(slow));
+    this.#concurrent = this.#concurrent.filter((slow) => !isConcurrent(slow));
     return served;
   }
 

@@ -83,7 +83,7 @@ export function interceptCode<T>(
   step: CodeStep & { readonly sender: Sender; readonly work: () => Promise<T> },
   { resolve, reject }: Caller<T>,
 ): InterceptedOperation {
-  const breakOff = (): void => reject(new library.BranchError('made to fail by the test'));
+  const failStep = (): void => reject(new library.BranchError('made to fail by the test'));
   return {
     operation: operationOfStep(step),
     sender: step.sender,
@@ -95,8 +95,8 @@ export function interceptCode<T>(
           respond: () => reject(error),
         }),
       ),
-    disconnect: breakOff,
-    failAtGateway: breakOff,
+    disconnect: failStep,
+    failAtGateway: failStep,
     refuse: () => reject(new library.FailureError(REFUSED)),
   };
 }

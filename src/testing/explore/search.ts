@@ -63,15 +63,15 @@ export async function search(scenario: Scenario<unknown>): Promise<Exploration> 
   const { depth = DEPTH, mustSucceed = true } = scenario;
   const outcomes = { ...NO_OUTCOMES };
   let first: Trial | undefined;
-  let leftCount = 0;
+  let leftToOperatorCount = 0;
   const gap = await tryAll(scenario, (trial) => {
     first ??= trial;
     outcomes[trial.outcome] += 1;
-    if (trial.needsOperator) leftCount += 1;
+    if (trial.needsOperator) leftToOperatorCount += 1;
   });
   const runs = outcomes.succeeded + outcomes.rolledBack + outcomes.other;
-  const left = `; ${leftCount} left to an operator after a key has expired, and not checked`;
-  const tally = tallyText(runs, outcomes) + (leftCount === 0 ? '' : left);
+  const left = `; ${leftToOperatorCount} left to an operator after a key has expired, and not checked`;
+  const tally = tallyText(runs, outcomes) + (leftToOperatorCount === 0 ? '' : left);
   if (mustSucceed && outcomes.succeeded === 0) {
     throw new TypeError(
       `no transaction has succeeded (${tally}), so the search proves little. If you expect only rollbacks, set \`mustSucceed: false\`.\n\nWhat happened without any failure:\n${timelineText(first?.story ?? [])}`,

@@ -143,8 +143,8 @@ class Run {
     const course = stopped === 'long' ? 'long' : hasFollowedPlan ? 'followed' : 'strayed';
     const needsOperator =
       failures.some(({ kind }) => kind === 'key-expiry') && isLeftToOperator(records);
-    const isJudged = course !== 'long' && !(needsOperator && !this.#hasCrashedTest());
-    const problem = isJudged ? await this.#problem(records, stalled) : undefined;
+    const shouldCheck = course !== 'long' && !(needsOperator && !this.#hasUnexpectedError());
+    const problem = shouldCheck ? await this.#problem(records, stalled) : undefined;
     const ends = records.flatMap((record, at) => endText(record, records.length > 1 ? at + 1 : 0));
     const ending = { transactionCount: records.length, outcome: outcomeOf(records), needsOperator };
     return { course, problem, ...ending, failures, story: [...story, ...ends], further };
@@ -164,10 +164,10 @@ class Run {
         },
       );
     const isOver = (): boolean =>
-      time.work.live.length === 0 && this.#begun().every(({ hasEnded }) => hasEnded);
+      time.work.live.length === 0 && this.#begunTransactions().every(({ hasEnded }) => hasEnded);
     const goal = {
       missing: () => 'it has not ended',
-      isReached: () => injector.stopped !== undefined || this.#hasCrashedTest() || isOver(),
+      isReached: () => injector.stopped !== undefined || this.#hasUnexpectedError() || isOver(),
       untilMs,
       needs: 'cluster',
     } as const;
@@ -186,29 +186,33 @@ class Run {
    * Whether the scenario's function threw an unexpected error. The client's errors are outcomes
    * that an application must expect, unless it has misused the client.
    */
-  #hasCrashedTest(): boolean {
+  #hasUnexpectedError(): boolean {
     if (this.#thrown === undefined) return false;
     const { error } = this.#thrown;
     const isOutcome = isError(error) && 'outcome' in error && 'code' in error;
     if (!isOutcome || error.code === 'USAGE') return true;
-    return error.code === 'INVALID_REQUEST' && !this.#isAboutDeleted(error);
+    return error.code === 'INVALID_REQUEST' && !this.#isAboutExpiredWorkflow(error);
   }
 
   /**
    * Whether the error is "not found" for a workflow that has expired: an injected failure ended it
    * early, and the test then skipped past its retention.
    */
-  #isAboutDeleted({ message }: Error): boolean {
-    return this.#begun().some(({ gid, hasEnded }) => hasEnded && message === `${NOT_FOUND} ${gid}`);
+  #isAboutExpiredWorkflow({ message }: Error): boolean {
+    return this.#begunTransactions().some(
+      ({ gid, hasEnded }) => hasEnded && message === `${NOT_FOUND} ${gid}`,
+    );
   }
 
-  #begun(): readonly TrackedTransaction[] {
+  #begunTransactions(): readonly TrackedTransaction[] {
     return this.#deps.cluster.records.all.slice(this.#earlierCount);
   }
 
   async #records(): Promise<readonly TransactionRecord[]> {
     const { cluster } = this.#deps;
-    const found = await Promise.all(this.#begun().map((begun) => cluster.records.recordOf(begun)));
+    const found = await Promise.all(
+      this.#begunTransactions().map((begun) => cluster.records.recordOf(begun)),
+    );
     return found.filter((record) => record !== undefined);
   }
 
@@ -220,7 +224,7 @@ class Run {
       return this.#neverEnds(records, stalled);
     }
     const error = this.#thrown?.error;
-    if (!this.#hasCrashedTest()) return this.#checkInvariant(records);
+    if (!this.#hasUnexpectedError()) return this.#checkInvariant(records);
     return {
       kind: 'error',
       text: `the transaction's function throws ${String(error)}`,

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pg from 'pg';
-import { firstKeys } from '../../../src/cli/init/signing-keys.ts';
+import { initialKeys } from '../../../src/cli/init/signing-keys.ts';
 import { barrierSchema } from '../../../src/client/index.ts';
 import { parseKeys, serviceKeys } from '../../../src/client/signature/keys.ts';
 import { startPostgreSql } from '../../databases/postgresql.ts';
@@ -25,7 +25,7 @@ export interface Database {
 
 export class World {
   readonly folder = mkdtempSync(join(tmpdir(), 'assent-conformance-'));
-  readonly #signingKeys = firstKeys('HS256');
+  readonly #signingKeys = initialKeys('HS256');
   readonly #stops: (() => Promise<void>)[] = [];
   #node: Promise<DevNode> | undefined;
   #database: Promise<Database> | undefined;

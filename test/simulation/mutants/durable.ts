@@ -177,7 +177,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: DEPLOY_CHECK,
-        replace: 'return skipped && skipOf(skipped, added[0]?.name);',
+        replace: 'return skipped && skippedStepMessage(skipped, added[0]?.name);',
         by: 'return undefined;',
       },
     ],

@@ -65,7 +65,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'engine/execution/operations.ts',
-        replace: 'hasWork || originOf(state) === undefined',
+        replace: 'hasWork || restorePointOf(state) === undefined',
         by: 'true',
       },
     ],

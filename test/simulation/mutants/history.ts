@@ -199,7 +199,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
       {
         file: 'engine/store/generation.ts',
         replace: '      report(damaged);\n',
-        by: "      this.#sealed.failure(Object.assign(new Error(damaged.reason), { code: 'KV_CORRUPT' }), '');\n",
+        by: "      this.#verifyingReader.failure(Object.assign(new Error(damaged.reason), { code: 'KV_CORRUPT' }), '');\n",
       },
     ],
   },

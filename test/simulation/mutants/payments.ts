@@ -62,7 +62,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     1,
     {
       file: 'engine/patterns/durable.ts',
-      replace: 'return resolvingFirst(transaction, pending, actions);',
+      replace: 'return withActionsResolvedFirst(transaction, pending, actions);',
       by: 'return actions;',
     },
   ),
@@ -72,8 +72,8 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     1,
     {
       file: 'engine/patterns/durable.ts',
-      replace: 'return resolvingFirst(transaction, pending, actions);',
-      by: `const resolving = resolvingFirst(transaction, pending, actions);
+      replace: 'return withActionsResolvedFirst(transaction, pending, actions);',
+      by: `const resolving = withActionsResolvedFirst(transaction, pending, actions);
   return resolving === actions ? actions : waiting(undefined, response);`,
     },
   ),
@@ -83,12 +83,12 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     1,
     {
       file: 'server/dtm/http/workflow-view.ts',
-      replace: 'const called = calledInsteadOf(transaction, row);',
+      replace: 'const called = rowToCall(transaction, row);',
       by: 'const called = row;',
     },
     {
       file: 'engine/execution/durable/keyed.ts',
-      replace: '[calledInsteadOf(transaction, row)]',
+      replace: '[rowToCall(transaction, row)]',
       by: '[row]',
     },
   ),
@@ -119,8 +119,8 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   ),
   mutant('runRenewsKey', 'the lifetime of a key starts again with each run', 10, {
     file: 'engine/execution/durable/checkpoint.ts',
-    replace: 'draft.change(row, withKeyInDoubt(progress));',
-    by: 'draft.change(row, withKeyInDoubt({ ...progress, key: { ...progress.key, sinceMs: at.timeMs } }));',
+    replace: 'draft.change(row, asPossiblySent(progress));',
+    by: 'draft.change(row, asPossiblySent({ ...progress, key: { ...progress.key, sinceMs: at.timeMs } }));',
   }),
   mutant(
     'refundsDeclinedCardOnSuccess',

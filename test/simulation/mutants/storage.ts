@@ -72,7 +72,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/log/segmented-log.ts',
-        replace: 'if (index > proven) {',
+        replace: 'if (index > durableStateIndex) {',
         by: 'if (index < 0) {',
       },
       {

@@ -4,7 +4,7 @@
 
 import { releaseMoved } from '../../../src/engine/admin/index.ts';
 import { type AppliedEntry, CLUSTER_ACTOR } from '../../../src/engine/commands/index.ts';
-import { originOf } from '../../../src/engine/state/index.ts';
+import { restorePointOf } from '../../../src/engine/state/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import { drawReplicaOptions, type ReplicaOptions } from '../options.ts';
 import type { Prng } from '../prng.ts';
@@ -87,7 +87,7 @@ export class CopiedQuorum implements Scenario {
   /** A node that restarts applies an earlier quarantine again. */
   #isQuarantined({ replica }: ReplicaHost): boolean {
     if (replica === undefined || replica.store.apply.appliedTerm <= this.#lastTerm) return false;
-    return originOf(replica.store.apply)?.isQuarantined === true;
+    return restorePointOf(replica.store.apply)?.isQuarantined === true;
   }
 
   /** Until every node has caught up: a quorum that had not would rightly begin another quarantine. */

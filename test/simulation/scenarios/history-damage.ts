@@ -3,7 +3,7 @@
 
 import { contentOfBlock, splitBlocks } from '../../../src/engine/history/block.ts';
 import { FileIndex } from '../../../src/engine/history/file-index.ts';
-import { numberOfName } from '../../../src/engine/history/history-file.ts';
+import { fileNumberOf } from '../../../src/engine/history/history-file.ts';
 import { expiryOfKey, isKeyByExpiry } from '../../../src/engine/state/index.ts';
 import type { HistoryOptions } from '../options.ts';
 import type { Prng } from '../prng.ts';
@@ -109,7 +109,7 @@ export class HistoryDamage implements Scenario {
     if (directory === undefined || !this.#world.faults.isActive) return [];
     return disk
       .paths()
-      .filter((path) => numberOfName(path.slice(directory.length + 1)) !== undefined)
+      .filter((path) => fileNumberOf(path.slice(directory.length + 1)) !== undefined)
       .filter((path) => path.startsWith(`${directory}/`) && disk.content(path).length > 0);
   }
 

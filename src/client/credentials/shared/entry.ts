@@ -46,8 +46,14 @@ const HEADERS_MAX = 16;
 const TEXT_LENGTH_MAX = 2_048;
 
 const ENTRY_FIELDS = ['target', 'pathPrefix', 'headers', 'oauth2', 'clientCertificate'];
-const OAUTH2_TEXTS = ['scope', 'audience', 'resource'];
-const OAUTH2_FIELDS = ['tokenUrl', 'clientId', 'clientSecret', ...OAUTH2_TEXTS, 'authMethod'];
+const OAUTH2_OPTIONAL_STRINGS = ['scope', 'audience', 'resource'];
+const OAUTH2_FIELDS = [
+  'tokenUrl',
+  'clientId',
+  'clientSecret',
+  ...OAUTH2_OPTIONAL_STRINGS,
+  'authMethod',
+];
 const CERTIFICATE_FIELDS = ['certificatesFile', 'privateKeyFile', 'authoritiesFile'];
 const SOURCE_FORM = 'must be {file: PATH} or {env: NAME}';
 const HEADER_FORM = `${SOURCE_FORM}, or {value: TEXT} for what is no secret`;
@@ -168,7 +174,7 @@ function checkOAuth2(oauth2: unknown, path: string): void {
     `${path}.tokenUrl`,
     'must be an http:// or https:// URL without a user',
   );
-  checkTexts(fields, path, ['clientId'], OAUTH2_TEXTS);
+  checkStringFields(fields, path, ['clientId'], OAUTH2_OPTIONAL_STRINGS);
   const fieldPath = `${path}.clientSecret`;
   ensure(isObject(clientSecret), fieldPath, SOURCE_FORM);
   const { file, env } = fieldsOf(clientSecret, fieldPath, ['file', 'env']);
@@ -188,11 +194,11 @@ function isTokenUrl(text: string): boolean {
 
 function checkCertificate(certificate: unknown, path: string, target: string): void {
   const fields = fieldsOf(certificate, path, CERTIFICATE_FIELDS);
-  checkTexts(fields, path, ['certificatesFile', 'privateKeyFile'], ['authoritiesFile']);
+  checkStringFields(fields, path, ['certificatesFile', 'privateKeyFile'], ['authoritiesFile']);
   ensure(!target.startsWith('http://'), path, 'needs an https:// or gRPC target');
 }
 
-function checkTexts(
+function checkStringFields(
   fields: Fields,
   path: string,
   required: readonly string[],

@@ -20,6 +20,7 @@
 import { backoffMs } from '../../../base/backoff.ts';
 import {
   acquireLease,
+  asPossiblySent,
   asUnsent,
   awaitsReplay,
   firstOnlyRefusalsOf,
@@ -35,7 +36,6 @@ import {
   openTimers,
   type RequestOutcome,
   standaloneCompensations,
-  withKeyInDoubt,
 } from '../../patterns/index.ts';
 import {
   type Checkpoint,
@@ -50,8 +50,8 @@ import {
   type Transaction,
   type WorkflowEvent,
 } from '../../transaction/index.ts';
-import { type LogTime, needsClosing, WorkflowDraft } from './draft.ts';
-import { planForLoss, recordLostRun } from './lost-runs.ts';
+import { type LogTime, needsCompensationAfterRefusal, WorkflowDraft } from './draft.ts';
+import { recordLostRun, scheduleLostRunBackoff } from './lost-runs.ts';
 import { applyResolutions } from './resolutions.ts';
 import { prepareWait } from './signal-slots.ts';
 import { recordTrace } from './stack-traces.ts';
@@ -159,13 +159,13 @@ export function withRun(stored: Transaction, run: string, at: LogTime): Transact
   // Marks the idempotency keys that an earlier run was given as possibly sent: only that run knew
   // whether it had sent them.
   for (const [row, progress] of stored.state.branches.entries())
-    if (progress.key?.sender === SENDER.worker) draft.change(row, withKeyInDoubt(progress));
+    if (progress.key?.sender === SENDER.worker) draft.change(row, asPossiblySent(progress));
   draft.state.lease = { run, untilMs, term: at.term, seq: 0 };
   if (isFree) {
     const attemptCount = (draft.progressOf(OWN_CALL_ROW)?.attemptCount ?? 0) + 1;
     draft.change(OWN_CALL_ROW, { attemptCount, retryAtMs: undefined });
   } else recordLostRun(draft, leasedUntilMs(stored));
-  planForLoss(draft);
+  scheduleLostRunBackoff(draft);
   applyResolutions(draft);
   fireTimers(draft, false);
   return draft.transaction;
@@ -318,7 +318,8 @@ function endExhaustedSteps(draft: WorkflowDraft, events: readonly WorkflowEvent[
     draft.end(row, 'failed', event.data);
     hasGivenUp = true;
     const compensation = draft.find(event.name, 'compensate', 'rollback');
-    if (needsClosing(draft.progressOf(row))) draft.change(compensation, { wanted: true });
+    if (needsCompensationAfterRefusal(draft.progressOf(row)))
+      draft.change(compensation, { wanted: true });
   }
   return hasGivenUp;
 }
@@ -367,7 +368,7 @@ function addCompensation(draft: WorkflowDraft, event: Event<'compensation'>): st
   const { status } = draft.state;
   const isUndone = status === 'aborting' && step.isCommitted !== true;
   const isGivenUp = status === 'submitted' || step.details?.isExhausted === true;
-  if (isUndone || (isGivenUp && needsClosing(step)))
+  if (isUndone || (isGivenUp && needsCompensationAfterRefusal(step)))
     draft.change(draft.rows.length - 1, { wanted: true });
   return undefined;
 }
@@ -380,7 +381,8 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
     return draft.state.status === 'prepared' ? `step ${name} is not open` : undefined;
   if (draft.rows[row]?.op === 'wait' && !draft.hasSignal(name))
     return `the signal ${name} has not arrived`;
-  if (status === 'succeed' || !mayFollowRetry(draft, row)) draft.end(row, status, data, nowMs);
+  if (status === 'succeed' || !mayFollowRollbackRetry(draft, row))
+    draft.end(row, status, data, nowMs);
   return undefined;
 }
 
@@ -389,7 +391,7 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
  * sends. Its rejection may then only mean "duplicate", so only that retry shows the outcome
  * (patterns/keyed-steps.ts IK6).
  */
-function mayFollowRetry(draft: WorkflowDraft, row: number): boolean {
+function mayFollowRollbackRetry(draft: WorkflowDraft, row: number): boolean {
   const { key } = draft.progressOf(row) ?? {};
   if (key?.closedMs === undefined || draft.at.timeMs < key.closedMs) return false;
   return firstOnlyRefusalsOf(key.call).length > 0;
@@ -475,7 +477,7 @@ function settleLease(
   // Otherwise the lease is not extended, so a step that hangs delays the cluster's compensations by
   // one lease at most.
   else lease(state.lease?.untilMs ?? 0);
-  planForLoss(draft);
+  scheduleLostRunBackoff(draft);
 }
 
 /** A run is not suspended while the journal has something that it has not seen (CP4). */

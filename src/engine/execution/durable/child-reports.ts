@@ -21,7 +21,7 @@ import { WorkflowDraft } from './draft.ts';
  */
 const UNRECORDED = '!unrecorded: the results of a workflow have at most 4 MiB together';
 const REASON_CHARS_MAX = 1_024;
-const COMMITTED_NAMED_MAX = 20;
+const COMMITTED_STEPS_LISTED_MAX = 20;
 
 type Load = (gid: string) => Transaction | undefined;
 type Change = readonly [before: Transaction, after: Transaction];
@@ -108,7 +108,7 @@ function bounded(draft: WorkflowDraft, result: Uint8Array): Uint8Array | string 
 /** A child's failure as JSON, with the fields that the API shows for a failed workflow. */
 function failureOf(child: Transaction): string {
   const { gid, rollbackReason, forced, lineage } = child.state;
-  const committed = committedSteps(child).slice(-COMMITTED_NAMED_MAX).map(stepNameOf);
+  const committed = committedSteps(child).slice(-COMMITTED_STEPS_LISTED_MAX).map(stepNameOf);
   return JSON.stringify({
     gid,
     reason: rollbackReason.slice(0, REASON_CHARS_MAX),

@@ -7,7 +7,7 @@
 //   CS2. A gid that is taken is an error, because the parent would adopt another's transaction.
 //   CS3. A child's idempotency keys derive from its parent's, so they are the same after a restore.
 
-import { isOwnGid } from '../../commands/index.ts';
+import { isAllowedGid } from '../../commands/index.ts';
 import {
   asDurable,
   dueJoins,
@@ -73,7 +73,7 @@ function problemOf(
   gid: string,
 ): string | undefined {
   const { actor } = context;
-  if (actor !== undefined && !isOwnGid(actor, gid))
+  if (actor !== undefined && !isAllowedGid(actor, gid))
     return `${actor.name} may only use gids that begin with ${JSON.stringify(actor.gidPrefix)}`;
   if (depthOf(parent) >= DEPTH_MAX) return `child workflows nest at most ${DEPTH_MAX} deep`;
   const isTaken = gid === parent.definition.gid || load(context, gid) !== undefined;
@@ -116,8 +116,8 @@ function newChild(
   };
   // Skips the backlog limit of target services. It must not fail the worker's checkpoint request,
   // which also carries the results of other steps.
-  const anonymous = { ...context, fullTargets: undefined, actor: undefined };
-  const created = buildTransaction(anonymous, input, defaults, false);
+  const unrestricted = { ...context, fullTargets: undefined, actor: undefined };
+  const created = buildTransaction(unrestricted, input, defaults, false);
   if ('kind' in created) return created;
   const draft = new WorkflowDraft(asDurable(created), context);
   draft.planCallback(timeMs);
@@ -158,7 +158,7 @@ export function notifyChildren(context: Context, stored: Transaction): void {
     if (child?.state.lineage?.parent?.gid !== stored.state.gid || isFinal(child.state.status))
       draft.close(row, 'succeed');
     else if (child.state.status === 'prepared') {
-      const after = wanted ? cancelled(context, child, stored) : released(context, child);
+      const after = wanted ? cancelled(context, child, stored) : succeeded(context, child);
       // Close the join now. Otherwise the child's report would close it, and write the parent
       // again.
       if (after.state.status === 'succeed') draft.close(row, 'succeed');
@@ -176,7 +176,7 @@ function cancelled(context: Context, child: Transaction, parent: Transaction): T
   return withReplayPlanned(child, rollingBack(child, reason, context.timeMs), context);
 }
 
-function released(context: Context, child: Transaction): Transaction {
+function succeeded(context: Context, child: Transaction): Transaction {
   const draft = new WorkflowDraft(child, context);
   draft.succeed();
   return draft.transaction;
@@ -185,7 +185,7 @@ function released(context: Context, child: Transaction): Transaction {
 /** Ends a child whose parent was force-stopped: nothing is compensated or called any more. */
 function withoutParent(context: Context, child: Transaction): Transaction {
   const { hasReturned, parent } = child.state.lineage ?? {};
-  if (hasReturned === true) return released(context, child);
+  if (hasReturned === true) return succeeded(context, child);
   return forceStopped(child, { by: `its parent ${parent?.gid}`, reason: '' }, context.timeMs);
 }
 

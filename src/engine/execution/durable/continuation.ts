@@ -22,20 +22,20 @@ import {
   branchIdOf,
   gidOfRun,
   type Payload,
-  SLOT_MARK,
+  SIGNAL_NUMBER_SEPARATOR,
   stepNameOf,
   type Transaction,
   withRows,
 } from '../../transaction/index.ts';
 import type { OperationContext } from '../creation.ts';
 import { restoredStartOf } from '../keys.ts';
-import { repeatableNameOf, takenSignalsOf } from './signal-slots.ts';
+import { consumedSignalsOf, repeatableNameOf } from './signal-slots.ts';
 
 /**
  * The historical copy of a run drops its large payloads beyond this total, so that a small command
  * does not become a large log entry.
  */
-const RECORD_BYTES_MAX = 128 * 1024;
+const HISTORICAL_BYTES_MAX = 128 * 1024;
 
 type Row = readonly [BranchDefinition, BranchProgress];
 
@@ -48,7 +48,7 @@ export function continueAsNew(
 ): Transaction {
   const { table, opId } = context;
   const whole = { definition: table.withPayloads(ended.definition), state: ended.state };
-  const record = recordOfRun(whole, context.timeMs);
+  const record = historicalCopyOfRun(whole, context.timeMs);
   const { gid } = record.definition;
   if (gidProblem(gid) === undefined && table.load(gid) === undefined)
     table.save(undefined, record, { isHistorical: true });
@@ -64,7 +64,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
   const callback: BranchDefinition[] = definition.branches
     .slice(OWN_CALL_ROW, OWN_CALL_ROW + 1)
     .map((row) => ({ ...row, payload: input === '' ? undefined : 0 }));
-  const inherited = [...inheritedRows(ended, generation), ...openSignals(ended)];
+  const inherited = [...inheritedRows(ended, generation), ...unconsumedSignals(ended)];
   const rows = inherited.map(([row]): BranchDefinition => {
     const payload = definition.payloads[row.payload ?? -1];
     return { ...row, payload: payload && payloads.push(payload) - 1 };
@@ -73,7 +73,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
     ...freshProgress(timeMs, definition.baseIntervalMs),
     retryAtMs: timeMs,
   };
-  const continuation = { generation, takenSignals: takenSignalsOf(ended) };
+  const continuation = { generation, takenSignals: consumedSignalsOf(ended) };
   const extensions = { ...definition.options.extensions, continuation };
   return {
     definition: {
@@ -114,7 +114,7 @@ function inheritedRows({ definition, state }: Transaction, generation: number): 
  * The unconsumed signals that the next run inherits (CN2). Those that share a name are numbered
  * (`plan#3`, signal-slots.ts), and the numbers restart at 1.
  */
-function openSignals(ended: Transaction): readonly Row[] {
+function unconsumedSignals(ended: Transaction): readonly Row[] {
   const counts = new Map<string, number>();
   return pendingSignals(ended).flatMap(({ name: slot, row: at }): readonly Row[] => {
     const [row, progress] = [ended.definition.branches[at], ended.state.branches[at]];
@@ -123,19 +123,19 @@ function openSignals(ended: Transaction): readonly Row[] {
     if (name === undefined) return [[row, progress]];
     const count = (counts.get(name) ?? 0) + 1;
     counts.set(name, count);
-    return [[{ ...row, branchId: `${name}${SLOT_MARK}${count}` }, progress]];
+    return [[{ ...row, branchId: `${name}${SIGNAL_NUMBER_SEPARATOR}${count}` }, progress]];
   });
 }
 
 /** The historical copy of a run: a finished transaction, for operators. Nothing depends on it. */
-function recordOfRun({ definition, state }: Transaction, timeMs: number): Transaction {
+function historicalCopyOfRun({ definition, state }: Transaction, timeMs: number): Transaction {
   const { generation, startMs } = state.lineage ?? {};
   const gid = gidOfRun(definition.gid, generation ?? 1);
   let bytes = 0;
   const payloads = definition.payloads.map((payload) => {
     if (payload.length <= INLINE_BYTES_MAX) return payload;
     bytes += payload.length;
-    return bytes <= RECORD_BYTES_MAX ? payload : new Uint8Array();
+    return bytes <= HISTORICAL_BYTES_MAX ? payload : new Uint8Array();
   });
   const branches = state.branches.map((progress, row) =>
     isStep(definition.branches[row]?.op) && progress.status === 'succeed'

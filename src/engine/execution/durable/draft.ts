@@ -24,7 +24,7 @@ import {
   type BranchStatus,
   branchIdOf,
   draftOf,
-  LINEAGE_MARK,
+  GENERATION_SEPARATOR,
   lastAttempt,
   type Payload,
   type ProviderCall,
@@ -109,7 +109,7 @@ export class WorkflowDraft {
    */
   #branchIdOf(name: string): string {
     const generation = this.state.lineage?.generation;
-    return generation === undefined || name.includes(LINEAGE_MARK)
+    return generation === undefined || name.includes(GENERATION_SEPARATOR)
       ? name
       : branchIdOf(name, generation);
   }
@@ -196,9 +196,9 @@ export class WorkflowDraft {
   succeed(): void {
     this.closeRefusedSteps();
     const { transaction } = this;
-    const isOver = nextCompensation(transaction) === undefined && !hasOpenJoins(transaction);
-    this.state.status = isOver ? 'succeed' : 'submitted';
-    if (isOver) this.state.finishTimeMs = this.at.timeMs;
+    const isFinished = nextCompensation(transaction) === undefined && !hasOpenJoins(transaction);
+    this.state.status = isFinished ? 'succeed' : 'submitted';
+    if (isFinished) this.state.finishTimeMs = this.at.timeMs;
   }
 
   /**
@@ -207,8 +207,9 @@ export class WorkflowDraft {
    */
   closeRefusedSteps(): void {
     for (const [row, step] of compensatedRows(this.transaction.definition)) {
-      const isOpenUndo = isCompensation(this.rows[row]?.op) && this.isOpen(row);
-      if (isOpenUndo && needsClosing(this.#progress[step])) this.change(row, { wanted: true });
+      const isOpenCompensation = isCompensation(this.rows[row]?.op) && this.isOpen(row);
+      if (isOpenCompensation && needsCompensationAfterRefusal(this.#progress[step]))
+        this.change(row, { wanted: true });
     }
   }
 
@@ -304,6 +305,6 @@ export class WorkflowDraft {
  * Whether the step's service refused it, so that it needs its compensation to make the barrier
  * block late attempts. A step with an idempotency key calls a provider that has no barrier.
  */
-export function needsClosing(step: BranchProgress | undefined): boolean {
+export function needsCompensationAfterRefusal(step: BranchProgress | undefined): boolean {
   return step?.status === 'failed' && step.key === undefined;
 }

@@ -3,13 +3,13 @@
 // sent. So a key without that record was provably never sent.
 
 import {
-  calledInsteadOf,
   hasKeys,
   isWorkersTurn,
   leaseHolder,
   mayBeForgotten,
   nextCompensation,
   notRepeatedText,
+  rowToCall,
   standaloneCompensations,
   UNTIL_RESOLVED_MS,
   unnoticedAgeMs,
@@ -45,10 +45,10 @@ export function withKeysHandedOut(
     if (key === undefined || retryAtMs > at.timeMs) continue;
     // This cluster has not sent the key, but the one whose backup it was restored from may have.
     const isRestored = key.sender === SENDER.oldCluster;
-    const isOnlyToUndo = draft.state.status === 'aborting' && draft.rows[row]?.op === 'action';
+    const isOnlyForRollback = draft.state.status === 'aborting' && draft.rows[row]?.op === 'action';
     const isFirstCall = key.sender === SENDER.worker;
     const lagMs = Math.max(behindMs + unnoticedAgeMs(key, term), key.behindMs ?? 0);
-    if (mayBeForgotten(key, moment, isFirstCall) || (isRestored && isOnlyToUndo)) {
+    if (mayBeForgotten(key, moment, isFirstCall) || (isRestored && isOnlyForRollback)) {
       const detail = notRepeatedText(transaction, row);
       const intervalMs = UNTIL_RESOLVED_MS;
       draft.recordAttempt(row, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
@@ -70,11 +70,11 @@ export function rowsOfWorker(transaction: Transaction): readonly number[] {
     state.branches.forEach(({ status }, row) => {
       if (status === 'prepared' && definition.branches[row]?.op === 'action') rows.push(row);
     });
-    const hasUndo = state.branches.some(({ wanted }) => wanted);
-    return hasUndo
+    const hasCompensation = state.branches.some(({ wanted }) => wanted);
+    return hasCompensation
       ? rows.concat(standaloneCompensations(transaction, 'rollback').slice(0, 1))
       : rows;
   }
   const row = isWorkersTurn(transaction) ? nextCompensation(transaction) : undefined;
-  return row === undefined ? [] : [calledInsteadOf(transaction, row)];
+  return row === undefined ? [] : [rowToCall(transaction, row)];
 }

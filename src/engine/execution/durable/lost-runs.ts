@@ -10,11 +10,11 @@
 
 import { backoffMs } from '../../../base/backoff.ts';
 import {
-  calledInsteadOf,
   isWorkersTurn,
   leaseMsOf,
   nextCompensation,
   OWN_CALL_ROW,
+  rowToCall,
 } from '../../patterns/index.ts';
 import { lacksPermit, lastAttempt } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
@@ -40,7 +40,7 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
   } as const;
   const lastCheckpointMs = untilMs - leaseMsOf(definition);
   const next = isWorkersTurn(transaction) ? nextCompensation(transaction) : undefined;
-  const compensation = next === undefined ? undefined : calledInsteadOf(transaction, next);
+  const compensation = next === undefined ? undefined : rowToCall(transaction, next);
   for (const [row, { op }] of draft.rows.entries()) {
     const mayHaveBegun = state.status === 'prepared' ? op === 'action' : row === compensation;
     const wasDue = (draft.progressOf(row)?.retryAtMs ?? 0) <= lastCheckpointMs;
@@ -60,7 +60,7 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
  * If the previous run was lost, schedules the backoff in case this one is lost too (LR2). A lost
  * run sends nothing more, so this is done whenever its lease is renewed.
  */
-export function planForLoss(draft: WorkflowDraft): void {
+export function scheduleLostRunBackoff(draft: WorkflowDraft): void {
   const progress = draft.progressOf(OWN_CALL_ROW);
   if (progress === undefined || lastAttempt(progress)?.detail !== LOST_LEASE_DETAIL) return;
   const retryAtMs = (draft.state.lease?.untilMs ?? 0) + progress.intervalMs;

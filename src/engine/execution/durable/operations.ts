@@ -68,7 +68,7 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
     first,
     logTimeOf(context, rowsMax),
   );
-  return applyWithRelatives(context, undefined, outcome, { run, events });
+  return applyWithChildrenAndContinuation(context, undefined, outcome, { run, events });
 }
 
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
@@ -104,7 +104,7 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
     hasKeys(stored)
   )
     outcome = { ...outcome, after: stored };
-  return applyWithRelatives(context, stored, outcome, { run, events });
+  return applyWithChildrenAndContinuation(context, stored, outcome, { run, events });
 }
 
 /** The events that were recorded: none for a retry, or for a request for the lease. */
@@ -126,7 +126,7 @@ function logTimeOf(
 }
 
 /** Also starts the child workflows and the continue-as-new that the recorded `events` ask for. */
-function applyWithRelatives(
+function applyWithChildrenAndContinuation(
   context: OperationContext,
   stored: Transaction | undefined,
   recorded: RequestOutcome,

@@ -13,7 +13,7 @@ import { type LogTime, WorkflowDraft } from './draft.ts';
  * The next check comes after this fraction of the time paused so far, so that a long pause causes
  * few callbacks to the worker.
  */
-const RECHECK_SHARE = 0.25;
+const RECHECK_FRACTION = 0.25;
 const RECHECK_MS_MIN = 2_000;
 const RECHECK_MS_MAX = 5 * 60_000;
 /** A row that is due this soon is checked too: it may be due when the worker gets the response. */
@@ -32,14 +32,19 @@ export function withPausesApplied(
     if (progress === undefined || (progress.retryAtMs ?? 0) > timeMs + DUE_SOON_MS) continue;
     const pause = pauseOf(record, pathOfRow(transaction, row));
     if (pause === undefined) continue;
-    const heldMs = timeMs - Math.max(pause.sinceMs, progress.createTimeMs);
-    const waitMs = Math.min(RECHECK_MS_MAX, Math.max(RECHECK_MS_MIN, heldMs * RECHECK_SHARE));
+    const pausedMs = timeMs - Math.max(pause.sinceMs, progress.createTimeMs);
+    const waitMs = Math.min(RECHECK_MS_MAX, Math.max(RECHECK_MS_MIN, pausedMs * RECHECK_FRACTION));
     const retryAtMs = Math.min(timeMs + Math.round(waitMs), pause.untilMs ?? Number.MAX_VALUE);
     draft ??= new WorkflowDraft(transaction, at);
     // Before its first attempt, a compensation with an idempotency key loses its retry time unless
     // it awaits a rate or concurrency permit (patterns/keyed-steps.ts). So mark it as awaiting one.
-    const isKeyedUndo = progress.key !== undefined && definition.branches[row]?.op === 'rollback';
-    if (isKeyedUndo && progress.attemptCount === 0 && throttleOf(draft, row)?.run === undefined)
+    const isIdempotentCompensation =
+      progress.key !== undefined && definition.branches[row]?.op === 'rollback';
+    if (
+      isIdempotentCompensation &&
+      progress.attemptCount === 0 &&
+      throttleOf(draft, row)?.run === undefined
+    )
       setThrottle(draft, row, { sinceMs: timeMs }, retryAtMs);
     else draft.change(row, { retryAtMs });
   }

@@ -14,12 +14,12 @@ import {
   type Continuation,
   hashPayload,
   type Payload,
-  SLOT_MARK,
+  SIGNAL_NUMBER_SEPARATOR,
   type Transaction,
 } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
-const TAKEN_MAX = 200;
+const CONSUMED_SIGNALS_MAX = 200;
 /** The share of a workflow's journal rows and bytes that queued signals may use. */
 const QUEUE_SHARE = 0.25;
 const HASH_CHARS = 16;
@@ -28,13 +28,13 @@ const encoder = new TextEncoder();
 
 /** The signal name of a slot such as `plan#3`. Undefined: the text is not a slot. */
 export function repeatableNameOf(slot: string): string | undefined {
-  const at = slot.indexOf(SLOT_MARK);
+  const at = slot.indexOf(SIGNAL_NUMBER_SEPARATOR);
   return at < 0 ? undefined : slot.slice(0, at);
 }
 
 /** Whether the journal shows that the worker has declared the signal as repeatable. */
 export function hasSlots(draft: WorkflowDraft, name: string): boolean {
-  return draft.rows.some(({ branchId }) => branchId.startsWith(name + SLOT_MARK));
+  return draft.rows.some(({ branchId }) => branchId.startsWith(name + SIGNAL_NUMBER_SEPARATOR));
 }
 
 /**
@@ -42,7 +42,7 @@ export function hasSlots(draft: WorkflowDraft, name: string): boolean {
  * that is past its timeout still accepts the signal, until the timeout is recorded (signal.ts).
  */
 export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): string {
-  const prefix = name + SLOT_MARK;
+  const prefix = name + SIGNAL_NUMBER_SEPARATOR;
   let last = 0;
   for (const [row, { op, branchId }] of draft.rows.entries()) {
     const progress = draft.progressOf(row);
@@ -55,14 +55,16 @@ export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): 
 }
 
 /** Why the signal that was just added does not fit into the queue (SS3), or undefined. */
-export function excessOfQueue(
+export function queueOverflowOf(
   transaction: Transaction,
   added: string,
   rowsMax: number,
 ): string | undefined {
-  if (!added.includes(SLOT_MARK)) return undefined;
+  if (!added.includes(SIGNAL_NUMBER_SEPARATOR)) return undefined;
   const { branches, payloads } = transaction.definition;
-  const queued = pendingSignals(transaction).filter(({ name }) => name.includes(SLOT_MARK));
+  const queued = pendingSignals(transaction).filter(({ name }) =>
+    name.includes(SIGNAL_NUMBER_SEPARATOR),
+  );
   let bytes = 0;
   for (const { row } of queued) bytes += payloads[branches[row]?.payload ?? -1]?.length ?? 0;
   const countMax = Math.ceil(QUEUE_SHARE * rowsMax);
@@ -76,7 +78,7 @@ export function excessOfQueue(
 export function prepareWait(draft: WorkflowDraft, wait: string): string | undefined {
   const name = repeatableNameOf(wait);
   if (name === undefined) {
-    return takenDataOf(draft.transaction, wait) === undefined
+    return consumedDataHashOf(draft.transaction, wait) === undefined
       ? undefined
       : `the signal ${wait} arrives only once, and an earlier run has taken it. Declare it as repeatable, or give it a key`;
   }
@@ -103,28 +105,29 @@ export function hashOf(payload: Payload = new Uint8Array()): string {
 }
 
 /** The hash of this signal's data if an earlier run has consumed it, or undefined. */
-export function takenDataOf(
+export function consumedDataHashOf(
   { definition }: Transaction,
   name: string,
   id?: string,
 ): string | undefined {
-  const taken = definition.options.extensions?.continuation?.takenSignals;
-  if (taken === undefined) return undefined;
+  const consumed = definition.options.extensions?.continuation?.takenSignals;
+  if (consumed === undefined) return undefined;
   const identity = identityOf(name, id);
-  return taken.find(([one]) => one === identity)?.[1];
+  return consumed.find(([one]) => one === identity)?.[1];
 }
 
 /** The hashes of the consumed signals, by which the next run recognizes a repeat (SS2). */
-export function takenSignalsOf(transaction: Transaction): Continuation['takenSignals'] {
+export function consumedSignalsOf(transaction: Transaction): Continuation['takenSignals'] {
   const { definition, state } = transaction;
   const pending = new Set(pendingSignals(transaction).map(({ row }) => row));
-  const taken = [...(definition.options.extensions?.continuation?.takenSignals ?? [])];
+  const consumed = [...(definition.options.extensions?.continuation?.takenSignals ?? [])];
   for (const [row, { op, branchId, payload }] of definition.branches.entries()) {
     const progress = state.branches[row];
     if (op !== 'signal' || progress?.status !== 'succeed' || pending.has(row)) continue;
     const isRepeatable = repeatableNameOf(branchId) !== undefined;
     const identity = isRepeatable ? progress.details?.signalId : identityOf(branchId);
-    if (identity !== undefined) taken.push([identity, hashOf(definition.payloads[payload ?? -1])]);
+    if (identity !== undefined)
+      consumed.push([identity, hashOf(definition.payloads[payload ?? -1])]);
   }
-  return taken.slice(-TAKEN_MAX);
+  return consumed.slice(-CONSUMED_SIGNALS_MAX);
 }

@@ -26,14 +26,14 @@ import {
 import { mayRun, withRun } from './checkpoint.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
 import {
-  excessOfQueue,
+  consumedDataHashOf,
   freeSlot,
   hashOf,
   hasSlots,
   identityOf,
   queueEarlySignal,
+  queueOverflowOf,
   repeatableNameOf,
-  takenDataOf,
 } from './signal-slots.ts';
 
 const encoder = new TextEncoder();
@@ -60,9 +60,10 @@ export function recordSignal(
   const bytes = encoder.encode(data);
   const earlier = draft.find(name, 'signal');
   const payload = stored.definition.payloads[draft.rows[earlier]?.payload ?? -1];
-  const taken = takenEarlier(stored, name, signal);
-  const isRepeat = payload === undefined ? taken === hashOf(bytes) : samePayload(payload, bytes);
-  if (draft.hasSignal(name) || taken !== undefined) {
+  const consumedHash = consumedEarlier(stored, name, signal);
+  const isRepeat =
+    payload === undefined ? consumedHash === hashOf(bytes) : samePayload(payload, bytes);
+  if (draft.hasSignal(name) || consumedHash !== undefined) {
     const other = `the signal ${repeatableNameOf(name) ?? name} was sent before with ${isRepeatable ? 'this id and ' : ''}other data, which stands`;
     return { result: isRepeat ? success(stored) : failure(other) };
   }
@@ -73,9 +74,9 @@ export function recordSignal(
   if (refusal !== undefined) return { result: failure(refusal) };
   const details = isRepeatable ? { signalId: identity } : undefined;
   draft.add({ op: 'signal', name, data, status: 'succeed', details });
-  const excess = excessOfQueue(draft.transaction, name, rowsMax) ?? draft.excess(rowsMax);
+  const excess = queueOverflowOf(draft.transaction, name, rowsMax) ?? draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
-  const after = draft.isOpen(wait) ? woken(draft, stored, signal) : draft.transaction;
+  const after = draft.isOpen(wait) ? wakeWorkflow(draft, stored, signal) : draft.transaction;
   return { result: success(after), after };
 }
 
@@ -83,10 +84,10 @@ export function recordSignal(
  * The hash of the signal's data, if a run before continue-as-new has consumed it. `name` is that of
  * the signal's journal row.
  */
-function takenEarlier(stored: Transaction, name: string, { id }: Signal): string | undefined {
+function consumedEarlier(stored: Transaction, name: string, { id }: Signal): string | undefined {
   const repeatable = repeatableNameOf(name);
-  if (repeatable === undefined) return takenDataOf(stored, name);
-  return id === undefined ? undefined : takenDataOf(stored, repeatable, id);
+  if (repeatable === undefined) return consumedDataHashOf(stored, name);
+  return id === undefined ? undefined : consumedDataHashOf(stored, repeatable, id);
 }
 
 /**
@@ -94,7 +95,7 @@ function takenEarlier(stored: Transaction, name: string, { id }: Signal): string
  * if it names one. A run that holds the lease already finds the signal at its next checkpoint, and
  * a failing worker keeps its backoff.
  */
-function woken(draft: WorkflowDraft, stored: Transaction, signal: Signal): Transaction {
+function wakeWorkflow(draft: WorkflowDraft, stored: Transaction, signal: Signal): Transaction {
   const { at } = draft;
   const wakes = leaseHolder(stored) === undefined;
   if (wakes && !isWorkerFailing(stored)) draft.planCallback(at.timeMs);

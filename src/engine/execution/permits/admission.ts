@@ -8,7 +8,7 @@
 //        and this attempt.
 //   PA2. Permits go only to the requesting run, which starts their rows on the response.
 //   PA3. A workflow that finds no capacity joins a queue, in which `ticket` is its position. It
-//        costs nothing until it is woken, with `invited` slots reserved (admin/invitations.ts).
+//        costs nothing until it is woken, with `invited` slots reserved (admin/wake-queued.ts).
 //        Nobody bypasses a queue, and after its turn a workflow goes to the back.
 //   PA4. A workflow's rows that have waited longest go first. So a row that the workflow function
 //        no longer reaches cannot take every turn.
@@ -79,7 +79,7 @@ export function withLimitsApplied(
       untilMs,
     };
     context.ledger.release(gid);
-    if (run !== '') context.ledger.endInvitations(gid);
+    if (run !== '') context.ledger.endReservations(gid);
     const idle = atTarget.filter((row) => !keepsPermit(context, row) && mayRun.has(row));
     admit(context, idle);
     context.ledger.save(state);
@@ -184,8 +184,9 @@ function wait(
   ): void => {
     const { sinceMs = timeMs } = throttleOf(draft, row) ?? {};
     const { retryAtMs = 0 } = draft.progressOf(row) ?? {};
-    const lateMs = retryAtMs > timeMs + QUEUED_RETRY_MS / 2 ? retryAtMs : timeMs + QUEUED_RETRY_MS;
-    const pollAtMs = inMs === undefined ? lateMs : timeMs + Math.ceil(inMs);
+    const fallbackMs =
+      retryAtMs > timeMs + QUEUED_RETRY_MS / 2 ? retryAtMs : timeMs + QUEUED_RETRY_MS;
+    const pollAtMs = inMs === undefined ? fallbackMs : timeMs + Math.ceil(inMs);
     setThrottle(draft, row, { sinceMs, queue: id, ...position }, pollAtMs);
   };
   const [first = -1, ...others] = rows;
@@ -194,7 +195,7 @@ function wait(
   const invited = Math.min(owed, rows.length, ledger.slots(prefixes, 'invited'));
   if (invited > 0 && paceMs <= POLL.msMax) {
     // The woken workflow has arrived before the rate limit allows a call: renew its reservation.
-    ledger.invite(gid, queue, invited, paceMs);
+    ledger.reserve(gid, queue, invited, paceMs);
     set(first, { invited }, paceMs);
     return;
   }

@@ -37,14 +37,14 @@ interface Claim {
   readonly untilMs: number;
 }
 
-interface Invitation extends Claim {
+interface Reservation extends Claim {
   readonly queue: string;
 }
 
 interface Account {
   readonly term: number;
   readonly permits: readonly Claim[];
-  readonly invitations: readonly Invitation[];
+  readonly invitations: readonly Reservation[];
   /**
    * For each prefix, when the next call would start if all were evenly spaced (GCRA's theoretical
    * arrival time).
@@ -65,15 +65,15 @@ export const PERMIT_QUEUES = new Catalog<readonly Queue[]>('permit-queues', TARG
 
 /** Bounded, because every change rewrites the whole account. */
 const PERMIT_HOLDERS_MAX = 1_000;
-const INVITATIONS_MAX = 64;
+const RESERVATIONS_MAX = 64;
 const QUEUES_MAX = 64;
 /** The allowed burst, which is the same as for the leader's own calls (targets/gate.ts). */
 const BURST_MS = 50;
 /**
  * A workflow is woken this long before the rate limit allows its call, as the callback takes time.
  */
-const INVITE_AHEAD_MS = 200;
-const INVITATION_MS = 2_000;
+const WAKE_AHEAD_MS = 200;
+const RESERVATION_MS = 2_000;
 const LONGEST_LEASE_MS = 15_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -99,7 +99,7 @@ export class PermitLedger {
   readonly #paces: Map<string, number>;
   readonly #stored: { readonly account: string; readonly queues: string };
   #permits: readonly Claim[];
-  #invitations: readonly Invitation[];
+  #reservations: readonly Reservation[];
   #queues: readonly Queue[];
 
   constructor(state: ReadableState, target: string, at: LogTime) {
@@ -112,7 +112,7 @@ export class PermitLedger {
     this.isOfEarlierTerm = stored !== undefined && stored.term < term;
     this.#at = at;
     this.#permits = this.isOfEarlierTerm ? permits.map(extended) : permits.filter(isLive);
-    this.#invitations = invitations.filter(isLive);
+    this.#reservations = invitations.filter(isLive);
     this.#paces = new Map(paces.filter(([, atMs]) => atMs > timeMs));
     this.#queues = PERMIT_QUEUES.get(state, target) ?? [];
     this.#stored = { account: JSON.stringify(stored ?? ''), queues: JSON.stringify(this.#queues) };
@@ -133,13 +133,13 @@ export class PermitLedger {
 
   /** How many more calls the rate and concurrency limits of these prefixes allow now. */
   capacity(prefixes: readonly string[], claimant: Claimant): number {
-    const aheadMs = BURST_MS + (claimant === 'inviter' ? INVITE_AHEAD_MS : 0);
+    const aheadMs = BURST_MS + (claimant === 'inviter' ? WAKE_AHEAD_MS : 0);
     let capacity = this.slots(prefixes, claimant);
     for (const prefix of prefixes) {
       const intervalMs = this.#intervalMs(prefix);
       if (intervalMs === 0) continue;
-      const tokens = Math.floor((aheadMs - this.#behindMs(prefix)) / intervalMs) + 1;
-      capacity = Math.min(capacity, tokens - this.#invited(prefix, claimant));
+      const tokens = Math.floor((aheadMs - this.#rateDebtMs(prefix)) / intervalMs) + 1;
+      capacity = Math.min(capacity, tokens - this.#reservedCount(prefix, claimant));
     }
     return Math.max(0, capacity);
   }
@@ -151,9 +151,9 @@ export class PermitLedger {
       const concurrency = this.#limitsOf(prefix)?.concurrency ?? null;
       if (concurrency === null) continue;
       const holders =
-        this.#permits.length + (claimant === 'invited' ? 0 : this.#invitations.length);
+        this.#permits.length + (claimant === 'invited' ? 0 : this.#reservations.length);
       if (holders >= PERMIT_HOLDERS_MAX) return 0;
-      const taken = countAt(this.#permits, prefix) + this.#invited(prefix, claimant);
+      const taken = countAt(this.#permits, prefix) + this.#reservedCount(prefix, claimant);
       slots = Math.min(slots, concurrency - taken);
     }
     return Math.max(0, slots);
@@ -163,7 +163,7 @@ export class PermitLedger {
   paceMs(prefixes: readonly string[]): number {
     const waits = prefixes.map(
       (prefix) =>
-        this.#behindMs(prefix) + countAt(this.#invitations, prefix) * this.#intervalMs(prefix),
+        this.#rateDebtMs(prefix) + countAt(this.#reservations, prefix) * this.#intervalMs(prefix),
     );
     return Math.max(0, ...waits.map((waitMs) => waitMs - BURST_MS));
   }
@@ -173,8 +173,8 @@ export class PermitLedger {
     if (count === 0) return;
     this.hold(gid, prefixes, count, untilMs);
     for (const prefix of prefixes) {
-      const behindMs = this.#behindMs(prefix) + count * this.#intervalMs(prefix);
-      if (behindMs > 0) this.#paces.set(prefix, this.#at.timeMs + behindMs);
+      const rateDebtMs = this.#rateDebtMs(prefix) + count * this.#intervalMs(prefix);
+      if (rateDebtMs > 0) this.#paces.set(prefix, this.#at.timeMs + rateDebtMs);
     }
   }
 
@@ -195,10 +195,10 @@ export class PermitLedger {
   }
 
   /** Reserves capacity for a workflow (PL2) that is expected in `inMs`. */
-  invite(gid: string, { id, prefixes }: Queue, count: number, inMs = 0): void {
-    if (this.#invitations.length >= 2 * INVITATIONS_MAX) return;
-    const untilMs = this.#at.timeMs + inMs + INVITATION_MS;
-    this.#invitations = [...this.#invitations, { gid, queue: id, prefixes, count, untilMs }];
+  reserve(gid: string, { id, prefixes }: Queue, count: number, inMs = 0): void {
+    if (this.#reservations.length >= 2 * RESERVATIONS_MAX) return;
+    const untilMs = this.#at.timeMs + inMs + RESERVATION_MS;
+    this.#reservations = [...this.#reservations, { gid, queue: id, prefixes, count, untilMs }];
   }
 
   /**
@@ -206,13 +206,13 @@ export class PermitLedger {
    * If the worker is only being probed, no capacity is reserved (PL3).
    */
   calledBack(gid: string, queue: Queue, count: number): void {
-    if (queue.probeAtMs === undefined) this.invite(gid, queue, count);
-    else queue.probeAtMs = this.#at.timeMs + INVITATION_MS;
+    if (queue.probeAtMs === undefined) this.reserve(gid, queue, count);
+    else queue.probeAtMs = this.#at.timeMs + RESERVATION_MS;
     this.#queues = [...this.#queues.filter((other) => other !== queue), queue];
   }
 
-  endInvitations(gid: string): void {
-    this.#invitations = this.#invitations.filter((one) => one.gid !== gid);
+  endReservations(gid: string): void {
+    this.#reservations = this.#reservations.filter((one) => one.gid !== gid);
   }
 
   /** Finds or creates the worker's queue for these limits. An empty queue is not stored. */
@@ -236,7 +236,7 @@ export class PermitLedger {
 
   /** The queue whose first workflow is to be woken now, if any. */
   nextQueue(): Queue | undefined {
-    if (this.#invitations.length >= INVITATIONS_MAX) return undefined;
+    if (this.#reservations.length >= RESERVATIONS_MAX) return undefined;
     return this.#nonEmptyQueues().find((queue) => this.#isReady(queue));
   }
 
@@ -251,9 +251,9 @@ export class PermitLedger {
   nextChangeMs(): number {
     const { timeMs } = this.#at;
     const times = [
-      ...[...this.#permits, ...this.#invitations].map(({ untilMs }) => untilMs),
+      ...[...this.#permits, ...this.#reservations].map(({ untilMs }) => untilMs),
       ...this.#nonEmptyQueues().map(
-        ({ prefixes }) => timeMs + this.paceMs(prefixes) - INVITE_AHEAD_MS,
+        ({ prefixes }) => timeMs + this.paceMs(prefixes) - WAKE_AHEAD_MS,
       ),
       ...this.#nonEmptyQueues().map(({ probeAtMs = NEVER }) => probeAtMs),
       ...allRulesOf(this.record).map(({ pause }) => pause?.untilMs ?? NEVER),
@@ -271,7 +271,7 @@ export class PermitLedger {
     const account: Account = {
       term: this.#at.term,
       permits: this.#permits,
-      invitations: this.#invitations,
+      invitations: this.#reservations,
       paces: [...this.#paces],
     };
     if (
@@ -309,12 +309,12 @@ export class PermitLedger {
   }
 
   /** How far the theoretical arrival time of the next call lies in the future. */
-  #behindMs(prefix: string): number {
+  #rateDebtMs(prefix: string): number {
     return Math.max(0, (this.#paces.get(prefix) ?? 0) - this.#at.timeMs);
   }
 
-  #invited(prefix: string, claimant: Claimant): number {
-    return claimant === 'invited' ? 0 : countAt(this.#invitations, prefix);
+  #reservedCount(prefix: string, claimant: Claimant): number {
+    return claimant === 'invited' ? 0 : countAt(this.#reservations, prefix);
   }
 }
 

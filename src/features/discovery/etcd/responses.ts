@@ -22,13 +22,17 @@ const MESSAGES = {
   ETCD_FULL: 'is out of space',
   ETCD_NO_LEADER: 'has no leader, or is overloaded',
 } as const;
-type Refusal = keyof typeof MESSAGES;
-const FINAL: readonly Refusal[] = ['ETCD_FORBIDDEN', 'ETCD_LEASE_GONE', 'ETCD_WRONG_PASSWORD'];
+type EtcdErrorCode = keyof typeof MESSAGES;
+const FINAL_CODES: readonly EtcdErrorCode[] = [
+  'ETCD_FORBIDDEN',
+  'ETCD_LEASE_GONE',
+  'ETCD_WRONG_PASSWORD',
+];
 
 /**
  * The gRPC codes of these errors are too coarse, so etcd's own client matches these texts as well.
  */
-const TEXTS: readonly (readonly [RegExp, Refusal])[] = [
+const ERROR_PATTERNS: readonly (readonly [RegExp, EtcdErrorCode])[] = [
   [/authentication failed/, 'ETCD_WRONG_PASSWORD'],
   [/user name is empty|invalid auth token|revision .{1,20} is old/, 'ETCD_NOT_SIGNED_IN'],
   [/authentication is not enabled/, 'ETCD_NO_USERS'],
@@ -47,15 +51,15 @@ const VALUES_MAX = 4_096;
 
 class EtcdError extends RegistryError {
   override readonly name = 'EtcdError';
-  readonly code: Refusal | undefined;
+  readonly code: EtcdErrorCode | undefined;
 
-  constructor(message: string, code: Refusal | undefined) {
-    super(message, code !== undefined && FINAL.includes(code));
+  constructor(message: string, code: EtcdErrorCode | undefined) {
+    super(message, code !== undefined && FINAL_CODES.includes(code));
     this.code = code;
   }
 }
 
-export function hasCode(error: unknown, ...codes: readonly Refusal[]): boolean {
+export function hasCode(error: unknown, ...codes: readonly EtcdErrorCode[]): boolean {
   return error instanceof EtcdError && codes.some((code) => code === error.code);
 }
 
@@ -71,7 +75,7 @@ export function readResponse(member: string, status: number, body: string): Fiel
   // Without this check of the header, any web server would seem to report that a service has no
   // instances.
   if (status === 200 && response['header'] !== undefined) return response;
-  const code = TEXTS.find(([text]) => text.test(body))?.[1];
+  const code = ERROR_PATTERNS.find(([text]) => text.test(body))?.[1];
   const message =
     code === undefined
       ? `answered ${status}, and not as the JSON gateway of etcd 3.4 or later does (enable-grpc-gateway)`

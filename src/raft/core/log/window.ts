@@ -7,7 +7,7 @@ import { assertThat } from '../assert.ts';
 import type { Entry, LogIndex } from '../types.ts';
 
 /** Empty slots at the start of the arrays are removed when there are at least this many. */
-const SLACK_MAX = 256;
+const COMPACT_SLOTS_MIN = 256;
 
 export class Window {
   readonly #bytesMax: number;
@@ -103,7 +103,7 @@ export class Window {
     this.#slots[this.#head] = undefined;
     this.#head += 1;
     this.#firstIndex += 1;
-    if (this.#head >= SLACK_MAX && this.#head * 2 >= this.#slots.length) {
+    if (this.#head >= COMPACT_SLOTS_MIN && this.#head * 2 >= this.#slots.length) {
       this.#slots = this.#slots.slice(this.#head);
       this.#sizes = this.#sizes.slice(this.#head);
       this.#head = 0;

@@ -20,14 +20,14 @@ import type { Progress } from './progress.ts';
 import { replicateTo, replicateToAll } from './replicate.ts';
 
 /** The next race comes before the deadline, so that the delayed entries travel with it. */
-const RACE_AFTER_SHARE = 0.75;
+const RACE_AFTER_FRACTION = 0.75;
 /** A node that had a client this recently will probably have another soon. */
 const CLIENTS_REMEMBERED_MS = 100;
 
 /** Sends the entry that the leader has just appended. */
 export function replicateNewEntry(state: CoreState, leader: LeaderState): void {
   const { race } = leader;
-  const intervalMs = RACE_AFTER_SHARE * state.config.spareDelayMsMax;
+  const intervalMs = RACE_AFTER_FRACTION * state.config.spareDelayMsMax;
   if (race !== undefined && state.nowMs < race.startedAtMs + intervalMs) {
     replicateToAll(state, leader);
     return;

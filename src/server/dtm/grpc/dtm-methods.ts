@@ -22,10 +22,10 @@ import {
   type DtmBranchRequest,
   type DtmRequest,
   type DtmTopicRequest,
-  namedTransaction,
   progressesReply,
   rawRegistration,
   rawTransaction,
+  transactionRefOfRequest,
 } from './messages.ts';
 
 export interface MethodsOptions {
@@ -77,7 +77,9 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
       empty(await requests.prepare(coordinator, transactionOf(message))),
     ),
     method('Abort', 'progress', asInternal, async (coordinator, message: DtmRequest, ticket) =>
-      empty(await requests.abort(coordinator, inputs.named(namedTransaction(message)), ticket)),
+      empty(
+        await requests.abort(coordinator, inputs.named(transactionRefOfRequest(message)), ticket),
+      ),
     ),
     method(
       'RegisterBranch',

@@ -93,7 +93,7 @@ export function rawTransaction(request: DtmRequest, limits: JsonLimits): RawTran
   };
 }
 
-export function namedTransaction(request: DtmRequest): TransactionRef {
+export function transactionRefOfRequest(request: DtmRequest): TransactionRef {
   return {
     gid: request.Gid,
     type: request.TransType,

@@ -118,24 +118,30 @@ export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<st
     // No dtm_result here, unlike the HTTP route (docs/protocol.md §11.37).
     [
       'newGid',
-      (_to, _params, { actor }) => Promise.resolve(successReply({ gid: newGidFor(actor) })),
+      (_coordinator, _params, { actor }) =>
+        Promise.resolve(successReply({ gid: newGidFor(actor) })),
     ],
-    ['prepare', async (to, params) => requests.prepare(to, reader.readTransaction(params))],
+    [
+      'prepare',
+      async (coordinator, params) => requests.prepare(coordinator, reader.readTransaction(params)),
+    ],
     [
       'submit',
-      async (to, params, { ticket, isCrowded }) => {
+      async (coordinator, params, { ticket, isCrowded }) => {
         const transaction = reader.readTransaction(params);
         if (isCrowded && !isWaitingSubmit(transaction)) throw new CrowdedError(TOO_MANY_REQUESTS);
-        return requests.submit(to, transaction, ticket);
+        return requests.submit(coordinator, transaction, ticket);
       },
     ],
     [
       'abort',
-      async (to, params, { ticket }) => requests.abort(to, reader.readNamed(params), ticket),
+      async (coordinator, params, { ticket }) =>
+        requests.abort(coordinator, reader.readNamed(params), ticket),
     ],
     [
       'registerBranch',
-      async (to, params) => requests.registerBranch(to, reader.readRegistration(params)),
+      async (coordinator, params) =>
+        requests.registerBranch(coordinator, reader.readRegistration(params)),
     ],
   ]);
 }

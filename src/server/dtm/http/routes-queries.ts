@@ -21,8 +21,8 @@ import { readReply } from '../../listener/reply.ts';
 import { isTransactionType, type TransactionRequests, validateGid } from '../index.ts';
 import { seesPayloads } from './masked-view.ts';
 import {
+  estimatedMemoryBytes,
   foundText,
-  heldBytes,
   LISTED_LENGTH_MAX,
   listText,
   queryBytes,
@@ -166,7 +166,7 @@ class QueryRoutes {
     const reply = readReply(await coordinator.query(gid));
     if (reply.kind !== 'success') return replyResponse(reply);
     if (reply.value === undefined) return nothing;
-    hold(heldBytes(reply.value));
+    hold(estimatedMemoryBytes(reply.value));
     return textResponse(
       await foundText(reply.value, position, this.#viewFor(actor, gid), answerBytesMax),
     );

@@ -21,7 +21,7 @@ import {
 import type { TransactionRequests } from '../index.ts';
 import { workflowRoutes } from './routes-workflows.ts';
 import { type TransactionBodyReader, UnreadableBodyError } from './transaction-body.ts';
-import { heldBytes, workflowText } from './transaction-text.ts';
+import { estimatedMemoryBytes, workflowText } from './transaction-text.ts';
 import type { ViewTimes } from './transaction-view.ts';
 
 export interface TransactionRoutesOptions {
@@ -66,7 +66,7 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     const reply = await requests.prepareWorkflow(coordinator, transaction);
     if (reply.kind !== 'success') return replyResponse(reply);
     // Counts the response's memory against the node's limit while it is built.
-    hold(heldBytes(reply.value));
+    hold(estimatedMemoryBytes(reply.value));
     return textResponse(await workflowText(reply.value, times));
   }
 

@@ -9,11 +9,11 @@ import { type ApiRequest, type Route, route, waitingRoute } from '../../http/rou
 import { subcodeOfWorkflow } from '../../http/subcodes.ts';
 import type { Reply } from '../../listener/reply.ts';
 import { parseJson } from '../json-body.ts';
-import { checkGid, checkRun } from '../validation.ts';
-import { checkpointOf, Members, signalOf } from '../workflow-input.ts';
+import { checkGid, checkRunId } from '../validation.ts';
+import { checkpointOf, JsonFields, signalOf } from '../workflow-input.ts';
 import type { WorkflowRequests } from '../workflow-requests.ts';
 import type { TransactionBodyReader } from './transaction-body.ts';
-import { heldBytes } from './transaction-text.ts';
+import { estimatedMemoryBytes } from './transaction-text.ts';
 import { historyView, progressView, runView } from './workflow-view.ts';
 
 export function workflowRoutes(
@@ -22,7 +22,7 @@ export function workflowRoutes(
   hasSkippedTime = (): boolean => false,
 ): readonly Route[] {
   const { limits } = reader;
-  const bodyOf = ({ text }: ApiRequest): Members => new Members(parseJson(text(), limits));
+  const bodyOf = ({ text }: ApiRequest): JsonFields => new JsonFields(parseJson(text(), limits));
   const viewFor = (run: string | undefined, known: number) => (workflow: Transaction) =>
     runView(workflow, run, known, hasSkippedTime());
 
@@ -37,7 +37,7 @@ export function workflowRoutes(
     // compute dates in the past. None of its steps has run yet, so its checkpoint is dropped, and
     // it starts again with the node's time.
     const isOutdated = hasSkippedTime() && raw?.events.some(({ type }) => type === 'started');
-    const first = raw === undefined || isOutdated === true ? handOver() : raw;
+    const first = raw === undefined || isOutdated === true ? leaseReleasingCheckpoint() : raw;
     const reply = await requests.start(request.coordinator, transaction, first);
     // The response omits the input and the first branch row (the callback), which the worker has.
     return responseOf(request, reply, viewFor(raw?.run, 1));
@@ -54,7 +54,7 @@ export function workflowRoutes(
   async function signal(request: ApiRequest): Promise<ApiResponse> {
     const body = bodyOf(request);
     const { name, data } = signalOf(body.text('name'), body.text('data'), limits);
-    const run = body.has('run') ? checkRun(body.text('run'), 'run') : undefined;
+    const run = body.has('run') ? checkRunId(body.text('run'), 'run') : undefined;
     const workflow = body.has('workflow') ? body.text('workflow', 1_024) : undefined;
     const gid = checkGid(body.text('gid'));
     const id = body.has('id') ? body.text('id', 1_024) : undefined;
@@ -73,7 +73,7 @@ export function workflowRoutes(
       return responseOf(request, await requests.read(coordinator, gid, ticket), progressView);
     let held = 0;
     const reply = await requests.poll(coordinator, gid, ticket, (workflow) => {
-      held = heldBytes(workflow);
+      held = estimatedMemoryBytes(workflow);
       hold(held);
     });
     return responseOf({ hold: (bytes) => hold(Math.max(0, bytes - held)) }, reply, progressView);
@@ -91,7 +91,7 @@ export function workflowRoutes(
  * A first checkpoint that only gives up the run's lease. The workflow then has nothing to wait for,
  * so the cluster calls a worker back at once.
  */
-function handOver(): Checkpoint {
+function leaseReleasingCheckpoint(): Checkpoint {
   const events = [{ type: 'suspend', force: false, retries: [] }] as const;
   return { run: randomUUID(), seq: 1, known: 0, events };
 }
@@ -102,7 +102,7 @@ function responseOf(
   view: (workflow: Transaction) => unknown,
 ): ApiResponse {
   const success = (workflow: Transaction): ApiResponse => {
-    hold(heldBytes(workflow));
+    hold(estimatedMemoryBytes(workflow));
     return valueResponse(view(workflow));
   };
   return replyResponse(reply, success, subcodeOfWorkflow);

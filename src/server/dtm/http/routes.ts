@@ -5,7 +5,7 @@ import type { Config, LiveSettings } from '../../config/index.ts';
 import type { Egress } from '../../egress/index.ts';
 import type { Route } from '../../http/route.ts';
 import { TopicRequests, TransactionRequests } from '../index.ts';
-import { answerBytesMax, inputLimits, requestsOptionsOf } from '../input-defaults.ts';
+import { inputLimits, requestsOptionsOf, responseBytesMax } from '../input-defaults.ts';
 import { type QueryRoutesOptions, queryRoutes } from './routes-queries.ts';
 import { topicRoutes } from './routes-topics.ts';
 import { transactionRoutes } from './routes-transactions.ts';
@@ -39,7 +39,10 @@ export function dtmRoutes(
   const topics = new TopicRequests(requestsOptions, deps.egress);
   const time = timeFormatOf(api.timeZoneOffset);
   const times = { format: time, nowMs: () => clock.wallMs() };
-  const responseLimits = { listLimitMax: api.listLimitMax, answerBytesMax: answerBytesMax(config) };
+  const responseLimits = {
+    listLimitMax: api.listLimitMax,
+    answerBytesMax: responseBytesMax(config),
+  };
   const timeoutToFailMs = (): number => requestsOptions.defaults.timeoutToFailMs;
   const routes = [
     ...transactionRoutes({

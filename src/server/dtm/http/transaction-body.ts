@@ -19,8 +19,8 @@ import {
   rawSteps,
   readBoolean,
   readList,
+  readStringMap,
   readText,
-  readTexts,
   wrongType,
 } from '../json-body.ts';
 
@@ -107,7 +107,7 @@ export class TransactionBodyReader {
       customData: readText(fields, 'custom_data'),
       rollbackReason: readText(fields, 'rollback_reason'),
       options: readOptions(fields),
-      requestExtra: readTexts(fields, 'req_extra'),
+      requestExtra: readStringMap(fields, 'req_extra'),
       extensions: readExtensions(fields),
     });
   }
@@ -170,6 +170,6 @@ function readOptions(fields: TransactionFields): RawOptions {
     retryIntervalS: fields.get('retry_interval'),
     retryLimit: fields.get('retry_limit'),
     retryCount: fields.get('retry_count'),
-    branchHeaders: readTexts(fields, 'branch_headers'),
+    branchHeaders: readStringMap(fields, 'branch_headers'),
   };
 }

@@ -19,7 +19,7 @@ export const LISTED_LENGTH_MAX = 64 * 1024;
 const ROW_LENGTH = 1_024;
 
 /** Estimates the memory of a transaction's payloads, texts and rows. */
-export function heldBytes({ definition, state }: Transaction): number {
+export function estimatedMemoryBytes({ definition, state }: Transaction): number {
   let bytes = definition.customData.length + state.result.length;
   for (const { length } of definition.payloads) bytes += length;
   return bytes + ROW_LENGTH * state.branches.length;
@@ -31,13 +31,13 @@ export function heldBytes({ definition, state }: Transaction): number {
  */
 export function queryBytes(transaction: Transaction, lengthMax: number): number {
   const { payloads } = transaction.definition;
-  const held = heldBytes(transaction);
-  let length = held;
+  const transactionBytes = estimatedMemoryBytes(transaction);
+  let length = transactionBytes;
   for (const { definition } of branchRows(transaction)) {
     const payload = definition.payload === undefined ? undefined : payloads[definition.payload];
     length += base64Length(payload?.length ?? 0);
   }
-  return Math.max(held, Math.min(length, lengthMax));
+  return Math.max(transactionBytes, Math.min(length, lengthMax));
 }
 
 function base64Length(byteLength: number): number {

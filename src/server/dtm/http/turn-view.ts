@@ -12,18 +12,18 @@ import {
  * The wait for a step whose outcome an operator has set. The worker's next checkpoint request ends
  * the step.
  */
-const RESOLVED_MS = 1_000;
+const RESOLVED_STEP_WAIT_MS = 1_000;
 
 /**
  * How long the worker must wait, and whether the step is queued for a permit. A step at a target
  * service with a rate or concurrency limit starts only with a permit (permits/admission.ts PA1). A
  * step whose outcome an operator has set starts no further attempt (durable/resolutions.ts RS2).
  */
-export function turnView(
+export function startDelayView(
   progress: BranchProgress | undefined,
   retryInMs: number,
 ): { readonly waitMs: number; readonly queued?: true | undefined } {
-  if (progress?.details?.resolution !== undefined) return { waitMs: RESOLVED_MS };
+  if (progress?.details?.resolution !== undefined) return { waitMs: RESOLVED_STEP_WAIT_MS };
   if (progress === undefined || !lacksPermit(progress)) return { waitMs: retryInMs };
   return { waitMs: Math.max(1, retryInMs), queued: awaitsPermit(progress) || undefined };
 }

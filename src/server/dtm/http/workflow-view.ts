@@ -7,7 +7,6 @@
 import { describeTransaction, lastError } from '../../../engine/descriptions/index.ts';
 import {
   callbackOf,
-  calledInsteadOf,
   committedSteps,
   isCompensating,
   isCompensation,
@@ -20,6 +19,7 @@ import {
   openTimers,
   providerRequestOf,
   refusalsOf,
+  rowToCall,
   standaloneCompensations,
   workerKeyOf,
 } from '../../../engine/patterns/index.ts';
@@ -37,7 +37,7 @@ import {
 } from '../../../engine/transaction/index.ts';
 import { textOf } from '../input-limits.ts';
 import { failureView, withFailureView } from './failure-view.ts';
-import { turnView } from './turn-view.ts';
+import { startDelayView } from './turn-view.ts';
 
 type View = Record<string, unknown>;
 
@@ -164,7 +164,7 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
  * The step's idempotency key, and its request, which is the one that a rollback repeats. Undefined
  * until the Raft log records that the key may be used.
  */
-function keyView(transaction: Transaction, row: number): View | undefined {
+function idempotencyView(transaction: Transaction, row: number): View | undefined {
   const key = workerKeyOf(transaction, row);
   if (key === undefined) return undefined;
   const leftMs = Math.max(0, keyExpiresMs(key) - transaction.state.updateTimeMs);
@@ -198,9 +198,9 @@ export function runView(
     atMs === undefined ? undefined : Math.max(0, atMs - state.updateTimeMs);
   const openView = (row: number): View => {
     const { attemptCount, retryAtMs, key, details } = state.branches[row] ?? {};
-    const { waitMs, queued } = turnView(state.branches[row], inMs(retryAtMs) ?? 0);
+    const { waitMs, queued } = startDelayView(state.branches[row], inMs(retryAtMs) ?? 0);
     const mayStart = waitMs === 0 && (state.status === 'prepared' || key?.call.isCode === true);
-    const idempotency = key && mayStart ? keyView(transaction, row) : undefined;
+    const idempotency = key && mayStart ? idempotencyView(transaction, row) : undefined;
     const branchId = definition.branches[row]?.branchId ?? '';
     const name = stepNameOf(branchId);
     return {
@@ -216,7 +216,7 @@ export function runView(
     };
   };
   const compensationView = (row: number): View => {
-    const called = calledInsteadOf(transaction, row);
+    const called = rowToCall(transaction, row);
     return called === row ? openView(row) : { ...openView(called), resolve: true };
   };
   const open = definition.branches.flatMap(({ op }, row) =>

@@ -13,13 +13,13 @@ import {
   bootstrapCluster,
   type Census,
   type DataDeps,
+  type NewNode,
   openBackup,
   openSurvivor,
   requireEmpty,
   resetDirectory,
   type Source,
   type Survivor,
-  type Target,
   takeCensus,
 } from '../../../engine/backup/index.ts';
 import { type Identity, NodeFiles } from '../../../engine/log/index.ts';
@@ -160,14 +160,14 @@ class DataCommandRunner {
     await migrate(deps, command, target);
   }
 
-  async #emptyTarget(): Promise<Target> {
+  async #emptyTarget(): Promise<NewNode> {
     const { node, log } = this.#config;
     const identity = newIdentity(this.#config);
     await requireEmpty(this.#deps, node.dataDir);
     return { directory: node.dataDir, identity, segmentBytes: log.segmentBytes };
   }
 
-  async #prepare({ directory }: Target): Promise<void> {
+  async #prepare({ directory }: NewNode): Promise<void> {
     await this.#deps.files.makeDirectory(directory);
     await this.#deps.files.syncDirectory(dirname(resolve(directory)));
     await this.#claim(directory);

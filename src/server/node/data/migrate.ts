@@ -7,7 +7,7 @@ import {
   type DataDeps,
   type ImportRecord,
   importCluster,
-  type Target,
+  type NewNode,
 } from '../../../engine/backup/index.ts';
 import { type LegacyCluster, openLegacyCluster } from '../../../engine/legacy/index.ts';
 import { isFinal } from '../../../engine/transaction/index.ts';
@@ -27,7 +27,7 @@ const MINUTE_MS = 60_000;
 export async function migrate(
   deps: MigrationDeps,
   command: DataCommand,
-  target: Target,
+  target: NewNode,
 ): Promise<void> {
   deps.describe('reading the old data');
   const source = await openLegacyCluster(deps, [command.path, ...(command.morePaths ?? [])]);

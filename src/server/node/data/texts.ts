@@ -4,9 +4,9 @@
 
 import {
   type Census,
+  type NewNode,
   type Source,
   type Survivor,
-  type Target,
   UNCERTAIN_NAME,
 } from '../../../engine/backup/index.ts';
 import { CLUSTER_VERSION_MAX, clusterVersionOf } from '../../../raft/index.ts';
@@ -16,7 +16,7 @@ const GIDS_SHOWN_MAX = 20;
 export const QUARANTINE_LINE =
   'It starts in quarantine. docs/operations/restore.md has the next steps.';
 
-export function createdLine({ directory, identity }: Target): string {
+export function createdLine({ directory, identity }: NewNode): string {
   return `${directory} now holds node ${identity.nodeId} at ${identity.voters[0]?.address ?? ''}, the only member of the new cluster ${identity.clusterId}.`;
 }
 

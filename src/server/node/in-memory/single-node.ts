@@ -3,7 +3,7 @@
 import type { ReplicaDeps } from '../../../engine/replica/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../../raft/index.ts';
 
-export function soleIdentity(clusterId: string) {
+export function singleNodeIdentity(clusterId: string) {
   // The birth id normally is a random id of the data directory. In memory any value will do.
   const self = { nodeId: 1, birthId: clusterId };
   return {

@@ -30,7 +30,7 @@ export interface Entry extends TargetCredentials {
 }
 
 /** How a node's entries differ from those of a workflow worker, which shares the parser. */
-const NODE_DIALECT: Dialect = {
+const NODE_ENTRY_RULES: Dialect = {
   moreFields: ['tokens'],
   targetOf(text) {
     const name = targetNameOf(text);
@@ -43,7 +43,7 @@ const NODE_DIALECT: Dialect = {
 
 /** @throws InvalidEntryError */
 function entryOf(raw: unknown, path: string): Entry {
-  const entry = checkedEntry(raw, path, NODE_DIALECT);
+  const entry = checkedEntry(raw, path, NODE_ENTRY_RULES);
   ensure(!entry.target.startsWith('dapr'), `${path}.target`, 'must not be an app behind Dapr');
   const tokens = 'tokens' in entry ? entry.tokens : undefined;
   ensure(
@@ -64,8 +64,10 @@ function entriesIn(file: unknown): readonly Entry[] {
     throw new InvalidEntryError(`must have a list named targets, of at most ${ENTRIES_MAX}`);
   fieldsOf(file, 'at the top', ['targets']);
   const entries = targets.map((one, at) => entryOf(one, `targets[${at}]`));
-  const certified = entries.filter(({ clientCertificate }) => clientCertificate !== undefined);
-  if (certified.length > CERTIFICATES_MAX)
+  const withCertificates = entries.filter(
+    ({ clientCertificate }) => clientCertificate !== undefined,
+  );
+  if (withCertificates.length > CERTIFICATES_MAX)
     throw new InvalidEntryError(`has more than ${CERTIFICATES_MAX} client certificates`);
   return entries;
 }

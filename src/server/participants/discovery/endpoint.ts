@@ -17,7 +17,7 @@ export type Verdict = 'worked' | 'failed' | 'unreachable';
 export const FALLBACK_DELAY_MS = 500;
 
 const FAILURES_MAX = 5;
-const PAUSE_GROWTH_MAX = 8;
+const EJECTION_GROWTH_MAX = 8;
 /** Exceeds any rank that comes from a priority. */
 const EJECTED_RANK = 2 ** 40;
 
@@ -71,7 +71,7 @@ export class Endpoint {
     this.triedAtMs = nowMs;
     if (this.health === 'healthy' || this.isEjected(nowMs)) return;
     this.#probeCount += 1;
-    const maxMs = PAUSE_GROWTH_MAX * this.#pauseMs;
+    const maxMs = EJECTION_GROWTH_MAX * this.#pauseMs;
     this.#probeAtMs = nowMs + backoffMs(this.#probeCount, this.#pauseMs, maxMs);
   }
 

@@ -62,7 +62,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   isSettled = false;
   #startedAtMs = 0;
   /** True during `dispatch`, when the lease has just been checked. */
-  #isAllowed = false;
+  #isLeaseChecked = false;
   #refusalCount = 0;
   #extensionCount = 0;
   #deadline: Deadline | undefined;
@@ -96,13 +96,13 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     const { signature, headers } = this.#request;
     if (signature !== undefined)
       this.#headers = Object.assign({}, headers, { [SIGNATURE_HEADER]: signature() });
-    this.#isAllowed = true;
+    this.#isLeaseChecked = true;
     this.#findConnection();
-    this.#isAllowed = false;
+    this.#isLeaseChecked = false;
   }
 
   write(connection: GrpcConnection, endpoint: Endpoint): void {
-    if (!this.#isAllowed && !this.mayWrite()) {
+    if (!this.#isLeaseChecked && !this.mayWrite()) {
       this.#neverWritten('lease');
       return;
     }

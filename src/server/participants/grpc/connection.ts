@@ -21,8 +21,8 @@ const HEADER_BYTES_MAX = 64 * 1024;
  * The bytes that flood protection (frame-budget.ts) allows for a response's headers, and for its
  * end and the data still in transit.
  */
-const HEADER_BYTES = 32 * 1024;
-const END_BYTES = 64 * 1024;
+const HEADERS_ALLOWANCE_BYTES = 32 * 1024;
+const END_ALLOWANCE_BYTES = 64 * 1024;
 
 export const FLOODED = 'the service sends too many frames that belong to no call';
 
@@ -55,7 +55,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
   /** The server's SETTINGS have arrived. */
   isConnected = false;
   #hasEnded = false;
-  #isFreeDue = false;
+  #isFreeCheckScheduled = false;
   /** How many responses have begun on this connection. */
   responseCount = 0;
   /** At least one call was written. */
@@ -152,7 +152,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
 
   headArrived(): void {
     this.responseCount += 1;
-    this.#accountedBytes += HEADER_BYTES;
+    this.#accountedBytes += HEADERS_ALLOWANCE_BYTES;
   }
 
   contentArrived(bytes: number): void {
@@ -160,14 +160,14 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
   }
 
   #streamClosed(): void {
-    this.#accountedBytes += END_BYTES;
+    this.#accountedBytes += END_ALLOWANCE_BYTES;
     if (this.#session.streamCount === 0) this.#idleSinceMs = this.#deps.clock.monotonicMs();
     this.#closeWhenIdle();
-    if (this.#isFreeDue) return;
-    this.#isFreeDue = true;
+    if (this.#isFreeCheckScheduled) return;
+    this.#isFreeCheckScheduled = true;
     // Deferred, so that the ending call's handler runs first: it may retire this connection.
     process.nextTick(() => {
-      this.#isFreeDue = false;
+      this.#isFreeCheckScheduled = false;
       if (this.isFree) this.#deps.free(this);
     });
   }

@@ -5,9 +5,9 @@ import type { Cancel, Clock } from '../../../base/ports.ts';
 
 const CHECK_MS = 100;
 /** The allowance per check for pings, settings and window updates. */
-const EMPTY_BYTES_PER_CHECK = 32 * 1024;
+const OVERHEAD_BYTES_PER_CHECK = 32 * 1024;
 /** The burst allowed beyond that allowance. */
-const EMPTY_BYTES_MAX = 256 * 1024;
+const OVERHEAD_BURST_BYTES_MAX = 256 * 1024;
 
 export interface BudgetedConnection {
   /** Bytes read, minus those accounted to calls. It may shrink. */
@@ -42,8 +42,8 @@ export class FrameBudget {
       const bytes = connection.unexplainedBytes;
       const newBytes = bytes - account.seenBytes;
       account.seenBytes = bytes;
-      account.excessBytes = Math.max(0, account.excessBytes + newBytes - EMPTY_BYTES_PER_CHECK);
-      if (account.excessBytes <= EMPTY_BYTES_MAX) continue;
+      account.excessBytes = Math.max(0, account.excessBytes + newBytes - OVERHEAD_BYTES_PER_CHECK);
+      if (account.excessBytes <= OVERHEAD_BURST_BYTES_MAX) continue;
       this.forget(connection);
       connection.flooded();
     }

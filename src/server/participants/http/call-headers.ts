@@ -30,14 +30,14 @@ const SECRET_HEADERS: ReadonlySet<string> = new Set(['authorization', 'cookie', 
 export const CLUSTER_ID_KEY = 'assent-cluster-id';
 
 /** Identifies a node's call when the transaction has overridden the User-Agent. */
-const CALL_MARK = 'Assent-Call';
-const RECEIVED_MARK = CALL_MARK.toLowerCase();
+const CALL_MARKER_HEADER = 'Assent-Call';
+const CALL_MARKER_LOWERCASE = CALL_MARKER_HEADER.toLowerCase();
 
 /** Whether a node sent this request as a branch call. No transaction option can hide that. */
 export function isCallOfNode(headers: Readonly<Record<string, unknown>>): boolean {
   return (
     headers['user-agent'] === DEFAULT_PARTICIPANTS_CONFIG.userAgent ||
-    headers[RECEIVED_MARK] !== undefined
+    headers[CALL_MARKER_LOWERCASE] !== undefined
   );
 }
 
@@ -87,7 +87,10 @@ export class CallHeaders {
     if (this.#clusterId) headers.set(CLUSTER_ID_KEY, ['Assent-Cluster-Id', this.#clusterId()]);
     const hasCustomUserAgent = headers.get('user-agent')?.[1] !== this.#userAgent;
     // The marker goes first, because servers ignore the last headers when there are too many.
-    return [...(hasCustomUserAgent ? [CALL_MARK, '1'] : []), ...[...headers.values()].flat()];
+    return [
+      ...(hasCustomUserAgent ? [CALL_MARKER_HEADER, '1'] : []),
+      ...[...headers.values()].flat(),
+    ];
   }
 }
 

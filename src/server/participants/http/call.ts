@@ -37,7 +37,7 @@ import type { Connections, QueuedCall, Target } from '../target.ts';
 import { type NotSent, QUEUE_FULL, type Reach } from '../target-table.ts';
 import { virtualHostIn, withHeaders, withSignature } from './call-headers.ts';
 import { DISCOVERY_PROTOCOL } from './call-url.ts';
-import { type HttpBody, type HttpForm, type HttpRequest, readByRule } from './form.ts';
+import { type HttpBody, type HttpCallFormat, type HttpRequest, readByRule } from './form.ts';
 import { isResponseToCall, type Redirection } from './gateway-pages.ts';
 import type { RequestController, ResponseHandler } from './plain-connection.ts';
 import type { ResponseDecoder } from './response-coding.ts';
@@ -119,7 +119,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   readonly mayWrite: () => boolean;
   readonly done: (outcome: CallOutcome) => void;
   readonly #owner: HttpCallOwner;
-  readonly #form: HttpForm;
+  readonly #form: HttpCallFormat;
 
   /** The target of the current hop. */
   target: HttpTarget;
@@ -157,14 +157,14 @@ export class HttpCall implements RoutedCall, QueuedCall {
    * A redirect has led to another origin or path, so no further hop is signed. Otherwise a service
    * could get calls signed for another one by redirecting them.
    */
-  #hasLeftRoute = false;
+  #isRedirectedElsewhere = false;
 
   constructor(
     callbacks: {
       readonly call: GrantedCall;
       readonly mayWrite: () => boolean;
       readonly done: (outcome: CallOutcome) => void;
-      readonly form: HttpForm;
+      readonly form: HttpCallFormat;
     },
     owner: HttpCallOwner,
     at: HttpRequest & {
@@ -211,7 +211,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   }
 
   #signature(sign: Sign): string | undefined {
-    if (this.#hasLeftRoute) return undefined;
+    if (this.#isRedirectedElsewhere) return undefined;
     const { call, body } = this;
     return sign({
       principals: call.principals,
@@ -241,7 +241,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
       lostBody: before?.lostBody === true || (!hop.keepBody && this.method !== 'GET'),
       isRepeated: before?.isRepeated !== false && hop.keepBody,
     };
-    this.#hasLeftRoute ||= hop.target.name !== this.target.name || !isSameRoute(this.url, hop.url);
+    this.#isRedirectedElsewhere ||=
+      hop.target.name !== this.target.name || !isSameRoute(this.url, hop.url);
     this.grant = hop.grant;
     this.target = hop.target;
     this.url = hop.url;

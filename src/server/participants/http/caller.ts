@@ -39,7 +39,7 @@ import {
 } from './call-headers.ts';
 import { authorizationOf, type CallUrl, CallUrlCache, DAPR_APP_KEY } from './call-url.ts';
 import { ConnectionBudget } from './connection-budget.ts';
-import { branchForm, type HttpForm } from './form.ts';
+import { branchCallFormat, type HttpCallFormat } from './form.ts';
 import { PlainHttpPool } from './plain-pool.ts';
 import { ResponseDecoder } from './response-coding.ts';
 import { ResponseMemory } from './response-text.ts';
@@ -81,7 +81,7 @@ export class HttpCaller implements ParticipantCaller {
    * A separate timer wheel, so that failover to another address does not wait for a wave of
    * timeouts.
    */
-  readonly #raceDeadlines: Deadlines;
+  readonly #failoverDeadlines: Deadlines;
   readonly #urls: CallUrlCache;
   readonly #headers: CallHeaders;
   readonly #targets: TargetTable<Routes, HttpCall>;
@@ -95,7 +95,7 @@ export class HttpCaller implements ParticipantCaller {
     this.#egress = deps.egress;
     this.#reporter = new OutcomeReporter(deps.clock);
     this.#deadlines = new Deadlines(deps.clock);
-    this.#raceDeadlines = new Deadlines(deps.clock);
+    this.#failoverDeadlines = new Deadlines(deps.clock);
     this.#urls = new CallUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#headers = new CallHeaders(config.userAgent, config.clusterId);
     const { connectTimeoutMs, sendDelayMsMax } = config;
@@ -123,7 +123,7 @@ export class HttpCaller implements ParticipantCaller {
       return new HttpBalancer(target, {
         endpointDeps: deps,
         config,
-        deadlines: this.#raceDeadlines,
+        deadlines: this.#failoverDeadlines,
         pool: deps.connectionsTo ?? pool,
       });
     };
@@ -144,7 +144,7 @@ export class HttpCaller implements ParticipantCaller {
       sign: deps.sign,
       nowMs: () => this.#clock.monotonicMs(),
       started: (call) => {
-        call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#due(call));
+        call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#deadlineReached(call));
       },
       connected: (call) => this.#targets.connected(call.target, call),
       slotFreed: (call, reach) => this.#targets.slotFreed(call.target, call, reach),
@@ -155,11 +155,11 @@ export class HttpCaller implements ParticipantCaller {
 
   /** `mayWrite` is asked just before the request is sent: may this node still call services? */
   call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
-    this.callAs(branchForm, call, mayWrite, done);
+    this.callAs(branchCallFormat, call, mayWrite, done);
   }
 
   /** Like `call`, with another format of request and response. The targets are shared. */
-  callAs(form: HttpForm, call: BranchCall, mayWrite: () => boolean, done: Done): void {
+  callAs(form: HttpCallFormat, call: BranchCall, mayWrite: () => boolean, done: Done): void {
     this.#reporter.duringCall(() => this.#start(form, call, mayWrite, done));
   }
 
@@ -176,10 +176,10 @@ export class HttpCaller implements ParticipantCaller {
     await this.#targets.close();
     await this.#threads.close();
     this.#deadlines.close();
-    this.#raceDeadlines.close();
+    this.#failoverDeadlines.close();
   }
 
-  #start(form: HttpForm, call: GrantedCall, mayWrite: () => boolean, done: Done): void {
+  #start(form: HttpCallFormat, call: GrantedCall, mayWrite: () => boolean, done: Done): void {
     if (this.#closed) {
       this.#reporter.report(done, { kind: 'notSent', reason: 'stopped' });
       return;
@@ -252,7 +252,7 @@ export class HttpCaller implements ParticipantCaller {
    * Lets the I/O threads read what has arrived before the call times out: if this process was
    * frozen, so were they.
    */
-  #due(call: HttpCall): void {
+  #deadlineReached(call: HttpCall): void {
     const threads = this.#threads.ioThreadsOf(call.target.name);
     if (threads === undefined) this.#timedOut(call);
     threads?.afterReading(() => {

@@ -3,14 +3,14 @@
 // leaves thousands at each.
 
 /** A connection pool. */
-export interface IdleHolder {
+export interface IdleConnectionHolder {
   /** False: there is no idle connection. */
   closeOldestIdle(): boolean;
 }
 
 export class ConnectionBudget {
   readonly #countMax: number;
-  readonly #holders = new Set<IdleHolder>();
+  readonly #holders = new Set<IdleConnectionHolder>();
   #count = 0;
 
   constructor(countMax: number) {
@@ -31,11 +31,11 @@ export class ConnectionBudget {
     this.#count -= 1;
   }
 
-  hasIdle(holder: IdleHolder): void {
+  hasIdle(holder: IdleConnectionHolder): void {
     this.#holders.add(holder);
   }
 
-  forget(holder: IdleHolder): void {
+  forget(holder: IdleConnectionHolder): void {
     this.#holders.delete(holder);
   }
 }

@@ -24,7 +24,7 @@ export interface RaceOwner {
 }
 
 /** The limit of concurrent connection attempts for one request (architecture.md P8). */
-const AT_ONCE_MAX = 3;
+const CONCURRENT_ATTEMPTS_MAX = 3;
 /** Limits retries of unreachable addresses, so that an outage does not dial all for each call. */
 const UNREACHABLE_TRIES_MAX = 3;
 
@@ -82,13 +82,13 @@ export class ConnectionRace {
 
   #tryNext(): boolean {
     const { clock, endpoints, deadlines, routeTo } = this.#owner;
-    if (this.#runningCount >= AT_ONCE_MAX) return false;
+    if (this.#runningCount >= CONCURRENT_ATTEMPTS_MAX) return false;
     const mayTryUnreachable = this.#unreachableTries < UNREACHABLE_TRIES_MAX;
     const untried = endpoints.list.filter(
       (one) => !this.#tried.includes(one) && (mayTryUnreachable || one.health !== 'unreachable'),
     );
     const endpoint = choose(
-      this.#unreachableTries === 0 ? untried : afterProbe(untried),
+      this.#unreachableTries === 0 ? untried : fallbackCandidates(untried),
       clock.monotonicMs(),
     );
     if (endpoint === undefined) return false;
@@ -161,7 +161,7 @@ export class ConnectionRace {
  * else the least recently tried. By priority alone, infrequent calls would use up their tries on
  * the same few top addresses, and never reach one that works.
  */
-function afterProbe(untried: readonly Endpoint[]): readonly Endpoint[] {
+function fallbackCandidates(untried: readonly Endpoint[]): readonly Endpoint[] {
   const reachable = untried.filter(({ health }) => health !== 'unreachable');
   if (reachable.length > 0) return reachable;
   const oldestMs = Math.min(...untried.map(({ triedAtMs }) => triedAtMs));

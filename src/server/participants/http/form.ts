@@ -16,7 +16,7 @@ import {
   verdictByField,
 } from '../../../engine/transaction/index.ts';
 import { branchQuery, type CallUrl } from './call-url.ts';
-import { isHtmlPage, wordInError } from './gateway-pages.ts';
+import { dtmResultInError, isHtmlPage } from './gateway-pages.ts';
 import type { ResponseBody } from './response-text.ts';
 
 export interface HttpRequest {
@@ -35,7 +35,7 @@ export function lengthOf(body: HttpBody): number {
     : body.reduce((sum, part) => sum + part.length, 0);
 }
 
-export interface HttpForm {
+export interface HttpCallFormat {
   /** Returns the request, or why it cannot be sent. */
   request(call: BranchCall, url: CallUrl): HttpRequest | string;
   readonly read: (status: number, responseBody: ResponseBody, trustAnyPage: boolean) => OutcomeKind;
@@ -43,7 +43,7 @@ export interface HttpForm {
   readonly needsWholeBody: boolean;
 }
 
-export const branchForm: HttpForm = {
+export const branchCallFormat: HttpCallFormat = {
   request(call, url) {
     const body = call.payload.length > 0 ? call.payload : null;
     if (call.plainMethod !== undefined)
@@ -73,7 +73,7 @@ export function classifyHttpResponse(
   trustAnyPage = false,
 ): OutcomeKind {
   if (status >= 300 && status !== 409 && status !== 425 && !trustAnyPage) {
-    const word = wordInError(status, responseBody.toString());
+    const word = dtmResultInError(status, responseBody.toString());
     if (word === 'ONGOING') return 'ongoing';
     if (word !== 'FAILURE') return 'unknown';
   }
@@ -99,7 +99,7 @@ const LAST_WORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
  * client classifies the response to a step by the same rules (src/client/durable/response.ts).
  */
 function readStepResponse(status: number, body: string, trustAnyPage: boolean): OutcomeKind {
-  const word = status === 200 || status === 409 ? statedIn(body) : wordInError(status, body);
+  const word = status === 200 || status === 409 ? statedIn(body) : dtmResultInError(status, body);
   if (status === 425 || word === 'ONGOING') return 'ongoing';
   if (status === 409 || word === 'FAILURE') return 'failure';
   return status === 200 && (trustAnyPage || !isHtmlPage(body)) ? 'success' : 'unknown';
@@ -130,7 +130,7 @@ function objectIn(body: string): Readonly<Record<string, unknown>> | undefined {
 
 /** Classifies a response by the `outcome` rule that the client has set (docs/protocol.md §13.3). */
 export function readByRule(
-  form: HttpForm,
+  form: HttpCallFormat,
   rule: OutcomeRule,
   response: { readonly status: number; readonly responseBody: ResponseBody },
   trustAnyPage: boolean,

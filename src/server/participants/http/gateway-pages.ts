@@ -12,7 +12,7 @@ const HTML_PAGE = /^(?=<)(?:.*<(?:!doctype html|html)|<(?:head|body|meta|script|
 const SEARCHED_LENGTH_MAX = 4096;
 
 /** The result that a service itself has put into a response with an error status. */
-export function wordInError(status: number, text: string): string | undefined {
+export function dtmResultInError(status: number, text: string): string | undefined {
   const beginning = text.slice(0, SEARCHED_LENGTH_MAX);
   const stated = DTM_RESULT.exec(beginning)?.[1];
   if (stated !== undefined) return stated;

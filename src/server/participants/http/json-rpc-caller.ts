@@ -6,7 +6,7 @@ import type { Random } from '../../../base/ports.ts';
 import type { BranchCall, ParticipantCaller, TargetStatus } from '../../../engine/targets/index.ts';
 import type { Done } from '../report-once.ts';
 import type { HttpCaller } from './caller.ts';
-import { classifyHttpResponse, type HttpForm, type OutcomeKind } from './form.ts';
+import { classifyHttpResponse, type HttpCallFormat, type OutcomeKind } from './form.ts';
 import { jsonRpcParams } from './json-rpc-params.ts';
 import type { ResponseBody } from './response-text.ts';
 
@@ -16,7 +16,7 @@ const ID_LENGTH = 22;
 
 export class JsonRpcCaller implements ParticipantCaller {
   readonly #http: HttpCaller;
-  readonly #form: HttpForm;
+  readonly #form: HttpCallFormat;
 
   constructor(http: HttpCaller, random: Random) {
     this.#http = http;
@@ -60,7 +60,7 @@ const NOT_JSON = 'the payload of a JSON-RPC call is not JSON';
 const WHOLE_BYTES_MAX = 16 * 1024;
 
 /** `newId` makes the id of each request. */
-export function jsonRpcForm(newId: () => string): HttpForm {
+export function jsonRpcForm(newId: () => string): HttpCallFormat {
   return {
     request(call, { url }) {
       const params = jsonRpcParams(call);
@@ -96,11 +96,11 @@ export function classifyJsonRpcResponse(
   if (kind !== 'success') {
     return kind;
   }
-  const answer = jsonOrUndefined(responseBody.toString());
-  if (!isObject(answer)) {
+  const response = jsonOrUndefined(responseBody.toString());
+  if (!isObject(response)) {
     return 'unknown';
   }
-  const error = answer['error'];
+  const error = response['error'];
   if (error === undefined || error === null) {
     return 'success';
   }

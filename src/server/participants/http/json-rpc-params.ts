@@ -14,7 +14,7 @@ const encoder = new TextEncoder();
 /** The params object without its closing brace, or undefined if the payload is not JSON. */
 type ParamsPrefix = Uint8Array | undefined;
 
-const openings = new WeakMap<Uint8Array, { readonly opening: ParamsPrefix }>();
+const prefixCache = new WeakMap<Uint8Array, { readonly opening: ParamsPrefix }>();
 
 /**
  * Returns the params as two parts to concatenate: the payload's members, and our ids. Undefined if
@@ -29,10 +29,10 @@ export function jsonRpcParams(call: BranchCall): readonly [Uint8Array, string] |
 }
 
 function paramsPrefixOf(payload: Uint8Array): ParamsPrefix {
-  const known = openings.get(payload);
+  const known = prefixCache.get(payload);
   if (known !== undefined) return known.opening;
   const opening = readParamsPrefix(payload);
-  openings.set(payload, { opening });
+  prefixCache.set(payload, { opening });
   return opening;
 }
 

@@ -12,7 +12,7 @@ import { isSelfConnect } from '../../../base/ip.ts';
 import type { Cancel, Clock } from '../../../base/ports.ts';
 import type { HttpMethod } from '../../../engine/transaction/index.ts';
 import { type Credentials, TCP_KEEP_ALIVE_MS } from '../../threads/index.ts';
-import type { FairTurns, Worker } from '../fair-turns.ts';
+import type { FairTurns, PacedTask } from '../fair-turns.ts';
 import { isConnectionHeader, virtualHostIn } from './call-headers.ts';
 import type { HttpBody } from './form.ts';
 import { type LastHead, ResponseReader } from './plain-response.ts';
@@ -98,9 +98,9 @@ export class PlainHttpConnection implements RequestController {
   readonly #deps: ConnectionDeps;
   readonly #socket: Duplex;
   readonly #reader: ResponseReader;
-  readonly #worker: Worker;
+  readonly #worker: PacedTask;
   /** Bytes that were read before it was this connection's turn. Until then nothing more is read. */
-  #held: Buffer | undefined;
+  #unread: Buffer | undefined;
   /** An error that waits for this connection's turn to be reported to the call. */
   #pendingError: Error | undefined;
   #cancelConnectTimeout: Cancel | undefined;
@@ -233,7 +233,7 @@ export class PlainHttpConnection implements RequestController {
   }
 
   get hasUnread(): boolean {
-    return this.#held !== undefined;
+    return this.#unread !== undefined;
   }
 
   #connectTimedOut(): void {
@@ -278,10 +278,10 @@ export class PlainHttpConnection implements RequestController {
       return false;
     }
     if (this.#deps.turns.mayContinue(this.#worker)) {
-      this.#take(buffer as Buffer, length);
+      this.#consume(buffer as Buffer, length);
       return true;
     }
-    this.#held = Buffer.from(buffer.subarray(0, length));
+    this.#unread = Buffer.from(buffer.subarray(0, length));
     return false;
   }
 
@@ -307,12 +307,12 @@ export class PlainHttpConnection implements RequestController {
   }
 
   #proceed(): void {
-    const held = this.#held;
-    this.#held = undefined;
+    const unread = this.#unread;
+    this.#unread = undefined;
     const pendingError = this.#pendingError;
     // What arrived before the error may be a complete response.
-    if (held !== undefined && (pendingError !== undefined || !this.isClosed)) {
-      this.#take(held, held.length);
+    if (unread !== undefined && (pendingError !== undefined || !this.isClosed)) {
+      this.#consume(unread, unread.length);
       if (this.#hasEnded) this.#ended();
       else this.#socket.resume();
     }
@@ -322,7 +322,7 @@ export class PlainHttpConnection implements RequestController {
     if (this.#socket.closed) this.#deps.closed(this);
   }
 
-  #take(bytes: Buffer, length: number): void {
+  #consume(bytes: Buffer, length: number): void {
     const handler = this.#isWritten ? this.#request?.handler : undefined;
     if (handler === undefined) {
       this.close(new errors.SocketError('bytes that nobody asked for'));
@@ -386,7 +386,7 @@ export class PlainHttpConnection implements RequestController {
   }
 
   #ended(): void {
-    if (this.#held !== undefined) {
+    if (this.#unread !== undefined) {
       this.#hasEnded = true;
     } else if (this.#request !== undefined && this.#isWritten && this.#reader.endsWithConnection) {
       this.#complete(this.#request.handler);

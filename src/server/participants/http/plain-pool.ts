@@ -11,7 +11,7 @@ import type { HttpProxy } from '../../../base/addresses.ts';
 import type { Cancel, Clock } from '../../../base/ports.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import type { DispatchedCall, HttpConnections } from './call.ts';
-import type { ConnectionBudget, IdleHolder } from './connection-budget.ts';
+import type { ConnectionBudget, IdleConnectionHolder } from './connection-budget.ts';
 import { lengthOf } from './form.ts';
 import {
   type ConnectionDeps,
@@ -44,7 +44,7 @@ interface PoolDeps extends Pick<ConnectionDeps, 'clock' | 'turns' | 'lookup' | '
   readonly proxy?: HttpProxy | undefined;
 }
 
-export class PlainHttpPool implements HttpConnections, IdleHolder {
+export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
   readonly #clock: Clock;
   readonly #keepAliveMs: number;
   readonly #reuse: ReusePolicy;

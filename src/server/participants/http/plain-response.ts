@@ -65,7 +65,7 @@ interface Field {
 }
 
 /** A parsed status line and headers, with their bytes. */
-interface KnownHead {
+interface CachedHead {
   readonly bytes: Uint8Array;
   readonly status: number;
   readonly keepsAlive: boolean;
@@ -77,14 +77,14 @@ interface KnownHead {
   readonly leftBytes: number;
 }
 
-const KNOWN_HEAD_BYTES_MAX = 512;
+const CACHED_HEAD_BYTES_MAX = 512;
 
 /**
  * A service's last response head. Most repeat the same bytes until `Date` changes, and comparing
  * them is much cheaper than parsing.
  */
 export interface LastHead {
-  known: KnownHead | undefined;
+  known: CachedHead | undefined;
 }
 
 export class ResponseReader {
@@ -188,7 +188,7 @@ export class ResponseReader {
       return;
     }
     while (this.status === 0 && this.#at < length) this.#readLine(bytes, length);
-    if (this.status === 0 || this.#at > KNOWN_HEAD_BYTES_MAX) return;
+    if (this.status === 0 || this.#at > CACHED_HEAD_BYTES_MAX) return;
     this.#lastHead.known = {
       bytes: Buffer.from(bytes.subarray(0, this.#at)),
       status: this.status,
@@ -402,18 +402,18 @@ interface Framing {
 
 /** Where the body ends (RFC 9112 §6.3). */
 function framingOf(all: readonly Field[], version: string): Framing {
-  const stated = all.filter(
+  const framingHeaders = all.filter(
     ({ name }) => name === 'content-length' || name === 'transfer-encoding',
   );
-  const [only] = stated;
+  const [only] = framingHeaders;
   // The usual case, at less cost.
-  if (stated.length === 1 && only?.name === 'content-length' && LENGTH.test(only.value)) {
+  if (framingHeaders.length === 1 && only?.name === 'content-length' && LENGTH.test(only.value)) {
     return byLength(Number(only.value), [], false);
   }
   // Go ignores a header with a space before its colon. Here such a header counts only if there is
   // no well-formed framing header.
-  const exact = stated.filter(({ isExact }) => isExact);
-  const fields = exact.length > 0 ? exact : stated;
+  const exact = framingHeaders.filter(({ isExact }) => isExact);
+  const fields = exact.length > 0 ? exact : framingHeaders;
   const lengths = listOf(fields, 'content-length');
   const transfer = listOf(fields, 'transfer-encoding').filter((coding) => coding !== 'identity');
   const [first] = lengths;
@@ -425,7 +425,7 @@ function framingOf(all: readonly Field[], version: string): Framing {
   const codings = (isChunked ? transfer.slice(0, -1) : transfer).map((coding) =>
     /^(?:chunked|(?:x-)?gzip|deflate)$/.test(coding) ? coding : `transfer-${coding}`,
   );
-  const isAmbiguous = stated.length > 1 || lengths.length > 1 || codings.length > 0;
+  const isAmbiguous = framingHeaders.length > 1 || lengths.length > 1 || codings.length > 0;
   if (isChunked) return { phase: 'chunkSize', length: 0, codings, isAmbiguous };
   if (first === undefined) return { phase: 'untilClose', length: 0, codings, isAmbiguous };
   return byLength(Number(first), codings, isAmbiguous);

@@ -42,7 +42,7 @@ export class ResponseMemory {
 
 export class ResponseText implements ResponseBody {
   readonly #memory: ResponseMemory;
-  readonly #beginningBytesMax: number;
+  readonly #prefixBytesMax: number;
   readonly #isNeededWhole: boolean;
   #pieces: Buffer[] = [];
   #keptBytes = 0;
@@ -52,9 +52,9 @@ export class ResponseText implements ResponseBody {
   /** The last bytes that were searched. */
   #overlap = '';
 
-  constructor(memory: ResponseMemory, beginningBytesMax: number, isNeededWhole: boolean) {
+  constructor(memory: ResponseMemory, prefixBytesMax: number, isNeededWhole: boolean) {
     this.#memory = memory;
-    this.#beginningBytesMax = beginningBytesMax;
+    this.#prefixBytesMax = prefixBytesMax;
     this.#isNeededWhole = isNeededWhole;
   }
 
@@ -68,7 +68,7 @@ export class ResponseText implements ResponseBody {
     if (!this.#memory.take(this.#countedOf(keptBytes) - this.#counted)) return false;
     this.#keptBytes = keptBytes;
     addChunk(this.#pieces, Buffer.from(bytes));
-    if (!this.#isNeededWhole && this.#keptBytes > this.#beginningBytesMax) this.#keepBeginning();
+    if (!this.#isNeededWhole && this.#keptBytes > this.#prefixBytesMax) this.#keepPrefix();
     return true;
   }
 
@@ -99,17 +99,17 @@ export class ResponseText implements ResponseBody {
   }
 
   #countedOf(bytes: number): number {
-    return Math.max(0, bytes - this.#beginningBytesMax);
+    return Math.max(0, bytes - this.#prefixBytesMax);
   }
 
-  #keepBeginning(): void {
+  #keepPrefix(): void {
     const bytes = this.bytes();
     this.#found = new Set();
     this.#search(bytes, this.#found);
-    const beginning = Buffer.from(bytes.subarray(0, this.#beginningBytesMax));
+    const prefix = Buffer.from(bytes.subarray(0, this.#prefixBytesMax));
     this.#memory.giveBack(this.#counted);
-    this.#keptBytes = beginning.length;
-    this.#pieces = [beginning];
+    this.#keptBytes = prefix.length;
+    this.#pieces = [prefix];
   }
 
   #search(bytes: Buffer, found: Set<ReservedWord>): void {

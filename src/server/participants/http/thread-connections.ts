@@ -58,7 +58,7 @@ const PIECE_BYTES = 256 * 1024;
  * Bounds the HTTP/2 bytes that the thread has not confirmed as written, because a service can
  * provoke many short frames and never read them.
  */
-const UNCHECKED_BYTES_MAX = 64 * 1024;
+const UNCONFIRMED_HTTP2_BYTES_MAX = 64 * 1024;
 
 export class ThreadConnections {
   readonly #deps: ThreadConnectionsDeps;
@@ -206,7 +206,7 @@ export class ThreadStream extends ThreadDuplex {
   /** The part of the long write that has not been passed to the thread. */
   #unsent: Uint8Array[] = [];
   /** HTTP/2 only: bytes written since the last request for a confirmation. */
-  #uncheckedBytes = 0;
+  #bytesSinceConfirmRequest = 0;
   /**
    * When data arrived during an unconfirmed long write. The service may respond without reading the
    * whole request, and the next request then waits here.
@@ -312,13 +312,14 @@ export class ThreadStream extends ThreadDuplex {
     }
     this.#unsent = chunks.map(({ chunk }) => chunk);
     const length = lengthOf(this.#unsent);
-    if (this.#isMultiplexed) this.#uncheckedBytes += length;
-    const confirms = length >= LONG_WRITE_BYTES || this.#uncheckedBytes >= UNCHECKED_BYTES_MAX;
+    if (this.#isMultiplexed) this.#bytesSinceConfirmRequest += length;
+    const confirms =
+      length >= LONG_WRITE_BYTES || this.#bytesSinceConfirmRequest >= UNCONFIRMED_HTTP2_BYTES_MAX;
     this.#send(this.#nextPiece(), confirms);
     if (confirms) {
       this.#written = done;
       this.#unconfirmedBytes = length;
-      this.#uncheckedBytes = 0;
+      this.#bytesSinceConfirmRequest = 0;
     } else done();
   }
 

@@ -9,8 +9,8 @@ import type { Phase } from '../../../../src/cli/migration/phases.ts';
 import {
   type DtmRecord,
   type DtmStore,
-  FENCES,
-  type StoreMark,
+  FENCE_STATUSES,
+  type StoreMarker,
 } from '../../../../src/cli/migration/store.ts';
 import type { Progress } from '../../../../src/cli/progress.ts';
 
@@ -26,13 +26,13 @@ function world(phase: Phase = 'dtm', router: Router | null = null) {
   const dtm = new Map([['open', 'prepared']]);
   const topics = [{ name: 't', subscribers: [] }];
   const migration = { phase, router, clusterId: 'c' };
-  let mark: StoreMark | undefined;
+  let mark: StoreMarker | undefined;
   const steps: string[] = [];
   const imported = new Set<string>();
   const hooks = { fenced: (): unknown => undefined, created: '2020-01-01T00:00:00Z' };
   const change = (from: 'open' | 'moving', to: 'moving' | 'moved') => {
     for (const [gid, status] of dtm)
-      dtm.set(gid, FENCES.find((one) => one[from] === status)?.[to] ?? status);
+      dtm.set(gid, FENCE_STATUSES.find((one) => one[from] === status)?.[to] ?? status);
     steps.push(to);
   };
   const store: DtmStore = {

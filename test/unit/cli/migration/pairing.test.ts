@@ -1,9 +1,9 @@
 // Which stores a cluster takes for its own. test/migration/identity.test.ts has the real servers.
 
 import { expect, it } from 'vitest';
-import { pairingByEvidence, pairingByMark } from '../../../../src/cli/migration/pairing.ts';
+import { pairingByEvidence, pairingByMarker } from '../../../../src/cli/migration/pairing.ts';
 import type { Migration } from '../../../../src/cli/migration/phases.ts';
-import { markOf } from '../../../../src/cli/migration/store.ts';
+import { markerOf } from '../../../../src/cli/migration/store.ts';
 
 const MARK = { id: 'm', clusterId: 'c', isConfirmed: true, isAdopted: false };
 
@@ -19,9 +19,9 @@ it.each([
   ],
   ['MR2: an earlier cluster of the same name', null, MARK, 'otherCluster'],
   ['another migration', 'n', MARK, 'otherCluster'],
-  ['an unreadable mark', null, markOf('{"id":'), 'otherCluster'],
+  ['an unreadable mark', null, markerOf('{"id":'), 'otherCluster'],
 ] as const)('a mark of %s', (_what, id, mark, expected) => {
-  expect(pairingByMark({ id, clusterId: 'c', phase: 'dtm', router: null }, mark)).toBe(expected);
+  expect(pairingByMarker({ id, clusterId: 'c', phase: 'dtm', router: null }, mark)).toBe(expected);
 });
 
 it.each([

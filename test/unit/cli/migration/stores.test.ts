@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { BoltStore } from '../../../../src/cli/migration/bolt-store.ts';
 import { readDtmConfig } from '../../../../src/cli/migration/dtm-config.ts';
 import type { DtmStore } from '../../../../src/cli/migration/store.ts';
-import { wallClockReader } from '../../../../src/cli/migration/time-zone.ts';
+import { localTimeParser } from '../../../../src/cli/migration/time-zone.ts';
 import { recordedBolt } from '../../../helpers/dtm-bolt.ts';
 
 function open(path: string): DtmStore {
@@ -116,5 +116,5 @@ it.each([
   ['UTC', '2026-07-01T12:00:00Z'],
   ['Europe/Berlin', '2026-07-01T10:00:00Z'],
 ])("MySQL's noon in the zone %s is %s", (zone, time) => {
-  expect(wallClockReader(zone)('2026-07-01 12:00:00')).toBe(Date.parse(time));
+  expect(localTimeParser(zone)('2026-07-01 12:00:00')).toBe(Date.parse(time));
 });

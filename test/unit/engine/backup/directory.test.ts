@@ -3,9 +3,9 @@ import { bootstrapCluster, resetDirectory } from '../../../../src/engine/backup/
 import { formatDirectory } from '../../../../src/engine/log/index.ts';
 import {
   definitionKey,
-  encodeOrigin,
-  ORIGIN_KEY,
-  originOf,
+  encodeRestorePoint,
+  RESTORE_POINT_KEY,
+  restorePointOf,
   sessionRange,
 } from '../../../../src/engine/state/index.ts';
 import { writeImage } from '../../../../src/engine/store/index.ts';
@@ -21,7 +21,7 @@ const reset = (disk: Disk) => resetDirectory(disk, directory);
 
 function seenByNode(disk: Disk) {
   return disk.asNode(async ({ store, opened: { recovered } }) => ({
-    origin: originOf(store.apply),
+    origin: restorePointOf(store.apply),
     hasSaga: store.apply.get(definitionKey('b')) !== undefined,
     sessions: await store.reader.range({ ...sessionRange(), limit: 1 }),
     baseIndex: recovered.base.index,
@@ -119,8 +119,8 @@ describe('founding a cluster on an old state', () => {
     async (isQuarantined, clusterId) => {
       const replica = withSagas();
       replica.state.put(
-        ORIGIN_KEY,
-        encodeOrigin({ clusterId: 'older', index: 1, timeMs: 1, isQuarantined }),
+        RESTORE_POINT_KEY,
+        encodeRestorePoint({ clusterId: 'older', index: 1, timeMs: 1, isQuarantined }),
       );
       const disk = new Disk();
       await bootstrapCluster(disk, sourceOf(replica), TARGET);

@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import { generateX25519Identity } from 'age-encryption';
 import { describe, expect, it } from 'vitest';
 import { checkedBackup } from '../../../../src/cli/backup-frames.ts';
-import { packed as packedByCommand } from '../../../../src/cli/backup-packing.ts';
+import { compressAndEncrypt as packedByCommand } from '../../../../src/cli/backup-packing.ts';
 import { encodeBackup } from '../../../../src/engine/backup/backup-file.ts';
 import {
   type BackupKey,

@@ -6,7 +6,7 @@ import {
   type Change,
   encodeEffects,
 } from '../../../../src/engine/replica/effects.ts';
-import { REBUILD_MARK, setMark } from '../../../../src/engine/replica/marks.ts';
+import { REBUILD_MARKER, setMarker } from '../../../../src/engine/replica/markers.ts';
 import { stateKey } from '../../../../src/engine/state/index.ts';
 import type { CommandsEntry } from '../../../../src/raft/index.ts';
 import { contentOf, Disk, sourceOf, TARGET, withSagas } from './fixture.ts';
@@ -113,7 +113,7 @@ describe('the directory of a survivor', () => {
 
   it('uses only the log if the node had found its state to be wrong', async () => {
     const disk = await diskWith(ENTRIES, [entry(1, 1, put('wrong', 9))]);
-    await setMark(disk.files, directory, REBUILD_MARK);
+    await setMarker(disk.files, directory, REBUILD_MARKER);
     expect(await read(disk)).toMatchObject({
       content: AFTER_ALL,
       problems: [expect.stringContaining('wrong')],

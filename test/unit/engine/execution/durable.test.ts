@@ -5,7 +5,7 @@ import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { blockerOf } from '../../../../src/engine/descriptions/index.ts';
 import { providerRequestOf } from '../../../../src/engine/patterns/index.ts';
 import { explain } from '../../../../src/engine/queries/index.ts';
-import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
+import { encodeRestorePoint, RESTORE_POINT_KEY } from '../../../../src/engine/state/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica, result, START_MS } from '../machine/fixtures.ts';
 
@@ -161,8 +161,8 @@ it('after a restore, only an operator can repeat a signal whose wait has timed o
   node.nowMs += 2 * DAY_MS;
   expect(signal()).toMatchObject({ message: 'the wait for the signal approval has timed out' });
   node.state.put(
-    ORIGIN_KEY,
-    encodeOrigin({ clusterId: 'c', index: 9, timeMs: node.nowMs, isQuarantined: true }),
+    RESTORE_POINT_KEY,
+    encodeRestorePoint({ clusterId: 'c', index: 9, timeMs: node.nowMs, isQuarantined: true }),
   );
   admin('holdInherited', { gids: ['g'] });
   expect(send('b', 0)).toMatchObject({ code: 'QUARANTINED' });

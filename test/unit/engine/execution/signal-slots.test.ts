@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { pendingSignals } from '../../../../src/engine/patterns/index.ts';
-import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
+import { encodeRestorePoint, RESTORE_POINT_KEY } from '../../../../src/engine/state/index.ts';
 import { payloadBytes, type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica } from '../machine/fixtures.ts';
 
@@ -44,7 +44,7 @@ it('one that came before anything showed it as repeatable stays ahead of later o
 it('one that is sent again after a restore beats the timeout, as it may have in the old cluster', () => {
   const { node, byOperator, queue } = workflow(WAIT, { type: 'suspend', retries: [] });
   const origin = { clusterId: 'old', index: node.index, timeMs: node.nowMs, isQuarantined: true };
-  node.state.put(ORIGIN_KEY, encodeOrigin(origin));
+  node.state.put(RESTORE_POINT_KEY, encodeRestorePoint(origin));
   node.nowMs += 3 * DAY_MS;
   byOperator('"lost"');
   expect(queue()).toEqual(['plan#1 "lost"']);

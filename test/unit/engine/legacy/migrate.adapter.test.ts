@@ -11,7 +11,7 @@ import {
 } from '../../../../src/engine/backup/index.ts';
 import { openLegacyCluster } from '../../../../src/engine/legacy/index.ts';
 import { type Files, identityOf, NodeFiles } from '../../../../src/engine/log/index.ts';
-import { ORIGIN_KEY, stateKey } from '../../../../src/engine/state/index.ts';
+import { RESTORE_POINT_KEY, stateKey } from '../../../../src/engine/state/index.ts';
 import { DEFAULT_STORE_CONFIG, LevelKvOpener } from '../../../../src/engine/store/index.ts';
 import { DataDirectoryClaim } from '../../../../src/server/cluster/data-directory-claim.ts';
 import { birthIdOf } from '../../../../src/server/cluster/joining.ts';
@@ -97,7 +97,7 @@ describe('the directories of a cluster', () => {
     const [one, two, lagging] = nodesOfCluster();
     const all = await stateOf((await migrate([one, two, lagging])).target);
     expect(all.has(stateKey('late.tcc-prepared'))).toBe(true);
-    expect(all.has(ORIGIN_KEY)).toBe(false);
+    expect(all.has(RESTORE_POINT_KEY)).toBe(false);
     for (const majority of [
       [lagging, one],
       [two, lagging],
@@ -161,7 +161,11 @@ describe('a source', () => {
     expect((await migrate([directory, '--accept-damage'])).error?.code).toBe('NOT_AGREED');
     const { target } = await migrate([directory, '--accept-damage', '--accept-data-loss']);
     const state = await stateOf(target);
-    const keys = [ORIGIN_KEY, stateKey('logged.saga-prepared'), stateKey('logged.tcc-prepared')];
+    const keys = [
+      RESTORE_POINT_KEY,
+      stateKey('logged.saga-prepared'),
+      stateKey('logged.tcc-prepared'),
+    ];
     expect(keys.map((key) => state.has(key))).toEqual([true, true, false]);
   });
 

@@ -1,6 +1,10 @@
 // Transactions whose steps have idempotency keys, and the restore of a cluster.
 
-import { encodeOrigin, type MutableState, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
+import {
+  encodeRestorePoint,
+  type MutableState,
+  RESTORE_POINT_KEY,
+} from '../../../../src/engine/state/index.ts';
 import type {
   ProviderCall,
   StepOptions,
@@ -44,7 +48,7 @@ export function restore(
   uncommitted?: 'all',
 ): void {
   const origin = { clusterId: 'old', index: 9, timeMs };
-  state.put(ORIGIN_KEY, encodeOrigin({ ...origin, isQuarantined: true, uncommitted }));
+  state.put(RESTORE_POINT_KEY, encodeRestorePoint({ ...origin, isQuarantined: true, uncommitted }));
   inQuarantine();
-  state.put(ORIGIN_KEY, encodeOrigin({ ...origin, isQuarantined: false }));
+  state.put(RESTORE_POINT_KEY, encodeRestorePoint({ ...origin, isQuarantined: false }));
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { TransactionFilter } from '../../../../src/engine/descriptions/index.ts';
-import { Flow } from '../../../../src/engine/queries/flow.ts';
+import { ThroughputCounter } from '../../../../src/engine/queries/flow.ts';
 import {
   countTransactions,
   sampleStuck,
@@ -245,7 +245,7 @@ describe('a sample of the stuck count', () => {
 });
 
 it('the flow shows only the whole seconds that its node has seen', () => {
-  const flow = new Flow(1_500);
+  const flow = new ThroughputCounter(1_500);
   flow.count(undefined, 'submitted', 1_600);
   flow.count(undefined, 'prepared', 2_000);
   flow.count('submitted', 'succeed', 2_999);

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { Flow } from '../../../../src/engine/queries/flow.ts';
-import { History } from '../../../../src/engine/queries/history.ts';
+import { ThroughputCounter } from '../../../../src/engine/queries/flow.ts';
+import { DayStatistics } from '../../../../src/engine/queries/history.ts';
 
 const START_MS = 1_000 * 86_400_000;
 
 /** A node at which `perSecond` transactions start. */
 function recording() {
   const node = { nowMs: START_MS, isCurrent: true, perSecond: 2, stuck: 0, sampleMs: 0 };
-  const [flow, history] = [new Flow(0), new History()];
+  const [flow, history] = [new ThroughputCounter(0), new DayStatistics()];
   let timer: { atMs: number; run: () => void } | undefined;
   let spentMs = 0;
   const stop = history.record({

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
+import { encodeRestorePoint, RESTORE_POINT_KEY } from '../../../../src/engine/state/index.ts';
 import { decodeCommand, encodeCommand } from '../../../../src/engine/wire/index.ts';
 import { NODE_DEFAULTS as defaults, saga } from '../../../helpers/scheduler-node.ts';
 import { failingAt, OperatedNode } from './operated-node.ts';
@@ -67,8 +67,13 @@ describe('an abort', () => {
       node.ask({ kind: 'prepare', transaction: saga(gid, 4), defaults });
     expect(node.repair(ABORT)).toMatchObject({ statusAfter: 'failed', compensated: { count: 0 } });
     node.state.put(
-      ORIGIN_KEY,
-      encodeOrigin({ clusterId: 'c', index: 9, timeMs: node.clock.nowMs, isQuarantined: true }),
+      RESTORE_POINT_KEY,
+      encodeRestorePoint({
+        clusterId: 'c',
+        index: 9,
+        timeMs: node.clock.nowMs,
+        isQuarantined: true,
+      }),
     );
     const report = node.repair(ABORT, 'old');
     expect(report).toMatchObject({ statusAfter: 'aborting', compensated: { count: 4 } });

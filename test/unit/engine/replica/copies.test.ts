@@ -10,7 +10,7 @@ import {
   type CopiesDeps,
   parseCopies,
 } from '../../../../src/engine/replica/copies.ts';
-import { originOf } from '../../../../src/engine/state/index.ts';
+import { restorePointOf } from '../../../../src/engine/state/index.ts';
 import type { Configuration } from '../../../../src/raft/index.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import type { ReplicaHost } from '../../../simulation/replica-host.ts';
@@ -77,7 +77,7 @@ describe.each([
     await cluster.pass(1_000);
     expect(await resultOfPrepare(cluster, nodes - 1, 'new')).toBe('success');
     expect(await resultOfPrepare(cluster, nodes - 1, 'g1')).toBe('success');
-    expect(originOf(cluster.replica(nodes - 1).store.apply)).toBeUndefined();
+    expect(restorePointOf(cluster.replica(nodes - 1).store.apply)).toBeUndefined();
   });
 });
 
@@ -106,7 +106,7 @@ it('CQ3: a leader that dies before the quarantine is applied leaves it to the ne
   const isPending = (host: ReplicaHost): boolean => host.replica?.quarantine.isActive === true;
   await cluster.pass(6_000, () => cluster.hosts.some(isPending));
   const leader = cluster.hosts.find(isPending)!;
-  expect(originOf(leader.replica!.store.apply)).toBeUndefined();
+  expect(restorePointOf(leader.replica!.store.apply)).toBeUndefined();
   leader.kill(true);
   await cluster.pass(3_000);
   leader.start();

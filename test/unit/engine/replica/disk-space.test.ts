@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { LogConfig } from '../../../../src/engine/log/index.ts';
 import { manageDiskSpace } from '../../../../src/engine/replica/disk-space.ts';
-import { REBUILD_MARK, setMark } from '../../../../src/engine/replica/marks.ts';
+import { REBUILD_MARKER, setMarker } from '../../../../src/engine/replica/markers.ts';
 import type { Storage } from '../../../../src/engine/replica/open-storage.ts';
 import { SILENT } from '../../../helpers/raft-memory.ts';
 import { append, DIRECTORY, entries, formatted } from '../log/fixture.ts';
@@ -51,7 +51,7 @@ describe('the tail of the log', () => {
   it('is kept for a state that is being rebuilt from it', async () => {
     const { node, storage } = await twelveSegments(12, { trailingBytesMax: 0 });
     await node.close(storage);
-    await setMark(node.files, DIRECTORY, REBUILD_MARK);
+    await setMarker(node.files, DIRECTORY, REBUILD_MARKER);
     const again = await node.open();
     await tidy(node, again);
     expect(again.log.stats().firstIndex).toBe(1);

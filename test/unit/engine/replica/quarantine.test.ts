@@ -4,7 +4,11 @@ import { describe, expect, it } from 'vitest';
 import { bootstrapCluster } from '../../../../src/engine/backup/index.ts';
 import { type Leader, LeaderTasks } from '../../../../src/engine/replica/leader-tasks.ts';
 import { Quarantine } from '../../../../src/engine/replica/quarantine.ts';
-import { encodeOrigin, ORIGIN_KEY, originOf } from '../../../../src/engine/state/index.ts';
+import {
+  encodeRestorePoint,
+  RESTORE_POINT_KEY,
+  restorePointOf,
+} from '../../../../src/engine/state/index.ts';
 import { SILENT } from '../../../helpers/raft-memory.ts';
 import { Disk, sourceOf, TARGET, withSagas } from '../backup/fixture.ts';
 
@@ -30,7 +34,10 @@ async function termsBegun(events: (tasks: LeaderTasks) => void): Promise<readonl
     quarantine.refresh();
     events(tasks);
     expect(terms).toEqual([]);
-    store.apply.put(ORIGIN_KEY, encodeOrigin({ ...originOf(store.apply)!, isQuarantined: false }));
+    store.apply.put(
+      RESTORE_POINT_KEY,
+      encodeRestorePoint({ ...restorePointOf(store.apply)!, isQuarantined: false }),
+    );
     store.apply.commitBatch({ index: source.meta.index + 1, term: 9, timeMs: source.meta.timeMs });
     quarantine.refresh();
     return terms;

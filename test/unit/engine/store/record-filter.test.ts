@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { KeyHash } from '../../../../src/base/key-hash.ts';
 import { FingerprintSet } from '../../../../src/engine/store/fingerprint-set.ts';
-import { KeySet, RecordFilter } from '../../../../src/engine/store/record-filter.ts';
+import { RecordFilter, ScalableBloomFilter } from '../../../../src/engine/store/record-filter.ts';
 import { applyEntry, ManualClock, StoreFixture, settle, text } from './harness.ts';
 
 const gids = (from: number, count: number): readonly string[] =>
@@ -21,7 +21,7 @@ test('a set of fingerprints frees its memory when its keys are deleted', () => {
 
 describe('a set of keys', () => {
   test('forgets none, and takes hardly any new key for an old one', () => {
-    const set = new KeySet();
+    const set = new ScalableBloomFilter();
     // More than the first two parts hold.
     const known = gids(0, 250_000);
     for (const key of known) set.add(key);
@@ -31,7 +31,7 @@ describe('a set of keys', () => {
   });
 
   test('counts a key once, however often it is added', () => {
-    const set = new KeySet();
+    const set = new ScalableBloomFilter();
     for (let round = 0; round < 3; round += 1) for (const key of gids(0, 1_000)) set.add(key);
     expect(set.count).toBeGreaterThan(990);
     expect(set.count).toBeLessThanOrEqual(1_000);

@@ -28,7 +28,7 @@ function inviting() {
   );
   const route = queue.routes.find('/pay', false, 1_000);
   for (const gid of ['a', 'b']) queue.enqueue(route, gid, 1_000, 1_000);
-  expect(queue.invite(1_000)).toEqual(['a']);
+  expect(queue.reserve(1_000)).toEqual(['a']);
   return { queue, route };
 }
 
@@ -42,7 +42,7 @@ it('one that is invited and held back again counts once, and has waited since th
 it('an invitation keeps its place under the limit of a path when the record changes', () => {
   const { queue, route } = inviting();
   queue.setRecord({ ...queue.record, wasDirected: true }, 1_000);
-  expect(queue.invite(1_000)).toEqual([]);
+  expect(queue.reserve(1_000)).toEqual([]);
   queue.evaluated(route, 'a', false);
-  expect(queue.invite(1_000)).toEqual(['b']);
+  expect(queue.reserve(1_000)).toEqual(['b']);
 });

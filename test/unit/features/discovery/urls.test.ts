@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import {
   calledTargetOf,
-  isReadBy012,
+  isSupportedByVersion012,
   targetNameOf,
   transportOf,
   unambiguousUrl,
@@ -43,7 +43,7 @@ describe('a URL of gRPC', () => {
     expect(parseGrpcUrl(url, false)).toMatchObject({ target, method: '/p.S/M' });
     expect([url, target].map(targetNameOf)).toEqual([target, target]);
     expect([transportOf('grpc', url), transportOf('grpc', target)]).toEqual(['grpc', 'grpc']);
-    expect(isReadBy012(url)).toBe(false);
+    expect(isSupportedByVersion012(url)).toBe(false);
   });
 
   it.each([
@@ -66,7 +66,7 @@ describe('a URL of gRPC', () => {
 
   it('of kratos is not taken for one of Spring Cloud', () => {
     const url = 'discovery://default/pay/shop.Pay/In';
-    expect([targetNameOf(url), isReadBy012(url)]).toEqual(['discovery:///pay', true]);
+    expect([targetNameOf(url), isSupportedByVersion012(url)]).toEqual(['discovery:///pay', true]);
     expect(() => checkBranchUrl(url, 'http', 'url')).toThrow('needs "protocol": "grpc"');
   });
 });
@@ -83,7 +83,7 @@ describe('a URL that both protocols can call', () => {
       ofGrpc,
       ofGrpc,
     ]);
-    expect(isReadBy012(unambiguousUrl('grpc', url))).toBe(isOld);
+    expect(isSupportedByVersion012(unambiguousUrl('grpc', url))).toBe(isOld);
   });
 });
 
@@ -107,7 +107,7 @@ describe('a URL of HTTP', () => {
     checkBranchUrl(url, 'http', 'url');
     expect(parseCallUrl(url, false)).toMatchObject({ origin, prefix });
     expect([url, origin].map(targetNameOf)).toEqual([origin, origin]);
-    expect([transportOf('grpc', origin), isReadBy012(url)]).toEqual(['http', false]);
+    expect([transportOf('grpc', origin), isSupportedByVersion012(url)]).toEqual(['http', false]);
   });
 
   it.each([

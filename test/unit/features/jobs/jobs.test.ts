@@ -1,7 +1,7 @@
 // Jobs: their admin commands, and the leader's work on them.
 
 import { expect, it } from 'vitest';
-import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
+import { encodeRestorePoint, RESTORE_POINT_KEY } from '../../../../src/engine/state/index.ts';
 import {
   advanceJob,
   JOB_FAILURES,
@@ -147,8 +147,8 @@ it('four jobs can run, a hundred others are kept, and an id names one job', asyn
 it('a job that comes from a backup is stopped before it changes anything', async () => {
   const { node, gids, step, job } = await started(1, { action: 'force-stop' });
   node.state.put(
-    ORIGIN_KEY,
-    encodeOrigin({
+    RESTORE_POINT_KEY,
+    encodeRestorePoint({
       clusterId: 'c',
       index: job().index,
       timeMs: node.clock.nowMs,

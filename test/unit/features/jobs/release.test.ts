@@ -10,7 +10,11 @@ import {
   planRepair,
   type ReleaseOptions,
 } from '../../../../src/engine/repairs/index.ts';
-import { encodeOrigin, ORIGIN_KEY, originOf } from '../../../../src/engine/state/index.ts';
+import {
+  encodeRestorePoint,
+  RESTORE_POINT_KEY,
+  restorePointOf,
+} from '../../../../src/engine/state/index.ts';
 import {
   LONG_WORKFLOWS_VERSION,
   SENDER,
@@ -80,7 +84,7 @@ class Restored extends Replica {
 
   restore(uncommitted?: readonly string[]): this {
     const origin = { clusterId: 'old', index: this.index, timeMs: START_MS, uncommitted };
-    this.state.put(ORIGIN_KEY, encodeOrigin({ ...origin, isQuarantined: true }));
+    this.state.put(RESTORE_POINT_KEY, encodeRestorePoint({ ...origin, isQuarantined: true }));
     this.nowMs += 3 * DAY_MS;
     return this;
   }
@@ -99,7 +103,7 @@ class Restored extends Replica {
   }
 
   needsRelease(gid: string): boolean {
-    return isUncertain(originOf(this.state), this.get(gid));
+    return isUncertain(restorePointOf(this.state), this.get(gid));
   }
 
   verdict(terms: ReleaseOptions, stored = this.get('g')): string {

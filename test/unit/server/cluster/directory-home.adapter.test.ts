@@ -16,7 +16,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DirectoryHome } from '../../../../src/server/cluster/directory-home.ts';
+import { DirectoryCopyDetector } from '../../../../src/server/cluster/directory-home.ts';
 import { findBinary } from '../../../databases/server-process.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 
@@ -37,8 +37,8 @@ const shell = (command: string): void => void execFileSync('sh', ['-ec', command
 const isMarked = (): boolean => existsSync(join(data, 'unverified-copy'));
 const stamp = (): string => readFileSync(join(data, STAMP), 'utf8');
 
-async function start(identity = IDENTITY): Promise<DirectoryHome> {
-  const home = await DirectoryHome.check(data, identity);
+async function start(identity = IDENTITY): Promise<DirectoryCopyDetector> {
+  const home = await DirectoryCopyDetector.check(data, identity);
   appendFileSync(join(data, 'slots'), ' boot');
   return home;
 }
@@ -154,10 +154,10 @@ it('where a change of owner moves the time of birth, only the inode counts', asy
       birthtimeNs: ns,
       ctimeNs: ns,
     });
-  await DirectoryHome.check(data, IDENTITY, changedAt(1n));
-  await DirectoryHome.check(data, IDENTITY, changedAt(2n));
+  await DirectoryCopyDetector.check(data, IDENTITY, changedAt(1n));
+  await DirectoryCopyDetector.check(data, IDENTITY, changedAt(2n));
   expect(isMarked()).toBe(false);
   shell('cp -a data copy; rm -r data; mv copy data');
-  await DirectoryHome.check(data, IDENTITY, changedAt(2n));
+  await DirectoryCopyDetector.check(data, IDENTITY, changedAt(2n));
   expect(isMarked()).toBe(true);
 });

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Identity } from '../../../../src/engine/log/index.ts';
-import { findAt } from '../../../../src/server/cluster/finding.ts';
+import { probeForEmptyNode } from '../../../../src/server/cluster/finding.ts';
 import { Joining } from '../../../../src/server/cluster/joining.ts';
 import {
   deleteAside,
@@ -68,7 +68,7 @@ async function waiting(directory: string, settings: Settings, former?: Identity)
     at,
     reason,
     find: (clusterId = 'c', leader = trust) =>
-      findAt(`${at.host}:${at.port}`, dialing, leader, clusterId),
+      probeForEmptyNode(`${at.host}:${at.port}`, dialing, leader, clusterId),
     admit: (toBirthId: string) => {
       const from = { ...FOUNDER, clusterId: 'c', bootId: 1, lane: 'control' } as const;
       const founding = { voters: [FOUNDER], version: 7 };

@@ -15,7 +15,7 @@ import { loadSync } from '@grpc/proto-loader';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { LiveSettings } from '../../../../src/server/config/index.ts';
-import { heldBytes } from '../../../../src/server/dtm/http/transaction-text.ts';
+import { estimatedMemoryBytes } from '../../../../src/server/dtm/http/transaction-text.ts';
 import { createGrpcServer } from '../../../../src/server/node/grpc-api.ts';
 import { until } from '../../../helpers/scheduler-http.ts';
 import {
@@ -273,7 +273,7 @@ it('the long poll of a workflow waits like a submit, and holds the bytes of its 
   };
   const polls = times(10, () => query(true));
   await until(() => api.coordinator.waits.length === 10);
-  expect(await countsOf(api)).toEqual([0, 10, 10 * heldBytes(workflow)]);
+  expect(await countsOf(api)).toEqual([0, 10, 10 * estimatedMemoryBytes(workflow)]);
   expect([await query(true), await query(false)]).toEqual([503, 200]);
   end();
   expect(await Promise.all(polls)).toEqual(times(10, () => 200));

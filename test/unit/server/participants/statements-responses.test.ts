@@ -3,7 +3,10 @@
 import { describe, expect, it } from 'vitest';
 import type { BranchCall } from '../../../../src/engine/targets/caller-port.ts';
 import { parseCallUrl } from '../../../../src/server/participants/http/call-url.ts';
-import { branchForm, classifyHttpResponse } from '../../../../src/server/participants/http/form.ts';
+import {
+  branchCallFormat,
+  classifyHttpResponse,
+} from '../../../../src/server/participants/http/form.ts';
 
 describe('answers', () => {
   it.each([
@@ -33,7 +36,7 @@ describe('methods', () => {
     };
     const url = parseCallUrl(call.url, false);
     if (typeof url === 'string') throw new Error(url);
-    const request = branchForm.request(call, url);
+    const request = branchCallFormat.request(call, url);
     if (typeof request === 'string') throw new Error(request);
     return `${request.method} ${request.body === null ? '-' : 'body'}`;
   };

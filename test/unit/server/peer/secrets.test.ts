@@ -13,10 +13,10 @@ import {
 import {
   DEFAULT_PEER_LIMITS,
   JoinListener,
+  joiningSecrets,
   plainTcp,
   probe,
   probeSecrets,
-  waitingSecrets,
 } from '../../../../src/server/peer/index.ts';
 import { DEFAULT_TRUST } from '../../../../src/server/peer/secrets.ts';
 import { freePort } from '../../../helpers/free-ports.ts';
@@ -230,7 +230,7 @@ describe('a node that waits', () => {
       deps,
       { birthId: 'birth-9', clusterVersionMax: 5, expect: 0 },
       {
-        secretsFor: () => waitingSecrets({ ...DEFAULT_TRUST, ...own }, 'birth-9', isNear),
+        secretsFor: () => joiningSecrets({ ...DEFAULT_TRUST, ...own }, 'birth-9', isNear),
         admitted: () => expect.unreachable(),
       },
     );

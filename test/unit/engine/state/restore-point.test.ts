@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
+import { encodeRestorePoint, RESTORE_POINT_KEY } from '../../../../src/engine/state/index.ts';
 import { Replica, START_MS, sagaInput } from '../machine/fixtures.ts';
 
 it('a restored cluster compensates all steps of an old saga, and only what may have run of a new one', () => {
   const replica = new Replica();
   replica.submit(sagaInput('old', 4));
   replica.state.put(
-    ORIGIN_KEY,
-    encodeOrigin({ clusterId: 'c', index: 2, timeMs: START_MS, isQuarantined: true }),
+    RESTORE_POINT_KEY,
+    encodeRestorePoint({ clusterId: 'c', index: 2, timeMs: START_MS, isQuarantined: true }),
   );
   replica.nowMs += 1;
   replica.operate({ kind: 'releaseQuarantine' });

@@ -9,11 +9,11 @@
 
 import type { Decision, OperationResult, Transaction } from '../transaction/index.ts';
 import { packVersioned, unpackVersioned } from './format.ts';
-import { ORIGIN_KEY } from './keyspace.ts';
+import { RESTORE_POINT_KEY } from './keyspace.ts';
 import type { MutableState } from './types.ts';
 
 /** From this cluster version on, every node notices a quarantine that begins while it runs. */
-export const COPIES_VERSION = 10;
+export const COPY_QUARANTINE_VERSION = 10;
 
 /** Identifies the old cluster's state that this cluster started from. */
 export interface CopiedState {
@@ -24,7 +24,7 @@ export interface CopiedState {
   readonly timeMs: number;
 }
 
-export interface Origin extends CopiedState {
+export interface RestorePoint extends CopiedState {
   readonly isQuarantined: boolean;
   /**
    * In the quarantine after a recovery from a surviving node: the gids whose last changes the old
@@ -41,55 +41,66 @@ export interface Origin extends CopiedState {
 /** Bounded, because the record is read often. Beyond this, all gids count as uncommitted. */
 export const UNCOMMITTED_GIDS_MAX = 5_000;
 
-const ORIGIN_VERSION = 1;
+const RESTORE_POINT_VERSION = 1;
 
-export function encodeOrigin(origin: Origin): Uint8Array {
-  const { clusterId, index, timeMs, isQuarantined, uncommitted, beforeCopy } = origin;
+export function encodeRestorePoint(restorePoint: RestorePoint): Uint8Array {
+  const { clusterId, index, timeMs, isQuarantined, uncommitted, beforeCopy } = restorePoint;
   const more: unknown[] = uncommitted === undefined ? [] : [uncommitted];
   if (beforeCopy !== undefined) {
     more[0] = uncommitted ?? null;
     more[1] = beforeCopy && [beforeCopy.clusterId, beforeCopy.index, beforeCopy.timeMs];
   }
-  return packVersioned(ORIGIN_VERSION, [clusterId, index, timeMs, isQuarantined, ...more]);
+  return packVersioned(RESTORE_POINT_VERSION, [clusterId, index, timeMs, isQuarantined, ...more]);
 }
 
 /** @throws {FormatError} */
-export function decodeOrigin(bytes: Uint8Array): Origin {
-  const fields = unpackVersioned('origin', ORIGIN_VERSION, bytes);
+export function decodeRestorePoint(bytes: Uint8Array): RestorePoint {
+  const fields = unpackVersioned('origin', RESTORE_POINT_VERSION, bytes);
   const [clusterId, index, timeMs, isQuarantined, uncommitted, before] = fields as readonly [
     string,
     number,
     number,
     boolean,
-    (Origin['uncommitted'] | null)?,
+    (RestorePoint['uncommitted'] | null)?,
     (readonly [string, number, number] | null)?,
   ];
-  const origin = { clusterId, index, timeMs, isQuarantined, uncommitted: uncommitted ?? undefined };
-  if (before === undefined) return origin;
+  const restorePoint = {
+    clusterId,
+    index,
+    timeMs,
+    isQuarantined,
+    uncommitted: uncommitted ?? undefined,
+  };
+  if (before === undefined) return restorePoint;
   const beforeCopy = before && { clusterId: before[0], index: before[1], timeMs: before[2] };
-  return { ...origin, beforeCopy };
+  return { ...restorePoint, beforeCopy };
 }
 
 /** Returns undefined if the cluster began empty, and so has no restore point. */
-export function originOf(state: Pick<MutableState, 'get'>): Origin | undefined {
-  const bytes = state.get(ORIGIN_KEY);
-  return bytes === undefined ? undefined : decodeOrigin(bytes);
+export function restorePointOf(state: Pick<MutableState, 'get'>): RestorePoint | undefined {
+  const bytes = state.get(RESTORE_POINT_KEY);
+  return bytes === undefined ? undefined : decodeRestorePoint(bytes);
 }
 
 export function isFromOldCluster(
   state: Pick<MutableState, 'get'>,
   transaction: Transaction,
 ): boolean {
-  const origin = originOf(state);
-  return origin !== undefined && transaction.state.createTimeMs <= origin.timeMs;
+  const restorePoint = restorePointOf(state);
+  return restorePoint !== undefined && transaction.state.createTimeMs <= restorePoint.timeMs;
 }
 
 /** Begins a quarantine because a quorum runs on copied data directories. */
 export function quarantineCopy(state: MutableState, copied: CopiedState): void {
-  const old = originOf(state);
+  const old = restorePointOf(state);
   const beforeCopy = old?.isQuarantined === true ? old.beforeCopy : (old ?? null);
-  const origin = { ...copied, isQuarantined: true, uncommitted: old?.uncommitted, beforeCopy };
-  state.put(ORIGIN_KEY, encodeOrigin(origin));
+  const restorePoint = {
+    ...copied,
+    isQuarantined: true,
+    uncommitted: old?.uncommitted,
+    beforeCopy,
+  };
+  state.put(RESTORE_POINT_KEY, encodeRestorePoint(restorePoint));
 }
 
 /**
@@ -97,20 +108,20 @@ export function quarantineCopy(state: MutableState, copied: CopiedState): void {
  * they are not its only cause.
  */
 export function revokeCopyQuarantine(state: MutableState): boolean {
-  const before = originOf(state)?.beforeCopy;
+  const before = restorePointOf(state)?.beforeCopy;
   if (before === undefined) return false;
-  if (before === null) state.delete(ORIGIN_KEY);
-  else state.put(ORIGIN_KEY, encodeOrigin({ ...before, isQuarantined: false }));
+  if (before === null) state.delete(RESTORE_POINT_KEY);
+  else state.put(RESTORE_POINT_KEY, encodeRestorePoint({ ...before, isQuarantined: false }));
   return true;
 }
 
 export function releaseQuarantine(state: MutableState): OperationResult {
-  const origin = originOf(state);
-  if (origin?.isQuarantined === true) {
+  const restorePoint = restorePointOf(state);
+  if (restorePoint?.isQuarantined === true) {
     state.put(
-      ORIGIN_KEY,
-      encodeOrigin({
-        ...origin,
+      RESTORE_POINT_KEY,
+      encodeRestorePoint({
+        ...restorePoint,
         isQuarantined: false,
         uncommitted: undefined,
         beforeCopy: undefined,
@@ -125,7 +136,7 @@ export function releaseQuarantine(state: MutableState): OperationResult {
  * most two steps ahead of the log (patterns/saga-compensation.ts SA3), but after a restore the old
  * cluster may have run them all. The services' branch barriers skip needless compensations.
  */
-export function withLostActions(
+export function withAllStepsCompensated(
   state: Pick<MutableState, 'get'>,
   transaction: Transaction,
   decision: Decision,

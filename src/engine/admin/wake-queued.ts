@@ -24,7 +24,8 @@ import { adminCommand } from './command.ts';
 /** The most queue entries that one command examines for each target. */
 const EXAMINED_MAX = 64;
 
-export const inviteWorkflows = adminCommand({
+export const wakeQueuedWorkflows = adminCommand({
+  // Nodes of other releases know the command by this name.
   name: 'inviteWorkflows',
   needs: 'cluster:admin',
   since: LONG_WORKFLOWS_VERSION,
@@ -38,7 +39,7 @@ export const inviteWorkflows = adminCommand({
       for (let examined = 0; examined < EXAMINED_MAX && !table.hasReadEnough; examined += 1) {
         const queue = permits.nextQueue();
         if (queue === undefined) break;
-        inviteFirst(context, permits, queue);
+        wakeFirst(context, permits, queue);
       }
       permits.save(state);
     }
@@ -50,7 +51,7 @@ export const inviteWorkflows = adminCommand({
  * Dequeues the first workflow and wakes it, unless it has ended or no longer waits in this queue.
  * `invited` is the number of its steps for which capacity is reserved.
  */
-function inviteFirst(context: AdminContext, permits: PermitLedger, queue: Queue): void {
+function wakeFirst(context: AdminContext, permits: PermitLedger, queue: Queue): void {
   const { state, table, timeMs } = context;
   const { id, prefixes, first } = queue;
   const gid = gidAt(state, queue, first) ?? '';
