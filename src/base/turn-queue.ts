@@ -1,4 +1,4 @@
-// Spreads a burst of requests over event loop iterations ("turns"), a few milliseconds in each.
+// Spreads a burst of requests over event loop iterations, a few milliseconds in each.
 // Node delivers all received data before it runs timers, and 1,000 requests take half a second on a
 // cold node: a leader would miss its heartbeats and be replaced.
 

@@ -76,9 +76,9 @@ async function addCluster({ files, missing }: Contents, cluster: Cluster): Promi
     'archive-and-backups': cluster.call('GET /v1/backup/status', {}),
   };
   await Promise.allSettled(Object.values(requests));
-  for (const [name, answer] of Object.entries(requests)) {
+  for (const [name, pending] of Object.entries(requests)) {
     try {
-      files.set(`cluster/${name}.json`, json(await answer));
+      files.set(`cluster/${name}.json`, json(await pending));
     } catch (error) {
       if (!(error instanceof Failure) || error.exit === 'interrupted') throw error;
       missing.push({ part: `cluster/${name}`, problem: error.message });

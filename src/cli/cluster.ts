@@ -31,8 +31,8 @@ export interface CallOptions {
 
 /** One node's response, or why there is none. */
 export type NodeResult<T> = { readonly endpoint: string } & (
-  | { readonly answer: T; readonly failure?: undefined }
-  | { readonly answer?: undefined; readonly failure: Failure }
+  | { readonly response: T; readonly failure?: undefined }
+  | { readonly response?: undefined; readonly failure: Failure }
 );
 
 const RETRY_DELAY_MS = 250;
@@ -93,7 +93,7 @@ export class Cluster {
         try {
           return {
             endpoint,
-            answer: await query(new Cluster([endpoint], this.#options), endpoint),
+            response: await query(new Cluster([endpoint], this.#options), endpoint),
           };
         } catch (error) {
           if (!(error instanceof Failure) || error.exit === 'interrupted') throw error;
@@ -125,9 +125,9 @@ export class Cluster {
         try {
           const response = await send(endpoint, request, credentials, signal);
           if (response.statusCode !== 200) throw await failureIn(endpoint, response, credentials);
-          const answer = await read(endpoint, response);
+          const result = await read(endpoint, response);
           this.#order = [...new Set([endpoint, ...this.#order])];
-          return answer;
+          return result;
         } catch (error) {
           if (!(error instanceof Failure)) throw error;
           if (effect !== 'none') unknownOutcome = unknownOutcomeOf(error) ?? unknownOutcome;
@@ -147,12 +147,12 @@ export class Cluster {
   }
 }
 
-/** Converts the nodes' responses to the form that commands print. */
+/** Converts the nodes' responses to the form that commands print, where each is an `answer`. */
 export function reportsOf<T>(all: readonly NodeResult<T>[]) {
   return {
-    nodes: all.map(({ endpoint, answer, failure }) => ({
+    nodes: all.map(({ endpoint, response, failure }) => ({
       endpoint,
-      answer: answer ?? null,
+      answer: response ?? null,
       problem: failure === undefined ? null : problemAt(endpoint, failure),
     })),
   };

@@ -127,7 +127,7 @@ export function orElse<T>(fallback: string, parameter: Parameter<T>): Parameter<
   };
 }
 
-/** An argument that takes all remaining words. */
+/** An argument that takes all remaining command-line values. */
 export function many<T>(parameter: Parameter<T>): Parameter<T[]> {
   return {
     ...parameter,

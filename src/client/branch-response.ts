@@ -1,7 +1,7 @@
 // Builds a participant's HTTP or gRPC response. Pure.
 //
-// Invariant: only a failure or an ongoing response contains the word FAILURE or ONGOING. As in dtm,
-// the coordinator treats these words in a body as the call's outcome (docs/protocol.md §4.4).
+// Invariant: only a failure or an ongoing response contains FAILURE or ONGOING. As in dtm, the
+// coordinator treats these keywords in a body as the call's outcome (docs/protocol.md §4.4).
 
 import type { MetadataSource, QuerySource } from './branch.ts';
 import { type Branch, branchFromMetadata, branchFromQuery } from './branch.ts';
@@ -55,7 +55,7 @@ function successJson(value: unknown): string {
     .replaceAll('ONGOING', '\\u004fNGOING');
 }
 
-/** For a failure's message: the coordinator reads a body with both words as ONGOING. */
+/** For a failure's message: the coordinator reads a body with both keywords as ONGOING. */
 function withoutOngoing(text: string): string {
   return text.replaceAll('ONGOING', 'ongoing');
 }

@@ -132,7 +132,7 @@ export class RefusedError extends DtmError {
     outcome: Outcome,
     more: { readonly transaction?: TransactionRecord; readonly cause?: unknown } = {},
   ) {
-    // Strips dtm's result word FAILURE, which details in parentheses may follow, and the colon that
+    // Strips dtm's keyword FAILURE, which details in parentheses may follow, and the colon that
     // this leaves dangling.
     super(
       message.replace(/(^|:?\s+)FAILURE(?=$| \()/, '').replace(/:\s*$/, ''),

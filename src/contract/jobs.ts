@@ -1,6 +1,6 @@
 // The API endpoints for jobs. A job applies one operator action to all transactions that match a
 // filter (docs/operations/repair.md). The action `release` lets transactions that were restored
-// from an old cluster's data continue.
+// from a backup continue.
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, NO_INPUT, raftIndex, reason } from './endpoint.ts';

@@ -43,7 +43,7 @@ export function memoryCaller(config: Config, deps: CallerDeps): ParticipantCalle
     },
     {
       ...DEFAULT_PARTICIPANTS_CONFIG,
-      answerBytesMax: config.participants.answerBytesMax,
+      responseBytesMax: config.participants.answerBytesMax,
       trustAnyPage: config.compat.trustAnyPage,
       clusterId: () => clusterId,
     },

@@ -59,7 +59,7 @@ export function policyWith(flags: Flags = {}, dockerHost = false) {
 export async function trustingThread(prelude = ''): Promise<URL> {
   const { SOCKET_THREAD } = await import('./socket-thread.ts');
   const program = `import { workerData } from 'node:worker_threads';
-    workerData.authorities = ${JSON.stringify(pemOf('authority.pem'))};
+    workerData.trustedCas = ${JSON.stringify(pemOf('authority.pem'))};
     ${prelude}
     await import(${JSON.stringify(SOCKET_THREAD.href)});`;
   return new URL(`data:text/javascript,${encodeURIComponent(program)}`);

@@ -10,7 +10,7 @@ type DestinationKind = 'archive' | 'backup';
 
 /** The same grace period as in the Prometheus alert rules. */
 const OVERDUE_MS_MAX = 3_600_000;
-/** Why writing is suspended, by the status's `hold`. A restored cluster starts in quarantine. */
+/** Why writing is suspended, by the status's `hold`. Quarantine follows a restore from a backup. */
 const HOLD_MESSAGES = {
   upgrade: 'Nothing is written before the upgrade is finalized.',
   quarantine: 'Nothing is written during the quarantine.',

@@ -159,7 +159,7 @@ function forwardedHeaders(
 }
 
 /**
- * Lowercases FAILURE and ONGOING: dtm's clients take these words, anywhere in a response, for the
+ * Lowercases FAILURE and ONGOING: dtm's clients take either one, anywhere in a response, for the
  * transaction's outcome.
  */
 function failureText(error: unknown): string {

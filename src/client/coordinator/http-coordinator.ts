@@ -46,7 +46,7 @@ interface RouteCall extends AttemptOptions {
   readonly route: string;
   readonly body?: JsonObject | undefined;
   /**
-   * The response includes stored data, which may contain dtm's result words FAILURE or ONGOING. So
+   * The response includes stored data, which may contain dtm's keywords FAILURE or ONGOING. So
    * a 200 is a success, whatever its body says.
    */
   readonly hasStoredTexts?: boolean;

@@ -123,7 +123,7 @@ export function changedFanOutMessage(changed: string, next: string): string {
 
 /**
  * Detects a new step that replaces one of `unreached`, the recorded steps that the function has not
- * taken so far.
+ * requested so far.
  */
 export function replacementBy(
   workflow: Workflow,
@@ -144,7 +144,7 @@ export function replacementBy(
 
 /**
  * Rejects an insertion in strict mode. `next` is the first recorded step that the function has not
- * taken so far.
+ * requested so far.
  */
 export function insertionOf(
   workflow: Workflow,

@@ -3,8 +3,8 @@
 // journal (the workflow's recorded steps) only flags which steps are final. So a deploy can add,
 // move or remove a commit, but see CM3. Pure.
 //
-// A branch here is a parallel path through the function, as in `Promise.all`. A step is *taken*
-// when the function requests it, and *delivered* when the function receives its result.
+// A branch here is a parallel path through the function, as in `Promise.all`. A step is
+// *delivered* when the function receives its result.
 //
 // Invariants
 //   CM1. A commit completes only while no call or code step is pending, and no step's rejection is

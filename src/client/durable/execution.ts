@@ -2,7 +2,7 @@
 // does no I/O: it collects the events of the next checkpoint, the request that records them in the
 // cluster. run.ts sends that and runs the steps.
 //
-// A step is *taken* when the function requests it, *begun* once its start is in a checkpoint, and
+// A step that the function has requested is *begun* once its start is in a checkpoint, and
 // *delivered* when the function receives its result. A *fresh* result comes from this run instead
 // of the journal. An *inserted* step is one that a deploy has added before recorded steps.
 //
@@ -56,7 +56,7 @@ export class Execution {
   readonly #gid: string;
   readonly #host: ExecutionHost;
   /**
-   * The taken steps by lowercase name, because a branch barrier's table may be case-insensitive.
+   * The requested steps by lowercase name, as a branch barrier's table may be case-insensitive.
    */
   readonly #taken = new Map<string, TakenStep>();
   readonly #journal: Journal;
@@ -267,7 +267,7 @@ export class Execution {
     return this.#unreached().filter((row) => row.has_compensation === false);
   }
 
-  /** Resolves steps without a result with undefined, until the function takes this one. */
+  /** Resolves steps without a result with undefined, until the function requests this one. */
   async #skipTo(name: string, maySkip: (taken: TakenStep) => boolean): Promise<void> {
     while (this.#skippedCount < SKIPPED_MAX && this.#find(name) === undefined) {
       const inserted = [...this.#taken.values()].find((one) => !one.isDelivered && maySkip(one));
@@ -419,8 +419,8 @@ export class Execution {
   }
 
   /**
-   * Rejects a step taken inside another step's code. A replay skips that code, and would miss the
-   * step.
+   * Rejects a step requested inside another step's code. A replay skips that code, and would miss
+   * the step.
    */
   #checkNotInsideStep(name: string): void {
     if (!this.#isAdvancing && this.#host.isCodeRunning())
@@ -436,7 +436,7 @@ export class Execution {
   #take(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown> {
     const { promise, ...settle } = deferred<unknown>();
     this.#checkNotInsideStep(name);
-    // A loop whose bound is a placeholder result may take steps forever, so throw to end it.
+    // A loop whose bound is a placeholder result may request steps forever, so throw to end it.
     if (this.#skippedCount > 0 && this.#taken.size > this.#journal.recorded.size + 2 * SKIPPED_MAX)
       this.#stop(new UsageError('the function takes too many new steps'));
     if (!this.#mayContinue(`step ${name}`, isContinuation)) return promise;
@@ -486,8 +486,8 @@ export class Execution {
   }
 
   /**
-   * The recorded steps that were not taken. Patch markers are left out, so that a deploy can remove
-   * `flow.patched`.
+   * The recorded steps that were not requested. Patch markers are left out, so that a deploy can
+   * remove `flow.patched`.
    */
   #unreached(): readonly JournalRow[] {
     return [...this.#journal.recorded.values()].filter(
@@ -618,7 +618,7 @@ export class Execution {
   }
 
   /**
-   * Replays, with a placeholder for each missing result, until the function has taken every
+   * Replays, with a placeholder for each missing result, until the function has requested every
    * recorded step. This tells an inserted step from a renamed one (lookahead.ts).
    */
   async #lookAhead(

@@ -14,7 +14,7 @@ import type { JournalRow } from './wire.ts';
 export interface Lookahead {
   /** The names of the recorded steps that the replay did not reach. */
   readonly unreached: ReadonlySet<string>;
-  /** The names of all steps that the function started. */
+  /** The names of all steps that the function requested. */
   readonly taken: readonly string[];
   /** The function has returned, or loops forever whatever the placeholders are. */
   readonly isComplete: boolean;

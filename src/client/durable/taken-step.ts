@@ -1,4 +1,4 @@
-// A step that a workflow's function has started ("taken"), and the promise of its result.
+// A step that a workflow's function has requested, and the promise of its result.
 
 import { WatchedPromise } from '../calls.ts';
 import type { FailureError } from '../errors.ts';

@@ -4,8 +4,8 @@
 // Invariants
 //   DM1. Every change increments the declaration's `generation`. A step is recorded only if it was
 //        planned for the current one.
-//   DM2. A declaration counts only in the cluster that made it. A restored cluster would otherwise
-//        take over the empty nodes of the original.
+//   DM2. A declaration counts only in the cluster that made it. One restored from a backup would
+//        otherwise take over the empty nodes of the original.
 
 import { type AdminOutcome, MANAGEMENT_VERSION, refuse } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';

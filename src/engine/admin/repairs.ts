@@ -1,5 +1,5 @@
 // The admin commands that repair one transaction, and that put on hold the unfinished transactions
-// that a restored cluster has inherited. What a repair does is in engine/repairs.
+// of a cluster that was restored from a backup. What a repair does is in engine/repairs.
 
 import type { Permission } from '../../contract/index.ts';
 import type { PlannedRepair, RepairRequest } from '../commands/index.ts';

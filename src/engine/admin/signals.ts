@@ -36,8 +36,8 @@ export const signalWorkflow = adminCommand({
       return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
     if (!isDurable(stored)) return refuse('NOT_POSSIBLE', NOT_DURABLE);
     const { state, timeMs, term } = context;
-    // In a restored workflow that an operator has not released yet, a wait still accepts the signal
-    // after its deadline, until the timeout is recorded.
+    // In a workflow restored from a backup, and not yet released by an operator, a wait still
+    // accepts the signal after its deadline, until the timeout is recorded.
     const isRescue = isUncertain(restorePointOf(state), stored);
     const recorded = recordSignal(stored, { name, data }, { timeMs, term, rowsMax, isRescue });
     const result = applyOutcome(context, stored, recorded);

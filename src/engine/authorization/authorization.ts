@@ -55,8 +55,8 @@ const UNAUTHENTICATED: OperationResult = {
 
 /** Why the actor may not request this operation, or undefined. */
 export function denialOfOperation(request: OperationRequest, actor: Actor): string | undefined {
-  // `directive` is the wire name of an admin command. In a rescue, an operator submits or aborts
-  // for a service during the post-restore quarantine (in which the cluster calls no service).
+  // `directive` is the wire name of an admin command. `isRescue` marks an operator's submit or
+  // abort on behalf of a service, while a cluster restored from a backup is in quarantine.
   if (request.kind === 'directive') return 'an admin command is not one of the operations of dtm';
   const needed =
     request.requester?.isRescue === true ? 'cluster:admin' : OPERATION_PERMISSIONS[request.kind];

@@ -28,7 +28,7 @@ export interface Token {
 export type Login = Actor & {
   readonly loginHash: string;
   readonly expiresAtMs: number;
-  /** For a login through an identity provider, the claims on which its role is based. */
+  /** The identity provider's claims, from which the role is derived. Stored under this name. */
   readonly grounds?: LoginClaims | undefined;
 };
 

@@ -1,5 +1,5 @@
-// A view of a data directory in which the log and state that a node has set aside (renamed to
-// `*.damaged`) appear under their original names.
+// A view of a data directory in which the log and state that a node has renamed to `*.damaged`
+// appear under their original names.
 
 import { DAMAGED_SUFFIX, type Files } from '../log/index.ts';
 import type { DataDeps } from './types.ts';
@@ -7,8 +7,8 @@ import type { DataDeps } from './types.ts';
 const SET_ASIDE_PREFIX = /^(segment-\d+[.]log|state-\d+)(?=$|[/.])/;
 
 /**
- * Undefined if no state was set aside. The view is read-only. `generation` is the number of the
- * set-aside state directory.
+ * Undefined if no state was renamed. The view is read-only. `generation` is the number of the
+ * renamed state directory.
  */
 export async function setAsideView(
   deps: DataDeps,

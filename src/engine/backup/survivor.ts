@@ -37,8 +37,8 @@ const SET_ASIDE_PROBLEM =
   'The node has set this state and its log aside, because it took the state for damaged.';
 
 /**
- * Opens the newer of the node's current data and the data that it has set aside as damaged
- * (`*.damaged`), because a node that waits for a snapshot may have less than it has set aside.
+ * Opens the newer of the node's current data and the data that it has renamed to `*.damaged`,
+ * because a node that waits for a snapshot may have more in the renamed files.
  *
  * If `readsHistory` is false, the history (immutable files of finished transactions) is not
  * checked. That suffices to learn the log position, but `pairs` may then hit a damaged file.

@@ -51,7 +51,7 @@ export interface Requester {
   readonly reason: string;
   /**
    * An operator submits or aborts on behalf of a service, during the post-restore quarantine (in
-   * which the cluster calls no service).
+   * which the cluster calls no service). The name is fixed: nodes send it to each other in JSON.
    */
   readonly isRescue?: true;
 }

@@ -101,8 +101,8 @@ type BareRequest =
   | { readonly kind: 'unsubscribe'; readonly topic: string; readonly url: string }
   | { readonly kind: 'deleteTopic'; readonly topic: string }
   /**
-   * Ends the post-restore quarantine, in which no service is called. Only ever sent in a restored
-   * cluster, so no node of version 0.3 or 0.4 receives it.
+   * Ends the post-restore quarantine, in which no service is called. Only ever sent in a cluster
+   * restored from a backup, so no node of version 0.3 or 0.4 receives it.
    */
   | { readonly kind: 'releaseQuarantine' }
   /** Sets `next_cron_time` to now for each gid that exists. Others are not counted. */
@@ -216,6 +216,7 @@ export interface TimeJump {
 /** Whether the nodes' wall clocks agree with cluster time. */
 export interface ClockCheck {
   readonly isConfirmed: boolean;
+  /** Since the previous entry, cluster time was at some point far ahead of the wall clocks. */
   readonly wasAhead: boolean;
   /**
    * When an outage starts to count towards retention, if the clocks keep agreeing from now until

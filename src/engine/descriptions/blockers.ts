@@ -39,7 +39,7 @@ export type IsHeld = (target: string, path: string) => boolean;
 /** The time that a result may take to be recorded, beyond the timeout of its call. */
 const RECORDING_MS = 1_000;
 
-/** The rows to call next: first the failed ones, then those whose turn has come. */
+/** The rows to call next: first the failed ones, then those that are next in order. */
 export function awaitedRows(transaction: Transaction, nowMs: number): readonly number[] {
   const { definition, state } = transaction;
   if (isFinal(state.status)) return [];

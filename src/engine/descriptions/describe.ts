@@ -184,7 +184,7 @@ export function blocksTransaction(
 ): boolean {
   if (progress.status !== 'prepared' || progress.attemptCount === 0) return false;
   if (branch?.op === 'resume') return !isFinal(status) && lastAttempt(progress) !== undefined;
-  // A rollback needs only compensations (`wanted`) and the outcomes of actions with an idempotency
+  // A rollback needs only required compensations and the outcomes of actions with an idempotency
   // key. A check-back (asking a message's sender whether it committed) matters only until the
   // submit.
   const isResolving = progress.key?.closedMs !== undefined && progress.key.sinceMs !== undefined;

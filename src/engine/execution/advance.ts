@@ -151,7 +151,6 @@ function recordResults(
   return { definition, state: draft };
 }
 
-/** Sets `wanted`, which means that this compensating row must be called. */
 function markWanted(branches: BranchProgress[], row: number | undefined): void {
   const progress = row === undefined ? undefined : branches[row];
   if (row === undefined || progress === undefined || progress.wanted) return;

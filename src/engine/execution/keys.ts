@@ -37,8 +37,8 @@ export function withKeysUpdated(
 }
 
 /**
- * Marks keys as never sent, if this term's leader announced their calls (`withAnnounced`). Only
- * that leader knows that they were not sent.
+ * Marks keys as never sent, if this term's leader logged the intent to send them. Only that
+ * leader knows that they were not sent.
  */
 export function withUnsent(
   stored: Transaction,
@@ -61,8 +61,8 @@ export function withAnnounced(
 }
 
 /**
- * Marks the keys that a leader has announced as possibly sent, because an internal error may have
- * lost a call's result (parking.ts PK1).
+ * Marks the keys that a leader intended to send as possibly sent, because an internal error may
+ * have lost a call's result (parking.ts PK1).
  */
 export function withKeysInDoubt(stored: Transaction): Transaction {
   return withChangedKeys(stored, stored.state.branches.keys(), (key) =>
@@ -91,9 +91,9 @@ function withChangedKeys(
 }
 
 // ------------------------------------------------------------------------------------------------
-// After a restore. The old cluster may have continued past the restore point (where the restored
-// data ends) with the same keys. So a key's lifetime counts from the earliest moment at which the
-// old cluster could have used it.
+// After a restore from a backup. The old cluster may have continued past the restore point (where
+// the restored data ends) with the same keys. So a key's lifetime counts from the earliest moment
+// at which the old cluster could have used it.
 
 /**
  * Backdates the keys to that moment, once for each restore. `originMs` is the restore point's time.
@@ -231,8 +231,11 @@ function sleptUntilMs(
     const isSlept =
       op === 'sleep' || (hadNoSignal === true && hasTimedOut && sleep.status === 'failed');
     if (!isSlept || !ranAlone(transaction, at)) continue;
-    // Subtract the time by which cluster time lagged behind the release. The interval of a sleep
-    // until a date includes that lag, and its row cannot be told from that of any other sleep.
+    // After a restore, cluster time (the timestamp in log entries) can lag the wall clock. That
+    // shows as a sleep whose `createTimeMs` (cluster time) is before the operator's release
+    // (wall-clock time). A `sleepUntil` stores its date minus cluster time as `intervalMs`, which
+    // is then too long by the lag. The row does not show which kind of sleep it is, so shorten
+    // every one. Too early an estimate is safe: it only makes keys expire sooner.
     const lengthMs = sleep.intervalMs - Math.max(0, releasedMs - sleep.createTimeMs);
     const endMs = sleep.createTimeMs <= originMs ? timerEndMs(sleep) : reachedMs + lengthMs;
     reachedMs = Math.max(reachedMs, endMs ?? 0);

@@ -3,7 +3,7 @@
 // All are idempotent (architecture.md P6). A conflicting request gets dtm's 409 with the stored
 // reason. With `strict`, a repeated submit or abort gets the same response as from dtm.
 //
-// A row is a branch row: one op of one branch. A held transaction comes from restored data, and
+// A row is a branch row: one op of one branch. A held transaction was restored from a backup, and
 // clients cannot change it until an operator releases it (uncertain.ts). `isRescue` marks an
 // operator's submit or abort on behalf of a client, which is allowed even then.
 

@@ -1,4 +1,4 @@
-// Parking: a transaction that causes an internal error (a poison pill) is set aside for a while, so
+// Parking: a transaction that causes an internal error (a poison pill) is suspended for a while, so
 // that it stops neither a node nor other transactions.
 //
 // Invariants

@@ -73,7 +73,7 @@ export function recordAhead(state: MutableState, timeMs: number): void {
   AHEAD.put(state, 'time', { untilMs: timeMs + AHEAD_PRECISION_MS });
 }
 
-/** Restarts the probation of all outages, because unsteady wall clocks confirm nothing. */
+/** Restarts the probation of all outages, because wall clocks that jump confirm nothing. */
 function restartProbation(state: MutableState, countsFromMs: number): void {
   const jumps = timeJumpsOf(state);
   const isDue = ({ outage }: TimeJump): boolean =>

@@ -1,6 +1,6 @@
-// Unfinished transactions that a restored cluster has inherited. The old cluster may have advanced
-// them, or decided them differently, so an operator must release each before it continues. A bulk
-// job can release the workflows that were asleep (repairs/sleepers.ts).
+// The unfinished transactions of a cluster that was restored from a backup or a copy. The old
+// cluster may have advanced them, or decided them differently, so an operator must release each
+// before it continues. A bulk job can release the workflows that were asleep (repairs/sleepers.ts).
 //
 // Invariants
 //   U1. Before the post-restore quarantine (in which the cluster calls no service) ends, every
@@ -63,8 +63,8 @@ export function withHold(
 }
 
 /**
- * Whether the request is a client's, which the quarantine refuses. A rescue is not: it is an
- * operator's request on behalf of a client.
+ * Whether the request is a client's, which the quarantine refuses. An operator's request on behalf
+ * of a client (`isRescue`) does not count as one.
  */
 export function isFromClient(request: OperationRequest): boolean {
   const { kind } = request;

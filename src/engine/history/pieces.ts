@@ -25,7 +25,7 @@ export function isPieceKey(key: Key): boolean {
 }
 
 /**
- * Splits the files into pieces of about `runBytes`. Each piece is verified, so that corruption does
+ * Splits the files into pieces of about `ioChunkBytes`. Each is verified, so that corruption does
  * not spread. @throws {HistoryDamage}
  */
 export async function* piecesOf(

@@ -5,7 +5,7 @@ import type { HistoryFolder } from './folder.ts';
 import type { HistoryFile } from './history-file.ts';
 import type { Pair } from './records.ts';
 
-/** Buffered records are written when they reach this multiple of `runBytes`, the I/O chunk size. */
+/** Buffered records are written when they reach this multiple of `ioChunkBytes`. */
 const BUFFERED_CHUNKS_MAX = 64;
 
 export class RecordWriter {

@@ -100,14 +100,14 @@ function withAttempt(
   };
 }
 
-/** Marks these rows as `wanted`: they must be called to undo their branches. */
+/** Marks these rows as ones that must be called to undo their branches. */
 function withWanted(
   branches: readonly BranchProgress[],
   rows: readonly number[],
 ): readonly BranchProgress[] {
-  const wanted = new Set(rows);
+  const undoRows = new Set(rows);
   return branches.map((progress, row) =>
-    wanted.has(row) ? { ...progress, wanted: true } : progress,
+    undoRows.has(row) ? { ...progress, wanted: true } : progress,
   );
 }
 

@@ -3,7 +3,7 @@
 //
 // Every committed entry is in the logs of a majority. So among any majority, the most up-to-date
 // log has all of them (Raft paper §5.4.1). Its node could have won the next election and committed
-// the rest of its log, so taking that log whole is no different from a failover.
+// the rest of its log, so taking all of that log is no different from a failover.
 
 import {
   BackupError,

@@ -114,7 +114,7 @@ function abort(tables: Tables, request: Abort): void {
   if (backward === undefined || request.type !== state.type) return;
   const rollbackReason = reason || state.rollbackReason;
   if (state.status === 'prepared') {
-    // `wanted` flags the cancel or rollback calls that must now be made.
+    // Flags the cancel or rollback calls that must now be made.
     const branches = state.branches.map((progress, row) =>
       definition.branches[row]?.op === backward ? { ...progress, wanted: true } : progress,
     );

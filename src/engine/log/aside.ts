@@ -20,7 +20,7 @@ async function filesAside({ files, directory }: WriterContext): Promise<readonly
   );
 }
 
-/** Moves aside the files of invalidated segments that are still in the log's directory. */
+/** Renames the files of invalidated segments to `*.damaged`, if they are still in place. */
 export async function putAside(
   { files, directory }: WriterContext,
   invalidated: readonly InvalidatedSegment[],
@@ -36,7 +36,7 @@ export async function putAside(
   await files.syncDirectory(directory);
 }
 
-/** Deletes all but the newest few set-aside files. Only for a node that is not recovering. */
+/** Deletes all but the newest few `*.damaged` files. Only for a node that is not recovering. */
 export async function dropOldAside(context: WriterContext): Promise<void> {
   const aside = await filesAside(context);
   const excess = Math.max(0, aside.length - context.config.damagedFilesMax);

@@ -1,7 +1,7 @@
 // The format of a write-ahead log batch: the unit of one write and one fsync (group commit). It
 // fills whole sectors: header, records (each padded to 8 bytes), padding. Integers are big-endian.
 //   header  crc u32 · magic u32 · format u16 · zero u16 · sector u32 · segment u64 · sectors u32 ·
-//           records u32 · bytes of records u32 · thin sectors u32 · previous chain u32 ·
+//           records u32 · bytes of records u32 · near-zero sectors u32 · previous chain u32 ·
 //           end of chain u32 · lowest index touched u64 · zero u64
 //   record  crc u32 · previous crc u32 · payload bytes u32 · kind u8 · format u8 · flags u8 ·
 //           zero u8 · index u64 · term u64 · time u64 · payload
@@ -12,8 +12,8 @@
 //        The padding is covered by "end of chain": its CRC, seeded with that of the last record.
 //   LB2. Checksums form a chain: each record contains that of the record before it, and a batch
 //        continues from the previous batch's end of chain. So it is valid at only one position.
-//   LB3. The header records the batch's length, and how many of its sectors are "thin": written
-//        with at most one nonzero byte. If more are empty when read, one was lost in a crash.
+//   LB3. The header records the batch's length, and how many of its sectors were written near zero
+//        (at most one nonzero byte). If more are empty when read, one was lost in a crash.
 //   LB4. A batch ends with padding, which is not zero. So a write that was torn within its last
 //        sector is detected.
 
@@ -138,7 +138,7 @@ export class BatchEncoder {
       extentBytes: layout.extentBytes,
       recordCount: records.length,
       recordsBytes: layout.recordsBytes,
-      // The header's sector is never thin, so it can be skipped, although the header is not in it
+      // The header's sector is never near zero, so it is skipped, although the header is not in it
       // yet.
       thinSectors: countThinSectors(bytes.subarray(SECTOR_BYTES)),
       previousChain,

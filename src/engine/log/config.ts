@@ -18,7 +18,7 @@ export interface LogConfig {
   readonly spaceCheckMs: number;
   /** The largest buffer kept for encoding; a larger batch gets a temporary one. */
   readonly arenaBytesMax: number;
-  /** How many damaged files are kept aside for inspection; older ones are removed. */
+  /** How many damaged files are kept for inspection; older ones are removed. */
   readonly damagedFilesMax: number;
 }
 

@@ -1,7 +1,7 @@
 // Recovers a corrupt write-ahead log by continuing it in a new segment file, whose header says
 // where the readable part ends. Nothing is overwritten: a partly readable file stays, and later
-// ones are set aside. The log is marked `recovering`: the node does not vote until it has caught
-// up.
+// ones are renamed to `*.damaged`. The log is marked `recovering`: the node does not vote until it
+// has caught up.
 //
 // `slots` is the two-slot file (slots.ts) that keeps Raft's term and vote (HardState) outside the
 // log. `generation` numbers the directory that holds the state machine's data.
@@ -152,7 +152,7 @@ async function continueInNewSegment(
   const segments = replay?.segments ?? [];
   const chain = replay?.chain ?? context.seed;
   const last = segments.at(-1);
-  // Move the old segments aside before the slot file names a new first segment, because opening the
+  // Rename the old segments before the slot file names a new first segment, because opening the
   // log deletes all segments before that one.
   if (last === undefined) await putAside(context.writer, [...found.path, ...found.unlinked]);
   const writer = new LogWriter(context.writer, state, segments, chain);

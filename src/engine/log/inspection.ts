@@ -32,7 +32,7 @@ const skip = (): Promise<void> => Promise.resolve();
 const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
 /**
- * Pass `formerGeneration` if `disk` shows a damaged log that was set aside (backup/set-aside.ts).
+ * Pass `formerGeneration` if `disk` shows a log renamed to `*.damaged` (backup/set-aside.ts).
  * It is the number of that log's state directory. The slot file (slots.ts), which normally has this
  * number and the range of segments, describes only the current log.
  * @throws {NOT_FORMATTED, IDENTITY_LOST, IDENTITY_MISMATCH, UNKNOWN_FORMAT, LOG_INVARIANT}
@@ -62,7 +62,7 @@ export async function inspectLog(
     );
     const rest = all.verdict.kind === 'damage' ? await readAfterDamage(all, context) : undefined;
     const { replay } = rest ?? all;
-    // Segments left by earlier damage may precede a set-aside log, so a gap there is not damage.
+    // Segments left by earlier damage may precede a renamed log, so a gap there is not damage.
     const { verdict } = formerGeneration === undefined ? all : (rest ?? all);
     const damage = verdict.kind === 'damage' ? verdict.damage : undefined;
     const lostFromIndex = replay?.state.recovering?.lostFromIndex;

@@ -39,7 +39,7 @@ export interface OpenLogOptions {
   readonly logger: Logger;
   /** The state store is lost: begin at index 0 as `recovering`, keeping identity and HardState. */
   readonly startOver?: boolean;
-  /** The increment of the boot id. Defaults to 1, and is larger for a restored data directory. */
+  /** The increment of the boot id. Defaults to 1, and is larger for data restored from a copy. */
   readonly bootStep?: number;
 }
 
@@ -214,7 +214,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   state.generation = Math.max(state.generation, slots.fields.generation);
   const active = writer.segments.at(-1)?.sequence ?? 0;
   const firstSegment = writer.segments[0]?.sequence ?? slots.fields.firstSegment;
-  // Old segments that were skipped because of corruption are set aside, not deleted. The state
+  // Old segments that were skipped because of corruption are renamed, not deleted. The state
   // store is not checked yet, and if it is corrupt too, they may be the last copy of their entries.
   const skippedSegments = found.unlinked.filter(({ sequence }) => sequence < firstSegment);
   await putAside(writerContext, skippedSegments);

@@ -21,7 +21,10 @@ import { asBuffer, readUint, writeUint } from './layout.ts';
 /** Records that the state on disk contains everything up to `appliedIndex`. */
 export interface FlushMark {
   readonly appliedIndex: LogIndex;
-  /** The sequence number of the newest flush. No earlier one is missing (store/ledger.ts). */
+  /**
+   * The sequence number of the newest flush. No earlier one is missing (store/ledger.ts). Segment
+   * headers store it as JSON under this name.
+   */
   readonly ledger: number;
   /** 64-bit digest of the state at `appliedIndex`. */
   readonly digest: bigint;

@@ -73,6 +73,7 @@ interface Body {
   readonly vote: number | null;
   readonly base: string;
   readonly generation: number;
+  /** `ledger` is the flush's sequence number. */
   readonly flushMark: { appliedIndex: number; ledger: number; digest: string } | null;
   readonly installed: string | null;
   readonly recovering: RecoveringInfo | null;

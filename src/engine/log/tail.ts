@@ -6,8 +6,8 @@
 //   damaged    a valid batch follows the unreadable one, which was therefore acknowledged
 //   ambiguous  the last batch, complete, and its checksums do not match
 //
-// Log segments are preallocated with zeroes. A *thin* sector, with at most one non-zero byte,
-// counts as empty, because a bit flip in unwritten space does no harm (layout.ts isThinSector).
+// Log segments are preallocated with zeroes. A sector with at most one non-zero byte counts as
+// empty, because a bit flip in unwritten space does no harm (layout.ts isNearZeroSector).
 
 import { Buffer } from 'node:buffer';
 import type { RecoveringInfo } from '../../raft/index.ts';
@@ -101,8 +101,8 @@ export interface Damage {
 }
 
 export type Verdict =
-  | { readonly kind: 'whole' }
-  /** `[from, to)` of the last segment never reached the disk whole, and was never acknowledged. */
+  | { readonly kind: 'intact' }
+  /** `[from, to)` of the last segment was only partly written, and was never acknowledged. */
   | { readonly kind: 'torn'; readonly from: number; readonly to: number }
   | { readonly kind: 'damage'; readonly damage: Damage };
 
@@ -128,7 +128,7 @@ export async function classifyLog(
   if (missing !== undefined) return finding.kind === 'clean' ? atBreak() : here('damaged');
   switch (finding.kind) {
     case 'clean':
-      return { kind: 'whole' };
+      return { kind: 'intact' };
     case 'torn':
       return finding;
     case 'damaged':

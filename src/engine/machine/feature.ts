@@ -6,6 +6,6 @@ import type { StatusListener } from '../commands/index.ts';
 
 export interface MachineFeature {
   readonly commands?: readonly AdminCommand[];
-  /** Called once for each machine. */
+  /** Called once for each state machine. */
   readonly statusListener?: () => StatusListener;
 }

@@ -27,7 +27,7 @@ export interface Candidacy extends Zones {
   /** Changes with each restart of the node. */
   readonly bootId: BootId;
   readonly appliedIndex: LogIndex;
-  /** Why it should not lead, as in "node 2 is stopping". */
+  /** Why it should not lead, as in "node 2 is stopping". The name is part of the peer RPC. */
   readonly unfitness?: string | undefined;
 }
 

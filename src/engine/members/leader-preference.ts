@@ -11,7 +11,7 @@ import { LeaderMover, type LeaderMoverDeps, type PreferenceStatus } from './lead
 export interface LeaderPreferenceDeps extends LeaderMoverDeps {
   readonly bootId: BootId;
   /** Why this node should not lead, or undefined if it could. */
-  readonly unfitness: () => string | undefined;
+  readonly whyCannotLead: () => string | undefined;
 }
 
 export class LeaderPreference {
@@ -69,12 +69,12 @@ export class LeaderPreference {
   }
 
   #candidacy(): Candidacy {
-    const { zones, bootId, raft, unfitness } = this.#deps;
+    const { zones, bootId, raft, whyCannotLead } = this.#deps;
     return {
       ...zones,
       bootId,
       appliedIndex: raft.appliedIndex,
-      unfitness: this.#isStopping ? 'is stopping' : unfitness(),
+      unfitness: this.#isStopping ? 'is stopping' : whyCannotLead(),
     };
   }
 }

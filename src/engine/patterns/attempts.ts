@@ -151,8 +151,8 @@ export function earliest(times: readonly (number | undefined)[]): number | undef
 }
 
 // ------------------------------------------------------------------------------------------------
-// The coordinator's own call, as opposed to a step's: a message's check-back, which asks the sender
-// whether it committed (`query_prepared`), or the callback that resumes a workflow. It is an
+// The callback row is the coordinator's call to the initiator: a message's check-back, which asks
+// the sender whether it committed (`query_prepared`), or the call that resumes a workflow. It is an
 // ordinary row, always the first, so retries and failover need no extra code. dtm has no such row,
 // so clients do not see it.
 

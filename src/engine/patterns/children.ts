@@ -21,7 +21,7 @@ export function hasOpenJoins({ definition, state }: Transaction): boolean {
 
 /**
  * Returns the joins whose children must now be notified: to roll back if the join is `wanted`
- * (flagged for compensation), or else that their steps are final. `turn` is the row of the
+ * (flagged for compensation), or else that their steps are final. `compensationRow` is the
  * compensation that may run now.
  */
 export function joinsToNotify(

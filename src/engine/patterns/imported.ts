@@ -132,7 +132,7 @@ function transactionOf(
   if (refusal !== undefined && refusal.kind !== 'success') return refusal.message;
   const at = { timeMs: createMs, term: 0, submitted: status !== 'prepared' };
   const created = pattern.create(input, defaultsOf(record, context, createMs, updateMs), at);
-  // The coordinator's own call (a message's check-back or a workflow's callback) has no row in dtm.
+  // dtm has no row for a message's check-back or a workflow's callback.
   const ownCallRows = created.definition.branches.filter((row) => isOwnCall(row));
   const { baseIntervalMs } = created.definition;
   const progress = record.rows.map((row) => progressOf(record, row, timeOf, baseIntervalMs));
@@ -251,7 +251,7 @@ function customDataOf(record: ImportedRecord, context: ImportContext): string {
   return JSON.stringify({ deliver_at: Math.round(context.nowMs - context.aheadMs + waitMs) });
 }
 
-/** Marks the rows that are still to be called, and when. `wanted` marks a required undo call. */
+/** Marks the rows that are still to be called, and when. */
 function withPendingCalls(
   record: ImportedRecord,
   context: ImportContext,

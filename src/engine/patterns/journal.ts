@@ -1,8 +1,8 @@
 // Reads a durable workflow's journal. Its rows are only ever appended, until continue-as-new starts
-// the next generation. A row's `wanted` flag means that it must be called. The rows, by op:
+// the next generation. The rows, by op:
 //
 //   resume             row 0: the cluster's callback to a worker. Its attempts are the worker's
-//                      errors since the last progress. `wanted` while a rollback awaits a replay
+//                      errors since the last progress. `isUndoRequired`: a rollback awaits a replay
 //   action             a step that the worker runs. Its payload is a fingerprint of the step
 //   compensate         a call that the cluster makes in a rollback. Just before its action, unless
 //                      a deploy added it

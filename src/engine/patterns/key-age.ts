@@ -1,4 +1,4 @@
-// Whether a provider (an external API, such as for payments) may have forgotten an idempotency key.
+// Whether an idempotency key may have expired at a provider (an external API, as for payments).
 // No call is then sent with that key (keyed-steps.ts IK4, docs/protocol.md §15.3).
 //
 // Cluster time (the timestamps in the log) can understate a key's age in three ways. It runs slow

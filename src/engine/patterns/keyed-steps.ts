@@ -10,7 +10,7 @@
 //   IK2. Resolve, then compensate. While an action's outcome is unknown, the action is called in
 //        place of its compensation: it is retried with the same key, or looked up.
 //   IK3. An action that was rejected or never sent is not compensated.
-//   IK4. No call is sent with a key that the provider may have forgotten (key-age.ts).
+//   IK4. No call is sent with a key that may have expired at the provider (key-age.ts).
 //   IK5. Every call with one key has the same bytes.
 //   IK6. An HTTP status that the retry of a successful call can also get counts as a rejection only
 //        on the first call.
@@ -61,8 +61,8 @@ export function replacementKey(key: IdempotencyKey, { state }: Transaction): Ide
 }
 
 /**
- * Marks the row's call as possibly sent by anybody. Used when the one leader or worker that was
- * allowed to send it can no longer vouch that it did not.
+ * Marks the row's call as possibly sent, by an unknown sender. Used when the one leader or worker
+ * that was allowed to send it can no longer vouch that it did not.
  */
 export function asPossiblySent(progress: BranchProgress): BranchProgress {
   const { key } = progress;

@@ -111,7 +111,7 @@ export function deliverAtMs({ definition, state }: Transaction): number | undefi
 
 /**
  * How much longer `deliver_at` is away by the wall clock, if it has passed only in cluster time
- * (the Raft log's clock, `nowMs`), which runs `aheadMs` ahead. Otherwise 0.
+ * (the Raft log's clock, `nowMs`), which leads it by `aheadOfWallMs`. Otherwise 0.
  */
 export function earlyByMs(
   { definition, state }: Transaction,

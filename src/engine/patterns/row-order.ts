@@ -1,6 +1,6 @@
 // The dependency graph of a transaction's branch rows, for display only. A row is one op of one
-// branch, and is identified by its position. `OWN_CALL_ROW` is the coordinator's own call: a
-// message's check-back to its sender, or the callback that resumes a workflow.
+// branch, and is identified by its position. `OWN_CALL_ROW` is the row of a message's
+// check-back to its sender, or of the callback that resumes a workflow.
 
 import type { TransactionDefinition } from '../transaction/index.ts';
 import { OWN_CALL_ROW } from './attempts.ts';

@@ -54,8 +54,8 @@ export function compensationsWanted(view: SagaView): readonly number[] {
 }
 
 /**
- * As `compensationsWanted`, for a leader that does not know which actions were called, and so must
- * assume every call that was possible (SA3).
+ * As `requiredCompensations`, for a leader that does not know which actions were called, and so
+ * must assume every call that was possible (SA3).
  */
 export function compensationsOfAnyLeader(transaction: Transaction): readonly number[] {
   return compensationsWanted(viewOf(transaction, NO_UNCOMMITTED_RESULTS));

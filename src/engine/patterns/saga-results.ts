@@ -75,8 +75,8 @@ function readInputs(steps: readonly StepOptions[]): Inputs {
   for (const [step, { name }] of steps.entries()) numbers.set(name, numbers.has(name) ? -1 : step);
   const inputs = new Map<number, readonly Input[]>();
   for (const [step, { inputs: ofAction = {}, compensateInputs = {} }] of steps.entries()) {
-    const read = (given: StepValues, isForAction: boolean): Input[] =>
-      Object.entries(given)
+    const read = (references: StepValues, isForAction: boolean): Input[] =>
+      Object.entries(references)
         .sort(([left], [right]) => (left < right ? -1 : 1))
         .map(([field, reference]) => {
           const [name = ''] = reference.split('/', 1);

@@ -91,7 +91,7 @@ function describeWait(
 }
 
 /**
- * `turn`: the first row without a success. `uncommitted`: how many rows before it have a success
+ * `nextRow`: the first row without a success. `uncommitted`: how many rows before it have a success
  * that is not committed (TN3). `free`: rows after it that need no call because they have no URL, as
  * long as `turn` has none either.
  */

@@ -76,7 +76,7 @@ export interface Pattern {
   failureEndsRow(op: BranchOp): boolean;
   /**
    * Checks a proposed decision against the recorded rows at the entry's time. Returns the effective
-   * decision, or undefined if it is not justified.
+   * decision, or undefined if the rows do not allow it.
    */
   checkDecision(transaction: Transaction, decision: Decision, timeMs: number): Decision | undefined;
   /** The row that compensates `row`, if its result arrives during the rollback. */

@@ -3,7 +3,7 @@
 // step is stored as a branch row, and the op `business` records that the step has started.
 //
 // Invariants
-//   WR1. The first result of a step stands. To repeat it is a success. Another result for the same
+//   WR1. The first result of a step wins. To repeat it is a success. Another result for the same
 //        step is an error. It is not a 409, because the client would take this for a failure of the
 //        step, and roll back.
 //   WR2. The end is recorded once, when the client reports it, together with the result and the
@@ -184,7 +184,7 @@ function ended(state: TransactionState, end: WorkflowEnd, timeMs: number): Trans
 
 /**
  * Whether a repeated end is the same, and so succeeds (architecture.md P6). An empty result is not
- * compared. The reason of a failure is not compared either, and the first one stands: dtm's Go
+ * compared. The reason of a failure is not compared either, and the first one wins: dtm's Go
  * client words it differently when a run was resumed over gRPC (docs/protocol.md §10.5).
  */
 function isSameEnd(state: TransactionState, end: WorkflowEnd): boolean {

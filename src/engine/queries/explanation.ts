@@ -301,6 +301,7 @@ function durableWait(transaction: Transaction, nowMs: number): Wait {
   const isLeased = nowMs < (state.lease?.untilMs ?? 0);
   if (!isLeased && state.status === 'prepared' && state.lineage?.hasReturned === true)
     return { cause: 'running', waitsFor: `the end of its parent ${state.lineage.parent?.gid}` };
+  // `isTold`: the child was notified to roll back or finalize, and has not done so yet.
   const child = state.branches.findLast(
     ({ status, details }, row) =>
       status === 'prepared' && (timer === undefined ? details?.isTold === true : row === timer.row),

@@ -27,7 +27,7 @@ interface MonitorDeps {
 }
 
 /**
- * The survey, which caches what `count` has read, is dropped after it has been unused this long.
+ * The counter, which caches what `count` has read, is dropped after it has been unused this long.
  */
 const IDLE_MS = 120_000;
 
@@ -41,7 +41,7 @@ export class Monitor {
   #lastUsedMs = 0;
   /**
    * The transactions that the current entry finishes or deletes. Most transactions begin and end
-   * between two counts, so the survey never needs to read them.
+   * between two counts, so the counter never needs to read them.
    */
   readonly #ended = new Set<string>();
 

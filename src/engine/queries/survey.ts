@@ -103,7 +103,7 @@ export class Survey {
     this.#unread.delete(gid);
   }
 
-  /** The survey receives no more changes, so a count in progress cannot be complete. */
+  /** The counter receives no more changes, so a count in progress cannot be complete. */
   abandon(): void {
     this.#hasDropped = true;
   }

@@ -116,7 +116,7 @@ function riskOf(stored: Transaction, { state }: RepairContext): string | undefin
     : undefined;
 }
 
-/** The branch rows (ops of branches) that are flagged `wanted`: the rollback must call them. */
+/** The branch rows (ops of branches) that the rollback must call. */
 function wantedRows({ definition, state }: Transaction) {
   return definition.branches.filter((_, row) => state.branches[row]?.wanted);
 }

@@ -76,7 +76,7 @@ export function planRepair(
 }
 
 /**
- * Plans the repair, and keeps a held transaction (one from restored data that waits for an
+ * Plans the repair, and keeps a held transaction (one restored from a backup, which waits for an
  * operator) on hold, unless the repair releases, aborts or ends it (execution/uncertain.ts U2).
  */
 function planOf(stored: Transaction, request: RepairRequest, context: RepairContext): Plan {

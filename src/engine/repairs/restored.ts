@@ -1,10 +1,10 @@
-// An operator's repairs of the unfinished transactions that a restored cluster has inherited from
-// the old one: adding a lost branch, reversing an uncommitted decision, and releasing a transaction
-// from the post-restore quarantine, in which it makes no calls (execution/uncertain.ts).
+// An operator's repairs of the unfinished transactions of a cluster restored from a backup or a
+// copy: adding a lost branch, reversing an uncommitted decision, and releasing a transaction from
+// the post-restore quarantine, in which it makes no calls (execution/uncertain.ts).
 //
 // Invariants
 //   RO1. A decision can be reversed only if a recovery from a surviving node kept it without
-//        knowing whether Raft had committed it. A recorded call that obeys the decision proves that
+//        knowing whether Raft had committed it. A recorded call that follows the decision shows that
 //        it was committed (architecture.md P2), and then it is final (architecture.md P3).
 
 import {
@@ -159,7 +159,7 @@ export function planReverse(stored: Transaction, context: RepairContext): Plan {
   };
 }
 
-/** A recorded call that obeys the decision proves that it was committed (RO1). */
+/** A recorded call that follows the decision proves that it was committed (RO1). */
 function hasActedOnDecision({ definition, state }: Transaction): boolean {
   const undoes = (op: BranchOp) => op === 'compensate' || op === twoPhaseOf(state.type)?.backward;
   return definition.branches.some(

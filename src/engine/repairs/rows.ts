@@ -73,12 +73,12 @@ function find(
   if (branch !== undefined)
     return { kind: 'found', row, branch, name: `${op} of branch ${branchId}` };
   const some = branches.slice(0, 6).map((one) => `${one.branchId} ${one.op}`);
-  const given = JSON.stringify(`${branchId} ${op}`);
+  const requested = JSON.stringify(`${branchId} ${op}`);
   const known = some.length === 0 ? 'it has none' : `among its calls are ${some.join(', ')}`;
   return {
     kind: 'refused',
     code: 'NO_SUCH_THING',
-    message: `the transaction has no call with the branchId and op ${given}; ${known}`,
+    message: `the transaction has no call with the branchId and op ${requested}; ${known}`,
   };
 }
 

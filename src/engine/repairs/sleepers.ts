@@ -1,6 +1,6 @@
 // Decides which transactions a bulk job may release from the post-restore quarantine, without an
 // operator looking at each. They are on hold because the old cluster may have advanced them past
-// the restore point, where the restored data ends.
+// the restore point, where the data that was restored from a backup ends.
 //
 // Invariants
 //   BR1. A job releases only a workflow that the old cluster cannot have advanced by itself: it was

@@ -68,7 +68,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
    * quorum runs on copied data directories (copies.ts).
    */
   #copied: CopiedState | undefined;
-  /** Whether the nodes' wall clocks agreed with cluster time at this leader's last entry. */
+  /** Whether the nodes' wall clocks agreed with the timestamp of this leader's last log entry. */
   #isTimeConfirmed: boolean | undefined;
   #view: LeaderView;
   /** The entries that are executed and not applied yet, in log order. */

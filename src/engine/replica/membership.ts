@@ -82,7 +82,7 @@ export function membership(
     nowMs,
     logger,
     steadyMs: config.candidateSteadyMs,
-    unfitness: () => unfitnessOf(replica),
+    whyCannotLead: () => unfitnessOf(replica),
     handOver: (to, isStillWanted) => replica.handOver.run(electionTimeoutMs, to, isStillWanted),
   });
   return { members, management, preference };

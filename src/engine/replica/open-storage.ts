@@ -294,7 +294,7 @@ function hex(key: string): string {
 }
 
 // ------------------------------------------------------------------------------------------------
-// A stale or corrupt state that the local log cannot rebuild is set aside until the node has
+// A stale or corrupt state that the local log cannot rebuild is renamed and kept until the node has
 // recovered. It may be the last copy, in which case an operator must decide.
 
 const ASIDE_NAME = /^state-\d+[.]damaged$/;
@@ -303,7 +303,7 @@ async function setAsideStateNames(files: Files, directory: string): Promise<read
   return (await files.list(directory)).filter((name) => ASIDE_NAME.test(name));
 }
 
-/** Whether the node has caught up since it set a state aside, which makes that state outdated. */
+/** Whether the node has caught up since it marked a state as damaged, which is then outdated. */
 function isAsideOutdated({ opened, marks }: OpenedSegmentedLog, names: readonly string[]): boolean {
   return (
     opened.recovering === undefined &&
@@ -312,7 +312,7 @@ function isAsideOutdated({ opened, marks }: OpenedSegmentedLog, names: readonly 
   );
 }
 
-/** Moves the state out of the way. The first one set aside stays: a later one holds less. */
+/** Renames the state to `*.damaged`, unless there is one already: a later one holds less. */
 async function setStateAside(files: Files, directory: string, generation: number): Promise<void> {
   const path = generationPath(directory, generation);
   const exists = (await files.list(directory)).some((name) => path === `${directory}/${name}`);
@@ -321,7 +321,7 @@ async function setStateAside(files: Files, directory: string, generation: number
   await files.syncDirectory(directory);
 }
 
-/** Deletes the set-aside states, once the node has recovered. */
+/** Deletes the `*.damaged` states, once the node has recovered. */
 async function dropStateAside(files: Files, directory: string): Promise<void> {
   const names = await setAsideStateNames(files, directory);
   for (const name of names) await files.removeDirectory(`${directory}/${name}`);

@@ -1,4 +1,4 @@
-// Tracks the post-restore quarantine: a cluster that runs on restored or copied data calls no
+// Tracks the post-restore quarantine: a cluster that runs on a backup or on copied data calls no
 // service until an operator releases it.
 
 import { asError } from '../../base/errors.ts';

@@ -4,7 +4,7 @@
 // index. Each sends it a checksum. If one differs, the next request orders that node to rebuild:
 // to discard its state and recreate it from its log or a snapshot.
 //
-// Owns: when the leader requests a comparison, when a node responds, and when it obeys a rebuild
+// Owns: when the leader requests a comparison, when a node responds, and when it follows a rebuild
 // order. Does not own: the checksum (store/range-checksum.ts), which node is wrong (verdict.ts),
 // rebuilding (open-storage.ts).
 //
@@ -12,10 +12,10 @@
 //   SC1. A node is ordered to rebuild only if it was wrong about the same range twice in a row. A
 //        bit that flips while a checksum is made or checked causes no rebuild.
 //   SC2. An order is valid only in the request that directly follows the one it is based on, and a
-//        node that obeys one or is recovering does not respond. As every verdict needs a majority
+//        node that follows one or is recovering does not respond. As every verdict needs a majority
 //        that agrees (verdict.ts VD1), a majority never rebuilds because of it, whoever leads.
 //   SC3. An order is valid only for a short time, and only if the node has neither restarted
-//        (`bootId`) nor replaced its state (`generation`) since it responded. So it is not obeyed
+//        (`bootId`) nor replaced its state (`generation`) since it responded. So it has no effect
 //        again when the log is replayed, nor when other nodes may have failed since.
 //   SC4. A node reads one range at a time. Requests that arrive meanwhile get no response.
 
@@ -218,7 +218,7 @@ export class StateComparison {
     consensus.propose({ kind: 'compare', comparison }, 'progress', (result) => {
       this.#isProposing = false;
       // The responses to a request with a rebuild order are not checked. Otherwise, if the order is
-      // not obeyed, requests would follow each other without a pause.
+      // ignored, requests would follow each other without a pause.
       if (!result.accepted || comparison.rebuild !== undefined) return;
       this.#round = { index: result.index, range: comparison.range, suspect, responses: new Map() };
     });

@@ -148,7 +148,7 @@ export interface StartedCall {
   mayBeSent?: true;
   /**
    * For a lookup (a call that asks a provider for an action's outcome), as of `atMs`: whether the
-   * idempotency key may have expired, and since when cluster time has been steady
+   * idempotency key may have expired, and since when cluster time has run without a jump
    * (`ClockEvidence`).
    */
   mayBeForgotten?: boolean;

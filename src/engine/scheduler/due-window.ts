@@ -93,7 +93,7 @@ export class DueWindow {
   }
 
   /** Whether the window is nearly full: it has at least as many entries as an eviction leaves. */
-  get isCrowded(): boolean {
+  get isNearlyFull(): boolean {
     return this.#idle.size >= this.#sizeAfterEviction;
   }
 

@@ -25,7 +25,7 @@ export type Explanation =
   /** The transaction is queued, or is being read from the state. */
   | { readonly kind: 'queued' }
   /** Nothing is in progress. Without `wakeAtMs`, the transaction wakes at its due time. */
-  | { readonly kind: 'resting'; readonly wakeAtMs: number | undefined }
+  | { readonly kind: 'idle'; readonly wakeAtMs: number | undefined }
   | {
       readonly kind: 'running';
       readonly waitingFor: string;

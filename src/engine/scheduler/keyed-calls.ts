@@ -40,12 +40,12 @@ export function clockReadingsOf(deps: SchedulerDeps, term: number, nowMs: number
 /**
  * What to do with a row that is due.
  *
- *   call      send it
- *   announce  first record in the log that it may be sent
- *   unsent    record that it was never sent after all
- *   stuck     its outcome is unknown and a repeat is unsafe, so an operator must resolve it
+ *   call       send it
+ *   logIntent  first record in the log that it may be sent
+ *   unsent     record that it was never sent after all
+ *   stuck      its outcome is unknown and a repeat is unsafe, so an operator must resolve it
  */
-type Verdict = 'call' | 'announce' | 'unsent' | 'stuck';
+type Verdict = 'call' | 'logIntent' | 'unsent' | 'stuck';
 
 /** Requires that the row has no call in flight, and no uncommitted result. */
 export function verdictOf(transaction: Transaction, row: number, at: ClockReadings): Verdict {
@@ -59,12 +59,12 @@ export function verdictOf(transaction: Transaction, row: number, at: ClockReadin
   if (isLookup(transaction, row)) return 'call';
   const isRestored = key.sender === SENDER.oldCluster;
   if (hasExpired || (isOnlyForRollback && isRestored)) return 'stuck';
-  return key.sinceMs === undefined || isRestored ? 'announce' : 'call';
+  return key.sinceMs === undefined || isRestored ? 'logIntent' : 'call';
 }
 
 /**
- * Sorts the due rows by verdict. `callsMax` limits how many are announced, because after a change
- * of leader each announced call counts as possibly sent.
+ * Sorts the due rows by verdict. `callsMax` limits how many intents to send are logged, because
+ * after a change of leader each of those calls counts as possibly sent.
  */
 export function gateKeyedCalls(
   run: Run,
@@ -79,7 +79,7 @@ export function gateKeyedCalls(
   const withdrawn = (command?.kind === 'advance' && command.keys?.unsent) || [];
   const call = rowsWith('call').filter((row) => !withdrawn.includes(row));
   const capacity = Math.max(call.length > 0 ? 0 : 1, callsMax - call.length - run.inflight.size);
-  return { call, announced: rowsWith('announce').slice(0, capacity), unsent: rowsWith('unsent') };
+  return { call, announced: rowsWith('logIntent').slice(0, capacity), unsent: rowsWith('unsent') };
 }
 
 /**
@@ -137,8 +137,8 @@ function withSettleTime(
 ): BranchResult {
   const { key } = progressOf(transaction, result.row);
   if (result.outcome !== 'failure' || key?.closedMs === undefined) return result;
-  // A 404 proves nothing if the lookup is by an idempotency key that the provider may have
-  // forgotten (keyed-steps.ts IK4).
+  // A 404 proves nothing if the lookup is by an idempotency key that may have expired at the
+  // provider (keyed-steps.ts IK4).
   const isByKey = placeholdersIn(key.call.lookup?.url ?? '').includes(KEY_PLACEHOLDER);
   if (isByKey && call.mayBeForgotten === true) {
     const detail = notRepeatedText(transaction, result.row);

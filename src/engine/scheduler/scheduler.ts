@@ -109,7 +109,7 @@ export class Scheduler {
       busy: (run, wakeMs) => this.#busy(run, wakeMs),
       idle: (run, wakeMs) => this.#idle(run, wakeMs),
       waitingCount: () => this.#window.idleCount,
-      isCrowded: () => this.#window.isCrowded,
+      isCrowded: () => this.#window.isNearlyFull,
       capacity: () => this.#capacity(),
       wake: (gid) => this.#wake(gid),
     });
@@ -286,7 +286,7 @@ export class Scheduler {
     if (this.#isKnown(gid)) {
       return { kind: 'queued' };
     }
-    return { kind: 'resting', wakeAtMs: this.#window.wakeAtMs(gid) };
+    return { kind: 'idle', wakeAtMs: this.#window.wakeAtMs(gid) };
   }
 
   stats(): SchedulerStats {

@@ -62,7 +62,7 @@ const JOURNAL = '\x0f';
 const OUTBOX = '\x10';
 export const SEARCH_START_KEY: Key = '\x12';
 const TERM = '\x13';
-/** The keys of the history begin here. */
+/** The keys of the history (finished transactions) begin here. LevelDB holds those below. */
 export const LIVE_END: Key = '\xfa';
 
 /** Times and counters in keys are below this: 48 bits, some 8,900 years in milliseconds. */

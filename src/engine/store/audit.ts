@@ -1,7 +1,7 @@
 // Checks on opening that the state in LevelDB is complete and matches the Raft log.
 //
 // LevelDB can silently lose acknowledged writes: after a full disk, after a power failure between
-// two of its log files, and after a bit flip. A loss in the middle leaves a gap in the ledger, a
+// two of its log files, and after a bit flip. A loss in the middle leaves a gap in the flush log, a
 // numbered list of flushes (ledger.ts). A loss at the end shows against the last flush mark, which
 // records a flush's applied index and state digest in the Raft log. A state older than the first
 // log entry cannot be brought up to date. In each case the state is `stale`: it is rebuilt and
@@ -48,7 +48,7 @@ export interface StaleState {
 }
 
 export interface IntactState {
-  readonly kind: 'sound';
+  readonly kind: 'intact';
   /** Undefined for a new state directory, to which nothing was ever flushed. */
   readonly meta: StateMeta | undefined;
   /** The stored Raft configuration as JSON. Undefined whenever `meta` is. */
@@ -92,7 +92,7 @@ export async function auditState(
   const checksummedPosition = await kv.get(SCRUB_KEY);
   // With a damaged position the scrub simply starts over.
   const scrubPosition = checksummedPosition && unseal(SCRUB_KEY, checksummedPosition);
-  return { kind: 'sound', meta, configuration, scrubPosition };
+  return { kind: 'intact', meta, configuration, scrubPosition };
 }
 
 /** No meta record: nothing was ever flushed, or those batches are lost. */
@@ -107,7 +107,7 @@ async function auditEmpty(
   }
   return (
     compareWithLog(undefined, expected) ?? {
-      kind: 'sound',
+      kind: 'intact',
       meta: undefined,
       configuration: undefined,
       scrubPosition: undefined,
@@ -130,15 +130,15 @@ async function auditLedger(
       const entry = decodeLedger(key, checksummed);
       if (entry === undefined)
         return stale('damaged', `ledger entry ${next} is damaged`, meta.index);
-      if (entry.ledger !== next || entry.appliedIndex < (previous?.appliedIndex ?? 0)) {
+      if (entry.flushSeq !== next || entry.appliedIndex < (previous?.appliedIndex ?? 0)) {
         return stale(
           'ledgerHole',
-          `flush ${next} is missing, ${entry.ledger} is there`,
+          `flush ${next} is missing, ${entry.flushSeq} is there`,
           meta.index,
         );
       }
       if (contradicts(entry, mark)) {
-        return stale('digestMismatch', `flush ${entry.ledger} is not the marked one`, meta.index);
+        return stale('digestMismatch', `flush ${entry.flushSeq} is not the marked one`, meta.index);
       }
       previous = entry;
       next += 1;
@@ -147,17 +147,17 @@ async function auditLedger(
     if (last === undefined || page.length < pageKeysMax) break;
     from = Buffer.concat([last[0], Uint8Array.of(0)]);
   }
-  if (next - 1 !== meta.ledger || (previous?.appliedIndex ?? meta.index) !== meta.index) {
-    return stale('ledgerHole', `the ledger ends at ${next - 1} of ${meta.ledger}`, meta.index);
+  if (next - 1 !== meta.flushSeq || (previous?.appliedIndex ?? meta.index) !== meta.index) {
+    return stale('ledgerHole', `the ledger ends at ${next - 1} of ${meta.flushSeq}`, meta.index);
   }
   return undefined;
 }
 
-/** Whether the ledger and the flush mark have different digests for the same flush. */
+/** Whether the flush log and the flush mark have different digests for the same flush. */
 function contradicts(entry: LedgerEntry, mark: FlushMark | undefined): boolean {
   return (
     mark !== undefined &&
-    entry.ledger === mark.ledger &&
+    entry.flushSeq === mark.ledger &&
     entry.appliedIndex === mark.appliedIndex &&
     entry.digest !== mark.digest
   );
@@ -168,7 +168,7 @@ function compareWithLog(
   { lastMark, logBaseIndex }: AuditExpectation,
 ): StaleState | undefined {
   const index = meta?.index ?? 0;
-  // Compares applied indexes, because ledger numbers restart with each new state directory.
+  // Compares applied indexes, because flush numbers restart with each new state directory.
   if (lastMark !== undefined && index < lastMark.appliedIndex) {
     return stale(
       'lostTail',

@@ -15,7 +15,7 @@ export interface StoreConfig {
   /** How often a flush polls while it waits for the Raft log to be durable, or for disk space. */
   readonly flushPollMs: number;
   readonly readCacheBytesMax: number;
-  /** The minimum length of the ledger, the list of recent flushes (ledger.ts). */
+  /** The minimum length of the flush log, the list of recent flushes (ledger.ts). */
   readonly ledgerKeepMin: number;
   /** Bounds the batches in LevelDB's write-ahead logs. Doubling it halves write amplification. */
   readonly writeBufferBytes: number;

@@ -51,7 +51,7 @@ export interface FlusherComponents {
   /** A reference-counted handle on LevelDB. */
   readonly lease: KvLease;
   /** Numbers the flushes, so that a lost batch is detected. */
-  readonly ledger: Ledger;
+  readonly flushLog: Ledger;
   /** Checksums under separate keys, which reveal a stale value. */
   readonly sums: ShadowSums;
   readonly history: History;
@@ -241,7 +241,7 @@ export class Flusher {
     if (!this.#isOpen()) return;
     const mark: FlushMark = {
       appliedIndex: applied.index,
-      ledger: this.#components.ledger.last,
+      ledger: this.#components.flushLog.last,
       digest: applied.digest,
     };
     await this.#deps.recordFlushMark(mark);
@@ -262,8 +262,8 @@ export class Flusher {
       applied.index <= this.#deps.durableIndex(),
       'only durable entries are flushed (FL2)',
     );
-    const { operations, meta } = this.#components.ledger.next(applied, batch.bytes);
-    const stamp = this.#components.sums.stamp(meta.ledger);
+    const { operations, meta } = this.#components.flushLog.next(applied, batch.bytes);
+    const stamp = this.#components.sums.stamp(meta.flushSeq);
     const bookkeeping = [...operations, stamp, ...metaPuts({ ...meta, history })];
     this.#batchInFlight = true;
     await this.#components.lease.use(async (kv) => {
@@ -290,7 +290,7 @@ export class Flusher {
       count += 1;
       if (count % SLICE_KEYS === 0) await this.#nextIteration();
     }
-    if (configuration !== this.#flushedConfiguration || this.#components.ledger.last === 0) {
+    if (configuration !== this.#flushedConfiguration || this.#components.flushLog.last === 0) {
       operations.push(sealedPut(CONFIGURATION_KEY, encodeConfiguration(configuration)));
     }
     const scrubPosition = this.#components.takeScrubPosition();

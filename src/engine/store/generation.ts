@@ -64,7 +64,7 @@ export interface GenerationMetrics {
   readonly generation: number;
   readonly appliedIndex: number;
   readonly flushedIndex: number;
-  /** The sequence number of the last flush (ledger.ts). */
+  /** The sequence number of the last flush. Node reports show it under this name. */
   readonly ledger: number;
   /** Bytes and keys applied but not yet being flushed; bytes of the flush in progress. */
   readonly overlayBytes: number;
@@ -146,7 +146,7 @@ export class Generation {
         layers: this.#layers,
         apply: this.#apply,
         lease: this.#lease,
-        ledger: this.#ledger,
+        flushLog: this.#ledger,
         sums: start.sums,
         history: start.history,
         onFlushed: () => this.#wakeHistory(),
@@ -303,7 +303,7 @@ const EMPTY_META: StateMeta = {
   term: 0,
   timeMs: 0,
   digest: new StateDigest().value(),
-  ledger: 0,
+  flushSeq: 0,
   ledgerFirst: 1,
   bytesTotal: 0,
   history: EMPTY_MANIFEST,

@@ -1,9 +1,9 @@
 // The keys and encodings of the store's own records in LevelDB, under the prefix 0x00: the format
-// version, `meta` (the last flush), the ledger (a numbered list of recent flushes, ledger.ts), the
-// Raft configuration, the position of the scrub (the background corruption check), and statistics
-// of the history (immutable files of finished transactions).
+// version, `meta` (the last flush), the flush log (a numbered list of recent flushes, ledger.ts),
+// the Raft configuration, the position of the scrub (the background corruption check), and
+// statistics of the history (immutable files of finished transactions).
 //
-// The state machine's keys start with 0x01 to 0xfe. All values are sealed: they end in a checksum.
+// The state machine's keys start with 0x01 to 0xfe. All values end in a checksum.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
@@ -32,8 +32,9 @@ export const CONFIGURATION_KEY = toBytes('\x00configuration');
 export const SCRUB_KEY = toBytes('\x00scrub');
 /** Separate from `meta`, so that versions before 0.15 can still read that. */
 export const HISTORY_STATS_KEY = toBytes('\x00history-facts');
+/** The flush log is called `ledger` on disk and in messages. */
 const LEDGER_PREFIX = '\x00ledger/';
-/** Bounds of all ledger keys; '0' is the byte after '/'. */
+/** Bounds of all keys of the flush log; '0' is the byte after '/'. */
 export const LEDGER_FROM = toBytes(LEDGER_PREFIX);
 export const LEDGER_TO = toBytes('\x00ledger0');
 
@@ -50,7 +51,7 @@ export interface AppliedPosition {
 export interface StateMeta extends AppliedPosition {
   /** The sequence number of the last flush; 0 = none yet. */
   readonly ledger: number;
-  /** The oldest entry that the ledger still holds; `ledger + 1` when it is empty. */
+  /** The oldest entry that the flush log still holds; `flushSeq + 1` when it is empty. */
   readonly ledgerFirst: number;
   /** Bytes of all batches ever written to this LevelDB directory. */
   readonly bytesTotal: number;

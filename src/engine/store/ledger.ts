@@ -1,9 +1,9 @@
-// The ledger is a list of recent flushes, stored in LevelDB and numbered without a gap. If LevelDB
+// The flush log lists recent flushes. It is stored in LevelDB, numbered without a gap. If LevelDB
 // silently loses a batch from the middle of its log (an unsynced file, a bit flip), the check at
 // the next start finds the gap.
 //
 // Invariant
-//   LD1. Every batch that may still be in a log file of LevelDB has its entry in the ledger. There
+//   LD1. Every batch that may still be in a log file of LevelDB has a flush log entry. There
 //        are at most two such files, because LevelDB starts a new one only after the previous
 //        memtable is written to an SSTable. Each holds at most one write buffer and one batch.
 //        Opening the database rewrites both into SSTables, so only batches since then count.
@@ -19,11 +19,11 @@ import {
 import type { KvOperation } from './ports.ts';
 
 /**
- * The minimum that a ledger entry and the `StateMeta` record add to a batch: keys of 16 and 5
+ * The minimum that a flush log entry and the `StateMeta` record add to a batch: keys of 16 and 5
  * bytes, values of 32 and 62.
  */
 const BOOKKEEPING_BYTES = 115;
-/** The most ledger entries that one batch deletes. */
+/** The most flush log entries that one batch deletes. */
 const DELETES_MAX = 1_000;
 
 export class Ledger {
@@ -54,7 +54,7 @@ export class Ledger {
     return this.#last;
   }
 
-  /** The ledger operations for the next batch, and the `StateMeta` to write with them. */
+  /** The flush log's operations for the next batch, and the `StateMeta` to write with them. */
   next(
     applied: AppliedPosition,
     batchBytes: number,

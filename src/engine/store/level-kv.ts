@@ -266,7 +266,7 @@ class LevelKv implements OrderedKv {
 
 async function checkTables(directory: string): Promise<void> {
   let checked = await checkNextTable(directory, undefined);
-  while (checked.kind === 'whole') checked = await checkNextTable(directory, checked.file);
+  while (checked.kind === 'intact') checked = await checkNextTable(directory, checked.file);
 }
 
 async function checkNextTable(directory: string, after: string | undefined): Promise<KvFileCheck> {
@@ -281,7 +281,7 @@ async function checkNextTable(directory: string, after: string | undefined): Pro
   if (problem !== undefined) {
     throw new LevelKvError('KV_CORRUPT', new Error(`${file} has ${problem}`));
   }
-  return { kind: 'whole', file };
+  return { kind: 'intact', file };
 }
 
 async function collect(db: Db, range: KvRange, snapshot: DbSnapshot): Promise<readonly KvPair[]> {

@@ -1,7 +1,7 @@
 // Full compactions, and workarounds for bugs of LevelDB 1.20 that are applied when it is opened.
 //
 // Assent 0.8 and earlier lacked the workaround in snapshot-fence.ts, and may have left a key's old
-// value in a table that reads search before the table with its new one. The repair is a full
+// value in a table that reads search before the table with its new one. The fix is a full
 // compaction, which merges them by sequence number. To detect the need, a marker file names the
 // manifest of our last open. LevelDB starts a new manifest at every open, so any other name means
 // that another release of Assent has used the directory.
@@ -94,7 +94,7 @@ export function markClosed(directory: string): Promise<void> {
   return rm(join(directory, OPEN_NAME), { force: true });
 }
 
-/** Not synced: without the marker, the repair is only repeated. */
+/** Not synced: without the marker, the compaction is only repeated. */
 export async function markOpen(directory: string): Promise<void> {
   await writeFile(join(directory, OPEN_NAME), '');
   await writeFile(join(directory, MARKER_NAME), await readFile(join(directory, 'CURRENT')));

@@ -53,7 +53,7 @@ export interface OrderedKv {
 }
 
 export type KvFileCheck =
-  | { readonly kind: 'whole'; readonly file: string }
+  | { readonly kind: 'intact'; readonly file: string }
   /** No file follows. */
   | { readonly kind: 'end' };
 

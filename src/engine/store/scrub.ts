@@ -138,7 +138,7 @@ export class Scrub {
   /** True when no files are left. */
   async #checkFile(): Promise<boolean> {
     const check = await this.#sharedKv.use(async (kv) => kv.checkFile?.(this.#file));
-    this.#file = check?.kind === 'whole' ? check.file : undefined;
-    return check?.kind !== 'whole';
+    this.#file = check?.kind === 'intact' ? check.file : undefined;
+    return check?.kind !== 'intact';
   }
 }

@@ -1,4 +1,4 @@
-// Verifies every *sealed* value (a value stored with its checksum) that is read from LevelDB, and
+// Verifies the checksum that is stored with each value whenever one is read from LevelDB, and
 // reports corruption, so that the replica is rebuilt. An old version of a value has a valid
 // checksum too, so `ShadowSums`, a separate checksum of the newest version, detects stale values.
 // An I/O error does not count as corruption: it says nothing about the stored bytes.
@@ -90,8 +90,8 @@ export class SealedReader {
 }
 
 // ------------------------------------------------------------------------------------------------
-// A bounded two-generation cache. A hit in the old half moves to the young one, which replaces the
-// old one when full. Writes go to the young half, which is read first, so the cache is never stale.
+// An approximate LRU cache of two maps. A hit in the previous map is copied to the current one,
+// which replaces it when full. Writes go to the current map, which is read first, so none is stale.
 // A value that is a small view into a larger buffer is copied. Otherwise it would keep that whole
 // buffer alive, which the size limit does not count.
 

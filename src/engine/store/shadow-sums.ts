@@ -63,7 +63,7 @@ export class ShadowSums {
   }
 
   /**
-   * Whether `sealed` (a stored value with its checksum) is the newest version, or rightly absent.
+   * Whether the stored value is the newest version, or rightly absent.
    * `key` must not be in a batch that is being written.
    */
   isCurrent(kv: OrderedKv, key: Key, sealed: Uint8Array | undefined): boolean {

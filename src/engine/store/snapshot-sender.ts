@@ -2,8 +2,8 @@
 // transactions) in checksummed chunks, while applying and flushing continue. Everything is verified
 // on reading, so that corruption does not spread to other nodes.
 //
-// The "live" state is what LevelDB holds. A "sealed" value has its checksum appended, and a "piece"
-// is a run of a history file's blocks, sent as one key-value pair.
+// The "live" state is what LevelDB holds. A "piece" is a range of a history file's blocks, sent as
+// one key-value pair.
 
 import type { SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
 import { HistoryDamage, type HistoryView, piecesOf, settledFiles } from '../history/index.ts';
@@ -202,7 +202,7 @@ export async function verifyLiveState(
 /** Each step checks one file. */
 async function* checkFiles(kv: OrderedKv): AsyncGenerator<void, void> {
   let checked = await kv.checkFile?.(undefined);
-  while (checked?.kind === 'whole') {
+  while (checked?.kind === 'intact') {
     yield;
     checked = await kv.checkFile?.(checked.file);
   }

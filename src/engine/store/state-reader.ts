@@ -38,7 +38,7 @@ export class LayeredReader implements StateReader {
   readonly #layers: StateLayers;
   /** A reference-counted handle to LevelDB. */
   readonly #lease: KvLease;
-  /** Verifies and strips the checksum that "seals" each stored value. */
+  /** Verifies and strips the checksum of each stored value. */
   readonly #sealed: SealedReader;
   readonly #lost: LostRecords;
   readonly #records: Pick<RecordFilter, 'mayHave'>;

@@ -339,7 +339,7 @@ async function deleteOthers(location: StoreLocation, directories: Directories): 
 }
 
 interface OpenedState {
-  readonly kind: 'sound';
+  readonly kind: 'intact';
   readonly kv: OrderedKv;
   readonly sums: ShadowSums;
   readonly history: History;
@@ -389,7 +389,7 @@ export async function openAndAudit(
       environment.config.history,
     );
     const history = await History.open(folder, manifest);
-    return { kind: 'sound', kv: opened, sums, history, meta, configuration, scrubPosition };
+    return { kind: 'intact', kv: opened, sums, history, meta, configuration, scrubPosition };
   } catch (error) {
     await opened.close();
     const isDamaged =

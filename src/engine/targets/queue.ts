@@ -24,8 +24,8 @@ const RESERVATIONS_MAX = 64;
 /** A target counts as having gone down or come back when it has stayed so for this long. */
 export const STEADY_MS = 1_000;
 /**
- * A target gets this share of the node's concurrent calls. Its light routes, which have few calls
- * in flight, may take it up to the larger share.
+ * A target gets this share of the node's concurrent calls. Its routes that have few calls in
+ * flight may take it up to the larger share.
  */
 const TARGET_SHARE = 1 / 2;
 const TARGET_SHARE_MAX = 3 / 4;

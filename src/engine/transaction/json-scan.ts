@@ -6,7 +6,7 @@ export interface JsonLimits {
   readonly valuesMax: number;
 }
 
-/** Shorter texts cannot do harm, and are not scanned. Most bodies are shorter. */
+/** Texts up to this length cannot do harm, and are not scanned. Most bodies are shorter. */
 const HARMLESS_LENGTH = 1_024;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;

@@ -46,7 +46,7 @@ export interface Continuation {
   readonly generation: number;
   /**
    * The last signals that earlier runs consumed, to detect duplicates. Each is a hash of the name
-   * or id, and a hash of the data.
+   * or id, and a hash of the data. The field's name is fixed, because it is stored in JSON.
    */
   readonly takenSignals: readonly (readonly [identity: string, data: string])[];
 }
@@ -62,7 +62,10 @@ export interface RowDetails {
    * records progress) turns this into the step's result.
    */
   readonly report?: ChildReport | undefined;
-  /** The child of a `join` row was notified: it must roll back, or its steps are final. */
+  /**
+   * The child of a `join` row was notified: it must roll back, or its steps are final. The name is
+   * fixed, because it is stored in JSON.
+   */
   readonly isTold?: true | undefined;
   /** In a `join` row, how many children of the fan-out a rollback cancels at once. */
   readonly concurrency?: number | undefined;

@@ -15,11 +15,11 @@ export const PLACEHOLDERS = /\{(\w+)\}/g;
 
 /** Who may have sent a key. `IdempotencyKey.sender` is one of these, or a leader's Raft term. */
 export const SENDER = {
-  /** A call may have been sent. */
+  /** Any leader or worker may have sent it, unless `sinceMs` is absent. */
   anybody: 0,
   /** Only the worker that holds the workflow's lease. It has reported no attempt so far. */
   worker: -1,
-  /** This cluster has not sent it, but the cluster from which it was restored may have. */
+  /** This cluster has not sent it, but the one whose backup it was restored from may have. */
   oldCluster: -2,
 } as const;
 
@@ -33,8 +33,8 @@ const MARGIN_MS_MAX = 60 * 60_000;
 const SLEWED_RATE = 0.9;
 
 /**
- * The time from which the provider may have forgotten the key, and treat a retry as a new request.
- * Infinity if nothing was sent.
+ * The time from which the key may have expired at the provider, which would then treat a retry as a
+ * new request. Infinity if nothing was sent.
  */
 export function keyExpiresMs({ call, sinceMs, behindMs = 0 }: IdempotencyKey): number {
   if (sinceMs === undefined) return Number.POSITIVE_INFINITY;

@@ -170,12 +170,11 @@ export interface IdempotencyKey {
   readonly checkedForMs?: number | undefined;
 }
 
-/**
- * Positions of rows with idempotency keys. `announced`: the leader is about to call them. `unsent`:
- * it had announced them, but did not send them.
- */
+/** What the leader logs about calls with idempotency keys, as positions of branch rows. */
 export interface KeyChanges {
+  /** The calls that it is about to send. It logs that intent first, as in a write-ahead log. */
   readonly announced: readonly number[];
+  /** The calls that it did not send after all. */
   readonly unsent: readonly number[];
 }
 
@@ -187,7 +186,7 @@ export interface OutcomeRule {
   readonly success?: readonly (number | string)[];
   readonly failure?: readonly (number | string)[];
   readonly ongoing?: readonly (number | string)[];
-  /** The words FAILURE and ONGOING in the response body are ignored. */
+  /** Ignores dtm's result keywords, FAILURE and ONGOING, in the body. Stored under this name. */
   readonly ignoresWords?: true;
   /** A field of the body that decides the outcome when the status means success. */
   readonly field?: {
@@ -352,7 +351,7 @@ export interface BranchProgress {
   readonly createTimeMs: number;
   readonly updateTimeMs: number;
   readonly finishTimeMs: number | undefined;
-  /** This row must be called to undo something. Once true, it stays true. */
+  /** This row must be called to undo something. Once true, it stays true. In the API: wanted. */
   readonly wanted: boolean;
   /** Not before this time; undefined = at once. */
   readonly retryAtMs: number | undefined;

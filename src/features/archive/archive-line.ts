@@ -107,7 +107,7 @@ function rowOf({ definition, state }: Transaction, row: number) {
     url: redactUrl(branch.url),
     payload: branch.payload,
     status: progress.status,
-    wanted: progress.wanted,
+    wanted: progress.isUndoRequired,
     committed: progress.isCommitted,
     createdMs: progress.createTimeMs,
     finishedMs: progress.finishTimeMs,

@@ -18,7 +18,7 @@ const REMARK_EVERY_MS = 60_000;
 
 export type Delivery =
   /** `remark` says why spans were rejected, or is a warning. */
-  | { readonly kind: 'taken'; readonly rejectedCount: number; readonly remark?: string }
+  | { readonly kind: 'accepted'; readonly rejectedCount: number; readonly remark?: string }
   | {
       readonly kind: 'refused' | 'unavailable';
       readonly reason: string;
@@ -106,7 +106,7 @@ export class SpanQueue {
     if (delivery.kind !== 'unavailable') {
       const { length } = this.#spans.splice(0, batch.length);
       const rejected =
-        delivery.kind === 'taken' ? Math.min(length, delivery.rejectedCount) : length;
+        delivery.kind === 'accepted' ? Math.min(length, delivery.rejectedCount) : length;
       this.#deps.count('exported', length - rejected);
       this.#deps.count('rejected', rejected);
     }
@@ -115,7 +115,7 @@ export class SpanQueue {
   }
 
   #delayMsAfter(delivery: Delivery): number {
-    if (delivery.kind === 'taken') return this.#spans.length >= BATCH_MAX ? 0 : BATCH_DELAY_MS;
+    if (delivery.kind === 'accepted') return this.#spans.length >= BATCH_MAX ? 0 : BATCH_DELAY_MS;
     const ownMs = backoffMs(this.#failureCount, BATCH_DELAY_MS, BACKOFF_MS_MAX);
     const jitterMs = Math.floor(JITTER * ownMs * this.#deps.random.next());
     return Math.max(ownMs, delivery.retryAfterMs ?? 0) + jitterMs;
@@ -123,7 +123,7 @@ export class SpanQueue {
 
   #trackDelivery(delivery: Delivery): void {
     const { logger, clock } = this.#deps;
-    if (delivery.kind === 'taken') {
+    if (delivery.kind === 'accepted') {
       if (this.#failureCount > 0) logger.info({}, 'the collector accepts spans again');
       this.#failureCount = 0;
       const { rejectedCount: count, remark: reason = '' } = delivery;

@@ -11,8 +11,8 @@ const TIMEOUT_MS = 15_000;
 
 /**
  * The id is unique, because a transaction enters each status at most once. A counter would not do:
- * a restored cluster would reuse the old cluster's numbers, and receivers would drop those events
- * as duplicates.
+ * a cluster restored from a backup would reuse the old cluster's numbers, and receivers would drop
+ * those events as duplicates.
  */
 export function eventIdOf({ gid, createdMs, status }: StatusEvent): string {
   return `evt_${hash('sha256', `${createdMs} ${status} ${gid}`).slice(0, 32)}`;

@@ -17,6 +17,7 @@ const BACKOFF_SECONDS = [1, 5, 30, 120, 600, 1_800, 3_600, 4 * 3_600, 8 * 3_600]
  */
 const SCANNED_MAX = 256;
 
+/** An event that was read from a queue in order to be delivered. */
 export interface TakenEvent {
   readonly queue: number;
   readonly number: number;

@@ -10,9 +10,9 @@
 // agrees after a change of leader, it steps forward by up to a minute.
 //
 // A larger step is a jump. One bad time server can move a majority of the wall clocks, and cluster
-// time cannot go back. So it jumps at once only in a new or restored cluster, and after an outage
-// of up to a week, which no monotonic clock has measured. Otherwise the wall clocks must stay ahead
-// for a quarter of an hour first.
+// time cannot go back. So it jumps at once only in a cluster that is new or restored from a backup,
+// and after an outage of up to a week, which no monotonic clock has measured. Otherwise the wall
+// clocks must stay ahead for a quarter of an hour first.
 //
 // Invariants
 //   CT1. The time is an integer and never decreases. It never depends on one wall clock alone,

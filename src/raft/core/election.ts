@@ -249,7 +249,7 @@ function breakTie(state: CoreState, rival: PreVote, granted: boolean): void {
     if (!isEqual || rival.from < state.nodeId) retryLater(state, state.term);
     return;
   }
-  // Retries at once if the rival's log is behind and it has refused our pre-vote. It did so while
+  // Retries at once if the sender's log is behind and it has refused our pre-vote. It did so while
   // it followed the old leader, and its own request shows that it no longer does.
   const isBehind = !isUpToDate(state, rival.lastLogIndex, rival.lastLogTerm);
   if (isBehind && state.ballot?.refused.has(rival.from) === true) startPreVote(state);

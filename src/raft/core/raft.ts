@@ -90,10 +90,10 @@ type SnapshotEvent = Extract<
   RaftEvent,
   { readonly kind: 'compacted' | 'snapshotReceived' | 'snapshotInstalled' }
 >;
-type ConditionEvent = Extract<RaftEvent, { readonly kind: 'room' | 'unreachable' | 'refused' }>;
+type ConditionEvent = Extract<RaftEvent, { readonly kind: 'diskSpace' | 'unreachable' | 'refused' }>;
 type LeaderEvent = Extract<
   RaftEvent,
-  { readonly kind: 'fetched' | 'commitInterest' | 'snapshotSent' }
+  { readonly kind: 'fetched' | 'notifyOnCommit' | 'snapshotSent' }
 >;
 
 export class RaftCore {
@@ -265,7 +265,7 @@ export class RaftCore {
         this.#onPersisted(event.writeId);
         return;
       case 'fetched':
-      case 'commitInterest':
+      case 'notifyOnCommit':
       case 'snapshotSent':
         if (leader !== undefined) this.#onLeaderEvent(event, leader);
         return;
@@ -284,7 +284,7 @@ export class RaftCore {
       case 'transferLeadership':
         this.#onTransfer(event.to);
         return;
-      case 'room':
+      case 'diskSpace':
       case 'unreachable':
       case 'refused':
         this.#onCondition(event);
@@ -295,7 +295,7 @@ export class RaftCore {
   /** Handles a change in the state of the local disk or of a connection. */
   #onCondition(event: ConditionEvent): void {
     const state = this.#state;
-    if (event.kind === 'room') state.lowSpaceSinceMs = event.hasSpace ? undefined : state.nowMs;
+    if (event.kind === 'diskSpace') state.lowSpaceSinceMs = event.hasSpace ? undefined : state.nowMs;
     else if (state.leader !== undefined) onPeerUnreachable(state.leader, event.peer);
     else if (event.kind === 'refused') onRefused(state, event.peer);
   }
@@ -307,7 +307,7 @@ export class RaftCore {
       case 'fetched':
         onFetched(state, leader, event.fetchId, event.entries);
         return;
-      case 'commitInterest':
+      case 'notifyOnCommit':
         onCommitInterest(state, leader, event.peer, event.index);
         return;
       case 'snapshotSent': {

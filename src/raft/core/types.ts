@@ -245,13 +245,13 @@ export type RaftEvent =
   | { readonly kind: 'readIndex'; readonly readId: number }
   | { readonly kind: 'transferLeadership'; readonly to: NodeId | undefined }
   /** Reports a change in whether this node's log has space for new work. */
-  | { readonly kind: 'room'; readonly hasSpace: boolean }
+  | { readonly kind: 'diskSpace'; readonly hasSpace: boolean }
   /** The connection to another node broke, or a message to it was dropped. */
   | { readonly kind: 'unreachable'; readonly peer: NodeId }
   /** The process of `peer` is gone: its connections were closed, and its port refuses new ones. */
   | { readonly kind: 'refused'; readonly peer: NodeId }
   /** A peer's clients wait for `index`, so the peer is notified as soon as that is committed. */
-  | { readonly kind: 'commitInterest'; readonly peer: NodeId; readonly index: LogIndex };
+  | { readonly kind: 'notifyOnCommit'; readonly peer: NodeId; readonly index: LogIndex };
 
 // --------------------------------------------------------------------------------- proposals
 
@@ -542,7 +542,7 @@ export interface RaftStatus {
   readonly uncommittedBytes: number;
   /** This leader's wall clock differs from those of a majority by more than is allowed. */
   readonly clockSuspect: boolean;
-  /** Leader only: no quorum of wall clocks agrees with cluster time, so it may be far off. */
+  /** Leader only: cluster time is unsynchronized, as no quorum of wall clocks agrees with it. */
   readonly timeAdrift: boolean;
   readonly transferTo: NodeId | undefined;
   /** Last time anything of the current leader arrived; undefined when there is no leader. */

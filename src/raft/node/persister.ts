@@ -70,7 +70,7 @@ export class Persister {
     return this.#totalBytes;
   }
 
-  /** Queues an effect. Only `kick` starts writing, so effects queued together share one write. */
+  /** Queues an effect. It waits for `startWriting`, so effects queued together share one write. */
   enqueue(effect: PersistEffect): void {
     let bytes = 0;
     for (const entry of effect.entries) bytes += encodeEntry(entry).length;

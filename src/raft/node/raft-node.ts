@@ -204,11 +204,11 @@ export class RaftNode<Command = Uint8Array> {
 
   /** A peer's clients wait for `index`, so the peer is notified as soon as that is committed. */
   commitInterest(peer: NodeId, index: LogIndex): void {
-    // All commands of an entry report the same interest, so one queued event is enough.
+    // All commands of an entry wait for the same index, so one queued event is enough.
     const isQueued = this.#events.some(
-      (event) => event.kind === 'commitInterest' && event.peer === peer && event.index === index,
+      (event) => event.kind === 'notifyOnCommit' && event.peer === peer && event.index === index,
     );
-    if (!isQueued) this.#dispatch({ kind: 'commitInterest', peer, index });
+    if (!isQueued) this.#dispatch({ kind: 'notifyOnCommit', peer, index });
   }
 
   /** Whether the leader's lease is valid, so that it may call a service at this moment. */

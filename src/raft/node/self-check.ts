@@ -30,7 +30,7 @@ export class SelfCheck {
     const hasSpace = this.#deps.log.admissionOpen();
     if (hasSpace === this.#hasSpace) return;
     this.#hasSpace = hasSpace;
-    this.#dispatch({ kind: 'room', hasSpace });
+    this.#dispatch({ kind: 'diskSpace', hasSpace });
   }
 
   checkTime({ timeAdrift, term }: RaftStatus): void {

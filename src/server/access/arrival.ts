@@ -1,4 +1,4 @@
-// Checks on an `Arrival`, a request whose body is not yet read, that tell where it comes from.
+// Checks on a request's socket and headers that tell where it comes from.
 //
 // A browser is a confused deputy: it sends its cookies and certificate, from its address, on behalf
 // of any page. A cross-site page can make it send requests (CSRF), which `Origin` and

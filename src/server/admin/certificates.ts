@@ -39,7 +39,7 @@ export const certificatesHandlers = {
       before,
       after: fingerprintsOf(uses),
     };
-    // The reload stands even if it cannot be recorded: the node would have read the files by itself
+    // The reload is kept even if recording it fails: the node would have read the files by itself
     // within seconds.
     await replica.admin.propose(recordNote, auditEvent, { actor, reason });
     return { uses };
@@ -58,14 +58,14 @@ function warningsOf({ settings: { started }, status }: V1Deps): readonly string[
 function certificatesByUse({ keyrings, others }: Certificates): CertificatesByUse {
   const callCertificates = others.map(({ use, certificates, loadedAtMs, problem }) => ({
     use,
-    material: { certificates, authorities: [] },
+    material: { certificates, trustedCas: [] },
     loadedAtMs,
     problem,
   }));
   return [...keyrings, ...callCertificates].map(({ use, material, loadedAtMs, problem }) => ({
     use,
     certificates: material.certificates.map(certificateView),
-    authorities: material.authorities.map(certificateView),
+    authorities: material.trustedCas.map(certificateView),
     loadedAtMs: Math.floor(loadedAtMs),
     problem: problem ?? null,
   }));

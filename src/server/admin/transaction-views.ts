@@ -284,7 +284,7 @@ function progressView(progress: Progress, awaited: boolean, visibility: Visibili
   return {
     status: progress.status,
     awaited,
-    wanted: progress.wanted,
+    wanted: progress.isUndoRequired,
     committed: progress.isCommitted,
     createdMs: progress.createTimeMs,
     finishedMs: progress.finishTimeMs ?? null,

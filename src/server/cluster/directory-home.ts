@@ -34,7 +34,7 @@ const STAMP_SIZES = 64;
 
 export class DirectoryCopyDetector {
   readonly #directory: string;
-  /** The content of `identity.home`. */
+  /** The content of `identity.home`, which identifies this copy of the directory. */
   readonly #home: string;
   readonly #hasBirthTimes: boolean;
   #renewing: Promise<void> = Promise.resolve();
@@ -153,10 +153,10 @@ interface Stamp {
 
 /** Undefined: it is missing or damaged, which is no evidence of a copy. */
 function parseStamp(text: string): Stamp | undefined {
-  const [, fields = '', home, ino = '', birthtimeNs = '', checksum] =
+  const [, fields = '', crc, ino = '', birthtimeNs = '', checksum] =
     /^((\d+) (\d+) (\d+)) (\d+)\n *$/.exec(text) ?? [];
   if (checksum !== String(crc32(fields))) return undefined;
-  return { home: Number(home), ino: BigInt(ino), birthtimeNs: BigInt(birthtimeNs) };
+  return { home: Number(crc), ino: BigInt(ino), birthtimeNs: BigInt(birthtimeNs) };
 }
 
 function statOf(directory: string, name: string): Promise<BigIntStats> {

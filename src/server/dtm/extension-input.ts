@@ -188,7 +188,7 @@ function mergedOptions(inHeader: JsonObject | undefined, inStep: JsonObject = {}
 
 /**
  * Parses `idempotency` and `refused_by`, which may come as JSON text (see `objectIn`).
- * `idempotency` may also be the word `key`.
+ * `idempotency` may also be the string `key`.
  */
 function withProviderFieldsParsed(raw: JsonObject, step: string, limits: JsonLimits): JsonObject {
   const { idempotency, refused_by: statuses } = raw;

@@ -1,6 +1,6 @@
-// Selects the branch rows (one per op of a branch) that clients see. It hides the rows of the
-// engine's own calls, which dtm does not have: the check-back that asks a message's sender whether
-// it committed, and the callback that resumes a workflow.
+// Selects the branch rows (one per op of a branch) that clients see. It hides the callback rows,
+// which dtm does not have: the check-back that asks a message's sender whether it committed,
+// and the callback that resumes a workflow.
 
 import { isOwnCall, leaseMsOf } from '../../engine/patterns/index.ts';
 import { payloadBytes, type Transaction } from '../../engine/transaction/index.ts';

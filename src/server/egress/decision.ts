@@ -53,7 +53,7 @@ export interface Step {
 }
 
 /** A check's result. Its text continues a sentence that begins with the destination. */
-type Finding = readonly [passes: boolean, words: string];
+type Finding = readonly [passes: boolean, text: string];
 type Check = (policy: Policy, destination: Destination, equivalents: readonly Address[]) => Finding;
 
 function isLoopback({ host }: Destination, equivalents: readonly Address[]): boolean {

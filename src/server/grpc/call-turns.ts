@@ -1,10 +1,10 @@
 // Starts bursts of gRPC calls fairly across connections, with a time budget for each event loop
-// iteration, called a turn (architecture.md P8). Node reads from each connection before it runs
-// timers, and a call of a few bytes can take 0.1 ms. Twenty connections with 500 calls each would
-// delay the heartbeats by a second, and cost the node its leadership.
+// iteration (architecture.md P8). Node reads from each connection before it runs timers, and a call
+// of a few bytes can take 0.1 ms. Twenty connections with 500 calls each would delay the
+// heartbeats by a second, and cost the node its leadership.
 //
-// Invariants: no turn begins calls for much longer than TURN_MS_MAX. A connection with few calls
-// does not wait for all those of another one.
+// Invariants: no iteration begins calls for much longer than SLICE_MS_MAX. A connection with few
+// calls does not wait for all those of another one.
 
 import type { Clock } from '../../base/ports.ts';
 
@@ -55,7 +55,7 @@ export class CallTurns {
   #begin(begin: () => void): void {
     const startedAtMs = this.#clock.monotonicMs();
     begin();
-    // Other work of the turn does not count. On a busy node it would leave no time for calls.
+    // The iteration's other work does not count. On a busy node it would leave no time for calls.
     this.#spentMs = (this.#spentMs ?? 0) + this.#clock.monotonicMs() - startedAtMs;
   }
 
@@ -72,7 +72,7 @@ export class CallTurns {
     while (this.#waiting.size > 0 && !this.#isBudgetSpent()) this.#beginNext();
     if (this.#paused.size === 0) return;
     this.#readNext();
-    // Schedules another turn, even if no call waits.
+    // Schedules another time slice, even if no call waits.
     this.#isBudgetSpent();
   }
 

@@ -95,8 +95,8 @@ export class ApiServer {
   /** The routes that need no router, by path. */
   readonly #direct: ReadonlyMap<string, (exchange: Exchange) => void>;
   /**
-   * Spreads disconnects over event-loop turns. It is separate, so that requests do not wait behind
-   * them.
+   * Spreads disconnects over event loop iterations. It is separate, so that requests do not wait
+   * behind them.
    */
   readonly #endTurns = new TurnQueue(systemClock);
   #isTrackingConnections = false;
@@ -270,8 +270,8 @@ export class ApiServer {
    * Authorizes the requests of every Fastify route, whoever registers it.
    *
    * A client may pipeline expensive requests without reading the responses, so those of one
-   * connection are served in order. Each is authorized only in its turn, because its token may be
-   * revoked meanwhile.
+   * connection are served in order. Each is authorized only when it is next, because its token may
+   * be revoked meanwhile.
    */
   #authorizeAll(app: FastifyInstance): void {
     app.addHook('onRequest', (request, reply, next) => {
@@ -382,8 +382,8 @@ export class ApiServer {
       bytes += count;
     };
     const enqueue = (body: Buffer | undefined): void => {
-      // Samples the load now: by the request's turn, newer requests would make the node look
-      // overloaded.
+      // Samples the load now: by the time the request is dequeued, newer requests would make the
+      // node look overloaded.
       const { isCrowded } = this.#admission;
       this.#pipeline.enqueue({ route, exchange, permit, body, ticket, hold, isCrowded }, finish);
     };

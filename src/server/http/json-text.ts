@@ -18,7 +18,7 @@ export function jsonText(value: unknown): string {
   return ESCAPED.test(text) ? text.replace(ALL_ESCAPED, (unit) => ESCAPES[unit] ?? unit) : text;
 }
 
-// dtm's clients search a raw response for these words, and take a match for the transaction's
+// dtm's clients search a raw response for these keywords, and take a match for the transaction's
 // result (architecture.md P7). So in client-supplied values one letter is escaped: the JSON parses
 // to the same value, but its text no longer matches.
 const RESERVED = /FAILURE|ONGOING/g;

@@ -2,7 +2,7 @@
 // it into one string (architecture.md P8). A view is the object to serialize. Its `LongValue`s that
 // exceed the length limit are left out, and their keys are listed under `omitted`.
 //
-// The reserved words, FAILURE and ONGOING, are escaped, because dtm's clients search the raw
+// The result keywords, FAILURE and ONGOING, are escaped, because dtm's clients search the raw
 // response for them (json-text.ts).
 
 import type { TimeSlice } from '../../base/time-slice.ts';
@@ -156,7 +156,7 @@ export function* base64Pieces({ buffer, byteOffset, length }: Uint8Array): Gener
   yield '"';
 }
 
-/** Escapes the first code unit, so that no reserved word forms across two pieces. */
+/** Escapes the first code unit, so that no result keyword forms across two pieces. */
 function escaped(piece: string): string {
   return `\\u${piece.charCodeAt(0).toString(16).padStart(4, '0')}`;
 }

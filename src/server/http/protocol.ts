@@ -11,7 +11,7 @@ import type { ApiRequest, Route } from './route.ts';
 /** A fully received request, with its admission state (see `ApiRequest`). */
 export interface HttpRequest
   extends PermittedRequest,
-    Pick<ApiRequest, 'ticket' | 'hold' | 'isCrowded'> {
+    Pick<ApiRequest, 'ticket' | 'hold' | 'isOverloaded'> {
   readonly route: Route;
   readonly exchange: Exchange;
   readonly body: Buffer | undefined;

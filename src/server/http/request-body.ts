@@ -130,8 +130,8 @@ export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLi
 }
 
 // ------------------------------------------------------------------------------------------------
-// Long bodies are read in turn. Otherwise Node would read 2 MB of each in one event loop iteration,
-// and two hundred of them would stall everything else.
+// Long bodies are read round-robin. Otherwise Node would read 2 MB of each in one event loop
+// iteration, and two hundred of them would stall everything else.
 
 const paused: IncomingMessage[] = [];
 

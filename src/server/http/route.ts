@@ -30,7 +30,7 @@ export interface ApiRequest {
   readonly isGone: () => boolean;
   /**
    * Counts bytes that were read for the response towards the limit on in-flight bytes, until the
-   * response is built. @throws CrowdedError
+   * response is built. @throws OverloadedError
    */
   readonly hold: (bytes: number) => void;
 }

@@ -32,7 +32,7 @@ const WAITING_PER_SLOT = 4;
 
 /** The request or its response exceeds an admission limit. It can be retried. */
 export class CrowdedError extends Error {
-  override readonly name = 'CrowdedError';
+  override readonly name = 'OverloadedError';
   readonly code = 'OVERLOADED';
 
   constructor(message = 'too many bytes in flight') {

@@ -1,9 +1,9 @@
-// A semaphore, whose permits are called turns. A request that waits for its transaction to end
-// (such as `wait_result`) takes one while the engine commits or reads for it. Such requests do not
-// count against the limit on requests in flight (admission.ts), so a burst of them would otherwise
-// exceed the engine's limit on open operations, and crowd out all other requests.
+// A semaphore for requests that wait for their transaction to end (such as `wait_result`). Each
+// holds a permit while the engine commits or reads for it. Such requests do not count against the
+// limit on requests in flight (admission.ts), so a burst of them would otherwise exceed the
+// engine's limit on open operations, and starve all other requests.
 //
-// Invariant: turns are given in the order of arrival, and none is free while a request is queued.
+// Invariant: permits are granted in FIFO order, and none is free while a request is queued.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 
@@ -29,7 +29,7 @@ export class EngineTurns {
     this.#freeCount = count;
   }
 
-  /** Takes a turn if one is free. The caller must then return it with `give`. */
+  /** Takes a permit if one is free. The caller must then call `release`. */
   takeFree(): boolean {
     if (this.#freeCount === 0) return false;
     this.#freeCount -= 1;
@@ -37,8 +37,8 @@ export class EngineTurns {
   }
 
   /**
-   * Queues for a turn, which the caller must return with `give`. Resolves to the time left, or to
-   * undefined, without a turn, on timeout.
+   * Queues for a permit, which the caller must `release`. Resolves to the time left, or to
+   * undefined, without a permit, on timeout.
    */
   take(timeoutMs: number): Promise<number | undefined> {
     return new Promise((resolve) => {

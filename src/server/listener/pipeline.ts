@@ -40,8 +40,8 @@ export interface PermittedRequest {
 }
 
 /**
- * What differs between HTTP and gRPC. One per server, so a request allocates no callbacks. `Head`
- * is a request before its body is read.
+ * What differs between HTTP and gRPC. One per server, so a request allocates no callbacks.
+ * `RawRequest` is a request before its body is read.
  */
 export interface Protocol<Head, Request, Response> {
   /** What access control needs to know about the request. */
@@ -98,7 +98,7 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
     } else serve({ rule, actor: verdict });
   }
 
-  /** Executes the request in its turn, so that a burst does not block the event loop. */
+  /** Queues the request for execution, so that a burst does not block the event loop. */
   enqueue(request: Request, done: (response: Response) => void): void {
     this.#turns.take(() => void this.execute(request).then(done));
   }

@@ -140,7 +140,7 @@ export function participantsConfig(config: Config, certificates: Certificates): 
     inflightTotalMax: participants.callsMax,
     queuePerTargetMax: participants.queuePerTargetMax,
     queueTotalMax: participants.queueTotalMax,
-    answerBytesMax: participants.answerBytesMax,
+    responseBytesMax: participants.answerBytesMax,
     keepAliveMs: participants.keepAliveMs,
     trustAnyPage: config.compat.trustAnyPage,
     circuitFailuresMax: participants.circuitFailuresMax,

@@ -275,7 +275,7 @@ class ProcessReplica implements Replica {
   }
 
   /**
-   * Deletes the data set aside from an earlier membership, once this node has caught up as a voter.
+   * Deletes the data kept from an earlier membership, once this node has caught up as a voter.
    */
   #deleteOldDataOnceVoter({ identity, raft }: LocalReplica): void {
     const { config, logger } = this.#deps;

@@ -7,7 +7,7 @@ import type { Cancel, Clock } from '../../base/ports.ts';
 const SLOT_MS = 10;
 const SLOT_COUNT = 1024;
 /**
- * Expired deadlines run for `workMs`, and then pause for `restMs`. Each timeout closes a connection
+ * Expired deadlines run for `workMs`, then pause for `pauseMs`. Each timeout closes a connection
  * and records a result, so a wave of them would otherwise delay healthy calls.
  */
 const PACE = { workMs: 1, restMs: 4 };

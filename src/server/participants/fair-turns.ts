@@ -9,7 +9,7 @@ const TURN_MS_MAX = 2;
 /** A task that does its work piece by piece. */
 export interface PacedTask {
   readonly target: string;
-  /** Runs in the task's turn. It may then do one piece, and more if no other task waits. */
+  /** Called when the task is scheduled. It may do one piece, and more if no other task waits. */
   readonly proceed: () => void;
   isWaiting: boolean;
 }
@@ -26,7 +26,7 @@ export class FairTurns {
     this.#clock = clock;
   }
 
-  /** Call this before each piece of work. A task that must wait is called back in its turn. */
+  /** Call this before each piece of work. A task that must wait gets `proceed` called later. */
   mayContinue(task: PacedTask): boolean {
     if (this.#chosen === task) {
       this.#chosen = undefined;
@@ -104,7 +104,7 @@ export class PacedReading {
     this.#turns = new FairTurns(clock);
   }
 
-  /** Patches `socket.read`: without a size, it returns one piece, and only in the socket's turn. */
+  /** Patches `socket.read`: without a size, it returns one piece, when the scheduler allows. */
   pace(socket: Socket, target: string): void {
     const read = socket.read.bind(socket);
     const reader: PacedTask = {

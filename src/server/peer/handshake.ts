@@ -63,7 +63,7 @@ export interface Hello extends SelfIdentity {
   readonly toNodeId: NodeId;
   /** The recipient's birth id, or empty if the sender does not know it. */
   readonly toBirthId: string;
-  /** The initial configuration, sent to admit a joining node. */
+  /** The initial configuration, sent to admit a joining node. The name is on the wire. */
   readonly founding?: InitialConfig | undefined;
 }
 
@@ -86,7 +86,7 @@ export type RefusalCode = (typeof REFUSAL_CODES)[number];
 export interface Refusal {
   readonly code: RefusalCode;
   readonly message: string;
-  /** The joining node, if the code is `waiting`. */
+  /** The joining node, if the code is `waiting`. The name is on the wire. */
   readonly newcomer?: JoiningNode | undefined;
 }
 

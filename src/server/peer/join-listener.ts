@@ -130,7 +130,7 @@ export class JoinListener {
 }
 
 export type Probe =
-  | { readonly kind: 'waiting'; readonly newcomer: JoiningNode }
+  | { readonly kind: 'waiting'; readonly node: JoiningNode }
   /** A node that already belongs to a cluster, and whether it is the one that was sought. */
   | { readonly kind: 'formatted'; readonly isSought?: boolean }
   | { readonly kind: 'unreachable'; readonly reason: string };
@@ -180,7 +180,7 @@ export function probe(
             resolve(
               newcomer === undefined
                 ? { kind: 'formatted', isSought }
-                : { kind: 'waiting', newcomer },
+                : { kind: 'waiting', node: newcomer },
             );
           } else {
             const reason = failure.kind === 'refused' ? 'nobody listens there' : failure.reason;

@@ -74,7 +74,7 @@ export class Link {
     return !this.#closed && this.#queue.push(this.#withChecksumIfEnabled(frame), written);
   }
 
-  /** As `send`, without waiting to coalesce with the other frames of this event-loop turn. */
+  /** As `send`, without waiting to coalesce with the other frames of this event loop iteration. */
   sendNow(frame: Buffer): boolean {
     return !this.#closed && this.#queue.writeNow(this.#withChecksumIfEnabled(frame));
   }

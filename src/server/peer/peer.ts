@@ -195,7 +195,7 @@ export class Peer {
       hello: () => {
         const { nodeId: toNodeId, birthId: toBirthId } = this.contact;
         // A waiting node needs the cluster's initial configuration to format its directory.
-        const founding = this.#isWaiting ? this.contact.founding : undefined;
+        const founding = this.#isWaiting ? this.contact.initialConfig : undefined;
         return encodeHello({ ...self(), lane, toNodeId, toBirthId, founding });
       },
       secrets: () => secrets(this.#bootId === undefined ? this.contact.birthId : undefined),

@@ -1,6 +1,6 @@
 // The peers of this node, and their addresses. Pure.
 //
-// The roster follows the Raft configurations in the log. But a lagging node does not know the
+// The table follows the Raft configurations in the log. But a lagging node does not know the
 // newest members, nor their newest addresses, and one of them may be the leader. So each node
 // announces its address when it connects, and a node that is too new for the committed
 // configuration is trusted. That is safe because a data directory gets its node id only when the

@@ -62,6 +62,7 @@ export function memberSecrets(
   const founderIdentities = founding.voters
     .map(({ nodeId, birthId }) => `${nodeId}=${birthId}`)
     .sort();
+  // The label `founders` (the initial voters) is key material, so it must not change.
   const derived = [`founders ${clusterId} ${founderIdentities.join()}`];
   if (emptyBirthId !== undefined) derived.push(`birth ${emptyBirthId}`);
   return {

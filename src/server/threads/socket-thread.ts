@@ -98,7 +98,7 @@ function serializeError(cause: unknown): SerializedError {
 
 /** The error for a request or connection that this node itself has delayed for too long. */
 function heldUpError(): Error {
-  return Object.assign(new Error('it was held up in this node'), { code: 'HELD_UP' });
+  return Object.assign(new Error('it was held up in this node'), { code: 'LOCAL_DELAY' });
 }
 
 /** The TLS handshakes in progress, each with its target service. */

@@ -13,7 +13,7 @@ export class UnusableFilesError extends Error {
   readonly code = 'TLS_FILES_UNUSABLE';
 }
 
-type Parts<T> = Readonly<Record<'certificates' | 'privateKey' | 'authorities', T>>;
+type Parts<T> = Readonly<Record<'certificates' | 'privateKey' | 'trustedCas', T>>;
 
 /** An empty path means that there is no such file. */
 export type NamedFile = readonly [setting: string, path: string];
@@ -45,7 +45,7 @@ export function readPem(files: Files, isStrict: boolean): Pem {
 }
 
 export function isSamePem(left: Pem, right: Pem): boolean {
-  return (['certificates', 'privateKey', 'authorities'] as const).every(
+  return (['certificates', 'privateKey', 'trustedCas'] as const).every(
     (part) => left[part]?.toString('latin1') === right[part]?.toString('latin1'),
   );
 }

@@ -1,7 +1,7 @@
 // Reads files of secrets that are replaced while the node runs.
 //
 // Invariant: a file counts as settled only if the previous round of reloading read the same bytes,
-// because a half-written secret looks like a whole one.
+// because a half-written secret looks like a complete one.
 
 import type { X509Certificate } from 'node:crypto';
 import { decodeTextFile } from '../../base/text-file.ts';

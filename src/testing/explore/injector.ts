@@ -48,6 +48,7 @@ export interface InjectorOptions {
 interface PendingPoint extends InterceptedOperation {
   /** Identifies the operation. It is the same for all attempts, and in all runs. */
   readonly key: string;
+  /** It was moved behind the other waiting operations, for the failure `overtaken`. */
   isOvertaken: boolean;
 }
 

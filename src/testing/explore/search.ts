@@ -74,7 +74,7 @@ export async function search(scenario: Scenario<unknown>): Promise<Exploration> 
   const tally = tallyText(runs, outcomes) + (leftToOperatorCount === 0 ? '' : left);
   if (mustSucceed && outcomes.succeeded === 0) {
     throw new TypeError(
-      `no transaction has succeeded (${tally}), so the search proves little. If you expect only rollbacks, set \`mustSucceed: false\`.\n\nWhat happened without any failure:\n${timelineText(first?.story ?? [])}`,
+      `no transaction has succeeded (${tally}), so the search proves little. If you expect only rollbacks, set \`mustSucceed: false\`.\n\nWhat happened without any failure:\n${timelineText(first?.timeline ?? [])}`,
     );
   }
   if (gap !== undefined) return { runs, outcomes, ...incomplete(tally, gap) };
@@ -136,8 +136,8 @@ function refusalsIn(plan: Plan): number {
 
 const GAPS: Readonly<Record<Trial['course'], string | undefined>> = {
   followed: undefined,
-  strayed: 'the scenario does not make the same calls in every run',
-  long: `a run was given up after ${pluralize(POINTS_MAX, 'call')}`,
+  diverged: 'the scenario does not make the same calls in every run',
+  tooLong: `a run was given up after ${pluralize(POINTS_MAX, 'call')}`,
 };
 
 function incomplete(tally: string, gap: CoverageGap): Omit<Exploration, 'runs' | 'outcomes'> {
@@ -189,7 +189,7 @@ function timelineText(story: readonly string[]): string {
 }
 
 function reportOf(problem: Problem, plan: Plan, trial: Trial, repeats: boolean): ExplorationError {
-  const { failures, story } = trial;
+  const { failures, timeline: story } = trial;
   const seed = seedOf(plan);
   const when =
     plan.length === 0 ? 'Without any failure' : `After ${pluralize(plan.length, 'failure')}`;

@@ -36,10 +36,10 @@ export interface Problem {
 
 export interface Trial {
   /**
-   * `strayed`: the run diverged, so not all planned failures were injected. `long`: the run was
-   * abandoned after too many operations.
+   * `diverged`: the run left the plan, so not all planned failures were injected. `tooLong`: the
+   * run was abandoned after too many operations.
    */
-  readonly course: 'followed' | 'strayed' | 'long';
+  readonly course: 'followed' | 'diverged' | 'tooLong';
   readonly problem: Problem | undefined;
   readonly transactionCount: number;
   /**
@@ -140,10 +140,10 @@ class Run {
     const { failures, further, stopped, hasFollowedPlan } = injector;
     if (typeof stopped === 'object' && 'misuse' in stopped) throw stopped.misuse;
     const records = await this.#records();
-    const course = stopped === 'long' ? 'long' : hasFollowedPlan ? 'followed' : 'strayed';
+    const course = stopped === 'long' ? 'tooLong' : hasFollowedPlan ? 'followed' : 'diverged';
     const needsOperator =
       failures.some(({ kind }) => kind === 'key-expiry') && isLeftToOperator(records);
-    const shouldCheck = course !== 'long' && !(needsOperator && !this.#hasUnexpectedError());
+    const shouldCheck = course !== 'tooLong' && !(needsOperator && !this.#hasUnexpectedError());
     const problem = shouldCheck ? await this.#problem(records, stalled) : undefined;
     const ends = records.flatMap((record, at) => endText(record, records.length > 1 ? at + 1 : 0));
     const ending = { transactionCount: records.length, outcome: outcomeOf(records), needsOperator };

@@ -253,7 +253,7 @@ describe('commit', () => {
   test('an entry commits once durable on a majority, and who waits for it hears so at once (paper §5.3)', () => {
     const { cluster, leader } = leaderOf(3);
     leader.propose('a');
-    leader.step({ kind: 'commitInterest', peer: 2, index: 2 });
+    leader.step({ kind: 'notifyOnCommit', peer: 2, index: 2 });
     cluster.deliver({ kind: 'appendEntries', to: 2 });
     expect(leader.commitIndex).toBe(1);
     cluster.deliver({ kind: 'appendEntriesResponse', from: 2 });

@@ -38,8 +38,8 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
   ),
   mutant('returnedChildStands', 2, 'a rollback lets a child succeed that has returned', [
     CHILDREN,
-    'wanted ? cancelled(',
-    'wanted && !child.state.lineage?.hasReturned ? cancelled(',
+    'isUndoRequired ? cancelled(',
+    'isUndoRequired && !child.state.lineage?.hasReturned ? cancelled(',
   ]),
   mutant('childSucceedsAtReturn', 2, 'a child is final before its parent commits', [
     CHECKPOINT,
@@ -49,7 +49,7 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
   mutant('parentFailsBeforeChild', 2, 'a rollback goes on while a child is being undone', [
     CHILDREN,
     'draft.addDetails(row, { isTold: true });',
-    "draft.addDetails(row, { isTold: true });\n    if (wanted) draft.close(row, 'succeed');",
+    "draft.addDetails(row, { isTold: true });\n    if (isUndoRequired) draft.close(row, 'succeed');",
   ]),
   mutant('parentSucceedsBeforeChild', 2, 'a parent succeeds without making its children final', [
     'engine/execution/durable/draft.ts',
@@ -58,7 +58,7 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('childUndoneOutOfTurn', 2, 'a child that has returned is undone before later steps', [
     JOINS,
-    '!hasReturned || isItsTurn',
+    '!hasReturned || isNextToUndo',
     'true',
   ]),
   mutant('committedChildUnnamed', 2, "a parent's error hides what a child has committed", [
@@ -74,7 +74,7 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
   mutant('nextRunUndoesChild', 2, 'a rollback cancels the child of an earlier run', [
     CONTINUATION,
     '{ ...inherited, isCommitted: true }',
-    '{ ...inherited, wanted: true }',
+    '{ ...inherited, isUndoRequired: true }',
   ]),
   mutant('nextRunForgetsChild', 2, 'continueAsNew drops the children that are not final yet', [
     CONTINUATION,
@@ -83,7 +83,7 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('nextRunForgetsCompensation', 2, 'continueAsNew drops a compensation that is due', [
     CONTINUATION,
-    'isCompensation(row.op) && progress.wanted',
+    'isCompensation(row.op) && progress.isUndoRequired',
     'false',
   ]),
   mutant('nextRunForgetsCleanup', 2, 'continueAsNew drops the cleanups', [
@@ -113,8 +113,8 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('signalFillsTwoSlots', 2, 'a repeatable signal is delivered again when its request is', [
     'engine/execution/durable/signal.ts',
-    'first?.branchId ?? freeSlot(draft, name, isRescue)',
-    'freeSlot(draft, name, isRescue)',
+    'first?.branchId ?? freeSlot(draft, name, acceptsLateSignal)',
+    'freeSlot(draft, name, acceptsLateSignal)',
   ]),
 ];
 
@@ -168,7 +168,7 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'runningChildAwaitsTurn',
     'a child goes on paying while its parent is rolled back',
     ['children', 'is cancelled at once'],
-    [JOINS, '!hasReturned || isItsTurn', 'isItsTurn'],
+    [JOINS, '!hasReturned || isNextToUndo', 'isNextToUndo'],
   ),
   guard(
     'catchFanOut',

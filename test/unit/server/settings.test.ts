@@ -221,7 +221,7 @@ const PROOFS: Proofs = {
   },
   'participants.queuePerTargetMax': number(4_097, 'participants.queuePerTargetMax'),
   'participants.queueTotalMax': number(65_537, 'participants.queueTotalMax'),
-  'participants.answerBytesMax': number(1_000_005, 'participants.answerBytesMax'),
+  'participants.answerBytesMax': number(1_000_005, 'participants.responseBytesMax'),
   'participants.circuitFailuresMax': number(6, 'participants.circuitFailuresMax'),
   'participants.circuitDelayMsMin': number(251, 'participants.circuitDelayMsMin'),
   'participants.circuitDelayMsMax': number(10_003, 'participants.circuitDelayMsMax'),
@@ -241,7 +241,7 @@ const PROOFS: Proofs = {
   'participants.grpcTls': { value: 'true', reaches: {} },
   'participants.grpcTlsAuthoritiesFile': {
     value: pemFile('authority.pem'),
-    reaches: { 'participants.grpcTls.authorities': pem('authority.pem') },
+    reaches: { 'participants.grpcTls.trustedCas': pem('authority.pem') },
   },
   'participants.grpcTlsCertificatesFile': {
     value: pemFile('client.pem'),

@@ -153,6 +153,7 @@ export function notifyChildren(context: Context, stored: Transaction): void {
   for (const row of rows) {
     const { wanted, details } = draft.progressOf(row) ?? {};
     const child = table.load(details?.child ?? '');
+    // `isTold` records that the child has been notified.
     draft.addDetails(row, { isTold: true });
     // The child has ended, or an operator has discarded it.
     if (child?.state.lineage?.parent?.gid !== stored.state.gid || isFinal(child.state.status))

@@ -1,4 +1,4 @@
-// Hands out idempotency keys for the steps that a workflow's worker runs itself
+// Issues idempotency keys for the steps that a workflow's worker runs itself
 // (patterns/keyed-steps.ts). The worker receives a key only after the log records that it may be
 // sent. So a key without that record was provably never sent.
 
@@ -23,8 +23,8 @@ import { type LogTime, WorkflowDraft } from './draft.ts';
 
 /**
  * Records as possibly sent the keys of the branch rows that the worker with the workflow's lease
- * may run now (keyed-steps.ts IK1). Withholds a key that the provider (the service that
- * deduplicates by it) may have forgotten, because a repeat could then take effect twice
+ * may run now (keyed-steps.ts IK1). Withholds a key that may have expired at the provider (the
+ * service that deduplicates by it), because a repeat could then take effect twice
  * (keyed-steps.ts IK4).
  *
  * `behindMs` is how far cluster time, the clock of the log, lags behind wall-clock time.

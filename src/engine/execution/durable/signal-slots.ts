@@ -38,8 +38,8 @@ export function hasSlots(draft: WorkflowDraft, name: string): boolean {
 }
 
 /**
- * The next free slot for a signal of this name (SS1). `isRescue` is for a restored workflow: a wait
- * that is past its timeout still accepts the signal, until the timeout is recorded (signal.ts).
+ * The next free slot for a signal of this name (SS1). With `acceptsLateSignal`, a wait that is past
+ * its timeout still accepts the signal, until the timeout is recorded (signal.ts).
  */
 export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): string {
   const prefix = name + SIGNAL_NUMBER_SEPARATOR;
@@ -110,6 +110,7 @@ export function consumedDataHashOf(
   name: string,
   id?: string,
 ): string | undefined {
+  // `takenSignals` is the stored name of the signals that earlier runs consumed.
   const consumed = definition.options.extensions?.continuation?.takenSignals;
   if (consumed === undefined) return undefined;
   const identity = identityOf(name, id);

@@ -39,8 +39,8 @@ import {
 const encoder = new TextEncoder();
 
 /**
- * `isRescue`: an operator sends the signal to a workflow that was restored from a backup. The old
- * cluster may have received it in time, so it is accepted until the timeout is recorded.
+ * `acceptsLateSignal` is set when an operator signals a workflow that was restored from a backup.
+ * The old cluster may have got the signal in time, so it is accepted until the timeout is recorded.
  */
 export function recordSignal(
   stored: Transaction,

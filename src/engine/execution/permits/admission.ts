@@ -9,9 +9,9 @@
 //   PA2. Permits go only to the requesting run, which starts their rows on the response.
 //   PA3. A workflow that finds no capacity joins a queue, in which `ticket` is its position. It
 //        costs nothing until it is woken, with `invited` slots reserved (admin/wake-queued.ts).
-//        Nobody bypasses a queue, and after its turn a workflow goes to the back.
+//        Nobody bypasses a queue, and a workflow that has been served goes to the back.
 //   PA4. A workflow's rows that have waited longest go first. So a row that the workflow function
-//        no longer reaches cannot take every turn.
+//        no longer reaches cannot starve the others.
 
 import { pathOfRow, targetOfRow } from '../../descriptions/index.ts';
 import { isWorkerFailing, leasedUntilMs, leaseHolder, OWN_CALL_ROW } from '../../patterns/index.ts';
@@ -46,8 +46,8 @@ const QUEUED_RETRY_MS = 3_600_000;
 const UNQUEUED_POLL = { share: 0.25, msMin: 2_000, msMax: 5 * 60_000 };
 
 /**
- * Runs after a request from the run that holds the lease, or has just released it (PA2). `ruled`
- * are those of the `runnable` rows whose target service has rules.
+ * Runs after a request from the run that holds the lease, or has just released it (PA2).
+ * `withRules` are those of the `runnable` rows whose target service has rules.
  */
 export function withLimitsApplied(
   state: MutableState,
@@ -154,7 +154,7 @@ function grantOrEnqueue(context: AdmissionContext, queue: Queue, rows: readonly 
   ledger.start(gid, prefixes, count, untilMs);
   const isFirst = lengthOf(queue) === 0 || ticket?.seq === queue.first;
   if (isFirst && !ledger.mustYield(queue)) {
-    const share = Math.ceil(ledger.capacity(prefixes, 'newcomer') / Math.max(1, lengthOf(queue)));
+    const share = Math.ceil(ledger.capacity(prefixes, 'unreserved') / Math.max(1, lengthOf(queue)));
     const more = Math.min(rows.length - count, share);
     ledger.start(gid, prefixes, more, untilMs);
     count += more;
@@ -168,7 +168,7 @@ function grantOrEnqueue(context: AdmissionContext, queue: Queue, rows: readonly 
     wait(context, queue, rows.slice(count), { ticket, owed: Math.max(0, invited - count) });
 }
 
-/** Makes the rows wait. `owed` counts the reserved slots that have not become permits yet. */
+/** Makes the rows wait. `stillReserved` counts the reserved slots that are not permits yet. */
 function wait(
   { state, draft, ledger, gid }: AdmissionContext,
   queue: Queue,

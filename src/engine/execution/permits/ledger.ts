@@ -54,10 +54,10 @@ interface Account {
 
 /**
  * Who requests capacity. `invited`: a woken workflow that uses its reservation, and need not leave
- * capacity for other reservations. `newcomer`: a workflow without one. `inviter`: the leader, which
+ * capacity for other reservations. `unreserved`: a workflow with none. `inviter`: the leader, which
  * decides whether to wake a queued workflow.
  */
-type Claimant = 'invited' | 'newcomer' | 'inviter';
+type Claimant = 'invited' | 'unreserved' | 'inviter';
 
 export const PERMIT_ACCOUNTS = new Catalog<Account>('permits', TARGETS.countMax);
 /** The queues of each target at which workflows wait, in round-robin order. */
@@ -93,7 +93,7 @@ export function limitedPrefixesOf(record: TargetRecord, path?: string): readonly
 
 export class PermitLedger {
   readonly record: TargetRecord;
-  /** Whether the ledger must be saved even if nothing else changes, to extend its permits (PL1). */
+  /** Whether `save` is needed even if nothing else changes, to extend the permits (PL1). */
   readonly isOfEarlierTerm: boolean;
   readonly #at: LogTime;
   readonly #paces: Map<string, number>;
@@ -240,7 +240,7 @@ export class PermitLedger {
     return this.#nonEmptyQueues().find((queue) => this.#isReady(queue));
   }
 
-  /** Whether another queue is owed the capacity under a limit that this one shares. */
+  /** Whether another queue has priority for the capacity under a limit that this one shares. */
   mustYield(queue: Queue): boolean {
     const competes = (other: Queue): boolean =>
       other !== queue && other.prefixes.some((prefix) => queue.prefixes.includes(prefix));

@@ -49,8 +49,8 @@ export class Progress {
   /** The newest heartbeat round of this leadership that was acknowledged; 0 for none. */
   ackedRound = 0;
   /**
-   * The peer's clients wait for indexes in `[interestFrom, interestTo]`, so their commit is pushed
-   * to it at once. 0 for none.
+   * The peer's clients wait for indexes in `[notifyFromIndex, notifyToIndex]`, so their commit is
+   * pushed to it at once. 0 for none.
    */
   interestFrom: LogIndex = 0;
   interestTo: LogIndex = 0;

@@ -171,7 +171,7 @@ function replyResponse(id: string, reply: Reply<unknown>): ApiResponse {
 }
 
 /**
- * Escapes FAILURE and ONGOING in `detail`: dtm's clients search the body for these words, and would
+ * Escapes FAILURE and ONGOING in `detail`: dtm's clients search the body for them, and would
  * mistake quoted text for the transaction's outcome.
  */
 function outcomeResponse(

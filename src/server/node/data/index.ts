@@ -184,7 +184,7 @@ class DataCommandRunner {
     this.#print([`Deleted ${count} files and folders. ${path} holds no node now.`]);
   }
 
-  /** Opens a backup, or the data directory of a node that survived its cluster (`Survivor`). */
+  /** Opens a backup, or the data directory of a node that survived its cluster. */
   async #open(command: DataCommand): Promise<Source | Survivor> {
     const { path, identityFile } = command;
     const keys = identityFile === undefined ? [] : await readSecretKeys(identityFile);
@@ -198,7 +198,7 @@ class DataCommandRunner {
     return source;
   }
 
-  /** Counts and checks all records, and prints the result (the census). */
+  /** Counts and checks all records, and prints the result. */
   async #count(source: Source) {
     const census = await takeCensus(
       this.#withProgress(source, (count) => `checked ${count} records`),

@@ -1,6 +1,6 @@
-// A clock that runs at the speed of another, and can leap ahead of it.
+// A clock that runs at the speed of another, and can jump ahead of it.
 //
-// Invariant: its monotonic time and its wall-clock time leap together. So to the engine a leap
+// Invariant: its monotonic time and its wall-clock time jump together. So to the engine a jump
 // looks like a paused process, not like a clock step: cluster time (the log's timestamps) and the
 // ages of idempotency keys follow at once.
 
@@ -21,7 +21,7 @@ export class LeapingClock implements Clock {
     this.#base = base;
   }
 
-  /** The sum of its leaps. */
+  /** The sum of its jumps. */
   get aheadMs(): number {
     return this.#aheadMs;
   }

@@ -1,13 +1,13 @@
 // Fast-forwards the clock of a development node, as the test kit does with its own
-// (testing/time.ts). A skip is one request to do so. It is carried out as a series of leaps.
+// (testing/time.ts). A skip is one request to do so. It is carried out as a series of jumps.
 //
 // Invariants
-//   TS1. Time leaps only while nothing is in progress. So a skip makes no lease, call or request
+//   TS1. Time jumps only while nothing is in progress. So a skip makes no lease, call or request
 //        time out.
-//   TS2. No leap passes the due time of a transaction.
-//   TS3. The leaps of a skip add up to its length. The real time that the work takes comes on top,
+//   TS2. No jump passes the due time of a transaction.
+//   TS3. The jumps of a skip add up to its length. The real time that the work takes comes on top,
 //        so three sleeps of 30 days with steps between them end within a skip of 90.
-//   TS4. Leaps start small after any activity, and then grow. So other timers, such as the end of a
+//   TS4. Jumps start small after any activity, and then grow. So other timers, such as the end of a
 //        service's pause, are late only in proportion to the time for which nothing has happened.
 
 import { systemClock } from '../../../base/system.ts';
@@ -56,7 +56,7 @@ export class TimeSkipper {
     let leapMsMax = FIRST_LEAP_MS_MAX;
     let { changeCount } = activity;
     for (;;) {
-      // Yields, so that the timers that the last leap has made due fire first.
+      // Yields, so that the timers that the last jump has made due fire first.
       await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
       const unsettled = activity.unsettled(replica);
       if (unsettled === undefined && skippedMs === skip.skipMs) return;

@@ -24,8 +24,8 @@ const HOST: ReadonlySet<string> = new Set(['host']);
 const SECRET_HEADERS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'cookie2']);
 
 /**
- * Lets a service refuse calls from an old cluster that a restored one has replaced. No branch
- * header overrides it.
+ * Lets a service refuse calls from an old cluster that one restored from a backup has replaced. No
+ * branch header overrides it.
  */
 export const CLUSTER_ID_KEY = 'assent-cluster-id';
 

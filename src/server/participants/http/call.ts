@@ -295,7 +295,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     return this.#controller?.hasUnread === true;
   }
 
-  /** The call's deadline passed: aborts the request. `isHeldUp`: this node caused the delay. */
+  /** Aborts the request at its deadline. `isDelayedLocally`: this node caused the delay. */
   timedOut(isHeldUp: boolean): void {
     const { timeoutMs } = this.call;
     if (isHeldUp && !this.#anythingWritten) this.refuse(QUEUE_FULL);

@@ -262,8 +262,8 @@ export class HttpCaller implements ParticipantCaller {
 
   /**
    * Times the call out, unless its response arrived in time and is still unread, as after a stall
-   * of this process. While its TLS thread is busy with other targets ("held up"), the deadline is
-   * extended a limited number of times.
+   * of this process. While its TLS thread is busy with other targets, the deadline is extended a
+   * limited number of times.
    */
   #timedOut(call: HttpCall, extensionCount = 0): void {
     const isHeldUp = this.#threads.isHeldUp(call.target.name);

@@ -1,7 +1,7 @@
 // The format of a branch call over HTTP: what is sent, and what the response means. JSON-RPC has
 // another format (json-rpc-caller.ts). Pure.
 //
-// In dtm's protocol, the reserved words FAILURE and ONGOING in a response body state a result. With
+// In dtm's protocol, the keywords FAILURE and ONGOING in a response body state a result. With
 // the setting `trustAnyPage`, a gateway's error or login page counts as the service's response.
 //
 // Source: docs/protocol.md §4.2, §4.4.
@@ -39,7 +39,7 @@ export interface HttpCallFormat {
   /** Returns the request, or why it cannot be sent. */
   request(call: BranchCall, url: CallUrl): HttpRequest | string;
   readonly read: (status: number, responseBody: ResponseBody, trustAnyPage: boolean) => OutcomeKind;
-  /** `read` needs the whole body, and not only the reserved words in it. */
+  /** `read` needs the whole body, and not only the result keywords in it. */
   readonly needsWholeBody: boolean;
 }
 
@@ -63,7 +63,7 @@ export const branchCallFormat: HttpCallFormat = {
 // ------------------------------------------------------------------------------------------------
 // Classifies an HTTP response (docs/protocol.md §4.4): first ONGOING in the body, then FAILURE,
 // then the status. Only 200 is a success. An error status may come from a gateway, so there the
-// words count only where a service would put them (gateway-pages.ts).
+// keywords count only where a service would put them (gateway-pages.ts).
 
 export type OutcomeKind = 'success' | 'failure' | 'ongoing' | 'unknown';
 
@@ -106,7 +106,7 @@ function readStepResponse(status: number, body: string, trustAnyPage: boolean): 
 }
 
 /**
- * The reserved word that the body states as its result: in `dtm_result`, or as the last word of
+ * The keyword that the body states as its result: in `dtm_result`, or as the last word of
  * plain text. Elsewhere it is ordinary data, and is ignored.
  */
 function statedIn(body: string): string | undefined {

@@ -21,7 +21,7 @@ import { type ThreadConnections, ThreadStream } from './thread-connections.ts';
 /** Aborts the current request. Valid from `onRequestStart` until the request ends. */
 export interface RequestController {
   abort(reason: Error): void;
-  /** Part of the response has arrived, and waits for its turn in fair scheduling (`turns`). */
+  /** Part of the response has arrived, and waits for `FairScheduler` to let it be read. */
   readonly hasUnread?: boolean;
 }
 
@@ -99,9 +99,9 @@ export class PlainHttpConnection implements RequestController {
   readonly #socket: Duplex;
   readonly #reader: ResponseReader;
   readonly #worker: PacedTask;
-  /** Bytes that were read before it was this connection's turn. Until then nothing more is read. */
+  /** Received bytes that wait for the scheduler. Nothing more is read meanwhile. */
   #unread: Buffer | undefined;
-  /** An error that waits for this connection's turn to be reported to the call. */
+  /** An error that is reported to the call when the scheduler next runs this connection. */
   #pendingError: Error | undefined;
   #cancelConnectTimeout: Cancel | undefined;
   #request: WrittenRequest | undefined;
@@ -163,7 +163,7 @@ export class PlainHttpConnection implements RequestController {
     stream.on('data', (bytes: Buffer) => {
       if (!this.#read(bytes.length, bytes)) stream.pause();
     });
-    stream.on('unasked', (bytes: Buffer) => this.#onUnsolicited(bytes));
+    stream.on('unsolicited', (bytes: Buffer) => this.#onUnsolicited(bytes));
     return stream;
   }
 
@@ -297,7 +297,7 @@ export class PlainHttpConnection implements RequestController {
   }
 
   /**
-   * Reports the error in this connection's turn, because a thousand calls may fail at once when a
+   * Reports the error through the scheduler, because a thousand calls may fail at once when a
    * service dies.
    */
   #fail(error: Error): void {

@@ -59,13 +59,13 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
   readonly #all = new Set<PlainHttpConnection>();
   /** Idle connections, the most recently used at the end. */
   #idle: PlainHttpConnection[] = [];
-  /** Connections whose responses ended since the last turn (one run of `#dispatchQueued`). */
+  /** Connections whose responses ended since `#dispatchQueued` last ran. */
   #justFreed: PlainHttpConnection[] = [];
   #waiting: DispatchedCall[] = [];
   /** Calls that wait for a just-freed connection. Each waits once, so that it cannot starve. */
   #postponed: DispatchedCall[] = [];
   #isDispatchScheduled = false;
-  /** Connections have closed since the last turn. */
+  /** Connections have closed since `#dispatchQueued` last ran. */
   #needsPruning = false;
   #cancelIdleTimer: Cancel | undefined;
   #isClosed = false;
@@ -209,7 +209,8 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
   }
 
   /**
-   * Prunes once per turn, because thousands of connections close together when a service restarts.
+   * Prunes once per event loop iteration, because thousands of connections close together when a
+   * service restarts.
    */
   #pruneLater(): void {
     if (this.#idle.length === 0 || this.#isClosed) return;

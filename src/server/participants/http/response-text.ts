@@ -1,12 +1,12 @@
 // Collects a streaming response body. Of a long one only a prefix is kept, and the rest is searched
-// for dtm's reserved words. Where the full text is needed, the bytes beyond the prefix count
+// for dtm's result keywords. Where the full text is needed, the bytes beyond the prefix count
 // against a shared memory budget (architecture.md P8), so that long responses cannot starve short
 // ones.
 
 import { Buffer } from 'node:buffer';
 import { addChunk } from '../../../base/pieces.ts';
 
-/** In dtm's protocol, these words anywhere in a body set the outcome (docs/protocol.md §4.4). */
+/** In dtm's protocol, these keywords anywhere in a body set the outcome (docs/protocol.md §4.4). */
 const WORDS = ['ONGOING', 'FAILURE'] as const;
 type ReservedWord = (typeof WORDS)[number];
 
@@ -17,7 +17,7 @@ export interface ResponseBody {
   toString(): string;
 }
 
-/** A word may begin in one chunk and end in the next one. */
+/** A keyword may begin in one chunk and end in the next one. */
 const OVERLAP_BYTES = 'ONGOING'.length - 1;
 
 /** The memory that the long responses of all calls share. */
@@ -47,7 +47,7 @@ export class ResponseText implements ResponseBody {
   #pieces: Buffer[] = [];
   #keptBytes = 0;
   #text: string | undefined;
-  /** Words found in a response that is longer than what is kept of it. */
+  /** Keywords found in a response that is longer than what is kept of it. */
   #found: Set<ReservedWord> | undefined;
   /** The last bytes that were searched. */
   #overlap = '';

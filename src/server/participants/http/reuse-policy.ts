@@ -4,7 +4,7 @@
 // twice, the second response is taken for that of the next call on the connection. That is a bug in
 // a handler, and shows when the handler is called. So the first connections for each path and
 // status are watched instead of reused: left idle for a while, to see whether a second response
-// arrives. If one does, the target is distrusted, and gets a new connection for each call.
+// arrives. If one does, reuse is disabled: the target gets a new connection for each call.
 //
 // A call that races with the service's closing of an idle connection has an unknown outcome. So
 // once a target has closed one earlier than expected, its idle connections are kept for only half
@@ -20,6 +20,7 @@ const WATCHED_PER_ROUTE_MAX = 16;
 const WATCHED_AT_ONCE_MAX = 32;
 const ROUTES_MAX = 256;
 const ROUTE_LENGTH_MAX = 200;
+/** How long reuse stays disabled, or the idle time stays shortened. */
 const DISTRUST_MS = 3_600_000;
 /**
  * A floor for the idle time, because a service's restart also closes connections, and must not end

@@ -52,7 +52,10 @@ interface TlsDestination {
 }
 
 const HTTPS_PORT = 443;
-/** A longer write goes to the thread in pieces, so a service that does not read holds no copy of it. */
+/**
+ * A longer write is copied to the thread in pieces, each once the previous one is written. So if a
+ * service stops reading, the thread buffers one piece, and not a second copy of the whole request.
+ */
 const PIECE_BYTES = 256 * 1024;
 /**
  * Bounds the HTTP/2 bytes that the thread has not confirmed as written, because a service can
@@ -189,7 +192,7 @@ class Attempt {
   }
 }
 
-/** Emits `unasked` with unsolicited bytes, which arrived before the request was sent. */
+/** Emits `unsolicited` with bytes that arrived before the request was sent. */
 export class ThreadStream extends ThreadDuplex {
   readonly #isMultiplexed: boolean;
   /** How many requests the thread had sent when the connection ended. */
@@ -230,8 +233,10 @@ export class ThreadStream extends ThreadDuplex {
    */
   beginRequest(): () => boolean {
     if (this.writableLength > 0) {
-      // Batch the request with the buffered writes. Otherwise one of those could leave first, and
-      // get the thread's check of whether the request may still be sent.
+      // `#send` marks the next write as the request's start, and only on a marked write does the
+      // thread check that the request may still be sent. Corking merges the buffered frames and the
+      // request into one write. Otherwise the frames could take the mark, and the request would
+      // follow unchecked.
       this.cork();
       process.nextTick(() => this.uncork());
     }
@@ -257,7 +262,7 @@ export class ThreadStream extends ThreadDuplex {
         ) {
           const { buffer, byteOffset, length } = message.bytes;
           this.destroy(this.#endError('bytes that nobody asked for', message.requestsSent));
-          this.emit('unasked', Buffer.from(buffer, byteOffset, length));
+          this.emit('unsolicited', Buffer.from(buffer, byteOffset, length));
           return;
         }
         this.#isBetweenRequests = true;
@@ -284,7 +289,7 @@ export class ThreadStream extends ThreadDuplex {
         else this.push(null);
         return;
       case 'closed':
-        if (message.error?.code === 'HELD_UP') this.#requestsSent = message.requestsSent;
+        if (message.error?.code === 'LOCAL_DELAY') this.#requestsSent = message.requestsSent;
         this.#confirm();
         // After a clean end, keep the stream, because its buffered data is still to be read.
         if (message.error !== undefined)
@@ -393,7 +398,7 @@ export class ThreadStream extends ThreadDuplex {
   #errorOf(error: SerializedError, requestsSent: number): Error {
     const { message, code } = error;
     // With HTTP/2, other requests may be in progress.
-    if (code === 'HELD_UP' && !(this.#isMultiplexed && this.#requestsWritten > 0))
+    if (code === 'LOCAL_DELAY' && !(this.#isMultiplexed && this.#requestsWritten > 0))
       return unsent(message);
     return this.#attempt.isOver ? this.#endError(message, requestsSent) : errorOf(error);
   }

@@ -1,7 +1,7 @@
 // Assigns target services to lazily started TLS threads, so that a certificate that is slow to
 // verify does not delay calls to other targets. A connection cannot move between threads, so the
 // target's last handshake decides: fast targets share one thread, and slow ones another. A target
-// that is not classified yet gets one of the trial threads, to itself if one is free.
+// that is not classified yet gets one of a few other threads, to itself if one is free.
 
 import type { Clock } from '../../../base/ports.ts';
 import {
@@ -139,7 +139,7 @@ class TlsThread {
     });
   }
 
-  /** A load score: the least loaded thread gets a new connection. A target stays on one thread. */
+  /** The thread with the lowest score gets a new connection. A target stays on one thread. */
   crowding(target: string): number {
     if (this.#opening.has(target)) return -1;
     const others = this.#counts.size - (this.#counts.has(target) ? 1 : 0);

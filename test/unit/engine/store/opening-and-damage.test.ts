@@ -83,8 +83,8 @@ describe('opening', () => {
   test('a format that it does not know is refused, not guessed', async () => {
     const fixture = new StoreFixture(1);
     const kv = await fixture.disk.opener.open(fixture.path);
-    const { seal } = await import('../../../../src/engine/store/layout.ts');
-    const value = seal(META_KEY, Uint8Array.of(0, 9));
+    const { appendChecksum } = await import('../../../../src/engine/store/layout.ts');
+    const value = appendChecksum(META_KEY, Uint8Array.of(0, 9));
     await kv.batch([{ type: 'put', key: META_KEY, value }], { sync: true });
     await kv.close();
     await expect(fixture.open()).rejects.toMatchObject({ code: 'STATE_FORMAT_UNKNOWN' });

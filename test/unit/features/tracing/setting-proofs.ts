@@ -77,8 +77,8 @@ const NEEDED = {
   shows: async (path: string) => {
     const flags = await strictCollector();
     const others = Object.entries(flags).filter(([name]) => name !== path);
-    expect((await exporterWith(flags)()).kind).toBe('taken');
-    expect((await exporterWith(Object.fromEntries(others))()).kind).not.toBe('taken');
+    expect((await exporterWith(flags)()).kind).toBe('accepted');
+    expect((await exporterWith(Object.fromEntries(others))()).kind).not.toBe('accepted');
   },
 };
 

@@ -89,10 +89,10 @@ function queueOf(spanCount: number, ...deliveries: Delivery[]) {
 }
 
 describe('the queue of spans', () => {
-  const TAKEN = { kind: 'taken', rejectedCount: 0 } as const;
+  const TAKEN = { kind: 'accepted', rejectedCount: 0 } as const;
 
   it('sends everything at a stop', async () => {
-    const { queue, counts } = queueOf(600, TAKEN, { kind: 'taken', rejectedCount: 2 });
+    const { queue, counts } = queueOf(600, TAKEN, { kind: 'accepted', rejectedCount: 2 });
     await queue.stop();
     expect(counts).toEqual({ exported: 598, dropped: 0, rejected: 2 });
   });
@@ -135,7 +135,7 @@ describe('the queue of spans', () => {
   });
 
   it('logs why spans were rejected, but not for every batch', async () => {
-    const partly = { kind: 'taken', rejectedCount: 2, remark: 'too old' } as const;
+    const partly = { kind: 'accepted', rejectedCount: 2, remark: 'too old' } as const;
     const { queue, logger } = queueOf(600, partly, partly);
     await queue.stop();
     expect(logger.records.map(({ fields }) => fields)).toEqual([{ count: 2, reason: 'too old' }]);

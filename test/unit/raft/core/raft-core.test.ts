@@ -151,7 +151,7 @@ describe('replication', () => {
     const leader = cluster.elect();
     const follower = cluster.nodes.find((node) => node !== leader)!;
     leader.propose(10);
-    leader.step({ kind: 'commitInterest', peer: follower.id, index: 2 });
+    leader.step({ kind: 'notifyOnCommit', peer: follower.id, index: 2 });
     cluster.settle();
     expect(follower.status.commitIndex).toBe(2);
   });

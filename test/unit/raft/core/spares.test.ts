@@ -74,7 +74,7 @@ describe('a follower that a commit does not need', () => {
 
   test('SP2: gets everything at once while its clients wait for commits', () => {
     const { cluster, leader, spare, commit, lagOf } = afterRace();
-    leader.step({ kind: 'commitInterest', peer: spare.id, index: leader.status.lastIndex });
+    leader.step({ kind: 'notifyOnCommit', peer: spare.id, index: leader.status.lastIndex });
     cluster.settle();
     expect(spare.commitIndex).toBe(leader.status.lastIndex);
     cluster.run(DELAY_MS);

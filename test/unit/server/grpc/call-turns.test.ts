@@ -50,15 +50,15 @@ describe('gRPC calls that arrive at once', () => {
   it('have their time also while other work takes long', async () => {
     const { begun, call, clock } = setUp('a');
     for (let i = 0; i < 12; i += 1) call('a', 1);
-    let turns = 0;
+    let iterations = 0;
     const otherWork = (): void => {
       clock.stall(20);
-      turns += 1;
+      iterations += 1;
       if (begun.length < 12) clock.defer(otherWork);
     };
     clock.defer(otherWork);
     await clock.advance(1_000);
-    expect(turns).toBeLessThanOrEqual(3);
+    expect(iterations).toBeLessThanOrEqual(3);
   });
 
   it('of one connection do not wait for all those of another', async () => {

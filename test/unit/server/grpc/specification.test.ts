@@ -124,10 +124,10 @@ async function rawClientOf(port: number) {
   return { socket, framesOf };
 }
 
-it.each(['dismiss', 'drain'] as const)('%s serves a call that crosses its GOAWAY', async (how) => {
+it.each(['drainConnections', 'drain'] as const)('%s serves a call that crosses its GOAWAY', async (how) => {
   const { port, server, coordinator } = await startGrpcPort();
   const { socket, framesOf } = await rawClientOf(port);
-  const stopping = how === 'dismiss' ? server.dismiss(600_000, 0) : server.drain(600_000);
+  const stopping = how === 'drainConnections' ? server.dismiss(600_000, 0) : server.drain(600_000);
   await expect.poll(() => framesOf(FRAME.ping)).toHaveLength(1);
   const headers = literalHeaders({ ':scheme': 'http', ':authority': 'localhost', ...HEAD });
   socket.write(frame(FRAME.headers, FLAG.endHeaders, 1, headers));

@@ -32,7 +32,7 @@ closeAfterEach();
 /** Answers every call, and counts the sessions that began and ended. */
 async function countingService(host?: string, port?: number) {
   const sessions = { began: 0, ended: 0 };
-  const authorities: unknown[] = [];
+  const authorityHeaders: unknown[] = [];
   const server = createServer();
   server.on('session', (session) => {
     sessions.began += 1;
@@ -41,13 +41,13 @@ async function countingService(host?: string, port?: number) {
     });
   });
   server.on('stream', (stream: ServerHttp2Stream, headers) => {
-    authorities.push(headers[':authority']);
+    authorityHeaders.push(headers[':authority']);
     stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
     stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
     // An empty message: no compression, no length.
     stream.end(Buffer.alloc(5));
   });
-  return { address: await listen(server, host, port), sessions, authorities };
+  return { address: await listen(server, host, port), sessions, authorityHeaders };
 }
 
 /** Finds what `addresses` has at the time, for names that no server of the world knows. */
@@ -213,14 +213,14 @@ describe('names', () => {
     grpcCall(`orders.test:${address.slice(address.indexOf(':') + 1)}`);
 
   it('are looked up only as the caller is told to, and services see the name of the URL', async () => {
-    const { address, authorities } = await countingService();
+    const { address, authorityHeaders } = await countingService();
     const { asked, lookup } = namesAt('127.0.0.1');
     const call = underName(address);
     const c = caller({}, OPEN_EGRESS, lookup);
     expect((await callOnce(c, call)).kind).toBe('success');
     expect((await callOnce(c, call)).kind).toBe('success');
     expect(asked).toEqual(['orders.test']);
-    expect(authorities).toEqual(Array(2).fill(call.url.split('/')[0]));
+    expect(authorityHeaders).toEqual(Array(2).fill(call.url.split('/')[0]));
   });
 
   it('an address is not looked up', async () => {
@@ -237,7 +237,7 @@ describe('names', () => {
     const port = Number(one.address.split(':')[1]);
     const other = await countingService('127.0.0.2', port);
     const c = caller({}, OPEN_EGRESS, namesAt('127.0.0.1', '127.0.0.2').lookup);
-    while (one.authorities.length === 0 || other.authorities.length === 0) {
+    while (one.authorityHeaders.length === 0 || other.authorityHeaders.length === 0) {
       expect((await callOnce(c, underName(one.address))).kind).toBe('success');
     }
   });
