@@ -108,7 +108,7 @@ async function* historyPairs(directory: string, sagas: StoredSagas): AsyncGenera
     );
   }
   yield* starts;
-  yield* piecesOf(files, DEFAULT_HISTORY_CONFIG.runBytes);
+  yield* piecesOf(files, DEFAULT_HISTORY_CONFIG.ioChunkBytes);
   await Promise.all(files.map((file) => file.release()));
 }
 

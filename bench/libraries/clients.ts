@@ -4,7 +4,7 @@ import { lookup } from 'node:dns';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import { Pool } from 'undici';
 import { systemClock, systemRandom } from '../../src/base/system.ts';
-import { FairTurns } from '../../src/server/participants/fair-turns.ts';
+import { FairScheduler } from '../../src/server/participants/fair-scheduler.ts';
 import { PlainHttpPool } from '../../src/server/participants/http/plain-pool.ts';
 import { ReusePolicy } from '../../src/server/participants/http/reuse-policy.ts';
 import { DEFAULT_PARTICIPANTS_CONFIG, GrpcCaller } from '../../src/server/participants/index.ts';
@@ -38,7 +38,7 @@ export async function httpClients(): Promise<Pair> {
   const { child, port } = await startListener(`${import.meta.dirname}/../lib/participants.ts`, []);
   const origin = `http://127.0.0.1:${port}`;
   const reuse = new ReusePolicy(0, () => undefined);
-  const ports = { clock: systemClock, turns: new FairTurns(systemClock), reuse, lookup };
+  const ports = { clock: systemClock, scheduler: new FairScheduler(systemClock), reuse, lookup };
   const own = new PlainHttpPool(origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   const library = new Pool(origin, { headersTimeout: 0, bodyTimeout: 0 });
   return {

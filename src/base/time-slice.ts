@@ -11,7 +11,7 @@ type SliceClock = Pick<Clock, 'monotonicMs' | 'after'>;
 
 export interface Pace {
   readonly workMs: number;
-  readonly restMs: number;
+  readonly pauseMs: number;
   /** A client waits for the result. */
   readonly isRequest?: boolean;
 }
@@ -19,7 +19,7 @@ export interface Pace {
 /**
  * Slices are short, because a saga takes tens of event loop iterations, and a slice can delay each.
  */
-export const REQUEST_PACE: Pace = { workMs: 2, restMs: 8, isRequest: true };
+export const REQUEST_PACE: Pace = { workMs: 2, pauseMs: 8, isRequest: true };
 
 /** Requests with fewer slices so far resume first. From this many on, they all rank the same. */
 const LONG_SLICES = 4;
@@ -84,7 +84,7 @@ class Budget {
   }
 
   wait(waiter: Waiter): void {
-    if (this.#isEmpty()) this.#clock.after(waiter.pace.restMs, () => this.#resumeNext());
+    if (this.#isEmpty()) this.#clock.after(waiter.pace.pauseMs, () => this.#resumeNext());
     if (waiter.pace.isRequest === true) {
       this.#requests.push(waiter);
       this.#requests.sort((a, b) => a.count - b.count || a.order - b.order);
@@ -100,9 +100,9 @@ class Budget {
       ? (this.#tasks.shift() ?? this.#requests.shift())
       : (this.#requests.shift() ?? this.#tasks.shift());
     if (next === undefined) return;
-    const { workMs, restMs, isRequest = false } = next.pace;
+    const { workMs, pauseMs, isRequest = false } = next.pace;
     this.#wasRequestLast = isRequest;
-    if (!this.#isEmpty()) this.#clock.after(workMs + restMs, () => this.#resumeNext());
+    if (!this.#isEmpty()) this.#clock.after(workMs + pauseMs, () => this.#resumeNext());
     next.resume();
   }
 }

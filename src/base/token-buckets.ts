@@ -3,27 +3,27 @@
 /** An approximate LRU cache, which keeps at least `countMin` values and at most twice as many. */
 export class RecentCache<T> {
   readonly #countMin: number;
-  #young = new Map<string, T>();
-  #old = new Map<string, T>();
+  #current = new Map<string, T>();
+  #previous = new Map<string, T>();
 
   constructor(countMin: number) {
     this.#countMin = countMin;
   }
 
   get(key: string): T | undefined {
-    const young = this.#young.get(key);
-    if (young !== undefined) return young;
-    const old = this.#old.get(key);
-    if (old !== undefined) this.set(key, old);
-    return old;
+    const current = this.#current.get(key);
+    if (current !== undefined) return current;
+    const previous = this.#previous.get(key);
+    if (previous !== undefined) this.set(key, previous);
+    return previous;
   }
 
   set(key: string, value: T): void {
-    if (this.#young.size >= this.#countMin) {
-      this.#old = this.#young;
-      this.#young = new Map();
+    if (this.#current.size >= this.#countMin) {
+      this.#previous = this.#current;
+      this.#current = new Map();
     }
-    this.#young.set(key, value);
+    this.#current.set(key, value);
   }
 }
 

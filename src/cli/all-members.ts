@@ -29,7 +29,7 @@ export async function fromAllMembers<T extends MemberResponse>(
       if (error instanceof Failure && error.exit !== 'interrupted') return [];
       throw error;
     });
-  const directResponses = direct.flatMap(({ answer }) => answer ?? []);
+  const directResponses = direct.flatMap(({ response }) => response ?? []);
   return {
     nodes: nodes.map(
       (member) => directResponses.find(({ nodeId }) => nodeId === member.nodeId) ?? member,

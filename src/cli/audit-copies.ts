@@ -80,7 +80,7 @@ export async function checkNodes(
     const { records } = await node.call('GET /v1/audit', { limit: 1 });
     return records.map(({ seq, hash }) => ({ seq, hash, knownFrom }));
   });
-  const anchors = [...knownHeads, ...heads.flatMap(({ answer }) => answer ?? [])];
+  const anchors = [...knownHeads, ...heads.flatMap(({ response }) => response ?? [])];
   const copies = await cluster.each(async (node, endpoint) => {
     const failure = heads.find((head) => head.endpoint === endpoint)?.failure;
     if (failure !== undefined) throw failure;
@@ -89,9 +89,9 @@ export async function checkNodes(
     for await (const records of pages) for (const record of records) chain.add(record);
     return copyOf(endpoint, chain);
   });
-  return copies.map(({ endpoint: source, answer, failure }) =>
+  return copies.map(({ endpoint: source, response, failure }) =>
     failure === undefined
-      ? answer
+      ? response
       : { source, state: 'unread', ...UNKNOWN, problem: problemAt(source, failure) },
   );
 }

@@ -11,7 +11,7 @@ import { columnsOf, type Terminal } from './terminal.ts';
 import { jsonLine, sanitize } from './text.ts';
 
 export async function runCommand(
-  words: readonly string[],
+  args: readonly string[],
   terminal: Terminal,
   version: string,
 ): Promise<number> {
@@ -21,14 +21,14 @@ export async function runCommand(
     const parser = add(program, definition).action(async () => {
       const globals = valuesOf(GLOBAL_OPTIONS, parser, ({ key, variable = '' }) => [
         optionName(key),
-        optionWords(program, key) ?? [terminal.environment[variable] ?? ''].filter(Boolean),
+        optionArgs(program, key) ?? [terminal.environment[variable] ?? ''].filter(Boolean),
       ]);
       const input = inputOf(definition, parser);
       // Loaded lazily: help and usage errors need neither the network nor tables.
       const { Session } = await import('./session.ts');
       const { withFolder } = await import('./cluster-folder.ts');
       const hasExplicitEndpoints = Boolean(
-        optionWords(program, 'endpoints') ?? terminal.environment['ASSENT_ENDPOINTS'],
+        optionArgs(program, 'endpoints') ?? terminal.environment['ASSENT_ENDPOINTS'],
       );
       const effectiveGlobals =
         definition.ownsFolder === true
@@ -38,7 +38,7 @@ export async function runCommand(
     });
   }
   try {
-    await program.parseAsync(words, { from: 'user' });
+    await program.parseAsync(args, { from: 'user' });
     return code;
   } catch (error) {
     // The parser has printed the help or the version.
@@ -71,10 +71,10 @@ function add(
   { name, summary, details = '', example, args = {}, options = {} }: Definition,
 ): Command {
   let parser = program;
-  for (const word of name.split(' ')) {
+  for (const arg of name.split(' ')) {
     parser =
-      parser.commands.find((one) => one.name() === word) ??
-      throwOnExit(parser.command(word).description(GROUPS[word] ?? ''));
+      parser.commands.find((one) => one.name() === arg) ??
+      throwOnExit(parser.command(arg).description(GROUPS[arg] ?? ''));
   }
   parser.summary(summary).description(`${summary} ${details}`.trim());
   for (const [key, one] of Object.entries(args))
@@ -92,11 +92,11 @@ function addOptions(parser: Command, options: Parameters): void {
     // Commander would treat `--no-wait` as the negation of `--wait`. Here it is a flag of its own.
     option.negate = false;
     if (option.required)
-      option.argParser((word, before: string[] | undefined) => {
+      option.argParser((arg, before: string[] | undefined) => {
         // Rejects an option's name as a value: with `--reason $EMPTY --dry-run`, "--dry-run" would
         // become the reason of a real change.
-        const [name = ''] = word.split('=');
-        if (!names.includes(name)) return [...(before ?? []), word];
+        const [name = ''] = arg.split('=');
+        if (!names.includes(name)) return [...(before ?? []), arg];
         throw usageFailure(
           `${optionName(key)} must have a value, got the option ${name}`,
           helpHint(parser),
@@ -124,13 +124,13 @@ function throwOnExit(parser: Command): Command {
 function adviceOn(message: string, parser: Command): string | undefined {
   if (message.startsWith("unknown option '--token'"))
     return 'Put the token into ASSENT_TOKEN, or use --token-file, because other users can see command lines.';
-  const [, word] = /^unknown command '([^']*)'/.exec(message) ?? [];
-  if (word === 'restore' && (parser.parent === null || parser.name() === 'backup'))
+  const [, arg] = /^unknown command '([^']*)'/.exec(message) ?? [];
+  if (arg === 'restore' && (parser.parent === null || parser.name() === 'backup'))
     return 'A backup is restored into a new cluster: run "assent-node data restore FILE" on the machine of its first node.';
-  if (word === undefined || parser.parent !== null) return undefined;
-  const candidates = ['status', 'health'].includes(word)
+  if (arg === undefined || parser.parent !== null) return undefined;
+  const candidates = ['status', 'health'].includes(arg)
     ? ['check', 'top', 'member list']
-    : COMMANDS.map(({ name }) => name).filter((name) => name.endsWith(` ${word}`));
+    : COMMANDS.map(({ name }) => name).filter((name) => name.endsWith(` ${arg}`));
   const named = candidates.slice(0, 3).map((name) => `"assent ${name}"`);
   return named.length === 0 ? undefined : `Did you mean ${named.join(' or ')}?`;
 }
@@ -140,7 +140,7 @@ function helpHint(parser: Command): string {
   return `See "${path.join(' ')} --help".`;
 }
 
-function optionWords(parser: Command, key: string): readonly string[] | undefined {
+function optionArgs(parser: Command, key: string): readonly string[] | undefined {
   const rawValue = parser.getOptionValue(key) as true | string[] | undefined;
   return rawValue === true ? [''] : rawValue;
 }
@@ -149,7 +149,7 @@ function inputOf({ args = {}, options = {} }: Definition, parser: Command): obje
   const rawValue = parser.processedArgs as (string | string[] | undefined)[];
   return {
     ...valuesOf(args, parser, ({ key, at }) => [`<${key}>`, [rawValue[at] ?? []].flat()]),
-    ...valuesOf(options, parser, ({ key }) => [optionName(key), optionWords(parser, key) ?? []]),
+    ...valuesOf(options, parser, ({ key }) => [optionName(key), optionArgs(parser, key) ?? []]),
   };
 }
 
@@ -163,9 +163,9 @@ function valuesOf<P extends Parameters>(
   }) => [name: string, words: readonly string[]],
 ): Values<P> {
   const values = Object.entries(parameters).map(([key, { read, variable }], at) => {
-    const [name, words] = find({ key, at, variable });
+    const [name, args] = find({ key, at, variable });
     try {
-      return [key, read(words)];
+      return [key, read(args)];
     } catch (error) {
       throw usageFailure(
         `${name}${variable === undefined ? '' : ` or ${variable}`} ${messageOf(error)}`,

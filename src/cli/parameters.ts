@@ -12,7 +12,7 @@ export interface Parameter<T> {
   readonly fallback?: string;
   readonly choices?: readonly string[];
   /** Parses the given values. @throws RangeError whose message begins with "must" */
-  readonly read: (words: readonly string[]) => T;
+  readonly read: (args: readonly string[]) => T;
 }
 
 export type Parameters = Readonly<Record<string, Parameter<unknown>>>;
@@ -26,14 +26,13 @@ export function parsed<T>(
   placeholder: string,
   help: string,
   allowed: string,
-  parse: (word: string) => T | undefined,
+  parse: (arg: string) => T | undefined,
 ): Parameter<T> {
-  const read = ([word, ...more]: readonly string[]): T => {
-    if (word === undefined) throw new RangeError('must be given');
+  const read = ([arg, ...more]: readonly string[]): T => {
+    if (arg === undefined) throw new RangeError('must be given');
     if (more.length > 0) throw new RangeError('must be given only once');
-    const value = parse(word);
-    if (value === undefined)
-      throw new RangeError(`must be ${allowed}, got ${JSON.stringify(word)}`);
+    const value = parse(arg);
+    if (value === undefined) throw new RangeError(`must be ${allowed}, got ${JSON.stringify(arg)}`);
     return value;
   };
   return { placeholder, help, read };
@@ -44,15 +43,13 @@ export function parsed<T>(
  * everything.
  */
 export function text(placeholder: string, help: string): Parameter<string> {
-  return parsed(placeholder, help, 'a non-empty string', (word) =>
-    word === '' ? undefined : word,
-  );
+  return parsed(placeholder, help, 'a non-empty string', (arg) => (arg === '' ? undefined : arg));
 }
 
 export function integer(help: string, min = 1, max = Number.MAX_SAFE_INTEGER): Parameter<number> {
   const allowed = `an integer from ${min}${max === Number.MAX_SAFE_INTEGER ? '' : ` to ${max}`}`;
-  return parsed('n', help, allowed, (word) =>
-    /^\d+$/.test(word) && Number(word) >= min && Number(word) <= max ? Number(word) : undefined,
+  return parsed('n', help, allowed, (arg) =>
+    /^\d+$/.test(arg) && Number(arg) >= min && Number(arg) <= max ? Number(arg) : undefined,
   );
 }
 
@@ -71,23 +68,23 @@ export function duration(help: string): Parameter<number> {
 
 /** A duration that is bounded, so that it fits a timer of this process. */
 export function period(help: string): Parameter<number> {
-  return parsed('duration', help, 'a duration from 1ms to 24h, such as 10s', (word) => {
-    const ms = millisecondsOf(word) ?? 0;
+  return parsed('duration', help, 'a duration from 1ms to 24h, such as 10s', (arg) => {
+    const ms = millisecondsOf(arg) ?? 0;
     return ms >= 1 && ms <= 86_400_000 ? ms : undefined;
   });
 }
 
 /** Parses a time in UTC, so that a command line means the same on every machine. */
 export function moment(help: string): Parameter<number> {
-  return parsed('timestamp', help, 'a UTC timestamp such as 2026-12-17T09:30:00Z', (word) => {
-    const ms = Date.parse(word);
-    const normalized = word.replace(/(:\d\d)Z$/, '$1.000Z');
+  return parsed('timestamp', help, 'a UTC timestamp such as 2026-12-17T09:30:00Z', (arg) => {
+    const ms = Date.parse(arg);
+    const normalized = arg.replace(/(:\d\d)Z$/, '$1.000Z');
     return ms >= 0 && new Date(ms).toISOString() === normalized ? ms : undefined;
   });
 }
 
-function millisecondsOf(word: string): number | undefined {
-  const [, count, unit = ''] = /^(\d{1,8})(ms|[smhd])$/.exec(word) ?? [];
+function millisecondsOf(arg: string): number | undefined {
+  const [, count, unit = ''] = /^(\d{1,8})(ms|[smhd])$/.exec(arg) ?? [];
   const unitMs = UNITS_MS[unit];
   return unitMs === undefined ? undefined : Number(count) * unitMs;
 }
@@ -99,22 +96,20 @@ export function choice<const C extends string>(
 ): Parameter<C> {
   const allowed = `one of ${choices.join(', ')}`;
   return {
-    ...parsed(placeholder, help, allowed, (word) =>
-      choices.find((parameter) => parameter === word),
-    ),
+    ...parsed(placeholder, help, allowed, (arg) => choices.find((parameter) => parameter === arg)),
     choices,
   };
 }
 
 export function flag(help: string): Parameter<boolean> {
-  return { help, isOptional: true, read: (words) => words.length > 0 };
+  return { help, isOptional: true, read: (args) => args.length > 0 };
 }
 
 export function optional<T>(parameter: Parameter<T>): Parameter<T | undefined> {
   return {
     ...parameter,
     isOptional: true,
-    read: (words) => (words.length === 0 ? undefined : parameter.read(words)),
+    read: (args) => (args.length === 0 ? undefined : parameter.read(args)),
   };
 }
 
@@ -123,7 +118,7 @@ export function orElse<T>(fallback: string, parameter: Parameter<T>): Parameter<
     ...parameter,
     fallback,
     isOptional: true,
-    read: (words) => parameter.read(words.length === 0 ? [fallback] : words),
+    read: (args) => parameter.read(args.length === 0 ? [fallback] : args),
   };
 }
 
@@ -132,16 +127,16 @@ export function many<T>(parameter: Parameter<T>): Parameter<T[]> {
   return {
     ...parameter,
     isMany: true,
-    read: (words) => words.map((word) => parameter.read([word])),
+    read: (args) => args.map((arg) => parameter.read([arg])),
   };
 }
 
 /** An option whose values are separated by commas, or that is given several times. */
 export function list<T>(parameter: Parameter<T>, separator = /,/): Parameter<T[]> {
-  const read = (words: readonly string[]): T[] =>
-    words.length === 0
+  const read = (args: readonly string[]): T[] =>
+    args.length === 0
       ? [parameter.read([])]
-      : words.flatMap((word) => word.split(separator)).map((word) => parameter.read([word.trim()]));
+      : args.flatMap((arg) => arg.split(separator)).map((arg) => parameter.read([arg.trim()]));
   return { ...parameter, placeholder: `${parameter.placeholder ?? ''},…`, read };
 }
 
@@ -149,10 +144,10 @@ export const endpoint = parsed(
   'url',
   'Nodes to try, in order.',
   'an address such as https://10.0.0.1:36789, without a path',
-  (word) => {
+  (arg) => {
     // The usual validation error would show the password.
-    if (word.includes('@')) throw new RangeError('must not have a user or a password');
-    const normalized = word.includes('://') ? word : `http://${word}`;
+    if (arg.includes('@')) throw new RangeError('must not have a user or a password');
+    const normalized = arg.includes('://') ? arg : `http://${arg}`;
     if (!/^https?:/.test(normalized) || !URL.canParse(normalized)) return undefined;
     const { origin, href } = new URL(normalized);
     return href === `${origin}/` ? origin : undefined;

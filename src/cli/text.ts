@@ -37,14 +37,14 @@ export function parsedOrUndefined(json: string): unknown {
  * Quotes a word for bash, zsh and fish. A backslash is escaped outside the quotes, because fish
  * treats it as an escape even inside single quotes.
  */
-export function shellWord(text: string): string {
+export function shellQuote(text: string): string {
   if (/^\w[\w.:/@+,=-]*$/.test(text)) return text;
   return `'${text.replace(/['\\]/g, "'\\$&'")}'`;
 }
 
 /** Quotes the last argument of a command, so that it is not taken for an option. */
 export function operand(text: string): string {
-  return `${text.startsWith('-') ? '-- ' : ''}${shellWord(text)}`;
+  return `${text.startsWith('-') ? '-- ' : ''}${shellQuote(text)}`;
 }
 
 /** RFC 4180. Text that starts like a formula gets an apostrophe, against CSV injection. */
@@ -100,5 +100,5 @@ export function stateText(state: string): string {
 
 /** The --path option of a suggested `assent target` command. Empty for the whole service. */
 export function pathOption(path: string | undefined): string {
-  return path === undefined ? '' : ` --path ${shellWord(path)}`;
+  return path === undefined ? '' : ` --path ${shellQuote(path)}`;
 }

@@ -22,7 +22,7 @@ export interface BranchGrpcStatus {
 const JSON_HEADERS = { 'content-type': 'application/json; charset=utf-8' } as const;
 const CHALLENGE_HEADERS = { ...JSON_HEADERS, 'www-authenticate': 'Assent-Signature' } as const;
 
-function withoutReservedWords(text: string): string {
+function withoutResultKeywords(text: string): string {
   return text.replaceAll('FAILURE', 'failure').replaceAll('ONGOING', 'ongoing');
 }
 
@@ -42,10 +42,13 @@ export function httpAnswerOf(error?: unknown): BranchHttpAnswer {
     return response(425, { dtm_result: 'ONGOING', message: error.message });
   }
   if (error instanceof SignatureError) {
-    const body = JSON.stringify({ code: error.code, message: withoutReservedWords(error.message) });
+    const body = JSON.stringify({
+      code: error.code,
+      message: withoutResultKeywords(error.message),
+    });
     return { status: 401, headers: CHALLENGE_HEADERS, body };
   }
-  return response(500, { message: withoutReservedWords(messageOf(error)) });
+  return response(500, { message: withoutResultKeywords(messageOf(error)) });
 }
 
 /** Escapes FAILURE and ONGOING, which would turn a success into another result. */

@@ -74,7 +74,7 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    * Receives an error that no caller gets, because another error masks it. Default: a process
    * warning.
    */
-  readonly onHiddenError?: (error: unknown, doing: string) => void;
+  readonly onHiddenError?: (error: unknown, operation: string) => void;
 }
 
 const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {

@@ -47,14 +47,14 @@ export abstract class DtmError extends Error {
 }
 
 /**
- * Makes `instanceof` for this class, but not for its subclasses, also accept what `isAlike`
+ * Makes `instanceof` for this class, but not for its subclasses, also accept what `alsoMatches`
  * accepts.
  */
-export function recognize(type: object, isAlike: (value: unknown) => boolean): void {
+export function recognize(type: object, alsoMatches: (value: unknown) => boolean): void {
   Object.defineProperty(type, Symbol.hasInstance, {
     value(this: object, value: unknown): boolean {
       const isOwn = Function.prototype[Symbol.hasInstance].call(this, value);
-      return isOwn || (this === type && isAlike(value));
+      return isOwn || (this === type && alsoMatches(value));
     },
   });
 }
@@ -271,10 +271,10 @@ export class UsageError extends DtmError {
 }
 
 /** Strips dtm's trailing FAILURE or ONGOING (docs/protocol.md §5.12) for an error message. */
-function withoutSuffix(text: string, word: string): string {
-  const bare = word.trim();
+function withoutSuffix(text: string, suffix: string): string {
+  const bare = suffix.trim();
   if (text === bare) return '';
-  return text.endsWith(word) ? text.slice(0, -word.length) : text;
+  return text.endsWith(suffix) ? text.slice(0, -suffix.length) : text;
 }
 
 /** The reason as dtm's clients write it, ending in FAILURE. */
@@ -358,6 +358,6 @@ recognize(
 );
 
 /** Reports an error that cannot be thrown to any caller, as a process warning. */
-export function warn(error: unknown, doing: string): void {
-  process.emitWarning(`${doing}: ${String(error)}`, 'DtmHiddenError');
+export function warn(error: unknown, operation: string): void {
+  process.emitWarning(`${operation}: ${String(error)}`, 'DtmHiddenError');
 }

@@ -97,8 +97,8 @@ export class Saga {
     try {
       // Submits without waiting, and then polls: a waiting submit that times out cannot distinguish
       // a slow service from a cluster that is down.
-      const unwaited = { ...request, options: { ...request.options, waitResult: false } };
-      await coordinator.submit(unwaited, { signal: options.signal });
+      const withoutWait = { ...request, options: { ...request.options, waitResult: false } };
+      await coordinator.submit(withoutWait, { signal: options.signal });
     } catch (error) {
       known = error instanceof RefusedError ? error.transaction : undefined;
       // A refusal is this saga's result only if the stored transaction is rolling back or has

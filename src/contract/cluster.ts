@@ -43,7 +43,7 @@ export const memberState = z.enum(['well', 'behind', 'recovering', 'unreachable'
 export const CLUSTER_ENDPOINTS = {
   'GET /v1/node': {
     needs: 'status:read',
-    isOpen: true,
+    allowsAnonymous: true,
     summary: "Get this node's status, even while it is starting or overloaded.",
     isProbe: true,
     input: NO_INPUT,
@@ -89,7 +89,7 @@ export const CLUSTER_ENDPOINTS = {
   },
   'GET /v1/members': {
     needs: 'status:read',
-    isOpen: true,
+    allowsAnonymous: true,
     summary: 'List members and their health. Works without a quorum.',
     input: NO_INPUT,
     response: z.object({

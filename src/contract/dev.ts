@@ -10,14 +10,14 @@ const time = z.object({ nowMs: z.int().describe("The node's time.") });
 export const DEV_ENDPOINTS = {
   'GET /v1/dev/time': {
     needs: 'status:read',
-    isOpen: true,
+    allowsAnonymous: true,
     summary: 'Read the time of a node that runs with --dev --time-skipping.',
     input: NO_INPUT,
     response: time,
   },
   'POST /v1/dev/time': {
     needs: 'txn:operate',
-    isOpen: true,
+    allowsAnonymous: true,
     summary:
       'Skip time on a node that runs with --dev --time-skipping, and wait for what falls due.',
     input: z.strictObject({

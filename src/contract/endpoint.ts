@@ -30,7 +30,7 @@ export interface Endpoint {
    */
   readonly needs: Permission | 'credentials' | 'nothing';
   /** Whether the endpoint needs no credentials unless security.profile is strict. */
-  readonly isOpen?: boolean;
+  readonly allowsAnonymous?: boolean;
   readonly summary: string;
   readonly input: z.ZodObject;
   readonly response: z.ZodType;

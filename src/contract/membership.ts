@@ -23,7 +23,7 @@ const membership = z.object({
 export const MEMBERSHIP_ENDPOINTS = {
   'GET /v1/membership': {
     needs: 'status:read',
-    isOpen: true,
+    allowsAnonymous: true,
     summary: 'Get the declared members, and what the leader still has to do.',
     input: NO_INPUT,
     response: membership,

@@ -98,13 +98,13 @@ async function data(line: CommandLine & { kind: 'data' }): Promise<void> {
   const { config } = readConfig(line);
   const { runDataCommand } = await import('./node/data/index.ts');
   await runDataCommand(line.command, config, {
-    say: (text) => process.stdout.write(`${text}\n`),
+    print: (text) => process.stdout.write(`${text}\n`),
     progress: (text) => process.stderr.write(`${text} …\n`),
   });
 }
 
-async function main(words: readonly string[]): Promise<void> {
-  const line = parseCommandLine(words);
+async function main(args: readonly string[]): Promise<void> {
+  const line = parseCommandLine(args);
   switch (line.kind) {
     case 'help':
       process.stdout.write(USAGE);

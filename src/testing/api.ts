@@ -73,9 +73,9 @@ export class MemoryApi {
         segment: decodeURIComponent(segment ?? ''),
         text: () => bodyText(body),
         actor: TEST,
-        arrival: { socket: UNCONNECTED, headers: Object.fromEntries(headers) },
+        head: { socket: UNCONNECTED, headers: Object.fromEntries(headers) },
         ticket: UNLIMITED,
-        isCrowded: false,
+        isOverloaded: false,
         isGone: () => false,
         hold: ignore,
       });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { expect, it } from 'vitest';
 import { restOfKind } from '../../src/engine/state/index.ts';
-import { seal, toBytes } from '../../src/engine/store/layout.ts';
+import { appendChecksum, toBytes } from '../../src/engine/store/layout.ts';
 import { flipBit, stateDirectory, usedSegments } from '../chaos/lib/surgery.ts';
 import { prelude, Site } from './site.ts';
 
@@ -53,7 +53,7 @@ it('a damaged state, states that differ and a damaged log raise alerts', async (
       await expect.poll(() => site.write()).toContain('SUCCESS');
       await Promise.all([cluster.stop(1), cluster.stop(3)]);
       // Bad memory can spoil a value before it gets its checksum.
-      await overwrite(site.data(2), (key) => seal(key, NONSENSE));
+      await overwrite(site.data(2), (key) => appendChecksum(key, NONSENSE));
       await cluster.start(2);
       await cluster.start(1);
     },

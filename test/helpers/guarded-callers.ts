@@ -75,7 +75,7 @@ export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
     clock: REAL_CLOCK,
     random,
     egress,
-    authorities: egress.authorities,
+    trustedCas: egress.trustedCas,
     ...egress.services,
     noticed: (event: string) => events.push(event),
   };
@@ -87,7 +87,7 @@ export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
     sendDelayMsMax: TIMEOUT_MS,
   };
   const tlsThreadFile =
-    egress.authorities === undefined
+    egress.trustedCas === undefined
       ? await trustingThread()
       : (await import('./socket-thread.ts')).SOCKET_THREAD;
   const http = new HttpCaller({ ...ports, tlsThreadFile, ioThreads: THREADS_OF_CALLERS }, config);

@@ -1,6 +1,6 @@
 // What `MutableState.reindex` means for a state that is a plain map.
 
-import { type Key, liveIndexes, type MutableState } from '../../src/engine/state/index.ts';
+import { type Key, type MutableState, prefixesToWrite } from '../../src/engine/state/index.ts';
 
 const NO_VALUE = new Uint8Array(0);
 
@@ -11,8 +11,8 @@ export function moveIndexKeys(
   after: readonly string[],
 ): void {
   const keyOf = (prefix: string): Key => prefix + name;
-  for (const prefix of liveIndexes(before))
+  for (const prefix of prefixesToWrite(before))
     if (!after.includes(prefix)) state.delete(keyOf(prefix));
-  for (const prefix of liveIndexes(after))
+  for (const prefix of prefixesToWrite(after))
     if (!before.includes(prefix)) state.put(keyOf(prefix), NO_VALUE);
 }

@@ -73,8 +73,8 @@ export class PeerFixture {
         bootId: 1,
         ...options.self,
       },
-      roster: {
-        founding: { voters: [], version: options.version ?? 1 },
+      peerTable: {
+        initialConfig: { voters: [], version: options.version ?? 1 },
         fallbacks: new Map(),
         overrides: new Map(),
       },

@@ -111,7 +111,7 @@ export function anyMessage(): fc.Arbitrary<Message> {
         fc.constantFrom(
           answer,
           { ...answer, recovering: true as const },
-          { ...answer, lacksRoom: true as const, recovering: true as const },
+          { ...answer, isSpaceLow: true as const, recovering: true as const },
         ),
       ),
     fc.record({ ...envelope, ...kind('timeoutNow'), transferId: anyUint() }),

@@ -45,7 +45,7 @@ export class SeededRandom implements Random {
 /** Replicates commands unchanged. */
 export const AS_THEY_COME: EntryBuilder<Uint8Array> = {
   isReady: () => true,
-  build: (commands) => ({ content: commands, takenCount: commands.length }),
+  build: (commands) => ({ content: commands, includedCount: commands.length }),
 };
 
 export const SILENT: Logger = {

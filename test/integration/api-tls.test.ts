@@ -162,7 +162,7 @@ describe('files that change', () => {
     await clock.advance(2_000);
     expect(keyring.material).toBe(before);
     await clock.advance(2_000);
-    expect(keyring.material.authorities).toHaveLength(2);
+    expect(keyring.material.trustedCas).toHaveLength(2);
     expect(String(keyring.material.pem.certificates)).toBe(other.api.cert);
   });
 

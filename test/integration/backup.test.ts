@@ -6,7 +6,7 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { openSurvivor } from '../../src/engine/backup/index.ts';
+import { openDirectorySource } from '../../src/engine/backup/index.ts';
 import { inspectLog, NodeFiles } from '../../src/engine/log/index.ts';
 import { applyEffects } from '../../src/engine/replica/index.ts';
 import {
@@ -41,10 +41,10 @@ async function data(node: LocalNode, ...words: readonly string[]) {
   const file = { name, text: readFileSync(name, 'utf8') };
   const { config } = loadConfig({ file, environment: {}, flags: line.flags });
   let text = '';
-  const say = (said: string) => {
+  const print = (said: string) => {
     text += `${said}\n`;
   };
-  return runDataCommand(line.command, config, { say, progress: say }).then(
+  return runDataCommand(line.command, config, { print, progress: print }).then(
     () => ({ code: 0, text }),
     (error: unknown) => ({ code: exitCodeOf(error), text: text + String(error) }),
   );
@@ -90,7 +90,7 @@ async function replayed(directory: string, index: number) {
 
 async function opened(node: LocalNode) {
   const store = DEFAULT_STORE_CONFIG;
-  const survivor = await openSurvivor(
+  const survivor = await openDirectorySource(
     { files, store, opener: new LevelKvOpener(store) },
     dataOf(node),
   );

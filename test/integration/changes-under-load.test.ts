@@ -83,7 +83,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     });
     await cluster.run('cluster/stop.sh 3');
     const folder = join(cluster.data, 'node-3');
-    // Every start renews the stamp that tells the directory from its copies (directory-home.ts).
+    // Every start renews the stamp that tells the directory from its copies (copy-detector.ts).
     const checksums = () =>
       cluster.run(`find '${folder}/data' -type f ! -name identity.new -exec cksum {} + | sort`);
     const before = await checksums();

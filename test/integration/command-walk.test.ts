@@ -10,7 +10,7 @@ import { bootstrapCluster, openBackup } from '../../src/engine/backup/index.ts';
 import { NodeFiles } from '../../src/engine/log/index.ts';
 import { definitionKey } from '../../src/engine/state/index.ts';
 import { LevelKvOpener } from '../../src/engine/store/index.ts';
-import { seal, toBytes } from '../../src/engine/store/layout.ts';
+import { appendChecksum, toBytes } from '../../src/engine/store/layout.ts';
 import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { replicaConfig } from '../../src/server/node/engine-config.ts';
 import { assent, assertFits, definitionOf, exampleOf, launch } from '../helpers/command.ts';
@@ -62,7 +62,7 @@ async function restored(cluster: RealCluster, file: string): Promise<RealNode> {
     valueEncoding: 'view',
   });
   const key = toBytes(definitionKey('a-5'));
-  await level.put(key, seal(key, Uint8Array.of(1)));
+  await level.put(key, appendChecksum(key, Uint8Array.of(1)));
   await level.close();
   return cluster.startAnother({ 'node.dataDir': directory, 'listen.peerPort': String(port) });
 }

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { setAsideView } from '../../src/engine/backup/set-aside.ts';
+import { damagedFilesView } from '../../src/engine/backup/damaged-view.ts';
 import type { DataDeps } from '../../src/engine/backup/types.ts';
 import { inspectLog, NodeFiles } from '../../src/engine/log/index.ts';
 import { REBUILD_MARKER, setMarker } from '../../src/engine/replica/markers.ts';
@@ -146,11 +146,11 @@ describe('a state that lost its end', () => {
     await setMarker(new NodeFiles(), directory, REBUILD_MARKER);
     await (await openIt()).close();
     const inspect = async () => {
-      const aside = await setAsideView(
+      const damaged = await damagedFilesView(
         { files: new NodeFiles() } as unknown as DataDeps,
         directory,
       );
-      const log = await inspectLog(aside!.deps.files, directory, aside!.generation);
+      const log = await inspectLog(damaged!.deps.files, directory, damaged!.generation);
       await log.close();
       return log;
     };

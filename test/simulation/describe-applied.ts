@@ -19,7 +19,7 @@ export function describeApplied(entry: AppliedEntry): string {
     const state = change.after?.state;
     const rows = state?.branches.map(
       (row) =>
-        `${row.status[0]}${row.wanted ? 'w' : ''}${row.attemptCount}.${row.retryAtMs ?? ''}.${row.intervalMs}`,
+        `${row.status[0]}${row.isUndoRequired ? 'w' : ''}${row.attemptCount}.${row.retryAtMs ?? ''}.${row.intervalMs}`,
     );
     return `${change.gid} ${change.before ?? '-'}>${state?.status ?? '-'} due=${state?.dueMs ?? ''} upd=${state?.updateTimeMs ?? ''} [${rows?.join(' ') ?? ''}] ${state?.rollbackReason ?? ''}`;
   });

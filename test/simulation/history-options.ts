@@ -45,7 +45,7 @@ export function drawHistoryOptions(
       unreadableMeanMs: name === 'replica' && more.chance(0.3) ? 4_000 : undefined,
       config: {
         blockBytes: random.pick([400, 2_000, 32_768]),
-        runBytes: random.pick([500, 8_000]),
+        ioChunkBytes: random.pick([500, 8_000]),
         fileTransactionsMax: random.pick([16, 100, 100_000]),
         fileBytesMax: random.pick([8_000, 10_000_000]),
         mergeCount: random.pick([2, 3, 10]),

@@ -38,10 +38,10 @@ export class ManagedWatch {
     const { members, raft, admin, management } = replica;
     const seen = new Map<number, Seen>();
     let stepCount = 0;
-    const survey = members.survey.bind(members);
-    members.survey = async (ids) => {
+    const pollStatus = members.pollStatus.bind(members);
+    members.pollStatus = async (ids) => {
       const isForPlan = stepCount === 0;
-      const described = await survey(ids);
+      const described = await pollStatus(ids);
       for (const { id, state } of isForPlan ? described : []) {
         if (seen.get(id)?.state !== state) seen.set(id, { state, sinceMs: this.#world.nowMs() });
       }

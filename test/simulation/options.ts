@@ -192,7 +192,7 @@ export interface ReplicaOptions {
   /** Absent: there are no alerts, and no service is paused or dead. */
   readonly alerts?: AlertsConfig;
   readonly outageProbationMs?: number;
-  readonly candidateSteadyMs?: number;
+  readonly candidateEligibleMsMin?: number;
   /** Absent: nobody repairs transactions. */
   readonly repair?: RepairOptions;
   /** Absent: members and programs never change. */

@@ -218,7 +218,7 @@ export class ReplicaHost {
 
   /**
    * Takes a snapshot of its disk. The result kills the node and restores that. `isNoticed`: file by file, which the
-   * server notices by itself (server/cluster/directory-home.ts).
+   * server notices by itself (server/cluster/copy-detector.ts).
    */
   snapshotDisk(): (isNoticed?: boolean) => Promise<void> {
     const files = this.files.disk.clone();
@@ -342,8 +342,8 @@ export class ReplicaHost {
       trailingEntries: options.trailingEntries,
       outageProbationMs: options.outageProbationMs ?? 3_000,
       zones: this.zones,
-      ...(options.candidateSteadyMs !== undefined && {
-        candidateSteadyMs: options.candidateSteadyMs,
+      ...(options.candidateEligibleMsMin !== undefined && {
+        candidateEligibleMsMin: options.candidateEligibleMsMin,
       }),
       ...(options.alerts && { alerts: options.alerts }),
       ...(options.managed && {
@@ -363,10 +363,10 @@ export class ReplicaHost {
         flushBytes: 16 * 1024,
         overlayBytesMax: 128 * 1024,
         flushPollMs: 5,
-        ledgerKeepMin: 100,
+        flushLogEntriesMin: 100,
         chunkBytesMax: 2 * 1024,
         receiveBatchBytes: 8 * 1024,
-        scrubRestMs: 5_000,
+        scrubPauseMs: 5_000,
         ...options.comparison,
         ...(options.history && { history: options.history.config }),
       },

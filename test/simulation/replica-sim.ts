@@ -399,10 +399,10 @@ class ReplicaSimulation {
       return `${this.#workload.working} clients at work`;
     }
     const raft = this.#faults.leader()?.replica?.raft;
-    const overdue = this.#oracle.overdue(raft ? raft.logTimeNowMs() - raft.timeAheadMs() : 0);
+    const overdue = this.#oracle.overdue(raft ? raft.logTimeNowMs() - raft.aheadOfWallMs() : 0);
     // A jump of the clocks rightly postpones deletions. No outage counts while they are far behind cluster time.
     const isPostponed =
-      this.options.integrity?.wrongClocks === true || (raft?.timeAheadMs() ?? 0) > 60_000;
+      this.options.integrity?.wrongClocks === true || (raft?.aheadOfWallMs() ?? 0) > 60_000;
     if (overdue.length > 0 && !isPostponed)
       return `kept beyond their retention: ${overdue.join(', ')}`;
     const undone =

@@ -6,8 +6,8 @@ import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import {
   expiryOfValue,
   HISTORY_INDEXES,
+  HISTORY_KEYS_FROM,
   isHistoryKey,
-  LIVE_END,
   WATERMARK_KEY,
 } from '../../src/engine/state/index.ts';
 import { StoreError } from '../../src/engine/store/index.ts';
@@ -30,7 +30,7 @@ export function imageOf(nodeId: number, index: number, stored: readonly Pair[]):
   const watermarkMs = watermark === undefined ? 0 : expiryOfValue(watermark);
   const visible = stored
     .flatMap(unfolded)
-    .filter(([key, value]) => key < LIVE_END || expiryOfValue(value) > watermarkMs);
+    .filter(([key, value]) => key < HISTORY_KEYS_FROM || expiryOfValue(value) > watermarkMs);
   const pairs = new Map(
     visible.map(([key, value]) => [key, Buffer.from(value).toString('latin1')]),
   );

@@ -108,8 +108,8 @@ const verify = command({
         'seq:hash',
         'A head from an earlier run, which the log must still contain.',
         'a number, a colon and 64 hex digits',
-        (word) => {
-          const [, seq, hash] = /^([1-9]\d{0,14}):([0-9a-f]{64})$/.exec(word) ?? [];
+        (arg) => {
+          const [, seq, hash] = /^([1-9]\d{0,14}):([0-9a-f]{64})$/.exec(arg) ?? [];
           return hash === undefined ? undefined : [{ seq: Number(seq), hash, knownFrom: '--head' }];
         },
       ),

@@ -141,7 +141,7 @@ function checkDestinations(status: ResponseOf<'GET /v1/backup/status'>): readonl
 
 function checkCertificates(nodes: readonly NodeCertificates[], nowMs: number): Finding {
   const uses = nodes.flatMap(
-    ({ endpoint, answer }) => answer?.uses.map((use) => ({ endpoint, ...use })) ?? [],
+    ({ endpoint, response }) => response?.uses.map((use) => ({ endpoint, ...use })) ?? [],
   );
   // Of a CA bundle only the latest expiry counts, because it may contain old, unused CAs.
   const earliestExpiryMs = Math.min(
@@ -168,7 +168,7 @@ function checkCertificates(nodes: readonly NodeCertificates[], nowMs: number): F
 }
 
 function checkPeerPorts(nodes: readonly NodeCertificates[]): readonly Finding[] {
-  const warnings = new Set(nodes.flatMap(({ answer }) => answer?.warnings ?? []));
+  const warnings = new Set(nodes.flatMap(({ response }) => response?.warnings ?? []));
   if (warnings.size === 0) return [];
   return [
     finding(
@@ -189,7 +189,7 @@ const check = command({
     patience: orElse('5m', duration('Report stuck transactions younger than this as warnings.')),
   },
   prints: ['check'],
-  async run({ patience }, { cluster, terminal }) {
+  async run({ patience: graceMs }, { cluster, terminal }) {
     const overview = await cluster.call('GET /v1/overview', {});
     const nodes = await cluster.each((node) => node.call('GET /v1/certificates', {}));
     const checks = [
@@ -198,7 +198,7 @@ const check = command({
       ...(overview.stale
         ? []
         : [
-            checkTransactions(overview, patience),
+            checkTransactions(overview, graceMs),
             checkTargets(await cluster.call('GET /v1/targets', { limit: 5 })),
             ...(await checkBackupsAndWebhooks(cluster, terminal.nowMs())),
           ]),

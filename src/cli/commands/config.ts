@@ -112,9 +112,9 @@ const set = command({
   example: 'logging.level=debug --reason "looking for a lost call"',
   args: {
     settings: many(
-      parsed('setting', 'NAME=VALUE. Several are applied atomically.', 'NAME=VALUE', (word) => {
-        const at = word.indexOf('=');
-        return at < 1 ? undefined : ([word.slice(0, at), word.slice(at + 1)] as const);
+      parsed('setting', 'NAME=VALUE. Several are applied atomically.', 'NAME=VALUE', (arg) => {
+        const at = arg.indexOf('=');
+        return at < 1 ? undefined : ([arg.slice(0, at), arg.slice(at + 1)] as const);
       }),
     ),
   },

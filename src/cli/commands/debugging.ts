@@ -49,9 +49,9 @@ const OVERRIDE = parsed(
   'level',
   `MODULE=LEVEL, or LEVEL for all modules. The modules are ${MODULES.join(', ')}.`,
   `LEVEL or MODULE=LEVEL, with one of the levels ${LEVELS.join(', ')} and one of the modules ${MODULES.join(', ')}`,
-  (word) => {
-    const [, givenName = 'all', wanted] = /^(?:(\w+)=)?(\w+)$/.exec(word) ?? [];
-    const module = (['all', ...MODULES] as const).find((one) => one === givenName);
+  (arg) => {
+    const [, nameArg = 'all', wanted] = /^(?:(\w+)=)?(\w+)$/.exec(arg) ?? [];
+    const module = (['all', ...MODULES] as const).find((one) => one === nameArg);
     const level = LEVELS.find((one) => one === wanted);
     return module && level && { module, level };
   },
@@ -230,11 +230,11 @@ const bundle = command({
     reason: optional(REASON),
   },
   prints: ['bundle'],
-  async run({ file: givenName, profile: profileMs, node, reason }, { cluster }) {
+  async run({ file: nameArg, profile: profileMs, node, reason }, { cluster }) {
     const { bundleOf } = await import('../bundle.ts');
     const { writeFileAtomically } = await import('../atomic-file.ts');
     const file =
-      givenName ?? `assent-debug-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`;
+      nameArg ?? `assent-debug-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`;
     let saved: OutputOf<'bundle'> = { file, bytes: 0, nodeIds: [], missing: [] };
     async function* content() {
       const reports = await fromAllMembers(cluster, node, (at, nodeIds) =>

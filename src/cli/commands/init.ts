@@ -23,9 +23,9 @@ function host(help: string) {
  * wildcard works for clients, but not for peers.
  */
 function serverName(help: string) {
-  return parsed('host', help, 'a DNS name or an IP address, without a port', (word) => {
-    const [, wildcard = '', rest = ''] = /^(\*\.)?(.*)$/s.exec(word) ?? [];
-    const name = /^[1-9]\d{0,6}$/.test(word) ? word : hostOf(rest);
+  return parsed('host', help, 'a DNS name or an IP address, without a port', (arg) => {
+    const [, wildcard = '', rest = ''] = /^(\*\.)?(.*)$/s.exec(arg) ?? [];
+    const name = /^[1-9]\d{0,6}$/.test(arg) ? arg : hostOf(rest);
     return name === undefined ? undefined : wildcard + name;
   });
 }
@@ -159,8 +159,8 @@ export const ISSUING_COMMANDS = [
     example: 'client orders',
     args: {
       purpose: choice('purpose', 'What it is for.', ['api', 'peer', 'client']),
-      name: parsed('name', 'Its subject.', 'up to 64 letters, digits, ".", "-" and "_"', (word) =>
-        /^\w[\w.-]{0,63}$/.test(word) ? word : undefined,
+      name: parsed('name', 'Its subject.', 'up to 64 letters, digits, ".", "-" and "_"', (arg) =>
+        /^\w[\w.-]{0,63}$/.test(arg) ? arg : undefined,
       ),
       hosts: {
         ...many(serverName('For api, the names that clients use. For peer, its hosts or node id.')),

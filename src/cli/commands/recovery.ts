@@ -36,17 +36,17 @@ const save = command({
     reason: optional(REASON),
   },
   prints: ['backup'],
-  run: ({ file, reason, compress, recipients: givenRecipients }, session) =>
+  run: ({ file, reason, compress, recipients: recipientsArg }, session) =>
     session.withProgress(async (progress) => {
       const { checkedBackup } = await import('../backup-frames.ts');
       const { writeFileAtomically } = await import('../atomic-file.ts');
       const { encrypterFor, compressAndEncrypt } = await import('../backup-packing.ts');
-      encrypterFor(givenRecipients ?? []);
+      encrypterFor(recipientsArg ?? []);
       const saved = { file, endpoint: '', index: 0, bytes: 0, compressed: false, encrypted: false };
       async function* content() {
         const { endpoint, headers, pieces } = await openPlainBackup(session.cluster, reason);
         const recipients =
-          givenRecipients ??
+          recipientsArg ??
           String(headers['assent-backup-recipients'] ?? '')
             .split(',')
             .filter(Boolean);

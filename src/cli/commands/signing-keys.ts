@@ -27,7 +27,7 @@ const FILE = optional(
     'file',
     'Default: that of the folder that "assent init" wrote.',
     'a path',
-    (word) => word || undefined,
+    (arg) => arg || undefined,
   ),
 );
 
@@ -35,10 +35,10 @@ const ORIGIN = parsed(
   'origin',
   "The origins in the service's URLs, or its target in a registry.",
   'an origin such as https://bank:8443 or grpc://bank:50051, or a target as "assent target list" names it',
-  (word) => {
+  (arg) => {
     // The usual validation error would show the password.
-    if (word.includes('@')) throw new RangeError('must not have a user or a password');
-    return isOrigin(word) ? word : undefined;
+    if (arg.includes('@')) throw new RangeError('must not have a user or a password');
+    return isOrigin(arg) ? arg : undefined;
   },
 );
 /** A service registry's URL can contain commas, so the list is split only before a scheme. */
@@ -100,7 +100,7 @@ export const SIGNING_KEY_COMMANDS = [
           'token',
           'For a worker: the only caller that its keys sign for.',
           'the name of a token',
-          (word) => word || undefined,
+          (arg) => arg || undefined,
         ),
       ),
     },

@@ -3,7 +3,7 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { integer, orElse } from '../parameters.ts';
-import { counted, durationText, operand, pathOption, shellWord } from '../text.ts';
+import { counted, durationText, operand, pathOption, shellQuote } from '../text.ts';
 import { columnIfUsed, type View } from '../view.ts';
 
 /** The names of a group's transactions. A node of an older version does not send them. */
@@ -61,7 +61,7 @@ export const STUCK_COMMAND = command({
       pausedPath,
       sampleGids: [gid],
     } = largest;
-    const filter = `${target === null ? '' : `--target ${shellWord(target)} `}--error ${errorKind}`;
+    const filter = `${target === null ? '' : `--target ${shellQuote(target)} `}--error ${errorKind}`;
     return [
       view.colors.bold(`${counted(count, 'transaction is', 'transactions are')} stuck.`),
       caveat,

@@ -21,7 +21,7 @@ import {
   numberText,
   operand,
   pathOption,
-  shellWord,
+  shellQuote,
   timeText,
 } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
@@ -170,7 +170,7 @@ const show = command({
           detail: ({ detail }) => detail,
         }),
       ),
-      view.next({ 'See what is stuck': `txn list --stuck --target ${shellWord(target)}` }),
+      view.next({ 'See what is stuck': `txn list --stuck --target ${shellQuote(target)}` }),
     ];
   },
 });
@@ -240,16 +240,16 @@ const resume = command({
   show: (changed, view) => [
     showChanged(changed, view),
     view.next({
-      'Retry now': `txn retry --target ${shellWord(changed.target.target)}`,
+      'Retry now': `txn retry --target ${shellQuote(changed.target.target)}`,
     }),
   ],
 });
 
 function limitOption(help: string) {
   return optional(
-    parsed('n', help, 'a positive decimal number, or "none"', (word) => {
-      if (word === 'none') return null;
-      return /^\d{1,9}(\.\d+)?$/.test(word) ? Number(word) : undefined;
+    parsed('n', help, 'a positive decimal number, or "none"', (arg) => {
+      if (arg === 'none') return null;
+      return /^\d{1,9}(\.\d+)?$/.test(arg) ? Number(arg) : undefined;
     }),
   );
 }

@@ -10,7 +10,7 @@ import {
   numberText,
   operand,
   pathOption,
-  shellWord,
+  shellQuote,
   timeText,
 } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
@@ -134,7 +134,7 @@ const list = command({
 });
 
 function nextPageHint(cursor: string): string {
-  return `There may be more. Raise --limit, or add --cursor ${shellWord(cursor)}`;
+  return `There may be more. Raise --limit, or add --cursor ${shellQuote(cursor)}`;
 }
 
 /** Errors that suggest that the call itself is wrong, so that waiting does not help. */
@@ -151,8 +151,8 @@ function repairSuggestions(
   if (blocker === null) return {};
   const stepArguments = [gid, blocker.branchId ?? '', blocker.op ?? ''];
   const step =
-    (stepArguments.some((word) => word.startsWith('-')) ? '-- ' : '') +
-    stepArguments.map(shellWord).join(' ');
+    (stepArguments.some((arg) => arg.startsWith('-')) ? '-- ' : '') +
+    stepArguments.map(shellQuote).join(' ');
   if (blocker.errorKind === 'outcome_unknown')
     return { 'Record the outcome': `txn resolve --outcome OUTCOME --reason WHY ${step}` };
   const result = {

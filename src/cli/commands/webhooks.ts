@@ -118,8 +118,8 @@ function deadLetterCommand(action: 'redeliver' | 'discard', summary: string, par
 }
 
 /** Returns null for `all`, which removes the filter. */
-function filterOf<T extends string>(words: readonly (T | 'all')[] | undefined) {
-  return words?.includes('all') ? null : words?.filter((word): word is T => word !== 'all');
+function filterOf<T extends string>(args: readonly (T | 'all')[] | undefined) {
+  return args?.includes('all') ? null : args?.filter((arg): arg is T => arg !== 'all');
 }
 
 const edit = command({

@@ -7,8 +7,8 @@ const NAME = new RegExp(`^(?=.{1,253}$)${LABEL}(?:\\.${LABEL})*$`);
 /**
  * Normalizes a host. Undefined if it is neither a DNS name nor an address that a machine can have.
  */
-export function hostOf(word: string): string | undefined {
-  const host = word.toLowerCase().replace(/^\[(.*)\]$|\.$/, '$1');
+export function hostOf(arg: string): string | undefined {
+  const host = arg.toLowerCase().replace(/^\[(.*)\]$|\.$/, '$1');
   const isIpv6 = /^[0-9a-f.]*:[0-9a-f:.]*$/.test(host);
   const url = `https://${isIpv6 ? `[${host}]` : host}`;
   if (!(isIpv6 || NAME.test(host)) || !URL.canParse(url)) return undefined;

@@ -163,7 +163,7 @@ function forwardedHeaders(
  * transaction's outcome.
  */
 function failureText(error: unknown): string {
-  const cause = messageOf(error).replace(/FAILURE|ONGOING/g, (word) => word.toLowerCase());
+  const cause = messageOf(error).replace(/FAILURE|ONGOING/g, (keyword) => keyword.toLowerCase());
   return `the outcome is unknown, so retry with the same gid: ${cause}`;
 }
 

@@ -10,7 +10,7 @@ import { AccessTokens, type TokenDeps } from './shared/access-tokens.ts';
 import type { HeaderCredential, TargetCredentials } from './shared/entry.ts';
 import { encodingsOf } from './shared/redaction.ts';
 import { prefixed, secretProblem } from './shared/rules.ts';
-import { EVERYBODY, type Scope } from './shared/scope.ts';
+import { ANY_PRINCIPAL, type Scope } from './shared/scope.ts';
 
 /** The credentials were missing or rejected. An earlier attempt may still have taken effect. */
 export class CredentialsError extends AttemptError {}
@@ -35,7 +35,7 @@ export class Credential implements Scope {
   readonly target: string;
   readonly pathPrefix: string;
   /** Who may use the credentials: everybody, because a worker makes only its own calls. */
-  readonly tokens = [EVERYBODY];
+  readonly tokens = [ANY_PRINCIPAL];
   readonly #headers: readonly (readonly [string, Pick<Secret<Header>, 'get'>])[];
   readonly #accessTokens: Secret<AccessTokens> | undefined;
   readonly #certificate: Certificate | undefined;

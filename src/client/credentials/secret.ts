@@ -13,7 +13,7 @@ export type { SecretSource };
 
 export interface SecretDeps {
   readonly nowMs: () => number;
-  readonly onProblem: (error: unknown, doing: string) => void;
+  readonly onProblem: (error: unknown, operation: string) => void;
 }
 
 const READ_INTERVAL_MS = 1_000;

@@ -54,7 +54,10 @@ export class Targets {
     if (response.status === UNAUTHORIZED) {
       if (isCovered) grant.rejected();
       const left = grant !== undefined && !isCovered;
-      throw rejection('answered 401', left ? { withheld: 'a redirect left their prefix' } : first);
+      throw rejection(
+        'answered 401',
+        left ? { withheldReason: 'a redirect left their prefix' } : first,
+      );
     }
     // A redirect may have passed a secret on, so the response after it is redacted too.
     return grant === undefined ? response : withoutSecrets(response, grant.spellings);
@@ -102,7 +105,8 @@ function merged(callHeaders: Headers | undefined, { headers }: CallCredentials):
 }
 
 function rejection(what: string, choice: Choice<Credential>): CredentialsError {
-  const why = 'withheld' in choice ? `withheld, because ${choice.withheld}` : 'not accepted';
+  const why =
+    'withheldReason' in choice ? `withheld, because ${choice.withheldReason}` : 'not accepted';
   return new CredentialsError(`${what}; the credentials were ${why}`, 'unknown');
 }
 

@@ -38,7 +38,7 @@ export interface Task {
   /** The time since the request that fetched the idempotency key `key` was sent. */
   readonly waitedMs: number;
   /** The step is in `changedSteps`, so its method and URL may differ from the recorded ones. */
-  readonly isWaived?: boolean;
+  readonly isListedAsChanged?: boolean;
 }
 
 type Outcome =
@@ -166,10 +166,10 @@ export function thrownText(error: unknown): string {
 }
 
 /** Why a call with an idempotency key must not be sent, or undefined. */
-function whyNotSent({ key, action, isWaived, waitedMs }: Task): string | undefined {
+function whyNotSent({ key, action, isListedAsChanged, waitedMs }: Task): string | undefined {
   if (key === undefined) return undefined;
   if (waitedMs >= key.expires_in_ms) return KEY_EXPIRED;
-  if (key.request === undefined || typeof action === 'function' || isWaived === true)
+  if (key.request === undefined || typeof action === 'function' || isListedAsChanged === true)
     return undefined;
   // Refuses a recorded request whose route differs from the code's. Any client of the cluster can
   // record one, but only the code may decide where this worker's credentials and signature go.

@@ -25,8 +25,8 @@ import { UsageError } from '../errors.ts';
 import { isListedAsChanged } from './changes.ts';
 import type { CommitOptions, Workflow } from './definition.ts';
 import { isMarker } from './patches.ts';
+import { type Deferred, deferred, type RequestedStep } from './requested-step.ts';
 import { hasEffect } from './steps.ts';
-import { type Deferred, deferred, type TakenStep } from './taken-step.ts';
 import type { JournalRow, WorkflowEvent } from './wire.ts';
 
 const AWAIT_BRANCH_HINT =
@@ -74,7 +74,7 @@ export class CommitPoints {
     this.#succeeded.push(name);
   }
 
-  noteTaken(name: string): void {
+  noteRequested(name: string): void {
     this.#causes.set(name, this.#lastDelivered);
   }
 
@@ -107,8 +107,10 @@ export class CommitPoints {
   }
 
   /** The error for a continue-as-new that would abandon a parallel branch, if any (CM5). */
-  abandonedBranch(taken: Iterable<TakenStep>): UsageError | undefined {
-    const waits = [...taken].filter(({ step, isDelivered }) => !isDelivered && !hasEffect(step));
+  abandonedBranch(requested: Iterable<RequestedStep>): UsageError | undefined {
+    const waits = [...requested].filter(
+      ({ step, isDelivered }) => !isDelivered && !hasEffect(step),
+    );
     if (waits.length === 0) return undefined;
     const others = new Set(this.#succeeded);
     for (const name of this.#stepsUpTo(this.#lastDelivered)) others.delete(name);
@@ -169,7 +171,7 @@ interface Replay {
   readonly recorded: ReadonlyMap<string, JournalRow>;
   /** The recorded results that the function has not received, in the order of the journal. */
   readonly undelivered: readonly { readonly name: string }[];
-  readonly taken: ReadonlyMap<string, TakenStep>;
+  readonly requested: ReadonlyMap<string, RequestedStep>;
 }
 
 /**
@@ -179,18 +181,18 @@ interface Replay {
 export function addedCommitProblem(
   workflow: Workflow,
   running: string,
-  { recorded, undelivered, taken }: Replay,
-  takenAs: (name: string) => TakenStep | undefined,
+  { recorded, undelivered, requested }: Replay,
+  findRequested: (name: string) => RequestedStep | undefined,
 ): string | undefined {
   const isNotYetReplayed = (row: JournalRow | undefined): boolean =>
     row !== undefined &&
-    takenAs(row.name) === undefined &&
+    findRequested(row.name) === undefined &&
     !isMarker(row) &&
     !isListedAsChanged(workflow, row.name);
   const next = undelivered.find(
-    ({ name }) => takenAs(name) ?? isNotYetReplayed(recorded.get(name)),
+    ({ name }) => findRequested(name) ?? isNotYetReplayed(recorded.get(name)),
   );
-  if (next !== undefined && takenAs(next.name) !== undefined) return undefined;
+  if (next !== undefined && findRequested(next.name) !== undefined) return undefined;
   const rows = [...recorded.values()];
   const at = rows.findIndex(isNotYetReplayed);
   if (at < 0) return undefined;
@@ -199,7 +201,7 @@ export function addedCommitProblem(
   const isOld = (name: string, row: number): boolean =>
     row < at || (workflow.strict === true && !isListedAsChanged(workflow, name));
   const old = new Set(rows.flatMap(({ name }, row) => (isOld(name, row) ? [name] : [])));
-  for (const { step, isDelivered } of taken.values())
+  for (const { step, isDelivered } of requested.values())
     if (!isDelivered && !old.has(step.name)) return undefined;
   return `a new flow.commit() waits for step ${running}, but the recorded step ${rows[at]?.name} did not. Put it behind flow.patched(), or deploy the earlier code`;
 }

@@ -337,8 +337,8 @@ export function defineWorkflow<
 }
 
 export function workflowsByName(workflows: readonly Workflow[]): ReadonlyMap<string, Workflow> {
-  const given: unknown = workflows;
-  if (!Array.isArray(given)) throw invalidOption('workflows', 'a list of workflows', given);
+  const unchecked: unknown = workflows;
+  if (!Array.isArray(unchecked)) throw invalidOption('workflows', 'a list of workflows', unchecked);
   const byName = new Map<string, Workflow>();
   for (const workflow of workflows) {
     checkWorkflow(workflow);

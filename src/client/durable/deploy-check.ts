@@ -31,15 +31,15 @@ export class DeployCheck {
 
   /**
    * Returns why the `added` steps must not run before the recorded steps that the replay has not
-   * reached (`notTaken`), or undefined. `hasMetPatch`: the replay has called `flow.patched()`.
+   * reached (`notRequested`), or undefined. `hasMetPatch`: the replay has called `flow.patched()`.
    */
   async changeBy(
     added: readonly Step[],
-    notTaken: readonly JournalRow[],
+    notRequested: readonly JournalRow[],
     hasMetPatch: boolean,
   ): Promise<string | undefined> {
     const workflow = this.#workflow;
-    const unreached = notTaken.filter(({ name }) => !isListedAsChanged(workflow, name));
+    const unreached = notRequested.filter(({ name }) => !isListedAsChanged(workflow, name));
     if (unreached.length === 0) return undefined;
     // Using `flow.patched()` implies strict mode, which forbids insertions. Otherwise workers with
     // and without the patch would mistake each other's steps for insertions.
@@ -66,7 +66,7 @@ export class DeployCheck {
       replayWith: async (placeholder) => {
         const ahead = await this.#lookAhead(placeholder, isStrict && added.length === 0);
         if (unreached.every(({ name }) => !ahead.unreached.has(name)))
-          for (const name of ahead.taken) this.#inserted.add(name);
+          for (const name of ahead.requested) this.#inserted.add(name);
         return ahead;
       },
     });

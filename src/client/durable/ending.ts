@@ -3,7 +3,7 @@
 import { failureIn } from '../errors.ts';
 import type { PromiseScope } from '../promise-scope.ts';
 import { reasonOf } from './errors.ts';
-import type { TakenStep } from './taken-step.ts';
+import type { RequestedStep } from './requested-step.ts';
 
 export type Ending =
   /**
@@ -33,10 +33,10 @@ export function endingOfError(error: unknown): Ending {
  * cannot let the workflow succeed. The first error decides how the workflow ends.
  */
 export function unhandledIn(
-  taken: Iterable<TakenStep>,
+  requested: Iterable<RequestedStep>,
   promises: PromiseScope,
 ): readonly unknown[] {
-  for (const { refusal, promise } of taken)
+  for (const { refusal, promise } of requested)
     if (refusal !== undefined && !promise.isAwaited) return [refusal];
   const errors = promises.unhandled();
   return [...errors.filter((error) => failureIn(error) === undefined), ...errors];

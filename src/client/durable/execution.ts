@@ -38,10 +38,10 @@ import { Journal, type JournalView, type Result } from './journal.ts';
 import { type Lookahead, nextForPlaceholder } from './lookahead.ts';
 import { isAtEnd, isMarker, PATCH_ID } from './patches.ts';
 import { ReplayClock } from './replay-clock.ts';
+import { deferred, type RequestedStep } from './requested-step.ts';
 import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
 import { REJECTED, REJECTED_DATA, settlementOf } from './settlement.ts';
 import { hasEffect, PATCH, patchStep, type Step } from './steps.ts';
-import { deferred, type TakenStep } from './taken-step.ts';
 import { safeValidate, validateTwice } from './validation.ts';
 import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from './wire.ts';
 
@@ -58,7 +58,7 @@ export class Execution {
   /**
    * The requested steps by lowercase name, as a branch barrier's table may be case-insensitive.
    */
-  readonly #taken = new Map<string, TakenStep>();
+  readonly #requested = new Map<string, RequestedStep>();
   readonly #journal: Journal;
   readonly #clock: ReplayClock;
   readonly #deploys: DeployCheck;
@@ -189,7 +189,7 @@ export class Execution {
   /** The recorded steps that have no result yet. */
   openSteps(): readonly Step[] {
     const open: Step[] = [];
-    for (const { step, isBegun } of this.#taken.values())
+    for (const { step, isBegun } of this.#requested.values())
       if (isBegun && !this.#journal.results.has(step.name) && step.begin.type !== 'cleanup')
         open.push(step);
     return open;
@@ -208,7 +208,7 @@ export class Execution {
     if (misuse !== undefined) return { kind: 'broken', error: misuse };
     if (ending.kind === 'failed') return ending;
     // A missing `await` must not let the workflow succeed without one of its steps.
-    const unhandled = unhandledIn(this.#taken.values(), this.#promises);
+    const unhandled = unhandledIn(this.#requested.values(), this.#promises);
     return unhandled.length === 0 ? ending : endingOfError(unhandled[0]);
   }
 
@@ -216,7 +216,7 @@ export class Execution {
    * The function's ending, or the nondeterminism error that it will meet because it skips a step.
    * Call it after `advance`.
    */
-  async foreseenEnding(): Promise<Ending | undefined> {
+  async predictedEnding(): Promise<Ending | undefined> {
     if (this.#ending !== undefined) return this.conclusion(this.#ending);
     const change = await this.#changeBy([]);
     return change === undefined
@@ -245,7 +245,9 @@ export class Execution {
 
   /** Whether the function has not ended, and waits for none of its steps. */
   awaitsNoStep(): boolean {
-    return this.#ending === undefined && [...this.#taken.values()].every((one) => one.isDelivered);
+    return (
+      this.#ending === undefined && [...this.#requested.values()].every((one) => one.isDelivered)
+    );
   }
 
   /**
@@ -268,9 +270,11 @@ export class Execution {
   }
 
   /** Resolves steps without a result with undefined, until the function requests this one. */
-  async #skipTo(name: string, maySkip: (taken: TakenStep) => boolean): Promise<void> {
+  async #skipTo(name: string, maySkip: (requested: RequestedStep) => boolean): Promise<void> {
     while (this.#skippedCount < SKIPPED_MAX && this.#find(name) === undefined) {
-      const inserted = [...this.#taken.values()].find((one) => !one.isDelivered && maySkip(one));
+      const inserted = [...this.#requested.values()].find(
+        (one) => !one.isDelivered && maySkip(one),
+      );
       if (inserted !== undefined) await this.#skip(inserted, undefined);
       else if (!this.#commits.isWaiting) break;
       else {
@@ -282,10 +286,10 @@ export class Execution {
     }
   }
 
-  async #skip(taken: TakenStep, value: unknown): Promise<void> {
+  async #skip(requested: RequestedStep, value: unknown): Promise<void> {
     this.#skippedCount += 1;
-    taken.isDelivered = true;
-    taken.resolve(value);
+    requested.isDelivered = true;
+    requested.resolve(value);
     await this.#replayAll();
   }
 
@@ -300,7 +304,7 @@ export class Execution {
       gid: this.#gid,
       generation: this.#journal.generation,
       clock: this.#clock,
-      take: (name, make, isContinuation) => this.#take(name, make, isContinuation),
+      requestStep: (name, make, isContinuation) => this.#requestStep(name, make, isContinuation),
       guarded: (name, compute) => {
         this.#checkNotInsideStep(name);
         try {
@@ -313,7 +317,7 @@ export class Execution {
       patched: (id) => this.#patched(id),
       end: (ending) => this.end(ending),
       abandonedBranch: () =>
-        this.#isLive ? this.#commits.abandonedBranch(this.#taken.values()) : undefined,
+        this.#isLive ? this.#commits.abandonedBranch(this.#requested.values()) : undefined,
       recorded: (name) => this.#journal.recorded.get(name),
       isPending: (name) => this.#find(name)?.isDelivered === false,
     });
@@ -356,9 +360,9 @@ export class Execution {
     if (!this.#commits.isWaiting || !this.#mayContinue('its commit')) return false;
     const unawaited = this.#commits.missingAwait();
     if (unawaited !== undefined) return this.#stopAtCommit(unawaited);
-    for (const { step, isDelivered } of this.#taken.values())
+    for (const { step, isDelivered } of this.#requested.values())
       if (hasEffect(step) && !isDelivered) return this.#waitAtCommit(step);
-    const unhandled = unhandledIn(this.#taken.values(), this.#promises);
+    const unhandled = unhandledIn(this.#requested.values(), this.#promises);
     const isReal = unhandled.length === 0 && this.#isLive;
     const parallel = isReal ? this.#commits.parallelStep() : undefined;
     if (parallel !== undefined) return this.#stopAtCommit(parallel);
@@ -380,7 +384,7 @@ export class Execution {
     const replay = {
       recorded: this.#journal.recorded,
       undelivered: this.#journal.undelivered,
-      taken: this.#taken,
+      requested: this.#requested,
     };
     const change = addedCommitProblem(this.#workflow, running.name, replay, (name) =>
       this.#find(name),
@@ -411,7 +415,7 @@ export class Execution {
         isAtEnd(this.#workflow, [...this.#journal.recorded.values()], (name) => this.#find(name)));
     this.#patches.set(id, isPatched);
     if (!isPatched) return false;
-    void this.#take(step.name, () => step);
+    void this.#requestStep(step.name, () => step);
     const marker = this.#find(step.name);
     // The function does not await the marker, the no-op step that records the patch.
     if (marker !== undefined) marker.isDelivered = true;
@@ -433,27 +437,30 @@ export class Execution {
     throw error;
   }
 
-  #take(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown> {
+  #requestStep(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown> {
     const { promise, ...settle } = deferred<unknown>();
     this.#checkNotInsideStep(name);
     // A loop whose bound is a placeholder result may request steps forever, so throw to end it.
-    if (this.#skippedCount > 0 && this.#taken.size > this.#journal.recorded.size + 2 * SKIPPED_MAX)
+    if (
+      this.#skippedCount > 0 &&
+      this.#requested.size > this.#journal.recorded.size + 2 * SKIPPED_MAX
+    )
       this.#stop(new UsageError('the function takes too many new steps'));
     if (!this.#mayContinue(`step ${name}`, isContinuation)) return promise;
     try {
       checkName(name, 'its name');
       const step = make();
       const key = step.name.toLowerCase();
-      if (this.#taken.has(key))
+      if (this.#requested.has(key))
         throw new UsageError('another step has this name. In a loop, add an index or an id');
       const recorded = this.#journal.recorded.get(step.name);
       if (recorded !== undefined) this.#compare(step, recorded);
-      this.#commits.noteTaken(step.name);
+      this.#commits.noteRequested(step.name);
       // A cleanup (`flow.onRollback`) has no result, and no position among the steps.
       const isCleanup = step.begin.type === 'cleanup';
       if (isCleanup && !this.#journal.cleanups.has(name)) this.#newCleanups.push(step.begin);
       const isBegun = isCleanup || recorded !== undefined;
-      this.#taken.set(key, { step, promise, isBegun, isDelivered: isCleanup, ...settle });
+      this.#requested.set(key, { step, promise, isBegun, isDelivered: isCleanup, ...settle });
       this.#host.changed();
     } catch (error) {
       this.end({ kind: 'broken', error: withStepName(name, error) });
@@ -480,9 +487,9 @@ export class Execution {
     this.#addedCompensations.push({ type: 'compensation', name, compensation });
   }
 
-  #find(name: string): TakenStep | undefined {
-    const taken = this.#taken.get(name.toLowerCase());
-    return taken?.step.name === name ? taken : undefined;
+  #find(name: string): RequestedStep | undefined {
+    const requested = this.#requested.get(name.toLowerCase());
+    return requested?.step.name === name ? requested : undefined;
   }
 
   /**
@@ -521,35 +528,35 @@ export class Execution {
   /** `freshEvent` is the result's event, if that is in the batch that is being filled. */
   async #deliver(result: Result, freshEvent?: ResultEvent): Promise<void> {
     const { name } = result;
-    const taken = this.#find(name);
-    if (taken === undefined) return;
-    this.#noteDelivered(taken, freshEvent);
+    const requested = this.#find(name);
+    if (requested === undefined) return;
+    this.#noteDelivered(requested, freshEvent);
     const row = this.#journal.recorded.get(name);
     const isOpen = row !== undefined && row.committed !== true && !isMarker(row);
-    if (result.status === 'succeed' && hasEffect(taken.step) && isOpen)
+    if (result.status === 'succeed' && hasEffect(requested.step) && isOpen)
       this.#commits.noteSuccess(name);
     const settling = settlementOf(
       this.#workflow,
-      taken.step,
+      requested.step,
       result,
       this.#journal.signals.get(name),
     );
     const settlement = isPromise(settling) ? await settling : settling;
-    if ('value' in settlement) taken.resolve(settlement.value);
+    if ('value' in settlement) requested.resolve(settlement.value);
     else if ('ending' in settlement) this.end(settlement.ending);
     else {
-      taken.refusal = settlement.failure;
+      requested.refusal = settlement.failure;
       // Prevent an unhandled rejection without marking the promise as awaited. `#promises` may not
       // cover this step's promise.
-      void Promise.prototype.then.call(taken.promise, undefined, ignore);
-      taken.reject(taken.refusal);
+      void Promise.prototype.then.call(requested.promise, undefined, ignore);
+      requested.reject(requested.refusal);
     }
   }
 
-  #noteDelivered(taken: TakenStep, freshEvent: ResultEvent | undefined): void {
-    taken.isDelivered = true;
-    this.#commits.noteDelivered(taken.step.name);
-    this.#clock.noteDelivered(taken.step.name, freshEvent);
+  #noteDelivered(requested: RequestedStep, freshEvent: ResultEvent | undefined): void {
+    requested.isDelivered = true;
+    this.#commits.noteDelivered(requested.step.name);
+    this.#clock.noteDelivered(requested.step.name, freshEvent);
   }
 
   /** Records the new steps, then delivers a signal to one wait. Returns false if there is none. */
@@ -558,9 +565,10 @@ export class Execution {
     // In the order of their arrival, which decides a race.
     for (const [name, data] of this.#journal.signals) {
       if (batch.isFull || this.#journal.lateSignals.has(name)) return false;
-      const taken = this.#find(name);
-      const schema = taken?.step.begin.type === 'wait' ? taken.step.schema : undefined;
-      if (taken === undefined || schema === undefined || this.#journal.results.has(name)) continue;
+      const requested = this.#find(name);
+      const schema = requested?.step.begin.type === 'wait' ? requested.step.schema : undefined;
+      if (requested === undefined || schema === undefined || this.#journal.results.has(name))
+        continue;
       const checked = await safeValidate(schema, fromJson(data));
       const isValid = 'value' in checked;
       // An invalid repeatable signal also ends its wait, so that it does not block the next signal.
@@ -570,13 +578,13 @@ export class Execution {
           : ({ status: 'failed', data: REJECTED_DATA } as const);
         const result: ResultEvent = { type: 'result', name, ...end };
         this.#record(result, batch);
-        this.#noteDelivered(taken, result);
-        taken.resolve(isValid ? checked.value : REJECTED);
+        this.#noteDelivered(requested, result);
+        requested.resolve(isValid ? checked.value : REJECTED);
       }
       if (isValid) return true;
       this.#journal.signals.delete(name);
       batch.add({ type: 'reject', name, detail: checked.problem });
-      if (taken.isDelivered) return true;
+      if (requested.isDelivered) return true;
     }
     return false;
   }
@@ -594,17 +602,17 @@ export class Execution {
       (this.#ending !== undefined && this.#ending.kind !== 'returned')
     )
       return false;
-    const added = [...this.#taken.values()].filter(({ isBegun }) => !isBegun);
+    const added = [...this.#requested.values()].filter(({ isBegun }) => !isBegun);
     if (added.length === 0) return true;
     const change = await this.#changeBy(added.map(({ step }) => step));
     if (change !== undefined) {
       this.end({ kind: 'broken', error: new NondeterminismError(this.#gid, change) });
       return false;
     }
-    for (const taken of added) {
+    for (const requested of added) {
       if (batch.isFull) return false;
-      taken.isBegun = true;
-      batch.add(taken.step.begin);
+      requested.isBegun = true;
+      batch.add(requested.step.begin);
     }
     return true;
   }
@@ -630,10 +638,11 @@ export class Execution {
     await this.start(input).catch((error: unknown) => this.end(endingOfError(error)));
     await this.#replayAll();
     // The last recorded step is the most likely to be still missing.
-    const wanted = this.#unreached().toReversed();
+    const missingRows = this.#unreached().toReversed();
     while (this.#ending === undefined && this.#skippedCount < SKIPPED_MAX) {
-      const next = nextForPlaceholder([...this.#taken.values()]);
-      if (next === undefined || wanted.every(({ name }) => this.#find(name) !== undefined)) break;
+      const next = nextForPlaceholder([...this.#requested.values()]);
+      if (next === undefined || missingRows.every(({ name }) => this.#find(name) !== undefined))
+        break;
       if (endsAtInsertion && !next.isBegun && !isListedAsChanged(this.#workflow, next.step.name))
         break;
       const { schema, work, begin } = next.step;
@@ -646,7 +655,7 @@ export class Execution {
     const isEndless = this.#skippedCount === SKIPPED_MAX && !isGuessed;
     return {
       unreached: new Set(this.#unreached().map(({ name }) => name)),
-      taken: Array.from(this.#taken.values(), ({ step }) => step.name),
+      requested: Array.from(this.#requested.values(), ({ step }) => step.name),
       isComplete: isEndless || this.#ending?.kind === 'returned',
       isGuessed,
     };

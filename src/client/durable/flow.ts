@@ -38,10 +38,10 @@ export interface FlowHost extends Parent {
    * throws, the execution stops and the promise never settles. A continuation, such as the next
    * slice (batch of items) of a fan-out, is accepted even after the function has returned.
    */
-  take(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown>;
+  requestStep(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown>;
   /**
    * Runs `compute` for a `flow` method that is not a step. If it throws, the execution stops, as
-   * with `take`, and the error is also thrown to the caller.
+   * with `requestStep`, and the error is also thrown to the caller.
    */
   guarded<Value>(name: string, compute: () => Value): Value;
   commit(options: CommitOptions | undefined): Promise<void>;
@@ -60,26 +60,26 @@ export interface FlowHost extends Parent {
 
 export function flowOf(host: FlowHost): Flow {
   const { workflow, gid, clock } = host;
-  const take = (name: string, make: () => Step): Promise<never> =>
-    host.take(name, make) as Promise<never>;
+  const requestStep = (name: string, make: () => Step): Promise<never> =>
+    host.requestStep(name, make) as Promise<never>;
   const waitCounts = new Map<string, number>();
   return {
     gid,
     call: (name: string, step: Parameters<typeof callStep>[2]) =>
-      take(name, () => callStep(workflow, name, step)),
+      requestStep(name, () => callStep(workflow, name, step)),
     step: (name, execute, options) =>
-      take(name, () => codeStep(workflow, name, execute, options as never)),
-    sleep: (name, duration) => take(name, () => sleepStep(name, duration)),
-    sleepUntil: (name, date) => take(name, () => sleepUntilStep(name, date)),
+      requestStep(name, () => codeStep(workflow, name, execute, options as never)),
+    sleep: (name, duration) => requestStep(name, () => sleepStep(name, duration)),
+    sleepUntil: (name, date) => requestStep(name, () => sleepUntilStep(name, date)),
     waitFor: (signal: string, options: WaitOptions = {}) =>
       waitFor(host, waitCounts, signal, options),
     now: () => new Date(host.guarded('now', () => clock.nowMs())),
     random: () => host.guarded('random', () => clock.random(`${gid} ${host.generation}`)),
     patched: (id) => host.patched(id),
     commit: (options) => host.commit(options),
-    onRollback: (name, cleanup) => void take(name, () => cleanupStep(name, cleanup)),
+    onRollback: (name, cleanup) => void requestStep(name, () => cleanupStep(name, cleanup)),
     executeChild: (name, child, input, options = {}) =>
-      take(name, () => {
+      requestStep(name, () => {
         const json = canonical(toJson(input));
         const step = childStep(host, name, child, json, options);
         if (host.recorded(name) === undefined) checkInputSync(child, json);
@@ -113,8 +113,8 @@ function waitFor(
   const { workflow } = host;
   const declared = workflow.signals?.[signal];
   if (declared === undefined || !('isRepeatable' in declared))
-    return host.take(signal, () => waitStep(workflow, signal, options));
-  const taken = host.take(signal, () => {
+    return host.requestStep(signal, () => waitStep(workflow, signal, options));
+  const received = host.requestStep(signal, () => {
     const { name } = signalOf(workflow, signal, options.key);
     const count = waitCounts.get(name) ?? 0;
     if (host.isPending(`${name}#${count}`)) {
@@ -125,7 +125,7 @@ function waitFor(
     waitCounts.set(name, count + 1);
     return waitStep(workflow, signal, options, count + 1);
   });
-  return taken.then((data) =>
+  return received.then((data) =>
     data === REJECTED ? waitFor(host, waitCounts, signal, options) : data,
   );
 }
@@ -158,7 +158,7 @@ async function fanOut(
   try {
     for (const [at, slice] of slices.entries()) {
       const step = `${name}:${at}`;
-      const values = await host.take(step, () => stepOf(step, slice), at > 0);
+      const values = await host.requestStep(step, () => stepOf(step, slice), at > 0);
       // A slice whose results were too large to record yields nulls, so later results keep their
       // positions.
       results.push((values as unknown[] | undefined) ?? slice.items.map(() => null));

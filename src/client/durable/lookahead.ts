@@ -15,7 +15,7 @@ export interface Lookahead {
   /** The names of the recorded steps that the replay did not reach. */
   readonly unreached: ReadonlySet<string>;
   /** The names of all steps that the function requested. */
-  readonly taken: readonly string[];
+  readonly requested: readonly string[];
   /** The function has returned, or loops forever whatever the placeholders are. */
   readonly isComplete: boolean;
   /** A placeholder replaced a result, so the function may take another path with the real one. */
@@ -77,8 +77,10 @@ interface StepState {
  * the recorded steps. So a new step that does work goes first, then the newest new timer, and last
  * a step that the journal has as started.
  */
-export function nextForPlaceholder<One extends StepState>(taken: readonly One[]): One | undefined {
-  const pending = taken.filter(({ isDelivered }) => !isDelivered);
+export function nextForPlaceholder<One extends StepState>(
+  requested: readonly One[],
+): One | undefined {
+  const pending = requested.filter(({ isDelivered }) => !isDelivered);
   const added = pending.filter(({ isBegun }) => !isBegun);
   return added.find(({ step }) => step.work !== undefined) ?? added.at(-1) ?? pending.at(-1);
 }

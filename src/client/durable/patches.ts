@@ -17,23 +17,23 @@ export function isMarker({ data }: JournalRow): boolean {
 /**
  * Whether the workflow's function has replayed past all recorded steps. A step that a deploy has
  * removed on purpose (`changedSteps`) is never reached, and counts as passed once the function has
- * the result of a later one. `takenAs` returns a step if the function has reached it.
+ * the result of a later one. `findRequested` returns a step if the function has reached it.
  */
 export function isAtEnd(
   workflow: Workflow,
   rows: readonly JournalRow[],
-  takenAs: (name: string) => { readonly isDelivered: boolean } | undefined,
+  findRequested: (name: string) => { readonly isDelivered: boolean } | undefined,
 ): boolean {
   let isPassed = false;
   // Scans backwards, so that in the middle of a long replay the first row checked returns false.
   for (const row of rows.toReversed()) {
     if (isMarker(row)) continue;
-    const taken = takenAs(row.name);
+    const requested = findRequested(row.name);
     const isListed = isListedAsChanged(workflow, row.name);
-    if (taken === undefined && !(isPassed && isListed)) return false;
+    if (requested === undefined && !(isPassed && isListed)) return false;
     // Two kinds of result do not show that earlier steps are passed: a wait can get its signal
     // before it is recorded, and a step in `changedSteps` may have been inserted.
-    if (row.op !== 'wait' && !isListed && taken?.isDelivered === true) isPassed = true;
+    if (row.op !== 'wait' && !isListed && requested?.isDelivered === true) isPassed = true;
   }
   return true;
 }

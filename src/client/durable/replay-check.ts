@@ -99,7 +99,7 @@ async function findingOf(
     const newSteps = batch.events.flatMap((event) => (isNewStep(event) ? [event.name] : []));
     // If `advance` began a new step, it has already checked for nondeterminism.
     const isChecked = newSteps.length > 0 && execution.ending === undefined;
-    const ending = isChecked ? undefined : await execution.foreseenEnding();
+    const ending = isChecked ? undefined : await execution.predictedEnding();
     const error = execution.awaitsNoStep() ? AWAITS_NON_STEP_ERROR : errorOf(ending);
     return error === undefined && newSteps.length === 0
       ? undefined

@@ -76,11 +76,11 @@ function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdic
   if (redirection !== undefined && !rule.trustAnyPage && !isFromService(redirection, body))
     return 'unknown';
   const isOk = status >= 200 && status < 300;
-  const word = isOk || isRefusal ? resultKeywordIn(body) : keywordInError(status, body);
-  if (word === 'ONGOING') return 'ongoing';
+  const keyword = isOk || isRefusal ? resultKeywordIn(body) : keywordInError(status, body);
+  if (keyword === 'ONGOING') return 'ongoing';
   if (isRefusal) return 'failure';
   if (status === 425) return 'ongoing';
-  if (word === 'FAILURE') return 'failure';
+  if (keyword === 'FAILURE') return 'failure';
   return isOk && (rule.trustAnyPage || !isHtmlPage(body)) ? 'success' : 'unknown';
 }
 

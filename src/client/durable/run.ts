@@ -221,10 +221,10 @@ export class Run {
     this.#giveUpOptionalSteps(batch);
     if (batch.events.some(({ type }) => type === 'child')) this.#childStartedMs = this.#now();
     this.#isNotified = this.#ended.length > 0;
-    const isCutShort = batch.isFull || this.#execution.ending?.kind === 'broken';
+    const hasStoppedEarly = batch.isFull || this.#execution.ending?.kind === 'broken';
     const isIdle = this.#running.size === 0 && !batch.isFull;
     const last = isIdle ? await this.#lastEvents(hasEnded || batch.events.length > 0) : [];
-    const holdsTimers = isCutShort && this.#execution.hasPendingSignal();
+    const holdsTimers = hasStoppedEarly && this.#execution.hasPendingSignal();
     return { events: [...batch.events, ...last], holdsTimers };
   }
 
@@ -293,7 +293,7 @@ export class Run {
     const undo = this.#view?.run?.compensation;
     if (!this.#isClosing) {
       if (steps.some(({ name }) => this.#isDue(name)) || this.#pollsFor(open)) return [];
-      if (undo !== undefined && isImminent(undo)) return await this.#stopUnlessCompensable(undo);
+      if (undo !== undefined && isDueSoon(undo)) return await this.#stopUnlessCompensable(undo);
     }
     // Do not end the workflow while steps or compensations are open. After continue-as-new the
     // function would lack a compensation's code, and a child workflow that has returned gets no
@@ -337,7 +337,7 @@ export class Run {
     const due = this.#view?.run?.compensation;
     if (this.#isClosing) return [{ ...this.#suspension(), force: true }];
     if (due === undefined && this.#mayStillReachSteps()) return [];
-    if (hasEnded || due === undefined || !isImminent(due)) {
+    if (hasEnded || due === undefined || !isDueSoon(due)) {
       // `checkCompensations` may advance the function, and compensation code must not see that
       // state. So force the suspension, which leaves any compensation to a new run.
       const force = this.#execution.mayLackCompensation() ? { force: true as const } : {};
@@ -410,7 +410,7 @@ export class Run {
    * a heartbeat when a retry becomes due.
    */
   #isDue(name: string): boolean {
-    return isImminent(this.#open.get(name));
+    return isDueSoon(this.#open.get(name));
   }
 
   /** Starts the steps that the last response shows as open (RU1). */
@@ -444,7 +444,7 @@ export class Run {
       work,
       keepsBody: schema !== undefined || isInput,
       key: open.idempotency,
-      isWaived: isListedAsChanged(this.#deps.workflow, name),
+      isListedAsChanged: isListedAsChanged(this.#deps.workflow, name),
     });
   }
 
@@ -605,7 +605,7 @@ export class Run {
  * Whether the step is due, or queued only briefly for a rate or concurrency limit of its target
  * service. Such a wait is not worth a suspension and a callback.
  */
-function isImminent(open: OpenStep | undefined): boolean {
+function isDueSoon(open: OpenStep | undefined): boolean {
   return (open?.retry_in_ms ?? 0) <= (open?.queued === true ? QUEUED_MS_MAX : 0);
 }
 

@@ -14,7 +14,7 @@ export type StepResult =
   | { readonly kind: 'succeed'; readonly data: Uint8Array }
   | { readonly kind: 'failed'; readonly error: FailureError };
 
-/** Appended to a branch's id in the extra record that marks it as in doubt (see `doubted`). */
+/** Appended to a branch's id in the extra record that marks it as in doubt (see `inDoubt`). */
 export const IN_DOUBT_SUFFIX = '-doubted';
 
 /** The prefix with which dtm's Go client records a gRPC failure. */
@@ -38,20 +38,20 @@ export class Progress {
   readonly phases = new Set<string>();
 
   /** The branches in doubt: a retry failed, but an earlier attempt may still reach the service. */
-  readonly doubted = new Set<string>();
+  readonly inDoubt = new Set<string>();
 
   constructor(progresses: readonly WorkflowProgress[]) {
     const ids = new Set(progresses.map(({ branchId }) => branchId));
     // The in-doubt marker counts only if the failure is recorded too. The marker is written first,
     // so after a crash between the two writes a later retry may have succeeded.
     for (const { branchId, status } of progresses)
-      if (status === 'failed' && ids.has(branchId + IN_DOUBT_SUFFIX)) this.doubted.add(branchId);
+      if (status === 'failed' && ids.has(branchId + IN_DOUBT_SUFFIX)) this.inDoubt.add(branchId);
     for (const { branchId, op, status, data } of progresses) {
       if (branchId.endsWith(IN_DOUBT_SUFFIX)) continue;
       if (op === 'business') this.started.set(branchId, parseIdentity(data));
       else if (op === 'action') this.started.set(branchId, this.started.get(branchId));
       // A branch in doubt is rolled back even on commit, so its ops do not show the phase.
-      else if (!this.doubted.has(branchId)) this.phases.add(op);
+      else if (!this.inDoubt.has(branchId)) this.phases.add(op);
       const failed = status === 'failed';
       this.#steps.set(
         `${branchId}-${op}`,

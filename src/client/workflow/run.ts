@@ -207,7 +207,7 @@ export class WorkflowRun {
     }
     const { progress } = this.context;
     if (result.kind === 'failed' && progress.hasStarted(branchId)) {
-      progress.doubted.add(branchId);
+      progress.inDoubt.add(branchId);
       await this.#register(branchId + IN_DOUBT_SUFFIX, 'business', {
         kind: 'succeed',
         data: new Uint8Array(),
@@ -257,7 +257,7 @@ export class WorkflowRun {
     // Branches whose retry failed while an earlier attempt may still reach the service. They are
     // rolled back even on commit, because only that keeps the late attempt from taking effect.
     const inDoubt = this.#items.rollback.filter(
-      (item) => hasFailed(item) && progress.doubted.has(item.branchId),
+      (item) => hasFailed(item) && progress.inDoubt.has(item.branchId),
     );
     if (phase === 'rollback') {
       const isUndone = (item: Phase2Item): boolean =>

@@ -13,7 +13,7 @@ export {
   raiseWatermark,
   restartHistoryMigration,
 } from './history.ts';
-export { delayOfMove, holdLeader, recordLeaderMove } from './leader-moves.ts';
+export { holdLeader, recordLeaderMove, whyMoveMustWait } from './leader-moves.ts';
 export {
   DECLARATION,
   type Declaration,

@@ -33,7 +33,7 @@ const MOVES = new Catalog<LeaderMoves>('leaderMoves', 1);
 const NAME = 'last';
 
 /** Why this leader may not move yet, or undefined. */
-export function delayOfMove(
+export function whyMoveMustWait(
   state: ReadableState,
   { leaderId, zone }: Move,
   nowMs: number,
@@ -54,8 +54,8 @@ export const recordLeaderMove = adminCommand({
   since: ROUTES_VERSION,
   run({ state, timeMs }: AdminContext, move: Move & { readonly to: number }): AdminOutcome<null> {
     const { leaderId, to, zone } = move;
-    const delay = delayOfMove(state, move, timeMs);
-    if (delay !== undefined) return refuse('NOT_POSSIBLE', delay);
+    const waitReason = whyMoveMustWait(state, move, timeMs);
+    if (waitReason !== undefined) return refuse('NOT_POSSIBLE', waitReason);
     const moves = MOVES.get(state, NAME);
     const last = moves?.pause;
     const isRepeated = last?.zone === zone && timeMs < last.untilMs + COOLDOWN_RESET_MS;

@@ -46,7 +46,7 @@ export const repairTransaction = adminCommand({
     context: AdminContext,
     request: RepairRequest & { readonly gid: string; readonly planHash?: string | undefined },
   ): AdminOutcome<RepairReport> {
-    const { state, timeMs, aheadMs, behindMs, actor, reason, clusterVersion } = context;
+    const { state, timeMs, aheadOfWallMs, behindMs, actor, reason, clusterVersion } = context;
     const { gid, action } = request;
     const roleDenial = permissionDenial(actor, EXTRA_PERMISSIONS[action] ?? 'txn:operate');
     if (roleDenial !== undefined) return refuse('FORBIDDEN', roleDenial);
@@ -56,7 +56,7 @@ export const repairTransaction = adminCommand({
     const repairContext = {
       state,
       timeMs,
-      aheadMs,
+      aheadOfWallMs,
       behindMs,
       by: actor.name,
       reason,

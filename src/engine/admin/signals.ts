@@ -38,8 +38,12 @@ export const signalWorkflow = adminCommand({
     const { state, timeMs, term } = context;
     // In a workflow restored from a backup, and not yet released by an operator, a wait still
     // accepts the signal after its deadline, until the timeout is recorded.
-    const isRescue = isUncertain(restorePointOf(state), stored);
-    const recorded = recordSignal(stored, { name, data }, { timeMs, term, rowsMax, isRescue });
+    const acceptsLateSignal = isUncertain(restorePointOf(state), stored);
+    const recorded = recordSignal(
+      stored,
+      { name, data },
+      { timeMs, term, rowsMax, acceptsLateSignal },
+    );
     const result = applyOutcome(context, stored, recorded);
     if (result.kind !== 'success') return refuse('NOT_POSSIBLE', withoutFailure(result.message));
     const changed = recorded.after !== undefined;

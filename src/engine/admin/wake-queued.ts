@@ -8,9 +8,9 @@ import {
   gidAt,
   lengthOf,
   load,
-  PermitLedger,
   type Queue,
   rowsOfWorker,
+  StepLimiter,
   setThrottle,
   shift,
   throttleOf,
@@ -35,13 +35,13 @@ export const wakeQueuedWorkflows = adminCommand({
   ): AdminOutcome<null> {
     const { state, table } = context;
     for (const target of targets) {
-      const permits = new PermitLedger(state, target, context);
+      const limiter = new StepLimiter(state, target, context);
       for (let examined = 0; examined < EXAMINED_MAX && !table.hasReadEnough; examined += 1) {
-        const queue = permits.nextQueue();
+        const queue = limiter.nextQueue();
         if (queue === undefined) break;
-        wakeFirst(context, permits, queue);
+        wakeFirst(context, limiter, queue);
       }
-      permits.save(state);
+      limiter.save(state);
     }
     return { kind: 'done', result: null };
   },
@@ -51,11 +51,11 @@ export const wakeQueuedWorkflows = adminCommand({
  * Dequeues the first workflow and wakes it, unless it has ended or no longer waits in this queue.
  * `invited` is the number of its steps for which capacity is reserved.
  */
-function wakeFirst(context: AdminContext, permits: PermitLedger, queue: Queue): void {
+function wakeFirst(context: AdminContext, limiter: StepLimiter, queue: Queue): void {
   const { state, table, timeMs } = context;
   const { id, prefixes, first } = queue;
   const gid = gidAt(state, queue, first) ?? '';
-  const share = Math.ceil(permits.capacity(prefixes, 'inviter') / lengthOf(queue));
+  const share = Math.ceil(limiter.capacity(prefixes, 'inviter') / lengthOf(queue));
   shift(state, queue);
   const stored = loadIfIntact(context, gid);
   if (stored === undefined || isFinal(stored.state.status)) return;
@@ -72,7 +72,7 @@ function wakeFirst(context: AdminContext, permits: PermitLedger, queue: Queue): 
   if (isSuspended && stored.state.status === 'prepared') draft.planCallback(timeMs);
   table.save(stored, draft.transaction);
   if (stored.state.parked === undefined && !isWorkerFailing(stored))
-    permits.calledBack(gid, queue, invited);
+    limiter.calledBack(gid, queue, invited);
 }
 
 /** One damaged workflow must not block the queue. */

@@ -113,8 +113,11 @@ function runCommandIfAllowed(
   return runAdminCommand(context, request, commands);
 }
 
-function isAuthenticated({ state, timeMs, aheadMs = 0 }: OperationContext, actor: Actor): boolean {
-  return hasValidCredentials(state, actor, timeMs - aheadMs);
+function isAuthenticated(
+  { state, timeMs, aheadOfWallMs = 0 }: OperationContext,
+  actor: Actor,
+): boolean {
+  return hasValidCredentials(state, actor, timeMs - aheadOfWallMs);
 }
 
 /**

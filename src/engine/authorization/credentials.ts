@@ -110,14 +110,14 @@ export const logIn = adminCommand({
   name: 'logIn',
   needs: null,
   run(
-    { state, actor, timeMs, aheadMs = 0 }: AdminContext,
+    { state, actor, timeMs, aheadOfWallMs = 0 }: AdminContext,
     { loginHash, expiresAtMs, grounds }: Pick<Login, 'loginHash' | 'expiresAtMs' | 'grounds'>,
   ): AdminOutcome<null> {
     const all = LOGINS.all(state);
     const actorLogins = all.filter(
       ({ method, name }) => method === actor.method && name === actor.name,
     );
-    const expired = all.find((login) => login.expiresAtMs <= timeMs - aheadMs);
+    const expired = all.find((login) => login.expiresAtMs <= timeMs - aheadOfWallMs);
     const oldest = all.length >= LOGINS.countMax ? all[0] : undefined;
     const evicted =
       actorLogins.length >= LOGINS_PER_ACTOR_MAX ? actorLogins[0] : (expired ?? oldest);

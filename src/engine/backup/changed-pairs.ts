@@ -1,7 +1,7 @@
 // Collects changes to the state's key-value pairs, and merges them into a sorted stream of those
 // pairs, without modifying the stored state.
 
-import { type Key, liveIndexes, type MutableState } from '../state/index.ts';
+import { type Key, type MutableState, prefixesToWrite } from '../state/index.ts';
 import type { StatePair } from '../store/index.ts';
 
 const NO_VALUE = new Uint8Array();
@@ -27,8 +27,8 @@ export class ChangedPairs implements MutableState {
   }
 
   reindex(name: string, before: readonly string[], after: readonly string[]): void {
-    for (const prefix of liveIndexes(before)) this.delete(prefix + name);
-    for (const prefix of liveIndexes(after)) this.put(prefix + name, NO_VALUE);
+    for (const prefix of prefixesToWrite(before)) this.delete(prefix + name);
+    for (const prefix of prefixesToWrite(after)) this.put(prefix + name, NO_VALUE);
   }
 
   async *over(

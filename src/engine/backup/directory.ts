@@ -32,13 +32,13 @@ import {
   UNCOMMITTED_GIDS_MAX,
 } from '../state/index.ts';
 import { requireUnlocked, type StateImage, type StatePair, writeImage } from '../store/index.ts';
-import { isWithin } from './census.ts';
-import type { Survivor } from './survivor.ts';
+import type { DirectorySource } from './directory-source.ts';
+import { isWithin } from './record-counts.ts';
 import { BackupError, type DataDeps, type Source } from './types.ts';
 
 /**
  * This file lists, for the operator, the gids whose last changes the old cluster may not have
- * committed (survivor.ts). Each is a JSON string on its own line, because a gid may contain any
+ * committed (directory-source.ts). Each is a JSON string on its own line, because a gid may contain any
  * character.
  */
 export const UNCERTAIN_NAME = 'uncertain-gids';
@@ -79,7 +79,7 @@ type WriteState = (pairs: StateImage['pairs'], uncertainGids: readonly string[])
 /** @throws {DATA_REFUSED}; what reading `source` throws. */
 export async function bootstrapCluster(
   deps: DataDeps,
-  source: Source | Survivor,
+  source: Source | DirectorySource,
   target: NewNode,
 ): Promise<void> {
   if (source.meta.index === 0) {

@@ -6,7 +6,7 @@
 
 import type { Buffer } from 'node:buffer';
 import { pipeline } from 'node:stream';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { createGunzip, gzip } from 'node:zlib';
 import { messageOf } from '../../base/errors.ts';
@@ -145,7 +145,7 @@ async function* sliced(pieces: Chunks): AsyncGenerator<Uint8Array, void> {
   for await (const piece of pieces) {
     for (let at = 0; at < piece.length; at += SLICE_BYTES) {
       yield piece.subarray(at, at + SLICE_BYTES);
-      await nextTurn();
+      await yieldToEventLoop();
     }
   }
 }

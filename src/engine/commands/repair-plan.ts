@@ -69,7 +69,7 @@ export interface RepairContext {
   readonly reason: string;
   readonly jobId?: string;
   /** How far `timeMs`, the log's timestamp, is ahead of wall-clock time. */
-  readonly aheadMs?: number | undefined;
+  readonly aheadOfWallMs?: number | undefined;
   /** How far `timeMs` is behind wall-clock time. Only the leader knows. */
   readonly behindMs?: number | undefined;
   readonly clusterVersion?: number | undefined;

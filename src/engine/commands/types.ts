@@ -217,7 +217,7 @@ export interface TimeJump {
 export interface ClockCheck {
   readonly isConfirmed: boolean;
   /** Since the previous entry, cluster time was at some point far ahead of the wall clocks. */
-  readonly wasAhead: boolean;
+  readonly wasAheadOfWall: boolean;
   /**
    * When an outage starts to count towards retention, if the clocks keep agreeing from now until
    * then (execution/time-jumps.ts).
@@ -231,9 +231,9 @@ export interface CommandEntry {
   readonly term: number;
   readonly timeMs: number;
   /** How far `timeMs` is ahead of the wall clocks. */
-  readonly aheadMs?: number;
+  readonly aheadOfWallMs?: number;
   /** When cluster time was last ahead of the wall clocks. Absent: never in this term. */
-  readonly aheadUntilMs?: number | undefined;
+  readonly aheadOfWallUntilMs?: number | undefined;
   /** How far `timeMs` is behind the wall clocks, or behind the leader's own. */
   readonly behindMs?: number;
   /**

@@ -56,9 +56,9 @@ export function awaitedRows(transaction: Transaction, nowMs: number): readonly n
 function pausedSteps(transaction: Transaction): readonly number[] {
   const { status, branches } = transaction.state;
   if (!isDurable(transaction)) return [];
-  return branches.flatMap(({ retryAtMs, attemptCount, wanted }, row) => {
+  return branches.flatMap(({ retryAtMs, attemptCount, isUndoRequired }, row) => {
     const isPlanned = retryAtMs !== undefined && attemptCount === 0;
-    return isPlanned && (status === 'prepared' || wanted) && isRunByWorker(transaction, row)
+    return isPlanned && (status === 'prepared' || isUndoRequired) && isRunByWorker(transaction, row)
       ? [row]
       : [];
   });

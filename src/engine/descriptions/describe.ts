@@ -5,8 +5,8 @@
 
 import {
   createPatterns,
+  isCallbackRow,
   isDurable,
-  isOwnCall,
   isStep,
   type NextActions,
   twoPhaseOf,
@@ -99,10 +99,10 @@ export function notUndone({ definition, state }: Transaction): readonly string[]
   // A step of a workflow has a row for its start and one for its result.
   const branchIds = new Set<string>();
   for (const [row, { branchId, op }] of definition.branches.entries()) {
-    const wanted = state.branches[row - 1]?.wanted === true;
+    const isUndoRequired = state.branches[row - 1]?.isUndoRequired === true;
     if ((!isStep(op) && op !== 'business') || undone.has(branchId)) continue;
     if (state.branches[row]?.isCommitted === true) continue;
-    if (ran(state.branches[row]) || wanted) branchIds.add(branchId);
+    if (ran(state.branches[row]) || isUndoRequired) branchIds.add(branchId);
   }
   return [...branchIds];
 }
@@ -125,7 +125,7 @@ export function rowError(branch: BranchDefinition, progress: BranchProgress): st
       return withResponseText('it answered that it has not finished yet', last.detail);
     case 'failure':
       return withResponseText(
-        progress.status === 'failed' || isOwnCall(branch)
+        progress.status === 'failed' || isCallbackRow(branch)
           ? 'it answered that it failed'
           : `it answered that it failed, but ${branch.op} is called until it succeeds`,
         last.detail,
@@ -169,7 +169,7 @@ export function lastError({ definition, state }: Transaction): LastError | undef
 
 function nameOf({ op, branchId }: BranchDefinition): string {
   if (op === 'msg') return 'query_prepared';
-  return isOwnCall({ op }) ? 'callback of the workflow' : `${op} of branch ${branchId}`;
+  return isCallbackRow({ op }) ? 'callback of the workflow' : `${op} of branch ${branchId}`;
 }
 
 function withResponseText(text: string, response: string): string {
@@ -188,7 +188,7 @@ export function blocksTransaction(
   // key. A check-back (asking a message's sender whether it committed) matters only until the
   // submit.
   const isResolving = progress.key?.closedMs !== undefined && progress.key.sinceMs !== undefined;
-  if (status === 'aborting' && !progress.wanted && !isResolving) return false;
-  if (status !== 'prepared' && isOwnCall(branch)) return false;
+  if (status === 'aborting' && !progress.isUndoRequired && !isResolving) return false;
+  if (status !== 'prepared' && isCallbackRow(branch)) return false;
   return (progress.lastAttempts.at(-1) ?? progress.firstAttempts.at(-1))?.outcome !== 'success';
 }

@@ -36,7 +36,7 @@ import {
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
 import { notifyChildren } from './durable/children.ts';
-import { withAnnounced, withKeysInDoubt, withUnsent } from './keys.ts';
+import { withKeysInDoubt, withSendIntents, withUnsent } from './keys.ts';
 import { withLateResults } from './late-results.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
 import { withRetryLimit } from './retry-limit.ts';
@@ -49,7 +49,7 @@ export interface AdvanceContext {
   readonly patterns: Patterns;
   readonly timeMs: number;
   /** How far `timeMs`, the log's timestamp, is ahead of wall-clock time. */
-  readonly aheadMs?: number;
+  readonly aheadOfWallMs?: number;
   readonly term: number;
   readonly clusterVersion?: number | undefined;
 }
@@ -87,7 +87,7 @@ export function advance(
     if (decision !== undefined)
       after = withReplayPlanned(after, decide(after, decision, timeMs), context);
     if (keys !== undefined && after.state.status === command.expectStatus)
-      after = withAnnounced(after, keys, context);
+      after = withSendIntents(after, keys, context);
     if (command.retries > 0 && after !== stored) {
       const { definition, state } = after;
       const retryCount = state.retryCount + command.retries;
@@ -141,7 +141,7 @@ function recordResults(
     branches[result.row] = next;
     intervalMs = next.status === 'prepared' ? next.intervalMs : definition.baseIntervalMs;
     if (state.status === 'aborting')
-      markWanted(branches, pattern.compensationOf(stored, result.row));
+      markUndoRequired(branches, pattern.compensationOf(stored, result.row));
   }
   if (!changed) return stored;
   const draft = draftOf(state);
@@ -151,10 +151,10 @@ function recordResults(
   return { definition, state: draft };
 }
 
-function markWanted(branches: BranchProgress[], row: number | undefined): void {
+function markUndoRequired(branches: BranchProgress[], row: number | undefined): void {
   const progress = row === undefined ? undefined : branches[row];
-  if (row === undefined || progress === undefined || progress.wanted) return;
-  branches[row] = { ...progress, wanted: true };
+  if (row === undefined || progress === undefined || progress.isUndoRequired) return;
+  branches[row] = { ...progress, isUndoRequired: true };
 }
 
 export function decide(
@@ -181,7 +181,7 @@ export function decide(
       break;
     case 'aborting': {
       const branches = [...state.branches];
-      for (const row of decision.compensate) markWanted(branches, row);
+      for (const row of decision.compensate) markUndoRequired(branches, row);
       draft.branches = branches;
       draft.rollbackReason = bounded(decision.reason);
     }

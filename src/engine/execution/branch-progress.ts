@@ -84,7 +84,7 @@ export function recordResult(
     createTimeMs: progress.createTimeMs,
     updateTimeMs: recording.timeMs,
     finishTimeMs: ended === undefined ? undefined : recording.timeMs,
-    wanted: progress.wanted,
+    isUndoRequired: progress.isUndoRequired,
     retryAtMs: attempt.retryAtMs,
     intervalMs: result.intervalMs,
     attemptCount: progress.attemptCount + 1,
@@ -94,8 +94,8 @@ export function recordResult(
     lastAttempts: early ? lastAttempts : [...earlier, attempt].slice(-retention.lastMax),
   };
   const { key, details } = progress;
-  const whole = details === undefined ? recorded : { ...recorded, details };
-  return key === undefined ? whole : asPossiblySent({ ...whole, key });
+  const withDetails = details === undefined ? recorded : { ...recorded, details };
+  return key === undefined ? withDetails : asPossiblySent({ ...withDetails, key });
 }
 
 function withResponseOf(bare: Attempt, { status, values }: Attempt, dropsValues: boolean): Attempt {

@@ -38,7 +38,7 @@ export interface OperationContext {
   /** Cluster time: the timestamp of the log entry. */
   readonly timeMs: number;
   /** How far `timeMs` is ahead of wall-clock time. Subtract it to compare with a client's date. */
-  readonly aheadMs?: number;
+  readonly aheadOfWallMs?: number;
   /** How far `timeMs` is behind wall-clock time. It is added to the age of idempotency keys. */
   readonly behindMs?: number;
   readonly term: number;

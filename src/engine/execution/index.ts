@@ -23,9 +23,9 @@ export { withReleaseTime } from './keys.ts';
 export { withPayloadAt } from './late-results.ts';
 export { gidsOf, runOperation } from './operations.ts';
 export { guardPatterns, isParked, PatternFault, parkedUntilMs, unparked } from './parking.ts';
-export { PERMIT_ACCOUNTS, PERMIT_QUEUES, PermitLedger } from './permits/ledger.ts';
 export { gidAt, lengthOf, type Queue, shift } from './permits/queue.ts';
 export { setThrottle, throttleOf } from './permits/rows.ts';
+export { PERMIT_ACCOUNTS, PERMIT_QUEUES, StepLimiter } from './permits/step-limiter.ts';
 export { ReadBudget } from './read-budget.ts';
 export { decodeResult, encodeResult, Sessions, sessionBootOf } from './sessions.ts';
 export {
@@ -41,9 +41,9 @@ export {
   targetAsOf,
 } from './target-records.ts';
 export {
-  aheadUntilMsOf,
+  aheadOfWallUntilMsOf,
   type Now,
-  recordAhead,
+  recordAheadOfWall,
   recordClockCheck,
   recordTimeJump,
   retentionTimeMs,

@@ -49,14 +49,14 @@ export function withUnsent(
 }
 
 /** Records that calls with a key may be sent, before they are (patterns/keyed-steps.ts IK1). */
-export function withAnnounced(
+export function withSendIntents(
   stored: Transaction,
-  { announced }: KeyChanges,
+  { sendIntents }: KeyChanges,
   { term, timeMs }: { readonly term: number; readonly timeMs: number },
 ): Transaction {
-  return withChangedKeys(stored, announced, (key) => {
+  return withChangedKeys(stored, sendIntents, (key) => {
     if (key.sinceMs === undefined) return { ...key, sinceMs: timeMs, term, sender: term };
-    return key.sender === SENDER.oldCluster ? { ...key, sender: SENDER.anybody } : key;
+    return key.sender === SENDER.oldCluster ? { ...key, sender: SENDER.unknown } : key;
   });
 }
 
@@ -66,7 +66,7 @@ export function withAnnounced(
  */
 export function withKeysInDoubt(stored: Transaction): Transaction {
   return withChangedKeys(stored, stored.state.branches.keys(), (key) =>
-    key.sender > 0 ? { ...key, sender: SENDER.anybody } : key,
+    key.sender > 0 ? { ...key, sender: SENDER.unknown } : key,
   );
 }
 
@@ -119,7 +119,7 @@ export function withRestoredKeys(
     const reachedMs = reachedByOldClusterMs(transaction, row, restorePoint);
     if (reachedMs === undefined) return key;
     if (key.sinceMs !== undefined && key.sinceMs <= reachedMs)
-      return { ...key, sender: key.sender === SENDER.oldCluster ? key.sender : SENDER.anybody };
+      return { ...key, sender: key.sender === SENDER.oldCluster ? key.sender : SENDER.unknown };
     return isAction && wasRollingBack
       ? key
       : { ...key, sinceMs: reachedMs, sender: SENDER.oldCluster };
@@ -198,7 +198,7 @@ function reachedByOldClusterMs(
   // If an operator has verified that the old cluster did not make an earlier call, and all later
   // steps had to wait for that call, it never got this far.
   const wasChecked = ({ key }: BranchProgress, at: number): boolean =>
-    key?.checkedForMs === restorePoint.timeMs && ranAlone(transaction, at);
+    key?.checkedForMs === restorePoint.timeMs && ranWithoutOverlap(transaction, at);
   if (branches.slice(0, row).some(wasChecked)) return undefined;
   const releasedMs = releasedMsOf(transaction, restorePoint);
   const reachedMs = sleptUntilMs(
@@ -230,7 +230,7 @@ function sleptUntilMs(
       op === 'wait' && (sleep.finishTimeMs ?? 0) >= (timerEndMs(sleep) ?? Number.POSITIVE_INFINITY);
     const isSlept =
       op === 'sleep' || (hadNoSignal === true && hasTimedOut && sleep.status === 'failed');
-    if (!isSlept || !ranAlone(transaction, at)) continue;
+    if (!isSlept || !ranWithoutOverlap(transaction, at)) continue;
     // After a restore, cluster time (the timestamp in log entries) can lag the wall clock. That
     // shows as a sleep whose `createTimeMs` (cluster time) is before the operator's release
     // (wall-clock time). A `sleepUntil` stores its date minus cluster time as `intervalMs`, which
@@ -244,7 +244,7 @@ function sleptUntilMs(
 }
 
 /** Whether no step or timer overlapped the row, so that all later steps had to wait for it. */
-function ranAlone({ definition, state }: Transaction, row: number): boolean {
+function ranWithoutOverlap({ definition, state }: Transaction, row: number): boolean {
   const { createTimeMs = 0, finishTimeMs } = state.branches[row] ?? {};
   if (finishTimeMs === undefined) return false;
   return !state.branches.some((other, at) => {

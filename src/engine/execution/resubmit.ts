@@ -12,8 +12,8 @@
 // prepare, the clients for PHP, Python and Node submit only the gid and the type.
 
 import {
+  CALLBACK_ROW,
   hasSameInputs,
-  OWN_CALL_ROW,
   parseDelivery,
   sagaOrderOf,
   startsSameWorkflow,
@@ -108,7 +108,7 @@ function hasSameCustomData(input: TransactionInput, stored: Transaction): boolea
  * too late to set a delay, so its delay and concurrency are not compared.
  */
 function isSubmittedByCheckBack({ state }: Transaction): boolean {
-  return state.branches[OWN_CALL_ROW]?.status === 'succeed';
+  return state.branches[CALLBACK_ROW]?.status === 'succeed';
 }
 
 function isAbsent(text: string | undefined): text is '' | undefined {
@@ -147,11 +147,11 @@ function withExtensions(
   // With the setting `compat.strictResubmit` a submit may have other steps, which are ignored with
   // their options. The stored `keySeed` always stays, because idempotency keys derive from it.
   const isSameWork = differingWork(submit, definition) === undefined;
-  const taken = Object.entries(requested).filter(
+  const accepted = Object.entries(requested).filter(
     ([key]) =>
       (isSameWork || key !== 'steps') && (key !== 'keySeed' || stored?.keySeed === undefined),
   );
-  const extensions: Extensions = { ...stored, ...Object.fromEntries(taken) };
+  const extensions: Extensions = { ...stored, ...Object.fromEntries(accepted) };
   return { extensions, ...options };
 }
 

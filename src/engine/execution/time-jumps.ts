@@ -18,7 +18,7 @@ import { Catalog, type MutableState, type ReadableState } from '../state/index.t
 /** Cluster time, and how far it is ahead of the nodes' wall clocks. */
 export interface Now {
   readonly timeMs: number;
-  readonly aheadMs?: number;
+  readonly aheadOfWallMs?: number;
 }
 
 const CLOCK = new Catalog<readonly TimeJump[]>('clock', 1);
@@ -56,20 +56,20 @@ export function recordClockCheck(state: MutableState, timeMs: number, check: Clo
   if (wasConfirmed && !check.isConfirmed) UNCONFIRMED.put(state, 'time', { sinceMs: timeMs });
   const isConfirmedAgain = !wasConfirmed && check.isConfirmed;
   if (isConfirmedAgain) UNCONFIRMED.delete(state, 'time');
-  if (isConfirmedAgain || check.wasAhead) restartProbation(state, check.countsFromMs);
+  if (isConfirmedAgain || check.wasAheadOfWall) restartProbation(state, check.countsFromMs);
 }
 
 /**
  * The time until which a leader has seen cluster time ahead of the wall clocks, or 0 if never. It
  * helps to bound the age of idempotency keys (patterns/key-age.ts).
  */
-export function aheadUntilMsOf(state: ReadableState): number {
+export function aheadOfWallUntilMsOf(state: ReadableState): number {
   return AHEAD.get(state, 'time')?.untilMs ?? 0;
 }
 
 /** Records that cluster time is ahead. Rounds the time up, so most log entries need no write. */
-export function recordAhead(state: MutableState, timeMs: number): void {
-  if (timeMs <= aheadUntilMsOf(state)) return;
+export function recordAheadOfWall(state: MutableState, timeMs: number): void {
+  if (timeMs <= aheadOfWallUntilMsOf(state)) return;
   AHEAD.put(state, 'time', { untilMs: timeMs + AHEAD_PRECISION_MS });
 }
 
@@ -97,5 +97,5 @@ export function retentionTimeMs(jumps: readonly TimeJump[], endedMs: number, now
     else unconfirmedMs += byMs;
   }
   // If the wall clocks have been set back since, they overstated the length of the outages.
-  return now.timeMs - unconfirmedMs - Math.min(outagesMs, now.aheadMs ?? 0);
+  return now.timeMs - unconfirmedMs - Math.min(outagesMs, now.aheadOfWallMs ?? 0);
 }

@@ -9,7 +9,7 @@
 //        of one message together (architecture.md P8).
 
 import type { OperationRequest } from '../commands/index.ts';
-import { MSG_ROWS_MAX, OWN_CALL_ROW, topicOf } from '../patterns/index.ts';
+import { CALLBACK_ROW, MSG_ROWS_MAX, topicOf } from '../patterns/index.ts';
 import {
   decodeTopic,
   encodeTopic,
@@ -214,7 +214,7 @@ function urlsOf(subscribers: Subscribers, step: StepInput): readonly string[] {
 
 /**
  * For each branch row (one call) that comes from a topic, the principal who subscribed its URL, if
- * known. These rows follow the message's check-back, which is `OWN_CALL_ROW`.
+ * known. These rows follow the message's check-back, which is `CALLBACK_ROW`.
  */
 export function authorsOfRows(
   subscribers: Subscribers,
@@ -225,7 +225,7 @@ export function authorsOfRows(
     const name = topicOf(step);
     return name === undefined ? [undefined] : (subscribers.get(name) ?? []);
   });
-  return rows.flatMap((one, at) => (one ? [[OWN_CALL_ROW + 1 + at, one.by] as const] : []));
+  return rows.flatMap((one, at) => (one ? [[CALLBACK_ROW + 1 + at, one.by] as const] : []));
 }
 
 /** Topics have neither gid nor status. */

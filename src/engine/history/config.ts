@@ -4,7 +4,7 @@ export interface HistoryConfig {
   /** The uncompressed size of a block of transaction records. Index blocks are a quarter of it. */
   readonly blockBytes: number;
   /** The bytes that merges, snapshots and backups read or write at a time. */
-  readonly runBytes: number;
+  readonly ioChunkBytes: number;
   readonly fileTransactionsMax: number;
   readonly fileBytesMax: number;
   /** The number of small files with similar expiry that triggers a merge (merge-policy.ts). */
@@ -30,7 +30,7 @@ const MIB = 1024 * KIB;
 
 export const DEFAULT_HISTORY_CONFIG: HistoryConfig = {
   blockBytes: 32 * KIB,
-  runBytes: 256 * KIB,
+  ioChunkBytes: 256 * KIB,
   fileTransactionsMax: 512 * KIB,
   fileBytesMax: 256 * MIB,
   mergeCount: 10,

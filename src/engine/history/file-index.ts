@@ -160,7 +160,7 @@ export class FileIndex implements FileStats {
    * The exclusive end of a batch of consecutive blocks that starts at `from` and has about `bytes`
    * bytes. A block that is larger than `bytes` is a batch of its own.
    */
-  runEnd(from: number, bytes: number): number {
+  chunkEnd(from: number, bytes: number): number {
     const offsetMax = this.offsetOf(from) + bytes;
     let end = from + 1;
     while (end < this.blockCount && this.offsetOf(end) < offsetMax && this.bytesOf(end) <= bytes)

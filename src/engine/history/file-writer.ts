@@ -64,7 +64,7 @@ export class FileWriter {
 
   /** True when the caller should await `drain`. */
   get isFull(): boolean {
-    return this.#bufferedBytes >= this.#config.runBytes;
+    return this.#bufferedBytes >= this.#config.ioChunkBytes;
   }
 
   /** If the key's index holds only the expiry time, `value` may still be the whole record. */

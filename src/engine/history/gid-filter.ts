@@ -133,7 +133,7 @@ export class GidFilter {
     for (let from = index.seek(GIDS_IN_HISTORY.gte); from < end; ) {
       if (isStopped()) return false;
       // Each read yields to the event loop, after about a millisecond's worth of gids.
-      const to = Math.min(end, index.runEnd(from, this.#config.runBytes / 2));
+      const to = Math.min(end, index.chunkEnd(from, this.#config.ioChunkBytes / 2));
       for (const block of (await file.read(from, to)).blocks) visitKeys(block, take);
       from = to;
     }

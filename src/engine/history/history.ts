@@ -252,7 +252,7 @@ export class History {
     };
     const view = this.view(files.filter((file) => isUnexpired(file.index, watermarkMs)));
     try {
-      await scanFiles(view.files, { gte, lt, watermarkMs, runBytes: 0 }, take, onGap);
+      await scanFiles(view.files, { gte, lt, watermarkMs, ioChunkBytes: 0 }, take, onGap);
       return { pairs, isCut: isCut() };
     } finally {
       await view.close();

@@ -54,7 +54,7 @@ export function chooseMerge<File extends Mergeable>(
   const isOverLimit = backlogs.flat().length > BACKLOG_MAX;
   for (const backlog of backlogs) {
     if (backlog.length < config.mergeCount && !isOverLimit) break;
-    const inputs = fittingPrefix(backlog, bytesMax, config);
+    const inputs = longestPrefixThatFits(backlog, bytesMax, config);
     if (inputs.length > 1) return inputs;
   }
   return [];
@@ -106,7 +106,7 @@ function backlogsOf<File extends Mergeable>(
 }
 
 /** The longest prefix that fits into one file. Any two files do, because neither is half full. */
-function fittingPrefix<File extends Mergeable>(
+function longestPrefixThatFits<File extends Mergeable>(
   files: readonly File[],
   bytesMax: number,
   config: HistoryConfig,

@@ -25,7 +25,7 @@ export async function mergeInto(
   const cursors = new Cursors(inputs, {
     ...HISTORY_INDEXES,
     watermarkMs,
-    runBytes: config.runBytes,
+    ioChunkBytes: config.ioChunkBytes,
   });
   for (let cursor = cursors.first(); cursor !== undefined; cursor = cursors.first()) {
     const { head = '', stored } = cursor;

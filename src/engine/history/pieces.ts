@@ -30,12 +30,12 @@ export function isPieceKey(key: Key): boolean {
  */
 export async function* piecesOf(
   files: readonly HistoryFile[],
-  runBytes: number,
+  ioChunkBytes: number,
 ): AsyncGenerator<Pair, void> {
   for (const [position, file] of files.entries()) {
     const { index } = file;
     for (let from = 0; from < index.blockCount; ) {
-      const to = index.runEnd(from, runBytes);
+      const to = index.chunkEnd(from, ioChunkBytes);
       yield [pieceKey(position, index.offsetOf(from)), (await file.read(from, to)).bytes];
       from = to;
     }
@@ -105,7 +105,7 @@ export class HistoryReceiver {
     for (const entry of [...written.map((file) => file.entry), ...this.#entries]) {
       const file = await HistoryFile.open(files, directory, entry);
       try {
-        const pieces = piecesOf([file], 4 * config.runBytes);
+        const pieces = piecesOf([file], 4 * config.ioChunkBytes);
         while ((await pieces.next()).done !== true);
       } finally {
         await file.release();

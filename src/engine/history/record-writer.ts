@@ -34,7 +34,7 @@ export class RecordWriter {
       this.#bufferedBytes += record[1].length;
     }
     this.#count += records.length;
-    if (this.#bufferedBytes >= BUFFERED_CHUNKS_MAX * this.#folder.config.runBytes)
+    if (this.#bufferedBytes >= BUFFERED_CHUNKS_MAX * this.#folder.config.ioChunkBytes)
       await this.#write();
   }
 

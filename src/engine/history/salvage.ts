@@ -32,7 +32,7 @@ export async function* salvageDamaged(
 ): AsyncGenerator<Salvage, void> {
   for (const file of history.healthyFiles) {
     try {
-      const pieces = piecesOf([file], history.folder.config.runBytes);
+      const pieces = piecesOf([file], history.folder.config.ioChunkBytes);
       while ((await pieces.next()).done !== true);
     } catch (error) {
       if (!(error instanceof HistoryDamage)) throw error;

@@ -12,7 +12,7 @@ export interface Scan extends KeyRange {
   /** Records that expire at or before this time are skipped. */
   readonly watermarkMs: number;
   /** How many bytes of consecutive blocks are read at a time. At least one block is read. */
-  readonly runBytes: number;
+  readonly ioChunkBytes: number;
 }
 
 export class Cursor {
@@ -45,7 +45,7 @@ export class Cursor {
   async fetch(): Promise<void> {
     const { file, block } = this;
     this.#readAhead = (
-      await file.read(block, file.index.runEnd(block, this.#scan.runBytes))
+      await file.read(block, file.index.chunkEnd(block, this.#scan.ioChunkBytes))
     ).blocks;
     this.#readAheadFrom = block;
   }
@@ -135,7 +135,7 @@ export class Cursors {
 
 /**
  * Calls `visit` for each key until it returns false. With `onGap`, damaged blocks are reported and
- * skipped; `scan.runBytes` must then be zero. @throws {HistoryDamage}
+ * skipped; `scan.ioChunkBytes` must then be zero. @throws {HistoryDamage}
  */
 export async function scanFiles(
   files: readonly HistoryFile[],

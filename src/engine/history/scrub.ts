@@ -12,7 +12,7 @@ export interface ScrubPace {
   /** The bytes read in each interval. Zero disables the scrub. */
   readonly scrubBytesMax: number;
   /** The pause between two passes over all files. */
-  readonly scrubRestMs: number;
+  readonly scrubPauseMs: number;
 }
 
 export interface HistoryScrubDeps {
@@ -85,7 +85,7 @@ export class HistoryScrub {
       bytesLeft -= bytes ?? 0;
       file = this.#unscrubbed.at(-1);
     }
-    this.#nextPassMs = clock.monotonicMs() + this.#pace.scrubRestMs;
+    this.#nextPassMs = clock.monotonicMs() + this.#pace.scrubPauseMs;
   }
 
   async #findDeleted(): Promise<void> {
@@ -111,7 +111,7 @@ export class HistoryScrub {
       }
       const from = this.#block;
       if (from === file.index.blockCount) return undefined;
-      const to = file.index.runEnd(from, bytesMax);
+      const to = file.index.chunkEnd(from, bytesMax);
       const { bytes } = await this.#reopened.read(from, to);
       this.#block = to;
       return bytes.length;

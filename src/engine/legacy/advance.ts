@@ -2,7 +2,7 @@
 // and perhaps a decision (a change of the transaction's status). As in 0.2, a decision takes effect
 // only if the branch rows justify it. A row is the record of one op of one branch.
 
-import { OWN_CALL_ROW, twoPhaseOf } from '../patterns/index.ts';
+import { CALLBACK_ROW, twoPhaseOf } from '../patterns/index.ts';
 import {
   type Attempt,
   type BranchOp,
@@ -29,7 +29,7 @@ export function advance(tables: Tables, command: Advance): void {
   let after = stored;
   for (const result of command.results) after = withResult(after, result, timeMs);
   const isExpected = decision !== undefined && after.state.status === command.expectStatus;
-  if (isExpected && isJustified(after, decision.to, timeMs))
+  if (isExpected && isValidDecision(after, decision.to, timeMs))
     after = decide(after, decision, timeMs);
   if (after === stored) return;
   tables.update(after, { retryCount: after.state.retryCount + Math.max(0, command.retries) });
@@ -55,7 +55,7 @@ function withResult(transaction: Transaction, result: BranchResult, timeMs: numb
   const branches = state.branches.with(row, next);
   const needsCompensation = state.type === 'saga' && state.status === 'aborting' && op === 'action';
   return withState(transaction, {
-    branches: needsCompensation ? withWanted(branches, [row - 1]) : branches,
+    branches: needsCompensation ? withUndoRequired(branches, [row - 1]) : branches,
     intervalMs: status === 'prepared' ? result.intervalMs : definition.baseIntervalMs,
   });
 }
@@ -101,17 +101,17 @@ function withAttempt(
 }
 
 /** Marks these rows as ones that must be called to undo their branches. */
-function withWanted(
+function withUndoRequired(
   branches: readonly BranchProgress[],
   rows: readonly number[],
 ): readonly BranchProgress[] {
   const undoRows = new Set(rows);
   return branches.map((progress, row) =>
-    undoRows.has(row) ? { ...progress, wanted: true } : progress,
+    undoRows.has(row) ? { ...progress, isUndoRequired: true } : progress,
   );
 }
 
-function isJustified(transaction: Transaction, to: Decision['to'], timeMs: number): boolean {
+function isValidDecision(transaction: Transaction, to: Decision['to'], timeMs: number): boolean {
   const { definition, state } = transaction;
   const phases = twoPhaseOf(state.type);
   const haveSucceeded = (op: BranchOp): boolean =>
@@ -128,11 +128,13 @@ function isJustified(transaction: Transaction, to: Decision['to'], timeMs: numbe
   if (state.type === 'saga') {
     if (change === 'prepared to failed') return ageMs >= definition.preparedExpiryMs;
     if (change !== 'aborting to failed') return change === 'submitted to aborting';
-    return state.branches.every(({ wanted, status }) => !wanted || status === 'succeed');
+    return state.branches.every(
+      ({ isUndoRequired, status }) => !isUndoRequired || status === 'succeed',
+    );
   }
   // For a message, the result of the check-back (asking the sender whether it committed) decides.
   // For a workflow, this row is its callback, which never gets a final status.
-  const checkBack = state.branches[OWN_CALL_ROW]?.status;
+  const checkBack = state.branches[CALLBACK_ROW]?.status;
   if (change === 'prepared to submitted') return checkBack === 'succeed';
   return change === 'prepared to failed' && checkBack === 'failed';
 }
@@ -150,7 +152,10 @@ function decide(transaction: Transaction, decision: Decision, timeMs: number): T
       return withState(transaction, { status, rollbackTimeMs: timeMs, rollbackReason });
     }
     case 'aborting': {
-      const branches = withWanted(state.branches, rowsToUndo(transaction, decision.compensate));
+      const branches = withUndoRequired(
+        state.branches,
+        rowsToUndo(transaction, decision.compensate),
+      );
       const rollbackReason = boundedReason(decision.reason);
       return withState(transaction, { status, rollbackReason, branches });
     }

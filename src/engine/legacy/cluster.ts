@@ -8,16 +8,16 @@
 import {
   BackupError,
   type DataDeps,
+  type DirectorySource,
   type ImportRecord,
   openStoredState,
-  type Survivor,
 } from '../backup/index.ts';
 import type { InspectedLog } from '../log/index.ts';
 import { inspectLegacyLog } from './log-files.ts';
 import { readNodeState } from './node-state.ts';
 
 /** The fields describe the node with the most up-to-date log. */
-export interface LegacyCluster extends Omit<Survivor, 'pairs'> {
+export interface LegacyCluster extends Omit<DirectorySource, 'pairs'> {
   readonly directory: string;
   /** How many more directories a majority needs. */
   readonly missingCount: number;

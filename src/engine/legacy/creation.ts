@@ -75,7 +75,7 @@ export function freshProgress(timeMs: number, intervalMs: number): BranchProgres
     createTimeMs: timeMs,
     updateTimeMs: timeMs,
     finishTimeMs: undefined,
-    wanted: false,
+    isUndoRequired: false,
     retryAtMs: undefined,
     intervalMs,
     attemptCount: 0,
@@ -88,13 +88,13 @@ export function freshProgress(timeMs: number, intervalMs: number): BranchProgres
 
 function rowsOf(tables: Tables, input: TransactionInput): readonly BranchDefinition[] {
   const { steps = [], queryPrepared = '' } = input;
-  const ownCall = { branchId: '00', url: queryPrepared, payload: undefined };
+  const callbackRow = { branchId: '00', url: queryPrepared, payload: undefined };
   switch (input.type) {
     case 'tcc':
     case 'xa':
       return [];
     case 'workflow':
-      return [{ ...ownCall, op: 'callback' }];
+      return [{ ...callbackRow, op: 'callback' }];
     case 'saga':
       return steps.flatMap(({ action, compensate }, payload): BranchDefinition[] => [
         { branchId: idOf(payload), op: 'compensate', url: compensate, payload },
@@ -107,7 +107,7 @@ function rowsOf(tables: Tables, input: TransactionInput): readonly BranchDefinit
           return { branchId, op: 'action', url, payload };
         }),
       );
-      return [{ ...ownCall, op: 'msg' }, ...actions];
+      return [{ ...callbackRow, op: 'msg' }, ...actions];
     }
   }
 }

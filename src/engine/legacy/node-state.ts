@@ -2,7 +2,7 @@
 // of the log entries that the state lacks. The state's record format has not changed since then.
 
 import type { SnapshotMeta } from '../../raft/index.ts';
-import { BackupError, type ImportRecord, takeCensus } from '../backup/index.ts';
+import { BackupError, countRecords, type ImportRecord } from '../backup/index.ts';
 import type { InspectedLog } from '../log/index.ts';
 import {
   decodeTopic,
@@ -48,12 +48,12 @@ export async function readNodeState(log: InspectedLog, image: StateImage): Promi
       yield [key, value];
     }
   }
-  const census = await takeCensus({ meta, pairs });
+  const counts = await countRecords({ meta, pairs });
   const changes = replay(entries, stored);
   return {
     meta,
     replayedGids: [...changes.transactions].flatMap(([gid, after]) => (after ? [gid] : [])),
-    problems: [...(continues ? [] : ['The log does not continue the state.']), ...census.problems],
+    problems: [...(continues ? [] : ['The log does not continue the state.']), ...counts.problems],
     records: () => recordsOf(image, changes),
   };
 }
@@ -96,7 +96,7 @@ async function* recordsOf(image: StateImage, changes: Tables): AsyncGenerator<Im
     while (definition !== undefined && definition[0].slice(1) < name) {
       definition = await nextDefinition();
     }
-    // `takeCensus` has already reported this transaction state without a definition as a problem.
+    // `countRecords` has already reported this transaction state without a definition as a problem.
     if (definition?.[0].slice(1) !== name) continue;
     yield { transaction: decodeTransaction(definition[1], value) };
   }

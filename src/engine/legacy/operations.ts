@@ -116,7 +116,7 @@ function abort(tables: Tables, request: Abort): void {
   if (state.status === 'prepared') {
     // Flags the cancel or rollback calls that must now be made.
     const branches = state.branches.map((progress, row) =>
-      definition.branches[row]?.op === backward ? { ...progress, wanted: true } : progress,
+      definition.branches[row]?.op === backward ? { ...progress, isUndoRequired: true } : progress,
     );
     tables.update(stored, { status: 'aborting', rollbackReason, branches });
   } else if (state.status === 'aborting') {

@@ -1,7 +1,7 @@
 // Registers branches and workflow steps as version 0.2 did, to migrate its data. Each is stored as
 // branch rows, one for each op.
 
-import { OWN_CALL_ROW } from '../patterns/index.ts';
+import { CALLBACK_ROW } from '../patterns/index.ts';
 import {
   type BranchOp,
   type BranchStatus,
@@ -62,11 +62,11 @@ export function postponeCallback(
   activity: 'progress' | 'run',
 ): Transaction {
   const { definition, state } = workflow;
-  const row = state.branches[OWN_CALL_ROW];
+  const row = state.branches[CALLBACK_ROW];
   if (row === undefined) throw new Error(`workflow ${definition.gid} has no callback row`);
   const intervalMs = activity === 'progress' ? definition.baseIntervalMs : row.intervalMs;
   const retryAtMs = Math.max(timeMs + intervalMs, activity === 'run' ? (row.retryAtMs ?? 0) : 0);
-  const branches = state.branches.with(OWN_CALL_ROW, { ...row, intervalMs, retryAtMs });
+  const branches = state.branches.with(CALLBACK_ROW, { ...row, intervalMs, retryAtMs });
   return withState(workflow, { intervalMs, branches });
 }
 

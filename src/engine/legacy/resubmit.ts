@@ -1,7 +1,7 @@
 // How Assent 0.2 compared a repeated submit with the stored transaction, and merged the two. A
 // submitted field that is absent, empty, zero or false is ignored.
 
-import { OWN_CALL_ROW } from '../patterns/index.ts';
+import { CALLBACK_ROW } from '../patterns/index.ts';
 import {
   samePayload,
   type Transaction,
@@ -20,7 +20,7 @@ const NUMERIC_OPTIONS = [
 
 export function isRepeat(input: TransactionInput, { definition, state }: Transaction): boolean {
   const isCheckedBack =
-    definition.type === 'msg' && state.branches[OWN_CALL_ROW]?.status === 'succeed';
+    definition.type === 'msg' && state.branches[CALLBACK_ROW]?.status === 'succeed';
   return (
     input.type === definition.type &&
     stepsAgree(input, definition) &&

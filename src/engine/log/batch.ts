@@ -24,7 +24,7 @@ import { LogError } from './errors.ts';
 import {
   alignUp,
   asBuffer,
-  countThinSectors,
+  countNearZeroSectors,
   FORMAT_VERSION,
   PAD_BYTE,
   readUint,
@@ -57,7 +57,7 @@ export interface BatchHeader {
   readonly extentBytes: number;
   readonly recordCount: number;
   readonly recordsBytes: number;
-  readonly thinSectors: number;
+  readonly nearZeroSectors: number;
   readonly previousChain: number;
   readonly endChain: number;
   /** The lowest log index that the batch writes or truncates, or 0. */
@@ -140,7 +140,7 @@ export class BatchEncoder {
       recordsBytes: layout.recordsBytes,
       // The header's sector is never near zero, so it is skipped, although the header is not in it
       // yet.
-      thinSectors: countThinSectors(bytes.subarray(SECTOR_BYTES)),
+      nearZeroSectors: countNearZeroSectors(bytes.subarray(SECTOR_BYTES)),
       previousChain,
       endChain,
       touchesFrom: lowestIndexTouched(records),
@@ -157,7 +157,7 @@ export class BatchEncoder {
     bytes.writeUInt32BE(header.extentBytes / SECTOR_BYTES, 24);
     bytes.writeUInt32BE(header.recordCount, 28);
     bytes.writeUInt32BE(header.recordsBytes, 32);
-    bytes.writeUInt32BE(header.thinSectors, 36);
+    bytes.writeUInt32BE(header.nearZeroSectors, 36);
     bytes.writeUInt32BE(header.previousChain, 40);
     bytes.writeUInt32BE(header.endChain, 44);
     writeUint(bytes, header.touchesFrom, 48);
@@ -212,7 +212,7 @@ export function parseBatchHeader(
     extentBytes: buffer.readUInt32BE(24) * SECTOR_BYTES,
     recordCount: buffer.readUInt32BE(28),
     recordsBytes: buffer.readUInt32BE(32),
-    thinSectors: buffer.readUInt32BE(36),
+    nearZeroSectors: buffer.readUInt32BE(36),
     previousChain: buffer.readUInt32BE(40),
     endChain: buffer.readUInt32BE(44),
     touchesFrom: readUint(buffer, 48),

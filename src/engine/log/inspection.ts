@@ -10,8 +10,8 @@ import { identityOf } from './opening.ts';
 import type { FileHandle, Files } from './ports.ts';
 import { readAfterDamage, readLog } from './reading.ts';
 import type { Replay } from './replay.ts';
+import { scanSegments } from './segment-scan.ts';
 import { type SlotFields, SlotFile } from './slots.ts';
-import { survey } from './survey.ts';
 
 export interface InspectedLog {
   readonly identity: Identity;
@@ -32,7 +32,7 @@ const skip = (): Promise<void> => Promise.resolve();
 const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
 /**
- * Pass `formerGeneration` if `disk` shows a log renamed to `*.damaged` (backup/set-aside.ts).
+ * Pass `formerGeneration` if `disk` shows a log renamed to `*.damaged` (backup/damaged-view.ts).
  * It is the number of that log's state directory. The slot file (slots.ts), which normally has this
  * number and the range of segments, describes only the current log.
  * @throws {NOT_FORMATTED, IDENTITY_LOST, IDENTITY_MISMATCH, UNKNOWN_FORMAT, LOG_INVARIANT}
@@ -57,7 +57,7 @@ export async function inspectLog(
         : { ...slots.fields, ...(await boundsOf(files, directory)), generation: formerGeneration };
     const context = { seed, tailBytesMax: 0, activeSegment: slotFields.activeSegment };
     const all = await readLog(
-      await survey({ files, directory, identity, slotFields, logger: SILENT }),
+      await scanSegments({ files, directory, identity, slotFields, logger: SILENT }),
       context,
     );
     const rest = all.verdict.kind === 'damage' ? await readAfterDamage(all, context) : undefined;

@@ -47,14 +47,15 @@ function nonZeroBytes(bytes: Uint8Array, from: number, to: number, enough: numbe
  * Whether a sector has at most one non-zero byte. It counts as empty, because one bit flip can turn
  * an all-zero sector into such a one, or back. A sector with a header is never near zero.
  */
-export function isThinSector(bytes: Uint8Array, offset: number): boolean {
+export function isNearZeroSector(bytes: Uint8Array, offset: number): boolean {
   return nonZeroBytes(bytes, offset, Math.min(offset + SECTOR_BYTES, bytes.length), 2) < 2;
 }
 
 /** The batch header records this count. If more sectors are empty when read, the write was torn. */
-export function countThinSectors(bytes: Uint8Array): number {
+export function countNearZeroSectors(bytes: Uint8Array): number {
   let count = 0;
-  for (let at = 0; at < bytes.length; at += SECTOR_BYTES) if (isThinSector(bytes, at)) count += 1;
+  for (let at = 0; at < bytes.length; at += SECTOR_BYTES)
+    if (isNearZeroSector(bytes, at)) count += 1;
   return count;
 }
 

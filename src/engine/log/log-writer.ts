@@ -177,7 +177,7 @@ export class LogWriter {
    * Whether a quarter of the active segment is free: enough to admit new transactions and to write
    * all their later entries.
    */
-  get hasAmpleSpace(): boolean {
+  get hasHeadroom(): boolean {
     const active = this.#segments.at(-1);
     return active !== undefined && this.#fits(active, this.#context.config.segmentBytes / 4);
   }

@@ -13,21 +13,21 @@
 
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
 import type { OpenedLog } from '../../raft/index.ts';
-import { dropLaterAside, dropOldAside, putAside } from './aside.ts';
 import { DEFAULT_LOG_CONFIG, type LogConfig } from './config.ts';
+import { pruneNewDamagedFiles, pruneOldDamagedFiles, renameToDamaged } from './damaged-files.ts';
 import { LogError } from './errors.ts';
-import { type HealingContext, heal, startOver } from './healing.ts';
 import { type Identity, identitySeed, readIdentity, writeIdentity } from './identity.ts';
 import { BALLAST_NAME, FORMATTING_NAME, IDENTITY_NAME, SLOTS_NAME, segmentName } from './layout.ts';
 import { LogWriter } from './log-writer.ts';
 import type { Files } from './ports.ts';
 import { type ReadResult, readAfterDamage, readLog } from './reading.ts';
+import { type RecoveryContext, recoverFromDamage, startOver } from './recovery.ts';
 import type { Replay } from './replay.ts';
+import { type SegmentScan, scanSegments } from './segment-scan.ts';
 import { type BlankSegment, fillWithZeroes, SegmentSupply } from './segment-supply.ts';
 import { type LogMarks, SegmentedLog } from './segmented-log.ts';
 import { newerHardState, SlotFile } from './slots.ts';
 import { SpaceWatch } from './space.ts';
-import { type Survey, survey } from './survey.ts';
 import type { Verdict } from './tail.ts';
 
 export interface OpenLogOptions {
@@ -96,7 +96,7 @@ async function openIdentity({ files, directory, logger }: OpenLogOptions): Promi
 }
 
 /** What the steps of opening share. */
-interface OpenContext extends HealingContext {
+interface OpenContext extends RecoveryContext {
   readonly options: OpenLogOptions;
   readonly config: LogConfig;
 }
@@ -135,7 +135,7 @@ async function read({ options, config, seed, writer }: OpenContext): Promise<Rea
     activeSegment: slotFields.activeSegment,
   };
   const all = await readLog(
-    await survey({ files, directory, identity, slotFields, logger }),
+    await scanSegments({ files, directory, identity, slotFields, logger }),
     context,
   );
   if (all.verdict.kind !== 'damage' || slots.damaged || options.startOver === true) return all;
@@ -151,13 +151,13 @@ async function read({ options, config, seed, writer }: OpenContext): Promise<Rea
 async function continueLog(
   opening: OpenContext,
   verdict: Verdict,
-  found: Survey,
+  scan: SegmentScan,
   replay: Replay | undefined,
 ): Promise<LogWriter> {
-  if (opening.options.startOver === true) return startOver(opening, found, replay);
+  if (opening.options.startOver === true) return startOver(opening, scan, replay);
   if (verdict.kind === 'damage' || replay === undefined) {
     if (verdict.kind !== 'damage') throw new LogError('LOG_INVARIANT', 'no segment and no damage');
-    return heal(opening, verdict.damage, found, replay);
+    return recoverFromDamage(opening, verdict.damage, scan, replay);
   }
   const { handle, sequence } = replay.stop.segment;
   if (verdict.kind === 'torn') {
@@ -177,12 +177,12 @@ async function continueLog(
 /** Returns the preallocated segments that can still be used, and removes the others. */
 async function usableBlanks(
   opening: OpenContext,
-  found: Survey,
+  scan: SegmentScan,
   active: number,
 ): Promise<readonly BlankSegment[]> {
   const { files } = opening.options;
   const usable: BlankSegment[] = [];
-  for (const blank of found.blanks) {
+  for (const blank of scan.blanks) {
     const isFullSize = (await blank.handle.size()) >= opening.config.segmentBytes;
     if (isFullSize && blank.sequence > active) {
       usable.push(blank);
@@ -204,11 +204,11 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   const opening = await begin(options);
   const { config, space, writer: writerContext } = opening;
   const { slots, identity } = writerContext;
-  const { found, replay, tail, verdict } = await read(opening);
+  const { scan, replay, tail, verdict } = await read(opening);
   const wasRecovering =
     replay?.state.recovering !== undefined ||
-    found.unlinked.some(({ parsed }) => parsed?.header.recovering !== undefined);
-  const writer = await continueLog(opening, verdict, found, replay);
+    scan.unlinked.some(({ parsed }) => parsed?.header.recovering !== undefined);
+  const writer = await continueLog(opening, verdict, scan, replay);
   const { state } = writer;
   state.adoptHardState(slots.fields.hardState);
   state.generation = Math.max(state.generation, slots.fields.generation);
@@ -216,8 +216,8 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   const firstSegment = writer.segments[0]?.sequence ?? slots.fields.firstSegment;
   // Old segments that were skipped because of corruption are renamed, not deleted. The state
   // store is not checked yet, and if it is corrupt too, they may be the last copy of their entries.
-  const skippedSegments = found.unlinked.filter(({ sequence }) => sequence < firstSegment);
-  await putAside(writerContext, skippedSegments);
+  const skippedSegments = scan.unlinked.filter(({ sequence }) => sequence < firstSegment);
+  await renameToDamaged(writerContext, skippedSegments);
   await slots.writeBoth({
     // Rewritten, because a crash may have come between the segment's header and the slot file
     // (log-writer.ts LW2).
@@ -228,15 +228,15 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
     generation: state.generation,
   });
   const kept = new Set(writer.segments.map((segment) => segment.sequence));
-  const cutOff = found.path.filter((segment) => !kept.has(segment.sequence));
-  const invalidated = [...cutOff, ...found.unlinked];
-  await putAside(writerContext, invalidated);
+  const cutOff = scan.path.filter((segment) => !kept.has(segment.sequence));
+  const invalidated = [...cutOff, ...scan.unlinked];
+  await renameToDamaged(writerContext, invalidated);
   if (state.recovering === undefined) {
-    if (skippedSegments.length === 0) await dropOldAside(writerContext);
-  } else if (wasRecovering) await dropLaterAside(writerContext, invalidated);
-  const blanks = await usableBlanks(opening, found, active);
+    if (skippedSegments.length === 0) await pruneOldDamagedFiles(writerContext);
+  } else if (wasRecovering) await pruneNewDamagedFiles(writerContext, invalidated);
+  const blanks = await usableBlanks(opening, scan, active);
   await files.syncDirectory(directory);
-  const next = Math.max(active, found.highestSequence) + 1;
+  const next = Math.max(active, scan.highestSequence) + 1;
   const supply = new SegmentSupply(opening.supply, blanks, next);
   writer.setSupply(supply);
   space.onCheck(() => void supply.refill());

@@ -7,11 +7,11 @@
 import { errorCode } from './errors.ts';
 import { type Replay, Replayer, TailWindow } from './replay.ts';
 import { Segment } from './segment.ts';
-import type { Survey, SurveyedFile } from './survey.ts';
+import type { SegmentFile, SegmentScan } from './segment-scan.ts';
 import { classifyLog, type Verdict } from './tail.ts';
 
 export interface ReadResult {
-  readonly found: Survey;
+  readonly scan: SegmentScan;
   /** Undefined when the first segment cannot be read. */
   readonly replay: Replay | undefined;
   readonly tail: TailWindow;
@@ -26,13 +26,13 @@ interface ReadingContext {
 }
 
 /** @throws {UNKNOWN_FORMAT} or {LOG_INVARIANT} */
-export async function readLog(found: Survey, context: ReadingContext): Promise<ReadResult> {
+export async function readLog(scan: SegmentScan, context: ReadingContext): Promise<ReadResult> {
   const { seed, tailBytesMax } = context;
   const tail = new TailWindow(tailBytesMax);
-  const first = found.path[0];
+  const first = scan.path[0];
   const replay =
-    first === undefined ? undefined : await new Replayer(first, seed, tail).run(found.path);
-  return { found, replay, tail, verdict: await classifyLog(found, replay, seed) };
+    first === undefined ? undefined : await new Replayer(first, seed, tail).run(scan.path);
+  return { scan, replay, tail, verdict: await classifyLog(scan, replay, seed) };
 }
 
 /**
@@ -43,8 +43,8 @@ export async function readAfterDamage(
   damaged: ReadResult,
   context: ReadingContext,
 ): Promise<ReadResult | undefined> {
-  const { found } = damaged;
-  const files = [...found.path, ...found.unlinked].sort((a, b) => a.sequence - b.sequence);
+  const { scan } = damaged;
+  const files = [...scan.path, ...scan.unlinked].sort((a, b) => a.sequence - b.sequence);
   if ((files.at(-1)?.sequence ?? 0) < context.activeSegment) return undefined;
   let stoppedIn = damaged.replay?.stop.segment.sequence ?? 0;
   for (;;) {
@@ -53,7 +53,7 @@ export async function readAfterDamage(
     if (first === undefined) return undefined;
     const kept = new Set(path.map((segment) => segment.sequence));
     const unlinked = files.filter((file) => !kept.has(file.sequence));
-    const reading = await tryToRead({ ...found, path, unlinked, brokenAt: undefined }, context);
+    const reading = await tryToRead({ ...scan, path, unlinked, brokenAt: undefined }, context);
     if (reading?.replay !== undefined && reading.verdict.kind !== 'damage') {
       const { provenIndex, recovering } = reading.replay.state;
       // A recovering node (one that may have lost acknowledged entries) has no vote to keep, and
@@ -65,7 +65,7 @@ export async function readAfterDamage(
 }
 
 /** The newest segment and its predecessors after `sequence`, oldest first. */
-function newestChain(files: readonly SurveyedFile[], sequence: number): readonly Segment[] {
+function newestChain(files: readonly SegmentFile[], sequence: number): readonly Segment[] {
   const chain: Segment[] = [];
   let wanted = files.at(-1)?.sequence;
   for (const file of [...files].reverse()) {
@@ -81,9 +81,12 @@ function newestChain(files: readonly SurveyedFile[], sequence: number): readonly
  * Undefined if the log cannot start at this first segment, because a later record truncates the log
  * to before it.
  */
-async function tryToRead(found: Survey, context: ReadingContext): Promise<ReadResult | undefined> {
+async function tryToRead(
+  scan: SegmentScan,
+  context: ReadingContext,
+): Promise<ReadResult | undefined> {
   try {
-    return await readLog(found, context);
+    return await readLog(scan, context);
   } catch (error) {
     if (errorCode(error) === 'LOG_INVARIANT') return undefined;
     throw error;

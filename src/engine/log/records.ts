@@ -22,7 +22,7 @@ import { asBuffer, readUint, writeUint } from './layout.ts';
 export interface FlushMark {
   readonly appliedIndex: LogIndex;
   /**
-   * The sequence number of the newest flush. No earlier one is missing (store/ledger.ts). Segment
+   * The sequence number of the newest flush. No earlier one is missing (store/flush-log.ts). Segment
    * headers store it as JSON under this name.
    */
   readonly ledger: number;

@@ -10,8 +10,8 @@ import type { FlushMark, InstalledSnapshot, LogRecord } from './records.ts';
 import { readBatch } from './replay.ts';
 import { SectorReader } from './segment.ts';
 import type { SegmentHeader } from './segment-header.ts';
+import type { SegmentFile } from './segment-scan.ts';
 import { newerHardState } from './slots.ts';
-import type { SurveyedFile } from './survey.ts';
 import { forEachWrittenSector } from './tail.ts';
 
 export class Salvage {
@@ -27,7 +27,7 @@ export class Salvage {
   }
 
   /** Collects from `file`, from `offset` on. */
-  async collect(file: SurveyedFile, offset: number): Promise<void> {
+  async collect(file: SegmentFile, offset: number): Promise<void> {
     if (offset === 0 && file.parsed !== undefined) this.#header(file.parsed.header);
     const reader = await SectorReader.open(file.handle);
     const context = { reader, sequence: file.sequence, seed: this.#seed };

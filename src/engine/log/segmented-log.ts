@@ -206,7 +206,7 @@ export class SegmentedLog implements LogStorage {
   admissionOpen(): boolean {
     const { supply, space, writer } = this.#deps;
     if (this.#status !== 'open' || space.belowFloor) return false;
-    return supply.available || (supply.isFilling && writer.hasAmpleSpace);
+    return supply.available || (supply.isFilling && writer.hasHeadroom);
   }
 
   isSpaceLow(): boolean {

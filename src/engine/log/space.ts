@@ -86,8 +86,8 @@ export class SpaceWatch {
       }
       this.#freeBytes = freeBytes;
       // Requires twice the ballast's size, so that creating it never crosses the floor.
-      const plenty = freeBytes > freeSpaceFloorBytes + 2 * ballastBytes;
-      if (mayMakeBallast && plenty && !this.#hasBallast && ballastBytes > 0) {
+      const hasSpaceForBallast = freeBytes > freeSpaceFloorBytes + 2 * ballastBytes;
+      if (mayMakeBallast && hasSpaceForBallast && !this.#hasBallast && ballastBytes > 0) {
         await this.#makeBallast();
       }
     } catch (error) {

@@ -12,10 +12,10 @@
 import { Buffer } from 'node:buffer';
 import type { RecoveringInfo } from '../../raft/index.ts';
 import { type BatchHeader, endsEarly, endsInHeader, parseBatchHeader } from './batch.ts';
-import { countZeroSectors, isThinSector, SECTOR_BYTES, segmentName } from './layout.ts';
+import { countZeroSectors, isNearZeroSector, SECTOR_BYTES, segmentName } from './layout.ts';
 import type { ReadContext, Replay } from './replay.ts';
 import type { SectorReader } from './segment.ts';
-import type { Survey } from './survey.ts';
+import type { SegmentScan } from './segment-scan.ts';
 
 export type TailFinding =
   | { readonly kind: 'clean' }
@@ -58,7 +58,7 @@ async function scanRest(context: ReadContext, from: number): Promise<TailScan> {
   let writtenEnd = from;
   await forEachWrittenSector(context.reader, from, (sector, offset) => {
     writtenEnd = offset + SECTOR_BYTES;
-    if (isThinSector(sector, 0)) return;
+    if (isNearZeroSector(sector, 0)) return;
     hasData = true;
     const position = { segment: context.sequence, offset };
     if (parseBatchHeader(sector, position, context.seed) !== undefined) validBatch = true;
@@ -74,7 +74,7 @@ async function inspectTail(
 ): Promise<TailFinding> {
   if (header !== undefined) {
     const extent = await context.reader.read(offset, header.extentBytes);
-    const missing = countZeroSectors(extent) - header.thinSectors;
+    const missing = countZeroSectors(extent) - header.nearZeroSectors;
     const rest = await scanRest(context, offset + header.extentBytes);
     if (rest.validBatch) return { kind: 'damaged' };
     return missing > 0 || endsEarly(extent, header)
@@ -84,7 +84,7 @@ async function inspectTail(
   const sector = (await context.reader.read(offset, SECTOR_BYTES)).slice();
   const rest = await scanRest(context, offset + SECTOR_BYTES);
   if (rest.validBatch) return { kind: 'damaged' };
-  const hasFirstSector = !isThinSector(sector, 0);
+  const hasFirstSector = !isNearZeroSector(sector, 0);
   if (hasFirstSector && !endsInHeader(sector)) return { kind: 'ambiguous' };
   // The batch's first sector is missing or torn, but later ones may have been written.
   if (hasFirstSector || rest.hasData) return { kind: 'torn', from: offset, to: rest.writtenEnd };
@@ -108,12 +108,12 @@ export type Verdict =
 
 /** `replay` is undefined when the first segment cannot be read. @throws {UNKNOWN_FORMAT} */
 export async function classifyLog(
-  found: Survey,
+  scan: SegmentScan,
   replay: Replay | undefined,
   seed: number,
 ): Promise<Verdict> {
   // The number of a segment that should continue the log, but is missing or unreadable.
-  const missing = found.brokenAt;
+  const missing = scan.brokenAt;
   const atBreak = (): Verdict => {
     const file = segmentName(missing ?? 0);
     return { kind: 'damage', damage: { reason: 'damaged', file, offset: 0 } };

@@ -36,7 +36,7 @@ import {
   QUARANTINED,
   ReadBudget,
   RunningTransactions,
-  recordAhead,
+  recordAheadOfWall,
   recordClockCheck,
   recordTimeJump,
   Sessions,
@@ -135,8 +135,11 @@ export class Execution {
     if (position.timeJump !== undefined) recordTimeJump(state, position.timeJump);
     if (position.clockCheck !== undefined)
       recordClockCheck(state, position.timeMs, position.clockCheck);
-    if (position.aheadUntilMs !== undefined && (position.clusterVersion ?? 0) >= PROVIDERS_VERSION)
-      recordAhead(state, position.aheadUntilMs);
+    if (
+      position.aheadOfWallUntilMs !== undefined &&
+      (position.clusterVersion ?? 0) >= PROVIDERS_VERSION
+    )
+      recordAheadOfWall(state, position.aheadOfWallUntilMs);
     if (position.copied !== undefined) quarantineCopy(state, position.copied);
   }
 
@@ -189,7 +192,7 @@ export class Execution {
   }
 
   get #context() {
-    const { timeMs, aheadMs = 0, term, clusterVersion } = this.#position;
+    const { timeMs, aheadOfWallMs = 0, term, clusterVersion } = this.#position;
     const { patterns } = this.#deps;
     return {
       state: this.#state,
@@ -197,7 +200,7 @@ export class Execution {
       topics: this.#topics,
       patterns,
       timeMs,
-      aheadMs,
+      aheadOfWallMs,
       term,
       clusterVersion,
     };
@@ -221,7 +224,7 @@ export class Execution {
     if (admission.kind === 'refused') this.#refusedOperations.push(opId);
     if (admission.kind === 'repeat') this.#operations.push({ opId, result: admission.result });
     if (admission.kind !== 'run') return;
-    const { state, table, topics, patterns, timeMs, aheadMs, term } = this.#context;
+    const { state, table, topics, patterns, timeMs, aheadOfWallMs, term } = this.#context;
     const { index, behindMs = 0, fullTargets, clusterVersion } = this.#position;
     const context = {
       state,
@@ -229,7 +232,7 @@ export class Execution {
       topics,
       patterns,
       timeMs,
-      aheadMs,
+      aheadOfWallMs,
       behindMs,
       term,
       index,

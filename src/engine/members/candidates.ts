@@ -4,7 +4,7 @@
 // Invariants
 //   PZ1. A candidate is in the zone that its own settings prefer. As leader it has no reason to
 //        hand over again, so nodes with different settings cannot pass leadership back and forth.
-//   PZ2. A candidate has been eligible at every poll for `steadyMs`, without a restart.
+//   PZ2. A candidate has been eligible at every poll for `eligibleMsMin`, without a restart.
 //   PZ3. A candidate has stored and applied what the leader had applied at the previous poll.
 //        This keeps the leadership transfer short, which matters because it blocks appends.
 
@@ -51,7 +51,7 @@ export interface Poll {
   /** The leader's applied index at the previous poll. */
   readonly earlierIndex: LogIndex;
   readonly nowMs: MonotonicMs;
-  readonly steadyMs: number;
+  readonly eligibleMsMin: number;
 }
 
 export type Choice = { readonly to: NodeId } | { readonly reason: string };
@@ -74,8 +74,10 @@ export function candidatesOf(poll: Poll, earlier: readonly Candidate[]): readonl
 export function choose(poll: Poll, candidates: readonly Candidate[]): Choice {
   const [first] = candidates.toSorted((a, b) => a.eligibleSinceMs - b.eligibleSinceMs);
   if (first !== undefined) {
-    if (poll.nowMs - first.eligibleSinceMs >= poll.steadyMs) return { to: first.id };
-    return { reason: `node ${first.id} must first stay healthy for ${poll.steadyMs / 1_000} s` };
+    if (poll.nowMs - first.eligibleSinceMs >= poll.eligibleMsMin) return { to: first.id };
+    return {
+      reason: `node ${first.id} must first stay healthy for ${poll.eligibleMsMin / 1_000} s`,
+    };
   }
   const reasons = poll.voters
     .filter(({ zone }) => zone === poll.zone)

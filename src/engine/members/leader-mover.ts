@@ -4,7 +4,7 @@
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { isJoint, type LogIndex, type NodeId, type RaftNode } from '../../raft/index.ts';
-import { delayOfMove, recordLeaderMove } from '../admin/index.ts';
+import { recordLeaderMove, whyMoveMustWait } from '../admin/index.ts';
 import { CLUSTER_ACTOR, ROUTES_VERSION } from '../commands/index.ts';
 import { type Admin, notFinalized, type PeerRpc } from '../operations/index.ts';
 import {
@@ -30,7 +30,7 @@ export interface LeaderMoverDeps {
   readonly logger: Logger;
   readonly electionTimeoutMs: number;
   /** How long a voter must stay eligible before it is chosen. */
-  readonly steadyMs?: number | undefined;
+  readonly eligibleMsMin?: number | undefined;
   /** Transfers leadership. `isStillWanted` is checked once the calls to services have drained. */
   readonly handOver: (to: NodeId, isStillWanted: () => Promise<boolean>) => Promise<boolean>;
 }
@@ -42,7 +42,7 @@ export interface PreferenceStatus {
 }
 
 const POLL_INTERVAL_MS = 1_000;
-const STEADY_MS = 10_000;
+const ELIGIBLE_MS_MIN = 10_000;
 
 export class LeaderMover {
   readonly #deps: LeaderMoverDeps;
@@ -98,7 +98,7 @@ export class LeaderMover {
 
   /** Returns undefined if this node need not hand over for `zone`. */
   async #poll(zone: string): Promise<Choice | undefined> {
-    const { raft, admin, clock, zones, steadyMs = STEADY_MS } = this.#deps;
+    const { raft, admin, clock, zones, eligibleMsMin = ELIGIBLE_MS_MIN } = this.#deps;
     const earlier = this.#candidates;
     this.#candidates = [];
     if (!this.#isOutsideZone) return undefined;
@@ -108,7 +108,7 @@ export class LeaderMover {
     const { current, committed } = raft.members.view();
     if (current !== committed || isJoint(current)) return { reason: 'the members are changing' };
     const nowMs = clock.monotonicMs();
-    const poll = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, steadyMs };
+    const poll = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, eligibleMsMin };
     this.#candidates = candidatesOf(poll, earlier);
     return choose(poll, this.#candidates);
   }
@@ -132,9 +132,9 @@ export class LeaderMover {
   async #move(zone: string, to: NodeId): Promise<void> {
     const { nodeId: leaderId, admin, nowMs, logger, handOver } = this.#deps;
     const move = { leaderId, zone, to };
-    const delay = delayOfMove(admin.state, move, nowMs());
-    this.#last = { zone, reason: delay ?? `node ${to} is about to take over` };
-    if (delay !== undefined) return;
+    const waitReason = whyMoveMustWait(admin.state, move, nowMs());
+    this.#last = { zone, reason: waitReason ?? `node ${to} is about to take over` };
+    if (waitReason !== undefined) return;
     const recorded = await admin.propose(recordLeaderMove, move, { actor: CLUSTER_ACTOR });
     if (recorded.kind !== 'done' || this.#isStopped) return;
     logger.info({ to, zone }, 'the leader hands over to a node of the preferred zone');
@@ -150,7 +150,7 @@ export class LeaderMover {
     const { clock, zones } = this.#deps;
     const voters = await this.#pollVoters([to]);
     const nowMs = clock.monotonicMs();
-    const poll = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, steadyMs: 0 };
+    const poll = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, eligibleMsMin: 0 };
     const isSame = candidatesOf(poll, this.#candidates).some((candidate) =>
       this.#candidates.includes(candidate),
     );

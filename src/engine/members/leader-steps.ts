@@ -48,7 +48,7 @@ export interface LeaderStepsDeps {
   readonly raft: MembersConsensus;
   readonly electionTimeoutMs: number;
   /** Polls these members for their status. */
-  readonly survey: (ids: readonly NodeId[]) => Promise<readonly MemberDescription[]>;
+  readonly pollStatus: (ids: readonly NodeId[]) => Promise<readonly MemberDescription[]>;
   readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
   readonly isStopped: () => boolean;
 }
@@ -139,7 +139,7 @@ export class LeaderSteps {
     configuration: Configuration,
     { leftMs, isStillValid }: StepContext,
   ): Promise<MembershipOutcome> {
-    const { raft, nodeId, electionTimeoutMs, survey, handOver } = this.#deps;
+    const { raft, nodeId, electionTimeoutMs, pollStatus, handOver } = this.#deps;
     const catchUpMsMax = Math.ceil(Math.min(leftMs, CATCH_UP_TIMEOUTS * electionTimeoutMs));
     const change = { ...roles, catchUpMsMax };
     const waiting =
@@ -155,7 +155,7 @@ export class LeaderSteps {
     const leaving = [...roles.demote, ...roles.remove];
     const staying = configuration.voters.filter((id) => !leaving.includes(id));
     if (roles.promote.length > 0 || staying.length < configuration.voters.length) {
-      const members = await survey([...staying, ...roles.promote]);
+      const members = await pollStatus([...staying, ...roles.promote]);
       const recovering = members.find(({ state }) => state === 'recovering');
       if (recovering !== undefined) return unfinished(`node ${recovering.id} is recovering`);
       // The Raft core accepts no other change while it waits for a learner to catch up, so start
@@ -176,7 +176,7 @@ export class LeaderSteps {
   ): Promise<MembershipOutcome> {
     const addresses = new Map<NodeId, string>();
     const unreachable: NodeId[] = [];
-    for (const member of await this.#deps.survey(memberIds(configuration))) {
+    for (const member of await this.#deps.pollStatus(memberIds(configuration))) {
       const { id, address, clusterVersionMax } = member;
       if (clusterVersionMax === undefined) unreachable.push(id);
       else if (clusterVersionMax < version) {
@@ -202,8 +202,10 @@ export class LeaderSteps {
 
   /** A transfer briefly stalls all transactions, so it is tried only if needed, and only once. */
   async #handOver(to: NodeId | undefined, { voters }: Configuration): Promise<MembershipOutcome> {
-    const { nodeId, survey, handOver } = this.#deps;
-    const members = await survey(to === undefined ? voters.filter((id) => id !== nodeId) : [to]);
+    const { nodeId, pollStatus, handOver } = this.#deps;
+    const members = await pollStatus(
+      to === undefined ? voters.filter((id) => id !== nodeId) : [to],
+    );
     const eligible = members.filter(canLead);
     if (eligible.length === 0) {
       const states = members.map(({ id, state }) => `node ${id} is ${state}`).join(', ');

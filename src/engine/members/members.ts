@@ -61,7 +61,7 @@ export class Members {
     this.#deps = deps;
     this.#steps = new LeaderSteps({
       ...deps,
-      survey: (ids) => this.survey(ids),
+      pollStatus: (ids) => this.pollStatus(ids),
       isStopped: () => this.#isStopped,
     });
     this.#rpc = deps.rpc;
@@ -88,7 +88,7 @@ export class Members {
     const { raft, electionTimeoutMs } = this.#deps;
     const configuration =
       (await this.configuration(electionTimeoutMs)) ?? raft.members.view().current;
-    const members = await this.survey(memberIds(configuration));
+    const members = await this.pollStatus(memberIds(configuration));
     const isHealthy = (id: NodeId): boolean =>
       members.some(
         (member) => member.id === id && (member.state === 'well' || member.state === 'older'),
@@ -174,7 +174,7 @@ export class Members {
   }
 
   /** Polls these members for their status. */
-  async survey(ids: readonly NodeId[]): Promise<readonly MemberDescription[]> {
+  async pollStatus(ids: readonly NodeId[]): Promise<readonly MemberDescription[]> {
     const { raft, addresses, electionTimeoutMs } = this.#deps;
     const { current } = raft.members.view();
     // Read before the poll, so that on a busy cluster a member that responds early does not seem to

@@ -114,13 +114,13 @@ function planSlot(
 ): PlanDecision | undefined {
   const { current } = slot;
   if (current === undefined || context.viewOf(current.nodeId).state === 'unreachable') {
-    return planVacancy(context, slot);
+    return planNewMember(context, slot);
   }
   if (hasVoter(slot, context.configuration.voters)) return undefined;
   return promotion(context, current, slot.predecessor, leaving);
 }
 
-function planVacancy(context: PlanContext, { address, current }: MembersAtAddress): PlanDecision {
+function planNewMember(context: PlanContext, { address, current }: MembersAtAddress): PlanDecision {
   const { configuration, probeResultAt } = context;
   const found = probeResultAt(address);
   if (found?.kind !== 'empty') {

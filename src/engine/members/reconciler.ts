@@ -31,7 +31,7 @@ import type { ProbeResult } from './types.ts';
 
 export interface ReconcilerDeps {
   readonly nodeId: NodeId;
-  readonly members: Pick<Members, 'configuration' | 'survey' | 'step'>;
+  readonly members: Pick<Members, 'configuration' | 'pollStatus' | 'step'>;
   readonly admin: Pick<Admin, 'propose'>;
   readonly declaration: () => Declaration;
   readonly probe: (address: string) => Promise<ProbeResult>;
@@ -123,9 +123,9 @@ export class Reconciler {
 
   async #observe(configuration: Configuration, declaration: Declaration): Promise<PlanContext> {
     const { members, clock, nodeId, nowMs, timing } = this.#deps;
-    const surveyed = await members.survey(memberIds(configuration));
+    const polled = await members.pollStatus(memberIds(configuration));
     const responds = (id: NodeId | undefined): boolean =>
-      surveyed.some((member) => member.id === id && member.state !== 'unreachable');
+      polled.some((member) => member.id === id && member.state !== 'unreachable');
     const probed = await Promise.all(
       assignmentOf(declaration.addresses, configuration)
         .slots.filter(({ current }) => !responds(current?.nodeId))
@@ -144,7 +144,7 @@ export class Reconciler {
       return atMs - sinceMs;
     };
     const views = new Map<NodeId, MemberView>();
-    for (const { id, role, state } of surveyed) {
+    for (const { id, role, state } of polled) {
       const roleMs = unchangedForMs(id, role, declaration.generation);
       views.set(id, { state, stateMs: unchangedForMs(id, state), roleMs });
     }

@@ -140,7 +140,7 @@ export function serveForwarding(
     }
     const { command, priority } = decodeForward(request);
     consensus.propose(decodeCommand(command), priority, (result) => {
-      if (result.accepted) consensus.commitInterest(from, result.index);
+      if (result.accepted) consensus.notifyOnCommit(from, result.index);
       reply(encodeForwardReply(result));
     });
   });

@@ -117,7 +117,7 @@ export interface Consensus {
   propose(command: Command, priority: Priority, done: (result: ProposeResult) => void): void;
   /** Resolves when the read may be served here; rejects when it cannot be confirmed in time. */
   readIndex(timeoutMs: number): Promise<LogIndex>;
-  commitInterest(peer: NodeId, index: LogIndex): void;
+  notifyOnCommit(peer: NodeId, index: LogIndex): void;
   leadership(): Leadership;
 }
 

@@ -216,13 +216,13 @@ const WAITED_GIDS_MAX = 10_000;
 
 export class RemoteWaits {
   readonly #nodeId: NodeId;
-  readonly #commitInterest: (peer: NodeId, index: LogIndex) => void;
+  readonly #notifyOnCommit: (peer: NodeId, index: LogIndex) => void;
   // eslint-disable-next-line no-restricted-syntax -- Numbers, not objects.
   readonly #nodeOf = new Map<string, NodeId>();
 
-  constructor(nodeId: NodeId, commitInterest: (peer: NodeId, index: LogIndex) => void) {
+  constructor(nodeId: NodeId, notifyOnCommit: (peer: NodeId, index: LogIndex) => void) {
     this.#nodeId = nodeId;
-    this.#commitInterest = commitInterest;
+    this.#notifyOnCommit = notifyOnCommit;
   }
 
   /** The leader calls this for every entry that it applies. */
@@ -249,7 +249,7 @@ export class RemoteWaits {
     const mayEnd =
       command.decision !== undefined ||
       command.results.some(({ outcome }) => outcome !== 'success');
-    if (mayEnd) this.#commitInterest(node, index);
+    if (mayEnd) this.#notifyOnCommit(node, index);
   }
 
   clear(): void {

@@ -22,7 +22,7 @@ export function finalRowStatus(
   outcome: Attempt['outcome'],
 ): 'succeed' | 'failed' | undefined {
   // Only its client's submit ends a workflow, whatever the response to its callback.
-  if (isCallback(op)) return undefined;
+  if (isWorkflowCallback(op)) return undefined;
   if (outcome === 'success') return 'succeed';
   return outcome === 'failure' && pattern.failureEndsRow(op) ? 'failed' : undefined;
 }
@@ -159,21 +159,21 @@ export function earliest(times: readonly (number | undefined)[]): number | undef
 /**
  * The position is fixed, because rows from registered branches or topic subscribers come after it.
  */
-export const OWN_CALL_ROW = 0;
+export const CALLBACK_ROW = 0;
 
-const OWN_CALL_BRANCH_ID = '00';
+const CALLBACK_BRANCH_ID = '00';
 
-export type OwnCallOp = 'msg' | 'callback';
+export type CallbackOp = 'msg' | 'callback';
 
-export function ownCall(op: OwnCallOp, url: string): BranchDefinition {
-  return { branchId: OWN_CALL_BRANCH_ID, op, url, payload: undefined };
+export function callbackRow(op: CallbackOp, url: string): BranchDefinition {
+  return { branchId: CALLBACK_BRANCH_ID, op, url, payload: undefined };
 }
 
-export function isOwnCall(branch: { readonly op: BranchOp } | undefined): boolean {
-  return branch?.op === 'msg' || isCallback(branch?.op);
+export function isCallbackRow(branch: { readonly op: BranchOp } | undefined): boolean {
+  return branch?.op === 'msg' || isWorkflowCallback(branch?.op);
 }
 
-function isCallback(op: BranchOp | undefined): boolean {
+function isWorkflowCallback(op: BranchOp | undefined): boolean {
   return op === 'callback' || op === 'resume';
 }
 
@@ -188,7 +188,7 @@ export function backoffOf(
   outcome: AttemptEnd['outcome'],
   baseIntervalMs: number,
 ): Pick<AttemptEnd, 'row' | 'outcome'> {
-  if (isCallback(op) && outcome === 'success') return { row, outcome: 'unknown' };
+  if (isWorkflowCallback(op) && outcome === 'success') return { row, outcome: 'unknown' };
   if (op === 'msg' && outcome === 'ongoing')
     return { row: { intervalMs: baseIntervalMs }, outcome };
   return { row, outcome };

@@ -20,13 +20,13 @@ export function hasOpenJoins({ definition, state }: Transaction): boolean {
 }
 
 /**
- * Returns the joins whose children must now be notified: to roll back if the join is `wanted`
- * (flagged for compensation), or else that their steps are final. `compensationRow` is the
+ * Returns the joins whose children must now be notified: to roll back if the join is `isUndoRequired`
+ * `isUndoRequired`, or else that their steps are final. `compensationRow` is the
  * compensation that may run now.
  */
 export function joinsToNotify(
   transaction: Transaction,
-  turn: number | undefined,
+  nextUndo: number | undefined,
 ): readonly number[] {
   const { definition, state } = transaction;
   const rows: number[] = [];
@@ -34,11 +34,11 @@ export function joinsToNotify(
   for (const [row, stepRow] of compensatedRows(definition).toReversed()) {
     const [join, step] = [state.branches[row], state.branches[stepRow]];
     if (join?.status !== 'prepared' || step === undefined) continue;
-    if (row === turn) cancelsLeft = join.details?.concurrency ?? 1;
-    else if (join.wanted && join.details?.concurrency === undefined) cancelsLeft = 0;
+    if (row === nextUndo) cancelsLeft = join.details?.concurrency ?? 1;
+    else if (join.isUndoRequired && join.details?.concurrency === undefined) cancelsLeft = 0;
     if (definition.branches[row]?.op !== 'join') continue;
     const isDue = isJoinDue(state, join, step, cancelsLeft > 0);
-    if (join.wanted) cancelsLeft -= 1;
+    if (join.isUndoRequired) cancelsLeft -= 1;
     // `isTold`: the child has been notified already.
     if (isDue && join.details?.isTold !== true) rows.push(row);
   }
@@ -50,9 +50,9 @@ function isJoinDue(
   { status }: TransactionState,
   join: BranchProgress,
   step: BranchProgress,
-  isItsTurn: boolean,
+  isNextToUndo: boolean,
 ): boolean {
   const hasReturned = step === join || step.details?.report !== undefined;
-  if (join.wanted) return !hasReturned || isItsTurn;
+  if (join.isUndoRequired) return !hasReturned || isNextToUndo;
   return hasReturned && (step.isCommitted === true || status === 'submitted');
 }

@@ -1,6 +1,6 @@
 // The durable (typed) workflow. Its worker runs the steps under a lease, and records their results
 // in checkpoint requests (execution/durable). The cluster keeps the timers, calls the worker back
-// when it is needed, and rolls back. Each step and compensation is a branch row, and `OWN_CALL_ROW`
+// when it is needed, and rolls back. Each step and compensation is a branch row, and `CALLBACK_ROW`
 // is the callback to the worker.
 //
 // Invariants
@@ -37,7 +37,7 @@ import {
   UNTIL_RETRIED_MS,
   withRows,
 } from '../transaction/index.ts';
-import { earliest, heldResults, OWN_CALL_ROW, recordedResults } from './attempts.ts';
+import { CALLBACK_ROW, earliest, heldResults, recordedResults } from './attempts.ts';
 import { hasOpenJoins, joinsToNotify } from './children.ts';
 import {
   awaitsReplay,
@@ -47,11 +47,11 @@ import {
   isDurable,
   isRunning,
   isWorkerFailing,
-  isWorkersTurn,
   needsWorker,
   nextCompensation,
   openTimers,
   standaloneCompensations,
+  workerRunsNext,
 } from './journal.ts';
 import { withActionsResolvedFirst } from './keyed-steps.ts';
 import { freshProgress } from './new-transaction.ts';
@@ -79,7 +79,7 @@ export const DURABLE = {
   dueMs,
   abort: cancel,
   callOf({ definition, state }, row) {
-    if (row === OWN_CALL_ROW) return { op: callbackOf(definition).op, payload: CALLBACK_BODY };
+    if (row === CALLBACK_ROW) return { op: callbackOf(definition).op, payload: CALLBACK_BODY };
     return state.branches[row]?.details?.isCleanup === true ? CLEANUP : COMPENSATION;
   },
 } satisfies Partial<Pattern>;
@@ -93,7 +93,7 @@ export function asDurable({ definition, state }: Transaction): Transaction {
 }
 
 function next(transaction: Transaction, nowMs: number, pending: UncommittedResults): NextActions {
-  const actions = nextInTurn(transaction, nowMs, pending);
+  const actions = nextSequentialActions(transaction, nowMs, pending);
   const standalone = standaloneCompensations(transaction, 'compensate');
   if (standalone.length === 0 || actions.record !== undefined) return actions;
   // An abandoned optional step is compensated while the workflow goes on (DW7).
@@ -107,7 +107,7 @@ function next(transaction: Transaction, nowMs: number, pending: UncommittedResul
   };
 }
 
-function nextInTurn(
+function nextSequentialActions(
   transaction: Transaction,
   nowMs: number,
   pending: UncommittedResults,
@@ -133,7 +133,7 @@ function nextInTurn(
   if (isFinal(status)) return waiting(undefined, () => 'nothing: it is finished');
   const row = nextRow(transaction, nowMs);
   const deadlineMs =
-    row === OWN_CALL_ROW ? (deadlineOf(transaction) ?? replayWaitEndMs(transaction)) : undefined;
+    row === CALLBACK_ROW ? (deadlineOf(transaction) ?? replayWaitEndMs(transaction)) : undefined;
   const response = (): string => `the response of its ${row ? 'compensation' : 'callback'}`;
   if (row !== undefined && pending.inflight.has(row)) return waiting(deadlineMs, response);
   const atMs = callAtMs(transaction);
@@ -171,7 +171,7 @@ function hasParentOrChildWork(transaction: Transaction, nowMs: number): boolean 
 
 function nextRow(transaction: Transaction, nowMs: number): number | undefined {
   const isWaitOver = nowMs >= (replayWaitEndMs(transaction) ?? Number.POSITIVE_INFINITY);
-  if (needsWorker(transaction) && !isWaitOver) return OWN_CALL_ROW;
+  if (needsWorker(transaction) && !isWaitOver) return CALLBACK_ROW;
   return isCompensating(transaction.state) ? nextCompensation(transaction) : undefined;
 }
 
@@ -180,10 +180,10 @@ function nextRow(transaction: Transaction, nowMs: number): number | undefined {
  * Undefined if no such compensation waits.
  */
 function replayWaitEndMs(transaction: Transaction): number | undefined {
-  if (!awaitsReplay(transaction) || isWorkersTurn(transaction)) return undefined;
+  if (!awaitsReplay(transaction) || workerRunsNext(transaction)) return undefined;
   if (nextCompensation(transaction) === undefined) return undefined;
   if (isWorkerFailing(transaction)) return 0;
-  const plannedMs = transaction.state.branches[OWN_CALL_ROW]?.updateTimeMs ?? 0;
+  const plannedMs = transaction.state.branches[CALLBACK_ROW]?.updateTimeMs ?? 0;
   return Math.max(plannedMs, leasedUntilMs(transaction)) + REPLAY_WAIT_MS;
 }
 
@@ -192,7 +192,7 @@ function replayWaitEndMs(transaction: Transaction): number | undefined {
  * superseded, so a success that gets here has resumed nothing.
  */
 function asRecorded(result: BranchResult): BranchResult {
-  return result.row === OWN_CALL_ROW && result.outcome === 'success'
+  return result.row === CALLBACK_ROW && result.outcome === 'success'
     ? { ...result, outcome: 'unknown', detail: NOT_RESUMED }
     : result;
 }
@@ -203,8 +203,8 @@ function waitText(transaction: Transaction, nowMs: number): string {
     return 'a replay by its program, in case a deploy has added a compensation';
   const { state } = transaction;
   if (state.status === 'prepared' && !isRunning(state)) return 'the end of its parent';
-  const turn = nextCompensation(transaction);
-  if (isCompensating(state) && (turn === undefined || isJoin(transaction, turn)))
+  const nextUndo = nextCompensation(transaction);
+  if (isCompensating(state) && (nextUndo === undefined || isJoin(transaction, nextUndo)))
     return 'the end of its children';
   const [timer] = openTimers(transaction);
   if (timer === undefined || state.status !== 'prepared') return 'its next attempt';
@@ -219,14 +219,14 @@ function waitText(transaction: Transaction, nowMs: number): string {
  */
 function callAtMs(transaction: Transaction): number | undefined {
   const { branches } = transaction.state;
-  const plannedMs = branches[OWN_CALL_ROW]?.retryAtMs;
+  const plannedMs = branches[CALLBACK_ROW]?.retryAtMs;
   const leasedMs = leasedUntilMs(transaction);
   if (isCompensating(transaction.state)) {
-    const turn = nextCompensation(transaction);
+    const nextUndo = nextCompensation(transaction);
     const awaitsChildren =
-      turn === undefined ? hasOpenJoins(transaction) : isJoin(transaction, turn);
+      nextUndo === undefined ? hasOpenJoins(transaction) : isJoin(transaction, nextUndo);
     if (awaitsChildren && !needsWorker(transaction)) return undefined;
-    const retryMs = branches[turn ?? -1]?.retryAtMs ?? 0;
+    const retryMs = branches[nextUndo ?? -1]?.retryAtMs ?? 0;
     // `plannedMs` counts only as the backoff of a failing worker. Otherwise it is the retry time of
     // a step, which no longer runs.
     const isCalledBack = needsWorker(transaction) && replayWaitEndMs(transaction) === undefined;
@@ -275,9 +275,9 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   const standalone = standaloneCompensations(transaction, 'compensate').map(
     (row) => branches[row]?.retryAtMs ?? 0,
   );
-  const isChildsTurn =
+  const isChildUndoNext =
     isCompensating(transaction.state) && isJoin(transaction, nextRow(transaction, nowMs));
-  const callMs = isChildsTurn ? undefined : callAtMs(transaction);
+  const callMs = isChildUndoNext ? undefined : callAtMs(transaction);
   const atMs = earliest([callMs, deadlineOf(transaction), ...standalone]);
   return atMs === 0 ? nowMs : (atMs ?? NEVER_MS);
 }
@@ -316,7 +316,7 @@ export function rollingBack(
   draft.result = '';
   const due = new Set(compensationRows({ definition, state }));
   draft.branches = state.branches.map((progress, row) =>
-    due.has(row) ? { ...progress, wanted: true } : progress,
+    due.has(row) ? { ...progress, isUndoRequired: true } : progress,
   );
   return { definition, state: draft };
 }
@@ -331,7 +331,7 @@ export function withReplayPlanned(
   at: { readonly timeMs: number; readonly clusterVersion?: number | undefined },
 ): Transaction {
   const { definition, state } = after;
-  const callbackProgress = state.branches[OWN_CALL_ROW];
+  const callbackProgress = state.branches[CALLBACK_ROW];
   const hasBegun = before.state.status === 'prepared' && state.status === 'aborting';
   if (!hasBegun || !isDurable(after) || callbackProgress === undefined) return after;
   if ((at.clusterVersion ?? 0) < ADDED_COMPENSATION_VERSION) return after;
@@ -341,11 +341,11 @@ export function withReplayPlanned(
   );
   if (!mayLackOne) return after;
   const draft = draftOf(state);
-  draft.branches = state.branches.with(OWN_CALL_ROW, {
+  draft.branches = state.branches.with(CALLBACK_ROW, {
     ...freshProgress(callbackProgress.createTimeMs, definition.baseIntervalMs),
     updateTimeMs: at.timeMs,
     attemptCount: callbackProgress.attemptCount,
-    wanted: true,
+    isUndoRequired: true,
   });
   return { definition, state: draft };
 }

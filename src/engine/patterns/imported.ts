@@ -23,7 +23,7 @@ import {
   type TransactionType,
   withRows,
 } from '../transaction/index.ts';
-import { isOwnCall } from './attempts.ts';
+import { isCallbackRow } from './attempts.ts';
 import { parseDelivery, TOPIC_SCHEME } from './msg-input.ts';
 import { freshProgress } from './new-transaction.ts';
 import { compensationsOfAnyLeader } from './saga-compensation.ts';
@@ -68,7 +68,7 @@ export interface ImportContext {
   readonly defaults: TransactionDefaults;
   /** Cluster time (the timestamps in the log), and how far it is ahead of the wall clock. */
   readonly nowMs: number;
-  readonly aheadMs: number;
+  readonly aheadOfWallMs: number;
   /** dtm stored the results of saga steps up to 200 ms late (SQL with `UpdateBranchSync: 0`). */
   readonly hasLateResults: boolean;
 }
@@ -114,7 +114,8 @@ function transactionOf(
   if (type === 'msg' && status === 'aborting') return 'a message cannot be aborting';
   const content = importedContentOf(record);
   if (typeof content === 'string') return content;
-  const timeOf = (wallMs: number): number => Math.min(context.nowMs, wallMs + context.aheadMs);
+  const timeOf = (wallMs: number): number =>
+    Math.min(context.nowMs, wallMs + context.aheadOfWallMs);
   const createMs = timeOf(record.createMs);
   const updateMs = Math.max(createMs, timeOf(record.updateMs));
   const input: TransactionInput = {
@@ -133,13 +134,13 @@ function transactionOf(
   const at = { timeMs: createMs, term: 0, submitted: status !== 'prepared' };
   const created = pattern.create(input, defaultsOf(record, context, createMs, updateMs), at);
   // dtm has no row for a message's check-back or a workflow's callback.
-  const ownCallRows = created.definition.branches.filter((row) => isOwnCall(row));
+  const callbackRows = created.definition.branches.filter((row) => isCallbackRow(row));
   const { baseIntervalMs } = created.definition;
   const progress = record.rows.map((row) => progressOf(record, row, timeOf, baseIntervalMs));
   return withPendingCalls(record, context, {
     definition: withRows(
       created.definition,
-      [...ownCallRows, ...content.branches],
+      [...callbackRows, ...content.branches],
       content.payloads,
     ),
     state: {
@@ -149,7 +150,7 @@ function transactionOf(
       finishTimeMs: status === 'succeed' ? updateMs : undefined,
       rollbackTimeMs: status === 'failed' ? updateMs : undefined,
       result: record.result,
-      branches: [...created.state.branches.slice(0, ownCallRows.length), ...progress],
+      branches: [...created.state.branches.slice(0, callbackRows.length), ...progress],
     },
   });
 }
@@ -180,9 +181,9 @@ function importedContentOf({
 }: ImportedRecord): ImportedContent | string {
   const decoded = encoded.map(bytesOfBase64);
   const branches: BranchDefinition[] = [];
-  for (const { branchId, op: word, url, payload } of rows) {
-    const op = OPS[type].find((one) => one === word);
-    if (op === undefined) return `branch ${branchId} has the op '${word}', which no ${type} has`;
+  for (const { branchId, op: opName, url, payload } of rows) {
+    const op = OPS[type].find((one) => one === opName);
+    if (op === undefined) return `branch ${branchId} has the op '${opName}', which no ${type} has`;
     branches.push({ branchId, op, url, payload: payload ?? undefined });
   }
   if (type !== 'saga' && type !== 'msg') return { steps: [], payloads: decoded, branches };
@@ -233,8 +234,11 @@ function progressOf(
 }
 
 /** How long dtm would still wait. Its PostgreSQL store can shift both times by the time zone. */
-function waitMsOf({ nextMs, updateMs }: ImportedRecord, { nowMs, aheadMs }: ImportContext): number {
-  return nextMs === null ? 0 : nextMs - Math.max(updateMs, nowMs - aheadMs);
+function waitMsOf(
+  { nextMs, updateMs }: ImportedRecord,
+  { nowMs, aheadOfWallMs }: ImportContext,
+): number {
+  return nextMs === null ? 0 : nextMs - Math.max(updateMs, nowMs - aheadOfWallMs);
 }
 
 /**
@@ -248,7 +252,7 @@ function customDataOf(record: ImportedRecord, context: ImportContext): string {
   if (type !== 'msg' || status !== 'submitted' || !isDelayed) return customData;
   const delivery = parseDelivery(customData);
   if (typeof delivery === 'string' || delivery.kind !== 'atOnce') return customData;
-  return JSON.stringify({ deliver_at: Math.round(context.nowMs - context.aheadMs + waitMs) });
+  return JSON.stringify({ deliver_at: Math.round(context.nowMs - context.aheadOfWallMs + waitMs) });
 }
 
 /** Marks the rows that are still to be called, and when. */
@@ -272,7 +276,7 @@ function withPendingCalls(
   if (definition.type === 'workflow') {
     // Delay the callback, because the client may be executing the workflow right now.
     const retryAtMs = context.nowMs + definition.baseIntervalMs;
-    return marked(transaction, (row) => isOwnCall(row) && { retryAtMs });
+    return marked(transaction, (row) => isCallbackRow(row) && { retryAtMs });
   }
   if (state.status === 'prepared') return transaction;
   const isOpen = (at: number): boolean => state.branches[at]?.status === 'prepared';
@@ -285,13 +289,13 @@ function withPendingCalls(
       const retryAtMs = context.nowMs + waitMs;
       return marked(
         transaction,
-        (row, at) => waitMs > 0 && !isOwnCall(row) && isOpen(at) && { retryAtMs },
+        (row, at) => waitMs > 0 && !isCallbackRow(row) && isOpen(at) && { retryAtMs },
       );
     }
     case 'tcc':
     case 'xa': {
       const backward = state.status === 'aborting' && twoPhaseOf(definition.type)?.backward;
-      return marked(transaction, ({ op }) => op === backward && { wanted: true });
+      return marked(transaction, ({ op }) => op === backward && { isUndoRequired: true });
     }
     case 'saga': {
       // dtm may have called more actions than it recorded, so all open ones count as tried (IM2).
@@ -301,8 +305,10 @@ function withPendingCalls(
         transaction,
         ({ op }, at) => isLate && op === 'action' && isOpen(at) && { attemptCount: 1 },
       );
-      const wanted = new Set(state.status === 'aborting' ? compensationsOfAnyLeader(started) : []);
-      return marked(started, (_row, at) => wanted.has(at) && { wanted: true });
+      const undoRows = new Set(
+        state.status === 'aborting' ? compensationsOfAnyLeader(started) : [],
+      );
+      return marked(started, (_row, at) => undoRows.has(at) && { isUndoRequired: true });
     }
   }
 }

@@ -8,11 +8,11 @@ import { createWorkflowPattern } from './workflow.ts';
 
 export {
   backoffOf,
+  CALLBACK_ROW,
   finalRowStatus,
   hasPlannedAttempt,
-  isOwnCall,
+  isCallbackRow,
   nextAttempt,
-  OWN_CALL_ROW,
   recordedResults,
   retryNow,
 } from './attempts.ts';
@@ -31,7 +31,6 @@ export {
   isSuperseded,
   isTimer,
   isWorkerFailing,
-  isWorkersTurn,
   lateSignals,
   leaseHolder,
   needsWorker,
@@ -40,8 +39,9 @@ export {
   pendingSignals,
   standaloneCompensations,
   timerEndMs,
+  workerRunsNext,
 } from './journal.ts';
-export { type ClockReadings, mayBeForgotten, unnoticedAgeMs } from './key-age.ts';
+export { ageUncertaintyMs, type ClockReadings, keyMayHaveExpired } from './key-age.ts';
 export {
   asPossiblySent,
   asUnsent,

@@ -23,10 +23,10 @@ import {
   type TransactionDefinition,
   type TransactionState,
 } from '../transaction/index.ts';
-import { OWN_CALL_ROW } from './attempts.ts';
+import { CALLBACK_ROW } from './attempts.ts';
 
 export function isDurable({ definition }: Pick<Transaction, 'definition'>): boolean {
-  return definition.branches[OWN_CALL_ROW]?.op === 'resume';
+  return definition.branches[CALLBACK_ROW]?.op === 'resume';
 }
 
 export function isCompensation(op: BranchOp | undefined): boolean {
@@ -124,7 +124,7 @@ export function committedSteps({ definition, state }: Transaction): readonly str
  */
 export function nextCompensation({ definition, state }: Transaction): number | undefined {
   const isDue = (row: number): boolean =>
-    state.branches[row]?.wanted === true && state.branches[row].status === 'prepared';
+    state.branches[row]?.isUndoRequired === true && state.branches[row].status === 'prepared';
   if (!state.branches.some((_, row) => isDue(row))) return undefined;
   const pairs = compensatedRows(definition);
   // Row order is not enough: a cleanup may come after a compensation that an earlier generation has
@@ -177,8 +177,9 @@ export function standaloneCompensations(
 ): readonly number[] {
   const rows: number[] = [];
   if (state.status !== 'prepared') return rows;
-  for (const [row, { wanted, status }] of state.branches.entries())
-    if (wanted && status === 'prepared' && definition.branches[row]?.op === op) rows.push(row);
+  for (const [row, { isUndoRequired, status }] of state.branches.entries())
+    if (isUndoRequired && status === 'prepared' && definition.branches[row]?.op === op)
+      rows.push(row);
   return rows;
 }
 
@@ -197,16 +198,16 @@ export function isCompensating({ status }: TransactionState): boolean {
 
 /** Whether the workflow cannot end without a run of the worker. */
 export function needsWorker(transaction: Transaction): boolean {
-  return awaitsReplay(transaction) || isWorkersTurn(transaction);
+  return awaitsReplay(transaction) || workerRunsNext(transaction);
 }
 
 /** Whether a rollback waits for a replay, which may add compensations (durable.ts DW6). */
 export function awaitsReplay({ state }: Transaction): boolean {
-  return state.status === 'aborting' && state.branches[OWN_CALL_ROW]?.wanted === true;
+  return state.status === 'aborting' && state.branches[CALLBACK_ROW]?.isUndoRequired === true;
 }
 
 /** Whether the worker has steps to run, or the next compensation. */
-export function isWorkersTurn(transaction: Transaction): boolean {
+export function workerRunsNext(transaction: Transaction): boolean {
   const { definition, state } = transaction;
   if (!isCompensating(state)) return isRunning(state);
   return definition.branches[nextCompensation(transaction) ?? -1]?.op === 'rollback';
@@ -222,7 +223,7 @@ export function leaseHolder({ state: { lease } }: Transaction): string | undefin
 
 /** Whether a callback or a run has failed since the last progress. */
 export function isWorkerFailing({ state }: Transaction): boolean {
-  const progress = state.branches[OWN_CALL_ROW];
+  const progress = state.branches[CALLBACK_ROW];
   return progress !== undefined && lastAttempt(progress) !== undefined;
 }
 
@@ -241,7 +242,7 @@ export function isSuperseded(
   if (generation !== transaction.state.lineage?.generation) return true;
   const replacedSeq = transaction.state.branches[row]?.key?.repairSeq;
   if (replacedSeq !== undefined) return repairSeq < replacedSeq && outcome !== 'success';
-  if (row !== OWN_CALL_ROW || !isDurable(transaction)) return false;
+  if (row !== CALLBACK_ROW || !isDurable(transaction)) return false;
   const attemptCount = transaction.state.branches[row]?.attemptCount ?? 0;
   return attempt <= attemptCount || !needsWorker(transaction);
 }

@@ -22,11 +22,11 @@ export interface ClockReadings {
    * The time until which this leader or an earlier one has seen cluster time ahead of the wall
    * clocks.
    */
-  readonly aheadUntilMs: number;
+  readonly aheadOfWallUntilMs: number;
 }
 
 /** How much of the key's age a change of leader can have hidden without any sign. */
-export function unnoticedAgeMs(key: IdempotencyKey, term: number): number {
+export function ageUncertaintyMs(key: IdempotencyKey, term: number): number {
   return key.term === term ? 0 : SMALL_STEP_BACK_MS;
 }
 
@@ -34,7 +34,7 @@ export function unnoticedAgeMs(key: IdempotencyKey, term: number): number {
  * `isFirstCall`: nobody can have sent the key yet. Only cluster time counts then, because a fast
  * wall clock would have such a key renewed forever.
  */
-export function mayBeForgotten(
+export function keyMayHaveExpired(
   key: IdempotencyKey,
   at: ClockReadings,
   isFirstCall: boolean,
@@ -42,7 +42,7 @@ export function mayBeForgotten(
   if (key.sinceMs === undefined) return false;
   if (at.nowMs >= keyExpiresMs(key)) return true;
   if (isFirstCall) return false;
-  const isAgeUnknown = key.term !== at.term && key.sinceMs <= at.aheadUntilMs;
-  const latestMs = at.wallMs + unnoticedAgeMs(key, at.term);
+  const isAgeUnknown = key.term !== at.term && key.sinceMs <= at.aheadOfWallUntilMs;
+  const latestMs = at.wallMs + ageUncertaintyMs(key, at.term);
   return isAgeUnknown || latestMs >= keyExpiresMs(key) + (key.behindMs ?? 0);
 }

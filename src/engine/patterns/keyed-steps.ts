@@ -40,7 +40,7 @@ export function hasKeys({ state }: Transaction): boolean {
 }
 
 export function newKey(call: ProviderCall): IdempotencyKey {
-  return { call, generation: 0, sender: SENDER.anybody };
+  return { call, generation: 0, sender: SENDER.unknown };
 }
 
 /** Resets the idempotency key to "never sent". */
@@ -50,7 +50,7 @@ export function asUnsent(key: IdempotencyKey): IdempotencyKey {
     sinceMs: undefined,
     term: undefined,
     behindMs: undefined,
-    sender: SENDER.anybody,
+    sender: SENDER.unknown,
   };
 }
 
@@ -66,9 +66,9 @@ export function replacementKey(key: IdempotencyKey, { state }: Transaction): Ide
  */
 export function asPossiblySent(progress: BranchProgress): BranchProgress {
   const { key } = progress;
-  if (key === undefined || key.sender === SENDER.anybody || key.sender === SENDER.oldCluster)
+  if (key === undefined || key.sender === SENDER.unknown || key.sender === SENDER.oldCluster)
     return progress;
-  return { ...progress, key: { ...key, sender: SENDER.anybody } };
+  return { ...progress, key: { ...key, sender: SENDER.unknown } };
 }
 
 /**
@@ -165,10 +165,10 @@ export function withCompensationsAligned(transaction: Transaction, timeMs: numbe
     const at = actionRowOf(transaction, row);
     const action = branches[at];
     if (action === undefined || action.isCommitted === true) continue;
-    const isNeedless =
+    const hadNoEffect =
       action.status === 'failed' ||
       (action.status === 'prepared' && action.key?.sinceMs === undefined);
-    const mustSkip = isNeedless && state.status === 'aborting';
+    const mustSkip = hadNoEffect && state.status === 'aborting';
     const undo = isSkipped(stored) && !mustSkip ? reopened(stored, timeMs) : stored;
     if (undo.status !== 'prepared' || state.status !== 'aborting') branches[row] = undo;
     else if (mustSkip) branches[row] = skipped(undo, timeMs);
@@ -221,5 +221,7 @@ function withKeyClosed(action: BranchProgress, closedMs: number): BranchProgress
 function withRetryTimeOfAction(undo: BranchProgress, action: BranchProgress): BranchProgress {
   const ownRetryAtMs = undo.attemptCount === 0 && !awaitsPermit(undo) ? undefined : undo.retryAtMs;
   const retryAtMs = action.status === 'prepared' ? action.retryAtMs : ownRetryAtMs;
-  return undo.wanted && undo.retryAtMs === retryAtMs ? undo : { ...undo, wanted: true, retryAtMs };
+  return undo.isUndoRequired && undo.retryAtMs === retryAtMs
+    ? undo
+    : { ...undo, isUndoRequired: true, retryAtMs };
 }

@@ -116,13 +116,13 @@ export function deliverAtMs({ definition, state }: Transaction): number | undefi
 export function earlyByMs(
   { definition, state }: Transaction,
   nowMs: number,
-  aheadMs: number,
+  aheadOfWallMs: number,
 ): number {
-  if (aheadMs === 0 || state.type !== 'msg' || state.status !== 'submitted') return 0;
+  if (aheadOfWallMs === 0 || state.type !== 'msg' || state.status !== 'submitted') return 0;
   if (definition.customData === '') return 0;
   const delivery = deliveryOf(definition);
   if (delivery.kind !== 'at' || delivery.timeMs > nowMs) return 0;
-  return Math.max(0, delivery.timeMs - (nowMs - aheadMs));
+  return Math.max(0, delivery.timeMs - (nowMs - aheadOfWallMs));
 }
 
 /** Whether delivery is still to come. `nowMs` defaults to the time of the last change. */

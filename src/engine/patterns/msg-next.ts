@@ -1,6 +1,6 @@
 // What a two-phase message does next (docs/protocol.md §5.8; invariants in msg.ts).
 //
-// Its first branch row (`OWN_CALL_ROW`) is the check-back, which asks the sender whether it has
+// Its first branch row (`CALLBACK_ROW`) is the check-back, which asks the sender whether it has
 // committed. Each later row is one action. Actions are called in order, with at most one
 // uncommitted success before them, or all at once with `concurrent`.
 
@@ -13,10 +13,10 @@ import {
   type Transaction,
 } from '../transaction/index.ts';
 import {
+  CALLBACK_ROW,
   earliest,
   heldResults,
   heldResultsDeadlineMs,
-  OWN_CALL_ROW,
   recordedResults,
 } from './attempts.ts';
 import { deliverAtMs } from './msg-input.ts';
@@ -64,7 +64,7 @@ export function nextMsg(
 export function checkBackAtMs({ definition, state }: Transaction): number {
   const { timeoutMs, gid } = definition;
   if (timeoutMs === undefined) throw new Error(`${gid} has no timeout`);
-  const retryAtMs = state.branches[OWN_CALL_ROW]?.retryAtMs;
+  const retryAtMs = state.branches[CALLBACK_ROW]?.retryAtMs;
   return Math.max(state.createTimeMs + timeoutMs, retryAtMs ?? 0);
 }
 
@@ -74,16 +74,16 @@ export function checkBackAtMs({ definition, state }: Transaction): number {
  */
 function nextPrepared(view: MsgView, nowMs: number): NextActions {
   const { transaction, pending } = view;
-  const checkBack = effectiveStatus(view, OWN_CALL_ROW);
+  const checkBack = effectiveStatus(view, CALLBACK_ROW);
   if (checkBack === 'succeed') return decide(view, { to: 'submitted' });
   if (checkBack === 'failed') return decide(view, { to: 'failed', reason: checkBackReason(view) });
   if (view.held.length > 0) return waiting('the commit of results', recordOf(view, undefined));
-  if (pending.inflight.has(OWN_CALL_ROW)) return waiting('the response of query_prepared');
+  if (pending.inflight.has(CALLBACK_ROW)) return waiting('the response of query_prepared');
   const atMs = checkBackAtMs(transaction);
   if (nowMs < atMs) {
     return { ...waiting('its submit or abort'), waitUntilMs: atMs };
   }
-  return { ...waiting('the response of query_prepared'), call: [OWN_CALL_ROW] };
+  return { ...waiting('the response of query_prepared'), call: [CALLBACK_ROW] };
 }
 
 function nextSubmitted(view: MsgView, nowMs: number): NextActions {
@@ -126,7 +126,7 @@ function openRows(view: MsgView): { readonly open: readonly number[]; readonly b
   const { definition, state } = transaction;
   const open: number[] = [];
   let uncommitted = 0;
-  for (let row = OWN_CALL_ROW + 1; row < state.branches.length; row += 1) {
+  for (let row = CALLBACK_ROW + 1; row < state.branches.length; row += 1) {
     if (effectiveStatus(view, row) !== 'succeed') {
       const together = definition.concurrent || definition.branches[row]?.url === '';
       if (together || open.length === 0) open.push(row);
@@ -145,13 +145,13 @@ function effectiveStatus({ transaction, pending }: MsgView, row: number): Branch
   if (committed !== 'prepared') return committed;
   const outcome = pending.held.get(row)?.outcome;
   if (outcome === 'success') return 'succeed';
-  return outcome === 'failure' && row === OWN_CALL_ROW ? 'failed' : committed;
+  return outcome === 'failure' && row === CALLBACK_ROW ? 'failed' : committed;
 }
 
 function checkBackReason({ transaction, pending }: MsgView): string {
-  const progress = transaction.state.branches[OWN_CALL_ROW];
+  const progress = transaction.state.branches[CALLBACK_ROW];
   const recorded = progress?.lastAttempts.at(-1) ?? progress?.firstAttempts.at(-1);
-  const attempt = pending.held.get(OWN_CALL_ROW) ?? recorded;
+  const attempt = pending.held.get(CALLBACK_ROW) ?? recorded;
   return attempt?.outcome === 'failure'
     ? actionFailedReason(transaction.definition.queryPrepared, attempt.detail)
     : FAIL_MESSAGE_LOST;
@@ -178,7 +178,7 @@ function describeWait(view: MsgView, open: readonly number[], call: readonly num
   const called = new Set([...call, ...view.pending.inflight]);
   const running = open.filter((row) => called.has(row));
   const rows = running.length > 0 ? running : open;
-  const first = rows[0] ?? OWN_CALL_ROW;
+  const first = rows[0] ?? CALLBACK_ROW;
   const branchId = view.transaction.definition.branches[first]?.branchId ?? '';
   const named =
     rows.length > 1 ? `action ${branchId} and ${rows.length - 1} more` : `action ${branchId}`;

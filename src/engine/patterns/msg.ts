@@ -22,7 +22,7 @@ import {
   type TransactionInput,
   truncateText,
 } from '../transaction/index.ts';
-import { OWN_CALL_ROW, ownCall } from './attempts.ts';
+import { CALLBACK_ROW, callbackRow } from './attempts.ts';
 import { deliverAtMs, topicOf, validateMsg } from './msg-input.ts';
 import { checkBackAtMs, nextMsg } from './msg-next.ts';
 import {
@@ -59,7 +59,7 @@ function createMsg(
     steps,
     payloads: (input.payloads ?? []).slice(0, steps.length),
     branches: [
-      ownCall('msg', input.queryPrepared ?? ''),
+      callbackRow('msg', input.queryPrepared ?? ''),
       ...steps.flatMap((step, number) => rowsOf(step, number, at)),
     ],
     concurrent: input.options.concurrent === true,
@@ -85,7 +85,7 @@ function rowsOf(step: StepInput, number: number, at: CreationContext): readonly 
 }
 
 function checkDecision({ state }: Transaction, decision: Decision): Decision | undefined {
-  const checkBack = state.status === 'prepared' ? state.branches[OWN_CALL_ROW]?.status : undefined;
+  const checkBack = state.status === 'prepared' ? state.branches[CALLBACK_ROW]?.status : undefined;
   switch (decision.to) {
     case 'submitted':
       return checkBack === 'succeed' ? decision : undefined;
@@ -93,7 +93,7 @@ function checkDecision({ state }: Transaction, decision: Decision): Decision | u
       return checkBack === 'failed' ? decision : undefined;
     case 'succeed': {
       const done = state.branches.every(
-        ({ status }, row) => row === OWN_CALL_ROW || status === 'succeed',
+        ({ status }, row) => row === CALLBACK_ROW || status === 'succeed',
       );
       return state.status === 'submitted' && done ? decision : undefined;
     }
@@ -150,7 +150,7 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
       const soonMs = nowMs + definition.baseIntervalMs;
       let due = soonMs;
       for (const [row, { status, retryAtMs }] of state.branches.entries()) {
-        if (row === OWN_CALL_ROW || status === 'succeed') continue;
+        if (row === CALLBACK_ROW || status === 'succeed') continue;
         if (!definition.concurrent) return retryAtMs ?? soonMs;
         due = Math.min(due, retryAtMs ?? soonMs);
       }

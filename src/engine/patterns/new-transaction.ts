@@ -106,7 +106,7 @@ export function freshProgress(timeMs: number, intervalMs: number): BranchProgres
     createTimeMs: timeMs,
     updateTimeMs: timeMs,
     finishTimeMs: undefined,
-    wanted: false,
+    isUndoRequired: false,
     retryAtMs: undefined,
     intervalMs,
     attemptCount: 0,

@@ -44,10 +44,10 @@ export function findRow(
 export function hasPayload(
   { definition }: Transaction,
   row: BranchDefinition,
-  given: Uint8Array,
+  incoming: Uint8Array,
 ): boolean {
   const stored = row.payload === undefined ? undefined : definition.payloads[row.payload];
-  return stored === undefined ? given.length === 0 : samePayload(stored, given);
+  return stored === undefined ? incoming.length === 0 : samePayload(stored, incoming);
 }
 
 /** Adds rows that share the request's payload. Returns an error if they exceed the limits. */

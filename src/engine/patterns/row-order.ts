@@ -1,9 +1,9 @@
 // The dependency graph of a transaction's branch rows, for display only. A row is one op of one
-// branch, and is identified by its position. `OWN_CALL_ROW` is the row of a message's
+// branch, and is identified by its position. `CALLBACK_ROW` is the row of a message's
 // check-back to its sender, or of the callback that resumes a workflow.
 
 import type { TransactionDefinition } from '../transaction/index.ts';
-import { OWN_CALL_ROW } from './attempts.ts';
+import { CALLBACK_ROW } from './attempts.ts';
 import { compensatedRows, isDurable, isStep, isTimer } from './journal.ts';
 import { actionRow, compensateRow, graphOf, isActionRow, stepOfRow } from './saga-view.ts';
 import { rowsInOrder, TCC, type TwoPhase, XA } from './two-phase-rows.ts';
@@ -27,7 +27,7 @@ export function rowOrderOf(definition: TransactionDefinition): OrderOfRow {
       return twoPhaseOrder(XA, definition);
     case 'msg':
       return (row) => ({
-        after: row === OWN_CALL_ROW ? [] : [definition.concurrent ? OWN_CALL_ROW : row - 1],
+        after: row === CALLBACK_ROW ? [] : [definition.concurrent ? CALLBACK_ROW : row - 1],
       });
     case 'workflow':
       return isDurable({ definition }) ? journalOrder(definition) : workflowOrder(definition);
@@ -65,7 +65,7 @@ function workflowOrder({ branches }: TransactionDefinition): OrderOfRow {
   return (row) => {
     const branch = branches[row];
     return {
-      after: row > OWN_CALL_ROW + 1 ? [row - 1] : [],
+      after: row > CALLBACK_ROW + 1 ? [row - 1] : [],
       compensates: branch?.op === 'rollback' ? actions.get(branch.branchId) : undefined,
     };
   };
@@ -81,7 +81,7 @@ function journalOrder(definition: TransactionDefinition): OrderOfRow {
   let ended: number[] = [];
   let after: readonly number[] = [];
   for (const [row, { op, branchId }] of definition.branches.entries()) {
-    if (op === 'result') ended.push(steps.get(branchId) ?? OWN_CALL_ROW);
+    if (op === 'result') ended.push(steps.get(branchId) ?? CALLBACK_ROW);
     else if (isStep(op) || isTimer(op)) {
       if (ended.length > 0) [after, ended] = [ended, []];
       steps.set(branchId, row);

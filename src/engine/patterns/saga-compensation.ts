@@ -37,7 +37,7 @@ export const NO_UNCOMMITTED_RESULTS: UncommittedResults = {
 };
 
 /** The compensating rows of all steps whose action may have run, in order. */
-export function compensationsWanted(view: SagaView): readonly number[] {
+export function requiredCompensations(view: SagaView): readonly number[] {
   const inherited = view.pending.drivenSinceAccepted
     ? new Set<number>()
     : startedByEarlierLeader(view);
@@ -58,7 +58,7 @@ export function compensationsWanted(view: SagaView): readonly number[] {
  * must assume every call that was possible (SA3).
  */
 export function compensationsOfAnyLeader(transaction: Transaction): readonly number[] {
-  return compensationsWanted(viewOf(transaction, NO_UNCOMMITTED_RESULTS));
+  return requiredCompensations(viewOf(transaction, NO_UNCOMMITTED_RESULTS));
 }
 
 /** SA3: steps that a leader before this one may have started without a trace in the log. */

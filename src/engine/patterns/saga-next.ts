@@ -30,7 +30,7 @@ import {
 } from '../transaction/index.ts';
 import { earliest, heldResultsDeadlineMs, recordedResults } from './attempts.ts';
 
-import { compensationsWanted } from './saga-compensation.ts';
+import { requiredCompensations } from './saga-compensation.ts';
 import { awaitedResult } from './saga-results.ts';
 import { notBeforeOf, retriesOf } from './saga-retries.ts';
 import {
@@ -64,7 +64,7 @@ export function nextSubmitted(view: SagaView, nowMs: number): NextActions {
   if (done) return decide(view, { to: 'succeed' });
   const reason = abortReason(view, nowMs);
   if (reason !== undefined) {
-    return decide(view, { to: 'aborting', reason, compensate: compensationsWanted(view) });
+    return decide(view, { to: 'aborting', reason, compensate: requiredCompensations(view) });
   }
   const candidates: number[] = [];
   const succeeded = (step: number): boolean => effectiveStatus(view, actionRow(step)) === 'succeed';
@@ -84,7 +84,7 @@ export function nextSubmitted(view: SagaView, nowMs: number): NextActions {
 export function nextAborting(view: SagaView, nowMs: number): NextActions {
   const { branches, repairs } = view.transaction.state;
   const needsNoCompensation = (step: number): boolean =>
-    branches[compensateRow(step)]?.wanted !== true;
+    branches[compensateRow(step)]?.isUndoRequired !== true;
   const isRolledBack = (step: number): boolean =>
     needsNoCompensation(step) || effectiveStatus(view, compensateRow(step)) === 'succeed';
   const isCommitted = (step: number): boolean =>
@@ -212,7 +212,7 @@ function describeWait(
   const retried: number[] = [];
   const forward = view.transaction.state.status === 'submitted';
   for (const [row, progress] of view.transaction.state.branches.entries()) {
-    const relevant = forward ? isActionRow(row) : progress.wanted;
+    const relevant = forward ? isActionRow(row) : progress.isUndoRequired;
     if (relevant && progress.status === 'prepared' && progress.retryAtMs !== undefined) {
       retried.push(row);
     }

@@ -112,8 +112,8 @@ export function takesResults(definition: TransactionDefinition, row: number): bo
 }
 
 export function hasSameInputs(input: TransactionInput, stored: TransactionDefinition): boolean {
-  const [given, known] = [inputsOf(input), inputsOf(stored)];
-  return given === known || JSON.stringify([...given]) === JSON.stringify([...known]);
+  const [incoming, known] = [inputsOf(input), inputsOf(stored)];
+  return incoming === known || JSON.stringify([...incoming]) === JSON.stringify([...known]);
 }
 
 // ------------------------------------------------------------------------------------ validation

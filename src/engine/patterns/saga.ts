@@ -94,7 +94,9 @@ function checkDecision(
       if (state.status === 'prepared') {
         return timeMs >= state.createTimeMs + definition.preparedExpiryMs ? decision : undefined;
       }
-      const open = state.branches.some(({ wanted, status }) => wanted && status !== 'succeed');
+      const open = state.branches.some(
+        ({ isUndoRequired, status }) => isUndoRequired && status !== 'succeed',
+      );
       return state.status === 'aborting' && !open ? decision : undefined;
     }
   }
@@ -122,7 +124,7 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
       let open = 0;
       const notBeforeMs = notBeforeOf(transaction);
       for (const [row, progress] of state.branches.entries()) {
-        const relevant = forward ? isActionRow(row) : progress.wanted;
+        const relevant = forward ? isActionRow(row) : progress.isUndoRequired;
         if (!relevant || progress.status !== 'prepared') continue;
         if (!arePrerequisitesDone(transaction, row, forward)) continue;
         open += 1;
@@ -150,6 +152,6 @@ function arePrerequisitesDone(
   }
   return (followers[step] ?? []).every((number) => {
     const progress = state.branches[compensateRow(number)];
-    return progress?.wanted !== true || progress.status === 'succeed';
+    return progress?.isUndoRequired !== true || progress.status === 'succeed';
   });
 }

@@ -55,8 +55,8 @@ export function nextTwoPhase(view: TwoPhaseView, nowMs: number): NextActions {
 function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number): NextActions {
   const { pending, transaction } = view;
   const { state } = transaction;
-  const { turn, uncommitted, free: withoutUrl } = turnOf(view);
-  if (turn === undefined) {
+  const { nextRow, uncommitted, free: withoutUrl } = findNextRow(view);
+  if (nextRow === undefined) {
     const forward = state.status === 'submitted';
     return decide(held, forward ? { to: 'succeed' } : { to: 'failed', reason: '' });
   }
@@ -64,10 +64,10 @@ function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number)
   // leader has already ended its row.
   const [running] = pending.inflight;
   const blocked = uncommitted > (pending.commitEachResult ? 0 : 1);
-  const free = running === undefined && !blocked && !pending.held.has(turn);
-  const retryAtMs = state.branches[turn]?.retryAtMs;
+  const free = running === undefined && !blocked && !pending.held.has(nextRow);
+  const retryAtMs = state.branches[nextRow]?.retryAtMs;
   const isDue = retryAtMs === undefined || retryAtMs <= nowMs;
-  const call = free && isDue ? [turn, ...withoutUrl] : [];
+  const call = free && isDue ? [nextRow, ...withoutUrl] : [];
   const times: (number | undefined)[] = free && !isDue ? [retryAtMs] : [];
   let record: NextActions['record'];
   if (held.length > 0) {
@@ -75,17 +75,18 @@ function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number)
     if (proposeMs <= nowMs) record = recordOf(held, undefined);
     else times.push(proposeMs);
   }
-  const waitingFor = () => describeWait(transaction, turn, { running: running ?? call[0], held });
+  const waitingFor = () =>
+    describeWait(transaction, nextRow, { running: running ?? call[0], held });
   return { call, record, waitUntilMs: earliest(times), waitingFor };
 }
 
 function describeWait(
   { definition }: Transaction,
-  turn: number,
+  nextRow: number,
   now: { readonly running: number | undefined; readonly held: readonly BranchResult[] },
 ): string {
-  const branch = definition.branches[now.running ?? turn];
-  const name = `${branch?.op ?? 'row'} ${branch?.branchId ?? turn}`;
+  const branch = definition.branches[now.running ?? nextRow];
+  const name = `${branch?.op ?? 'row'} ${branch?.branchId ?? nextRow}`;
   if (now.running !== undefined) return `the response of ${name}`;
   return now.held.length > 0 ? 'the commit of results' : `the next attempt of ${name}`;
 }
@@ -93,10 +94,10 @@ function describeWait(
 /**
  * `nextRow`: the first row without a success. `uncommitted`: how many rows before it have a success
  * that is not committed (TN3). `free`: rows after it that need no call because they have no URL, as
- * long as `turn` has none either.
+ * long as `nextRow` has none either.
  */
-function turnOf({ phases, transaction, pending }: TwoPhaseView): {
-  readonly turn: number | undefined;
+function findNextRow({ phases, transaction, pending }: TwoPhaseView): {
+  readonly nextRow: number | undefined;
   readonly uncommitted: number;
   readonly free: readonly number[];
 } {
@@ -105,19 +106,19 @@ function turnOf({ phases, transaction, pending }: TwoPhaseView): {
   let uncommitted = 0;
   const rows = rowsInOrder(phases, definition, op);
   const free: number[] = [];
-  let turn: number | undefined;
+  let nextRow: number | undefined;
   for (const row of rows) {
     const hasUrl = definition.branches[row]?.url !== '';
     if (state.branches[row]?.status === 'succeed') continue;
     if (pending.held.get(row)?.outcome === 'success') {
-      if (turn === undefined && hasUrl) uncommitted += 1;
+      if (nextRow === undefined && hasUrl) uncommitted += 1;
       continue;
     }
-    if (turn !== undefined && !hasUrl) free.push(row);
-    turn ??= row;
+    if (nextRow !== undefined && !hasUrl) free.push(row);
+    nextRow ??= row;
     if (hasUrl) break;
   }
-  return { turn, uncommitted, free };
+  return { nextRow, uncommitted, free };
 }
 
 function decide(held: readonly BranchResult[], decision: Decision): NextActions {

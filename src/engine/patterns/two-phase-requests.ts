@@ -143,7 +143,7 @@ function rolledBack(
   timeMs: number,
 ): Transaction {
   const branches = state.branches.map((progress, row) =>
-    definition.branches[row]?.op === backward ? { ...progress, wanted: true } : progress,
+    definition.branches[row]?.op === backward ? { ...progress, isUndoRequired: true } : progress,
   );
   const rollbackReason = reason === '' ? state.rollbackReason : bounded(reason);
   return {

@@ -58,9 +58,9 @@ export function workflowDataOf(customData: string): Uint8Array | undefined {
 }
 
 /** Whether two `custom_data` texts have the same name and input, however formatted. */
-export function startsSameWorkflow(given: string, stored: string): boolean {
-  if (given === stored) return true;
-  const [left, right] = [parseWorkflowStart(given), parseWorkflowStart(stored)];
+export function startsSameWorkflow(incoming: string, stored: string): boolean {
+  if (incoming === stored) return true;
+  const [left, right] = [parseWorkflowStart(incoming), parseWorkflowStart(stored)];
   if (typeof left === 'string' || typeof right === 'string') return false;
   return (
     left.name === right.name && samePayload(bytesOfBase64(left.data), bytesOfBase64(right.data))

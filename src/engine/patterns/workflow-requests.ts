@@ -28,7 +28,7 @@ import {
   truncateText,
   type WorkflowEnd,
 } from '../transaction/index.ts';
-import { OWN_CALL_ROW } from './attempts.ts';
+import { CALLBACK_ROW } from './attempts.ts';
 import { isDurable } from './journal.ts';
 import {
   addRows,
@@ -65,7 +65,7 @@ export function renewLease(
   sign: 'progress' | 'run',
 ): Transaction {
   const { definition, state } = transaction;
-  const row = state.branches[OWN_CALL_ROW];
+  const row = state.branches[CALLBACK_ROW];
   if (row === undefined) throw new Error(`workflow ${definition.gid} has no callback row`);
   const intervalMs = sign === 'progress' ? definition.baseIntervalMs : row.intervalMs;
   const leasedMs = nowMs + intervalMs;
@@ -74,7 +74,7 @@ export function renewLease(
   draft.intervalMs = intervalMs;
   // A workflow without a callback URL expires, counting from `updateTimeMs` (workflow.ts WF1).
   if (definition.queryPrepared === '') draft.updateTimeMs = nowMs;
-  draft.branches = state.branches.with(OWN_CALL_ROW, { ...row, intervalMs, retryAtMs });
+  draft.branches = state.branches.with(CALLBACK_ROW, { ...row, intervalMs, retryAtMs });
   return { definition, state: draft };
 }
 
@@ -110,7 +110,7 @@ export function registerStep(
     const after = registration.op === 'renew' ? extendLease(stored, timeMs) : releaseLease(stored);
     return { result: success(stored), after };
   }
-  const op = STEP_OPS.find((word) => word === registration.op);
+  const op = STEP_OPS.find((opName) => opName === registration.op);
   if (op === undefined) return { result: error(`op must be one of ${STEP_OPS.join(', ')}`) };
   const status = stepStatus(registration.status);
   if (status === undefined) return { result: error('status must be succeed or failed') };

@@ -20,7 +20,7 @@ import type {
   TransactionDefaults,
   TransactionInput,
 } from '../transaction/index.ts';
-import { heldResults, OWN_CALL_ROW, ownCall, recordedResults } from './attempts.ts';
+import { CALLBACK_ROW, callbackRow, heldResults, recordedResults } from './attempts.ts';
 import { DURABLE } from './durable.ts';
 import { isDurable } from './journal.ts';
 import { type CreationContext, NO_ORDERS, newTransaction } from './new-transaction.ts';
@@ -69,7 +69,7 @@ function createWorkflow(
     {
       steps: [],
       payloads: [],
-      branches: [ownCall('callback', input.queryPrepared ?? '')],
+      branches: [callbackRow('callback', input.queryPrepared ?? '')],
       concurrent: input.options.concurrent === true,
       orders: NO_ORDERS,
       defaultTimeoutMs: undefined,
@@ -95,13 +95,13 @@ function nextWorkflow(
   // Recorded at once, whatever the response was, so that a new leader knows when to call back next.
   if (record !== undefined) return actions({ record, waitingFor: () => 'the commit of results' });
   if (definition.queryPrepared === '') return nextWithoutCallback(transaction, nowMs);
-  if (pending.inflight.has(OWN_CALL_ROW)) {
+  if (pending.inflight.has(CALLBACK_ROW)) {
     return actions({ waitingFor: () => 'the response of its callback' });
   }
   const atMs = callbackAtMs(transaction);
   return nowMs < atMs
     ? actions({ waitUntilMs: atMs, waitingFor: () => 'progress of its client' })
-    : actions({ call: [OWN_CALL_ROW], waitingFor: () => 'the response of its callback' });
+    : actions({ call: [CALLBACK_ROW], waitingFor: () => 'the response of its callback' });
 }
 
 function nextWithoutCallback(transaction: Transaction, nowMs: number): NextActions {
@@ -132,7 +132,7 @@ function hasExpired(transaction: Transaction, nowMs: number): boolean {
 function callbackAtMs(transaction: Transaction): number {
   const { definition, state } = transaction;
   const plannedMs =
-    state.branches[OWN_CALL_ROW]?.retryAtMs ?? state.createTimeMs + definition.baseIntervalMs;
+    state.branches[CALLBACK_ROW]?.retryAtMs ?? state.createTimeMs + definition.baseIntervalMs;
   return Math.max(plannedMs, leasedUntilMs(transaction));
 }
 

@@ -1,4 +1,4 @@
-// Scans the unfinished transactions for the metrics, which may be slightly stale. Unlike survey.ts
+// Scans the unfinished transactions for the metrics, which may be slightly stale. Unlike unfinished-counter.ts
 // it keeps no transaction in memory, and scans any number of them. Sleeping workflows are not
 // scanned: open-workflows.ts counts them. A transaction that changes status during a scan may be
 // counted twice.
@@ -62,7 +62,7 @@ const STATUSES = TRANSACTION_STATUSES.filter((status) => !isFinal(status));
  */
 const CAUSES = ['parked', 'failing', 'not_called', 'ongoing'];
 const READS_AT_ONCE = 16;
-const PACE = { workMs: 4, restMs: 16 };
+const PACE = { workMs: 4, pauseMs: 16 };
 
 /** Counts by status and transaction type. Reads only index keys, not the transactions. */
 export async function countUnfinished(source: UnfinishedSource): Promise<readonly BacklogGroup[]> {

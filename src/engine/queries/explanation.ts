@@ -275,13 +275,13 @@ function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: QueryConte
   const [row, ...others] = awaitedRows(transaction, nowMs);
   if (row !== undefined) {
     const limit = spanText(callTimeoutMs(transaction.definition, row));
-    const turn =
+    const limitsClause =
       isLimited?.(targetOfRow(transaction, row), pathOfRow(transaction, row)) === true
         ? ' once the limits of the target let it be called'
         : '';
     return {
       cause: 'running',
-      waitsFor: `${callName(transaction, row, others.length)}, which has ${limit} to respond${turn}`,
+      waitsFor: `${callName(transaction, row, others.length)}, which has ${limit} to respond${limitsClause}`,
     };
   }
   const next = plannedActions(transaction, nowMs);

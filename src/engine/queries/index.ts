@@ -11,5 +11,5 @@ export { Monitor } from './monitor.ts';
 export { findLeftoverKeys } from './remains.ts';
 export { countTransactions, searchTransactions } from './search.ts';
 export { sampleStuck } from './stuck-sample.ts';
-export type { Count } from './survey.ts';
+export type { Count } from './unfinished-counter.ts';
 export { rollbackText, spanText } from './words.ts';

@@ -141,8 +141,8 @@ async function readBounded<T>(
       bytes += one.bytes;
     }
     if (slice.length < requested) return { values, isCut: false };
-    const fitting = Math.floor((SLICE_BYTES * values.length) / Math.max(1, bytes));
-    length = Math.max(1, Math.min(2 * length, SLICE_LENGTH_MAX, fitting));
+    const lengthThatFits = Math.floor((SLICE_BYTES * values.length) / Math.max(1, bytes));
+    length = Math.max(1, Math.min(2 * length, SLICE_LENGTH_MAX, lengthThatFits));
   }
   return { values, isCut: false };
 }

@@ -14,11 +14,13 @@ import type { Hold, QueryContext } from './explanation.ts';
 import { ThroughputCounter } from './flow.ts';
 import { DayStatistics } from './history.ts';
 import { OpenWorkflows } from './open-workflows.ts';
-import { type Count, Survey, type SurveyDeps } from './survey.ts';
+import { type Count, UnfinishedCounter, type UnfinishedCounterDeps } from './unfinished-counter.ts';
 
 interface MonitorDeps {
-  readonly store: SurveyDeps['store'] & { readonly apply: { readonly appliedTimeMs: number } };
-  readonly clock: SurveyDeps['clock'];
+  readonly store: UnfinishedCounterDeps['store'] & {
+    readonly apply: { readonly appliedTimeMs: number };
+  };
+  readonly clock: UnfinishedCounterDeps['clock'];
   readonly nowMs: () => number;
   /** In post-restore quarantine, the cluster calls no service. */
   readonly isQuarantined: () => boolean;
@@ -37,7 +39,7 @@ export class Monitor {
   readonly #deps: MonitorDeps;
   #flow: ThroughputCounter;
   #workflows: OpenWorkflows;
-  #survey: Survey | undefined;
+  #counter: UnfinishedCounter | undefined;
   #lastUsedMs = 0;
   /**
    * The transactions that the current entry finishes or deletes. Most transactions begin and end
@@ -84,13 +86,13 @@ export class Monitor {
   count(): Promise<Count> {
     const { store, clock } = this.#deps;
     this.#lastUsedMs = clock.monotonicMs();
-    this.#survey ??= new Survey({
+    this.#counter ??= new UnfinishedCounter({
       store,
       clock,
       workflows: this.#workflows,
       queryContext: () => this.queryContext(),
     });
-    return this.#survey.count();
+    return this.#counter.count();
   }
 
   /**
@@ -106,30 +108,30 @@ export class Monitor {
     this.#workflows.reindexed(name, before, after);
     const status = statusOfIndexes(after);
     this.#flow.count(statusOfIndexes(before), status, timeMs);
-    if (this.#survey === undefined) return;
+    if (this.#counter === undefined) return;
     if (status === undefined || isFinal(status)) this.#ended.add(gidOfBytes(name));
     else this.#ended.delete(gidOfBytes(name));
   }
 
   applied({ changes, changedGids }: AppliedEntry): void {
-    const survey = this.#survey;
-    if (survey === undefined) return;
-    for (const { gid } of changes) survey.changed(gid);
-    for (const gid of changedGids) survey.changed(gid);
-    for (const gid of this.#ended) survey.ended(gid);
+    const counter = this.#counter;
+    if (counter === undefined) return;
+    for (const { gid } of changes) counter.changed(gid);
+    for (const gid of changedGids) counter.changed(gid);
+    for (const gid of this.#ended) counter.ended(gid);
     this.#ended.clear();
-    if (this.#deps.clock.monotonicMs() - this.#lastUsedMs > IDLE_MS) this.#endSurvey();
+    if (this.#deps.clock.monotonicMs() - this.#lastUsedMs > IDLE_MS) this.#dropCounter();
   }
 
   snapshotInstalled(): void {
     this.#flow = new ThroughputCounter(this.#deps.store.apply.appliedTimeMs);
     this.#workflows = new OpenWorkflows(() => this.#deps.store.reader);
-    this.#endSurvey();
+    this.#dropCounter();
   }
 
-  #endSurvey(): void {
-    this.#survey?.abandon();
-    this.#survey = undefined;
+  #dropCounter(): void {
+    this.#counter?.abandon();
+    this.#counter = undefined;
   }
 }
 

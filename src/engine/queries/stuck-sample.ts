@@ -1,5 +1,5 @@
 // Counts the stuck transactions for the last day's statistics (queries/history.ts). It runs even if
-// nobody views them, so it must be cheap: unlike survey.ts it tracks no changes, and unlike
+// nobody views them, so it must be cheap: unlike unfinished-counter.ts it tracks no changes, and unlike
 // backlog.ts it does not read all unfinished transactions.
 //
 // Invariants
@@ -37,7 +37,7 @@ const SOON_MS = 3_600_000;
 const KEYS_AT_ONCE = 1_000;
 /** Small, because reads that complete together are decoded without yielding. */
 const READS_AT_ONCE = 4;
-const PACE = { workMs: 4, restMs: 16 };
+const PACE = { workMs: 4, pauseMs: 16 };
 
 export async function sampleStuck(source: BacklogSource, bounds = BOUNDS): Promise<StuckSample> {
   const timeSlice = new TimeSlice(source.clock, PACE);

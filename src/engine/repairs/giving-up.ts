@@ -53,15 +53,15 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
   if (risk !== undefined && context.jobId !== undefined) {
     return impossible(`${risk}; find that out, and abort it on its own`);
   }
-  const wanted = wantedRows(after);
-  const compensated = wanted
+  const undoRows = requiredUndoRows(after);
+  const compensated = undoRows
     .filter(({ op, url }) => url !== '' || op === 'join')
     .map(({ branchId }) => branchId);
   const uncompensated = isDurable(stored)
     ? notUndone(stored).filter((name) => !compensated.includes(name))
-    : wanted.filter(({ url }) => url === '').map(({ branchId }) => branchId);
+    : undoRows.filter(({ url }) => url === '').map(({ branchId }) => branchId);
   const undoneByWorker = isDurable(stored)
-    ? wanted.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
+    ? undoRows.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
     : [];
   const committed = committedSteps(stored);
   const summary = isFinal(after.state.status)
@@ -117,8 +117,8 @@ function riskOf(stored: Transaction, { state }: RepairContext): string | undefin
 }
 
 /** The branch rows (ops of branches) that the rollback must call. */
-function wantedRows({ definition, state }: Transaction) {
-  return definition.branches.filter((_, row) => state.branches[row]?.wanted);
+function requiredUndoRows({ definition, state }: Transaction) {
+  return definition.branches.filter((_, row) => state.branches[row]?.isUndoRequired);
 }
 
 export function planForceStop(stored: Transaction, context: RepairContext): Plan {

@@ -43,8 +43,8 @@ const CHECK_PROVIDER_FIRST =
 /** The unfinished rows with an idempotency key whose call the provider may have received. */
 export function rowsInDoubt({ definition, state }: Transaction): readonly number[] {
   if (isFinal(state.status)) return [];
-  return state.branches.flatMap(({ key, status, wanted, attemptCount }, row) => {
-    const isNeeded = definition.branches[row]?.op === 'action' || wanted;
+  return state.branches.flatMap(({ key, status, isUndoRequired, attemptCount }, row) => {
+    const isNeeded = definition.branches[row]?.op === 'action' || isUndoRequired;
     const mayBeSent = key?.sinceMs !== undefined || attemptCount > 0;
     return key !== undefined && status === 'prepared' && isNeeded && mayBeSent ? [row] : [];
   });

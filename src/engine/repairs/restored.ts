@@ -28,8 +28,8 @@ import {
 } from '../execution/index.ts';
 import {
   createPatterns,
+  isCallbackRow,
   isDurable,
-  isOwnCall,
   isSkipped,
   twoPhaseOf,
   withoutRollback,
@@ -73,7 +73,7 @@ export function planRelease(stored: Transaction, context: RepairContext): Plan {
   );
   const branches = released.branches.map((progress, row) =>
     undoesAll && definition.branches[row]?.op === 'compensate'
-      ? { ...progress, wanted: true }
+      ? { ...progress, isUndoRequired: true }
       : progress,
   );
   return {
@@ -164,7 +164,7 @@ function hasActedOnDecision({ definition, state }: Transaction): boolean {
   const undoes = (op: BranchOp) => op === 'compensate' || op === twoPhaseOf(state.type)?.backward;
   return definition.branches.some(
     (branch, row) =>
-      !isOwnCall(branch) &&
+      !isCallbackRow(branch) &&
       undoes(branch.op) === (state.status === 'aborting') &&
       (state.branches[row]?.attemptCount ?? 0) > 0,
   );
@@ -190,12 +190,12 @@ function withRollbackReversed(
     progress.status === 'failed' || isSkipped(progress)
       ? {
           ...withoutRollback(progress),
-          wanted: false,
+          isUndoRequired: false,
           status: 'prepared' as const,
           finishTimeMs: undefined,
           updateTimeMs: timeMs,
         }
-      : { ...withoutRollback(progress), wanted: false },
+      : { ...withoutRollback(progress), isUndoRequired: false },
   );
   const forward = { status: 'submitted', rollbackReason: '', updateTimeMs: timeMs } as const;
   return { definition, state: { ...state, ...forward, branches } };

@@ -29,8 +29,8 @@ import { awaitedRows, isRunByWorker } from '../descriptions/index.ts';
 import { isHeld, recordResult, unparked, withPayloadAt } from '../execution/index.ts';
 import {
   canTakeInputs,
+  isCallbackRow,
   isDurable,
-  isOwnCall,
   nextCompensation,
   replacementKey,
   retryNow,
@@ -92,11 +92,11 @@ export function editableRows(transaction: Transaction): readonly number[] {
   return definition.branches.flatMap((branch, row) => {
     const progress = state.branches[row];
     if (isFinal(status) || progress?.status !== 'prepared' || branch.url === '') return [];
-    if (status === 'prepared') return isOwnCall(branch) ? [row] : [];
+    if (status === 'prepared') return isCallbackRow(branch) ? [row] : [];
     if (branch.op === 'resume') return [row];
     if (status === 'aborting' || type === 'workflow')
-      return progress.wanted && !isRunByWorker(transaction, row) ? [row] : [];
-    return isOwnCall(branch) || branch.op === twoPhaseOf(type)?.backward ? [] : [row];
+      return progress.isUndoRequired && !isRunByWorker(transaction, row) ? [row] : [];
+    return isCallbackRow(branch) || branch.op === twoPhaseOf(type)?.backward ? [] : [row];
   });
 }
 
@@ -222,10 +222,10 @@ function newPayload(
   { payloadBase64 }: Correction,
 ): Uint8Array | undefined {
   if (payloadBase64 === undefined) return undefined;
-  const given = bytesOfBase64(payloadBase64);
-  return samePayload(definition.payloads[branch.payload ?? -1] ?? new Uint8Array(), given)
+  const replacement = bytesOfBase64(payloadBase64);
+  return samePayload(definition.payloads[branch.payload ?? -1] ?? new Uint8Array(), replacement)
     ? undefined
-    : given;
+    : replacement;
 }
 
 function editRefusal(
@@ -261,7 +261,7 @@ function payloadRefusal(
   payload: Uint8Array | undefined,
 ): RefusedRepair | undefined {
   if (payload === undefined) return undefined;
-  if (isOwnCall(branch) || twoPhaseOf(definition.type)?.sendsPayload === false) {
+  if (isCallbackRow(branch) || twoPhaseOf(definition.type)?.sendsPayload === false) {
     return impossible(`the ${name} has no payload of its own`);
   }
   // The compensation of an action gets the payload too (RR2).

@@ -11,13 +11,13 @@
 import { impossible, type Plan, type RepairContext } from '../commands/index.ts';
 import { isUncertain, mayBeUncommitted } from '../execution/index.ts';
 import {
+  CALLBACK_ROW,
   createPatterns,
   isCompensation,
   isDurable,
   isTimer,
   isWorkerFailing,
   leaseHolder,
-  OWN_CALL_ROW,
   openTimers,
 } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
@@ -82,15 +82,15 @@ function hasParentOrPendingChild({ state: { lineage, branches } }: Transaction):
  */
 function isSuspended(stored: Transaction): boolean {
   const { definition, state } = stored;
-  const isCalledBack = state.branches[OWN_CALL_ROW]?.retryAtMs !== undefined;
+  const isCalledBack = state.branches[CALLBACK_ROW]?.retryAtMs !== undefined;
   const isRunning = leaseHolder(stored) !== undefined || isWorkerFailing(stored);
   if (state.status !== 'prepared' || isCalledBack || isRunning) return false;
-  const isAtRest = definition.branches.every(
+  const hasNoPendingWork = definition.branches.every(
     ({ op }, row) =>
-      row === OWN_CALL_ROW ||
+      row === CALLBACK_ROW ||
       state.branches[row]?.status !== 'prepared' ||
       isTimer(op) ||
       isCompensation(op),
   );
-  return isAtRest && openTimers(stored).length > 0;
+  return hasNoPendingWork && openTimers(stored).length > 0;
 }

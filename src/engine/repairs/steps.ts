@@ -66,7 +66,7 @@ export function planStepOutcome(
   request: Resolution,
   context: RepairContext,
 ): Plan {
-  const { timeMs, aheadMs = 0 } = context;
+  const { timeMs, aheadOfWallMs = 0 } = context;
   if (!hasStepOutcomes(context))
     return impossible(
       `the outcome of a step without an idempotency key needs cluster version ${LONG_WORKFLOWS_VERSION}; finalize the upgrade first`,
@@ -76,7 +76,7 @@ export function planStepOutcome(
     return impossible(`the ${name} has ended, or has been compensated`);
   const resolution = resolutionOf(request, context);
   if (typeof resolution === 'string') return impossible(`the ${name} ${resolution}`);
-  const draft = new WorkflowDraft(stored, { timeMs, aheadMs, term: 0 });
+  const draft = new WorkflowDraft(stored, { timeMs, aheadOfWallMs, term: 0 });
   resolveStep(draft, row, resolution);
   // No limit on the number of rows applies here: like a timer's result, this result may exceed it.
   const excess = draft.excess(draft.rows.length);

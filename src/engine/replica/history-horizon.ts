@@ -19,12 +19,15 @@ const RECORDS_MAX = 50_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * `aheadMs` is how far cluster time is ahead of wall-clock time.
+ * `aheadOfWallMs` is how far cluster time is ahead of wall-clock time.
  *
  * @throws what reading the state throws.
  */
-export async function historyHorizonMs({ apply, reader }: Store, aheadMs: number): Promise<number> {
-  const now = { timeMs: apply.appliedTimeMs, aheadMs };
+export async function historyHorizonMs(
+  { apply, reader }: Store,
+  aheadOfWallMs: number,
+): Promise<number> {
+  const now = { timeMs: apply.appliedTimeMs, aheadOfWallMs };
   const jumps = timeJumpsOf(apply);
   if (jumps.length === 0) return now.timeMs;
   let count = 0;

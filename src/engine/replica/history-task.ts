@@ -29,7 +29,7 @@ export interface HistoryTaskDeps {
   readonly store: Store;
   readonly admin: Pick<Admin, 'isAtLeast'>;
   /** How far cluster time (the timestamps in the log) is ahead of wall-clock time. */
-  readonly aheadMs: () => number;
+  readonly aheadOfWallMs: () => number;
   readonly config: { readonly purgeIntervalMs: number; readonly purgeBatchMax: number };
 }
 
@@ -157,17 +157,17 @@ class HistoryTask implements RunningTask {
   }
 
   async #expire(): Promise<number> {
-    const { store, aheadMs, config } = this.#deps;
+    const { store, aheadOfWallMs, config } = this.#deps;
     this.#migrateDeferred();
     if (this.#lacksSearchIndex) await this.#expireUntil(0);
     if (hasArchive(store.apply)) return config.purgeIntervalMs;
     const nowMs = this.#leader.nowMs();
-    const firstMs = await firstExpiredMs(store, { timeMs: nowMs, aheadMs: aheadMs() });
+    const firstMs = await firstExpiredMs(store, { timeMs: nowMs, aheadOfWallMs: aheadOfWallMs() });
     if (firstMs === null || this.#isStopped) return config.purgeIntervalMs;
     // In an idle cluster, the timestamp of the last applied entry lags behind. This command then
     // advances it, and the next one deletes the records.
     const wasIdle = store.apply.appliedTimeMs < firstMs;
-    const untilMs = await historyHorizonMs(store, aheadMs());
+    const untilMs = await historyHorizonMs(store, aheadOfWallMs());
     const isDone = await this.#expireUntil(untilMs);
     const isBehind = untilMs >= firstMs && nowMs - untilMs > config.purgeIntervalMs;
     return isDone && (wasIdle || isBehind) ? BUSY_INTERVAL_MS : config.purgeIntervalMs;

@@ -128,7 +128,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const startedMs = this.#clock.monotonicMs();
     const view = this.#view;
     view.begin(at.index);
-    const { index, term, timeMs, aheadMs = 0, evidence } = at;
+    const { index, term, timeMs, aheadOfWallMs = 0, evidence } = at;
     const fullTargets = this.#fullTargets?.();
     const timeJump = this.#timeJumpOf(at);
     const clockCheck = this.#takeClockCheck(at);
@@ -139,8 +139,8 @@ export class LeaderExecution implements EntryBuilder<Command> {
       index,
       term,
       timeMs,
-      aheadMs,
-      aheadUntilMs: evidence?.aheadUntilMs || undefined,
+      aheadOfWallMs,
+      aheadOfWallUntilMs: evidence?.aheadOfWallUntilMs || undefined,
       behindMs: evidence?.behindMs ?? 0,
       fullTargets,
       timeJump,
@@ -150,10 +150,10 @@ export class LeaderExecution implements EntryBuilder<Command> {
       clusterVersion: this.#clusterVersion?.(),
     };
     const execution = this.#machine.begin(position, view);
-    let takenCount = 0;
+    let includedCount = 0;
     for (const command of commands) {
       execution.run(command);
-      takenCount += 1;
+      includedCount += 1;
       const isFull = view.bytes >= entryBytesMax;
       if (isFull || this.#clock.monotonicMs() - startedMs >= sliceMsMax) break;
     }
@@ -162,8 +162,8 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const content = encodeEffects(changes, applied);
     this.#unapplied.push({ applied, changes, bytes: content.length });
     this.#unappliedBytes += content.length;
-    this.#executed?.({ ...position, commands: commands.slice(0, takenCount) }, applied);
-    return { content: [content], takenCount };
+    this.#executed?.({ ...position, commands: commands.slice(0, includedCount) }, applied);
+    return { content: [content], includedCount };
   }
 
   #timeJumpOf({ jump, timeMs: toMs }: EntryPosition): CommandEntry['timeJump'] {
@@ -174,11 +174,11 @@ export class LeaderExecution implements EntryBuilder<Command> {
   }
 
   #takeClockCheck(at: EntryPosition): CommandEntry['clockCheck'] {
-    const { isUnconfirmed = false, wasAhead = false, timeMs } = at;
+    const { isUnconfirmed = false, wasAheadOfWall = false, timeMs } = at;
     const isConfirmed = !isUnconfirmed;
-    if (this.#isTimeConfirmed === isConfirmed && !wasAhead) return undefined;
+    if (this.#isTimeConfirmed === isConfirmed && !wasAheadOfWall) return undefined;
     this.#isTimeConfirmed = isConfirmed;
-    return { isConfirmed, wasAhead, countsFromMs: this.#afterProbation(timeMs) };
+    return { isConfirmed, wasAheadOfWall, countsFromMs: this.#afterProbation(timeMs) };
   }
 
   #afterProbation(timeMs: number): number {

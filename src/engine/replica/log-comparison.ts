@@ -22,7 +22,7 @@ export function parseEntryId(value: unknown): EntryId | undefined {
 /**
  * True only on proof that another leader of the same term wrote `peerEntry`. Call only on the leader.
  */
-export async function isFromRivalLeader(
+export async function isFromOtherLeaderOfSameTerm(
   peerEntry: EntryId,
   { log, raft }: LeaderLog,
 ): Promise<boolean> {

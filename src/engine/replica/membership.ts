@@ -81,15 +81,15 @@ export function membership(
     admin,
     nowMs,
     logger,
-    steadyMs: config.candidateSteadyMs,
-    whyCannotLead: () => unfitnessOf(replica),
+    eligibleMsMin: config.candidateEligibleMsMin,
+    whyCannotLead: () => whyCannotLead(replica),
     handOver: (to, isStillWanted) => replica.handOver.run(electionTimeoutMs, to, isStillWanted),
   });
   return { members, management, preference };
 }
 
 /** Why this node could not be elected, or would transfer leadership away again. */
-function unfitnessOf({
+function whyCannotLead({
   raft,
   startCheck,
   coordinator,

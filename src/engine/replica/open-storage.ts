@@ -167,7 +167,7 @@ export async function openStorage(
     if (isLogSuspect) await clearMarker(files, directory, FROM_PEER_MARKER);
   }
   const { store } = result;
-  if (opened.opened.recovering === undefined) await dropStateAside(files, directory);
+  if (opened.opened.recovering === undefined) await deleteDamagedStates(files, directory);
   await alignLogWithState(opened, store, logger);
   return { ...opened, opened: opened.log.opened(), store, wasStateDamaged, isCopy };
 }
@@ -183,12 +183,12 @@ async function discardState(
   await setMarker(files, directory, REBUILD_MARKER);
   let opened = before;
   if (reopen !== undefined) {
-    if (isAsideOutdated(before, names)) await dropStateAside(files, directory);
+    if (isDamagedStateOutdated(before, names)) await deleteDamagedStates(files, directory);
     await before.log.close();
     opened = await reopen(true);
   }
   if (opened.opened.recovering !== undefined) {
-    await setStateAside(files, directory, opened.marks.generation);
+    await renameStateToDamaged(files, directory, opened.marks.generation);
   }
   return opened;
 }
@@ -297,33 +297,40 @@ function hex(key: string): string {
 // A stale or corrupt state that the local log cannot rebuild is renamed and kept until the node has
 // recovered. It may be the last copy, in which case an operator must decide.
 
-const ASIDE_NAME = /^state-\d+[.]damaged$/;
+const DAMAGED_STATE_NAME = /^state-\d+[.]damaged$/;
 
-async function setAsideStateNames(files: Files, directory: string): Promise<readonly string[]> {
-  return (await files.list(directory)).filter((name) => ASIDE_NAME.test(name));
+async function listDamagedStates(files: Files, directory: string): Promise<readonly string[]> {
+  return (await files.list(directory)).filter((name) => DAMAGED_STATE_NAME.test(name));
 }
 
 /** Whether the node has caught up since it marked a state as damaged, which is then outdated. */
-function isAsideOutdated({ opened, marks }: OpenedSegmentedLog, names: readonly string[]): boolean {
+function isDamagedStateOutdated(
+  { opened, marks }: OpenedSegmentedLog,
+  names: readonly string[],
+): boolean {
   return (
     opened.recovering === undefined &&
     names.includes(`state-${marks.generation}`) &&
-    names.some((name) => ASIDE_NAME.test(name))
+    names.some((name) => DAMAGED_STATE_NAME.test(name))
   );
 }
 
 /** Renames the state to `*.damaged`, unless there is one already: a later one holds less. */
-async function setStateAside(files: Files, directory: string, generation: number): Promise<void> {
+async function renameStateToDamaged(
+  files: Files,
+  directory: string,
+  generation: number,
+): Promise<void> {
   const path = generationPath(directory, generation);
   const exists = (await files.list(directory)).some((name) => path === `${directory}/${name}`);
-  if (!exists || (await setAsideStateNames(files, directory)).length > 0) return;
+  if (!exists || (await listDamagedStates(files, directory)).length > 0) return;
   await files.rename(path, `${path}.damaged`);
   await files.syncDirectory(directory);
 }
 
 /** Deletes the `*.damaged` states, once the node has recovered. */
-async function dropStateAside(files: Files, directory: string): Promise<void> {
-  const names = await setAsideStateNames(files, directory);
+async function deleteDamagedStates(files: Files, directory: string): Promise<void> {
+  const names = await listDamagedStates(files, directory);
   for (const name of names) await files.removeDirectory(`${directory}/${name}`);
   if (names.length > 0) await files.syncDirectory(directory);
 }

@@ -75,7 +75,7 @@ export interface ReplicaConfig extends StorageConfig {
   /** For the simulator: the delays of automatic membership changes. */
   readonly membersTiming?: PlanTiming;
   /** For the simulator: how long a node of the preferred zone must be healthy before it leads. */
-  readonly candidateSteadyMs?: number;
+  readonly candidateEligibleMsMin?: number;
   /**
    * How long wall-clock time must confirm the length of a full-cluster outage before it counts
    * towards retention. For the simulator, whose runs are shorter than the default.

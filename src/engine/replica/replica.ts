@@ -20,7 +20,7 @@ import {
 import { hasArchive } from '../admin/index.ts';
 import { AlertManager } from '../alerts/index.ts';
 import { type Command, INTEGRITY_VERSION } from '../commands/index.ts';
-import { aheadUntilMsOf } from '../execution/index.ts';
+import { aheadOfWallUntilMsOf } from '../execution/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
 import { Machine } from '../machine/index.ts';
 import type { LeaderPreference, Management, Members } from '../members/index.ts';
@@ -186,7 +186,7 @@ export class LocalReplica {
       ...(raftObserver === undefined ? {} : { observer: raftObserver }),
     });
     this.#remoteWaits = new RemoteWaits(identity.nodeId, (peer, index) =>
-      this.raft.commitInterest(peer, index),
+      this.raft.notifyOnCommit(peer, index),
     );
     this.admin = new Admin({
       store,
@@ -253,7 +253,7 @@ export class LocalReplica {
 
   /** Finished transactions whose retention ends no later than this time may be deleted. */
   expiryHorizonMs(): Promise<number> {
-    const now = { timeMs: this.raft.logTimeNowMs(), aheadMs: this.raft.timeAheadMs() };
+    const now = { timeMs: this.raft.logTimeNowMs(), aheadOfWallMs: this.raft.aheadOfWallMs() };
     return expiryHorizonMs(this.store, now);
   }
 
@@ -345,7 +345,7 @@ export class LocalReplica {
       propose: (command, priority, done) =>
         this.raft.propose(command, sizeOfCommand(command), priority, done),
       readIndex: (timeoutMs) => this.raft.readIndex(timeoutMs),
-      commitInterest: (peer, index) => this.raft.commitInterest(peer, index),
+      notifyOnCommit: (peer, index) => this.raft.notifyOnCommit(peer, index),
       leadership: () => this.raft.leadership(),
     };
   }
@@ -404,7 +404,7 @@ export class LocalReplica {
       { start: () => new Retention(deps, config) },
       ...(isHistoryOff
         ? []
-        : [historyTask({ store, admin, aheadMs: () => this.raft.timeAheadMs(), config })]),
+        : [historyTask({ store, admin, aheadOfWallMs: () => this.raft.aheadOfWallMs(), config })]),
     ];
     return new LeaderTasks(
       [
@@ -508,9 +508,9 @@ export class LocalReplica {
         observer: this.#observer,
         patterns: createPatterns(),
         lease: () => this.raft.leaseValid(),
-        timeAheadMs: () => this.raft.timeAheadMs(),
+        aheadOfWallMs: () => this.raft.aheadOfWallMs(),
         clockEvidence: () => this.raft.clockEvidence(),
-        recordedAheadUntilMs: () => aheadUntilMsOf(this.admin.state),
+        recordedAheadOfWallUntilMs: () => aheadOfWallUntilMsOf(this.admin.state),
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         forwardResult: (gid, result) => {
           const { leaderId, isLeader } = this.raft.leadership();

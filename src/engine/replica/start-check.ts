@@ -1,7 +1,7 @@
 // Checks on every start that the data directory is not a stale copy, such as a restored disk
 // snapshot. Such a node has lost acknowledged entries and reuses a boot id (the directory's count
 // of starts): it could help elect a leader that lacks a commit, and mistake old operation results
-// for new ones. server/cluster/directory-home.ts detects copied files.
+// for new ones. server/cluster/copy-detector.ts detects copied files.
 //
 // A node submits operations in a session, one for each boot id (execution/sessions.ts). It opens
 // that session once this check has *verified* it.
@@ -30,7 +30,12 @@ import { sessionBootOf } from '../execution/index.ts';
 import type { PeerRpc } from '../operations/index.ts';
 import type { Store } from '../store/index.ts';
 import { areQuorum, type Copies, type Copy, parseCopies } from './copies.ts';
-import { type EntryId, isFromRivalLeader, type LeaderLog, parseEntryId } from './log-comparison.ts';
+import {
+  type EntryId,
+  isFromOtherLeaderOfSameTerm,
+  type LeaderLog,
+  parseEntryId,
+} from './log-comparison.ts';
 
 export interface StartCheckDeps {
   readonly nodeId: NodeId;
@@ -351,7 +356,9 @@ export class StartCheck {
     const { log, raft } = this.#deps;
     if (raft().status().role !== 'leader') return 'notLeader';
     if (peerEntry === undefined) return 'consistent';
-    return (await isFromRivalLeader(peerEntry, { log, raft: raft() })) ? 'diverged' : 'consistent';
+    return (await isFromOtherLeaderOfSameTerm(peerEntry, { log, raft: raft() }))
+      ? 'diverged'
+      : 'consistent';
   }
 
   #ownEnd(): LogEnd {

@@ -124,7 +124,7 @@ export class StateComparison {
   applied({ index, term, comparison }: Pick<AppliedEntry, 'index' | 'term' | 'comparison'>): void {
     if (comparison === undefined || this.#isStopped) return;
     const { store, clock, consensus, logger, rebuild } = this.#deps;
-    if (this.#mustObey(comparison.rebuild)) {
+    if (this.#mustRebuild(comparison.rebuild)) {
       this.stop();
       const context = { comparedIndex: this.#lastRequest?.index };
       logger.error(context, 'the state differs from that of the majority; it will be rebuilt');
@@ -144,7 +144,7 @@ export class StateComparison {
     void this.#respond(leaderId, index, comparison.range);
   }
 
-  #mustObey(order: Comparison['rebuild']): boolean {
+  #mustRebuild(order: Comparison['rebuild']): boolean {
     const { nodeId, bootId, store, clock } = this.#deps;
     const request = this.#lastRequest;
     return (

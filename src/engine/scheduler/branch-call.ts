@@ -151,8 +151,8 @@ export interface StartedCall {
    * idempotency key may have expired, and since when cluster time has run without a jump
    * (`ClockEvidence`).
    */
-  mayBeForgotten?: boolean;
-  steadySinceMs?: number | undefined;
+  keyMayHaveExpired?: boolean;
+  continuousSinceMs?: number | undefined;
 }
 
 export function progressOf(transaction: Transaction, row: number): BranchProgress {
@@ -246,7 +246,7 @@ export function resultOf(
   const { values } = end;
   const status = end.kind === 'failure' || waitMs > 0 ? end.status : undefined;
   const withStatus = status === undefined ? result : { status, ...result };
-  const whole = values === undefined ? withStatus : { values, ...withStatus };
-  const withGeneration = generation === undefined ? whole : { ...whole, generation };
+  const withValues = values === undefined ? withStatus : { values, ...withStatus };
+  const withGeneration = generation === undefined ? withValues : { ...withValues, generation };
   return repairSeq === undefined ? withGeneration : { ...withGeneration, repairSeq };
 }

@@ -18,7 +18,7 @@
 //       (targets/throttle.ts). A call that is held back there does not count as an attempt.
 
 import type { Cancel } from '../../base/ports.ts';
-import { mayBeForgotten, type Pattern } from '../patterns/index.ts';
+import { keyMayHaveExpired, type Pattern } from '../patterns/index.ts';
 import type { BranchCall, CallOutcome, Route, TargetThrottle } from '../targets/index.ts';
 import type { BranchResult } from '../transaction/index.ts';
 import {
@@ -36,7 +36,7 @@ import type { SchedulerConfig } from './config.ts';
 import { clockReadingsOf, keyedResult, verdictOf } from './keyed-calls.ts';
 import type { SchedulerDeps } from './ports.ts';
 import type { Run } from './run.ts';
-import { type Capacity, isLightRoute, TargetSlots } from './target-slots.ts';
+import { type Capacity, isLowLoadRoute, TargetSlots } from './target-slots.ts';
 
 export interface CallEvents {
   /** `result` is undefined if nothing was sent, or the result is lost. */
@@ -50,7 +50,7 @@ export interface CallEvents {
    * limit.
    */
   waitingCount(): number;
-  isCrowded(): boolean;
+  isDueWindowNearlyFull(): boolean;
   /** Returns the free capacity for more transactions. */
   capacity(): Capacity;
   /** A target that the transaction waits for may have capacity again. */
@@ -153,9 +153,9 @@ export class Calls {
 
   /** Whether the transaction may start one more call to the target (CL2). */
   #hasCapacity(run: Run, target: string): boolean {
-    const takenCount = run.callsAt.get(target)?.count ?? 0;
+    const inflightCount = run.callsAt.get(target)?.count ?? 0;
     const leftCount = this.#config.callsPerTransactionMax - run.inflight.size;
-    return takenCount === 0 || takenCount < leftCount;
+    return inflightCount === 0 || inflightCount < leftCount;
   }
 
   /**
@@ -167,7 +167,7 @@ export class Calls {
     if (run.callsAt.has(target)) return false;
     const free = this.#events.capacity();
     if (this.#slots.hasCapacity(target, free)) return false;
-    if (isLightRoute(route.inflight, run.memoryBytes, free)) return false;
+    if (isLowLoadRoute(route.inflight, run.memoryBytes, free)) return false;
     this.#defer(run, target, 0);
     return true;
   }
@@ -284,8 +284,8 @@ export class Calls {
         const at = clockReadingsOf(this.#deps, call.term, writtenMs);
         if (verdictOf(run.transaction, row, at) !== 'call' && !call.mayBeSent) return false;
         call.mayBeSent = true;
-        call.mayBeForgotten = mayBeForgotten(key, at, false);
-        call.steadySinceMs = this.#deps.clockEvidence?.()?.steadySinceMs;
+        call.keyMayHaveExpired = keyMayHaveExpired(key, at, false);
+        call.continuousSinceMs = this.#deps.clockEvidence?.()?.continuousSinceMs;
       }
       call.atMs = writtenMs;
       return true;
@@ -368,7 +368,7 @@ export class Calls {
     // Under a large backlog, the delay grows with the time already waited, since each re-evaluation
     // of a transaction costs a command in the log.
     const { updateTimeMs } = run.transaction.state;
-    const longerMs = this.#events.isCrowded() ? (nowMs - updateTimeMs) / 2 : 0;
+    const longerMs = this.#events.isDueWindowNearlyFull() ? (nowMs - updateTimeMs) / 2 : 0;
     const leastMs = Math.max(
       retryAfterMs,
       refusedCallDelayMsMin,

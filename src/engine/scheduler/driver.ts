@@ -21,7 +21,7 @@ import {
   checkInputs,
   earlyByMs,
   hasKeys,
-  isOwnCall,
+  isCallbackRow,
   mayBeResponseToRetry,
   type NextActions,
   type Pattern,
@@ -64,7 +64,7 @@ export interface DriverEvents {
   idle(run: Run, wakeMs: number | undefined): void;
   /** How many transactions wait in memory for their due time, and whether no more fit. */
   waitingCount(): number;
-  isCrowded(): boolean;
+  isDueWindowNearlyFull(): boolean;
   /** Returns the free capacity for more transactions. */
   capacity(): Capacity;
   /** A target service that the transaction waits for may have capacity again. */
@@ -108,7 +108,7 @@ export class Driver {
       mayCall: (run) => this.drive(run),
       guard: (run, step) => this.#guard(run, step),
       waitingCount: () => events.waitingCount(),
-      isCrowded: () => events.isCrowded(),
+      isDueWindowNearlyFull: () => events.isDueWindowNearlyFull(),
       capacity: () => events.capacity(),
       wake: (gid) => events.wake(gid),
     });
@@ -215,7 +215,7 @@ export class Driver {
     if (isParked(run.transaction, nowMs)) {
       return earliest(run.transaction.state.parked?.untilMs, this.#recordHeld(run, nowMs));
     }
-    const earlyMs = earlyByMs(run.transaction, nowMs, this.#deps.timeAheadMs?.() ?? 0);
+    const earlyMs = earlyByMs(run.transaction, nowMs, this.#deps.aheadOfWallMs?.() ?? 0);
     if (earlyMs > 0) {
       const ageMs = Math.max(DATE_RECHECK_MS_MIN, nowMs - run.transaction.state.createTimeMs);
       return earliest(
@@ -235,8 +235,8 @@ export class Driver {
       : undefined;
     // Check the inputs before logging that a call with an idempotency key may be sent. If it threw
     // afterwards, a call that was never made would count as possibly sent.
-    for (const row of gate?.announced ?? NO_ROWS) checkInputs(run.transaction, row);
-    const changesKeys = gate !== undefined && gate.announced.length + gate.unsent.length > 0;
+    for (const row of gate?.sendIntents ?? NO_ROWS) checkInputs(run.transaction, row);
+    const changesKeys = gate !== undefined && gate.sendIntents.length + gate.unsent.length > 0;
     const record = actions.record ?? (changesKeys ? heldRecord(run) : undefined);
     const recordMs = record === undefined ? undefined : this.#record(run, record, nowMs, gate);
     const callMs = run.isDeciding
@@ -313,22 +313,22 @@ export class Driver {
     // check-back URL.
     const { branches } = run.transaction.definition;
     const hasNoCheckBack = ({ row }: BranchResult): boolean =>
-      isOwnCall(branches[row]) && branches[row]?.url === '';
+      isCallbackRow(branches[row]) && branches[row]?.url === '';
     const timeDecided = record.decision !== undefined && record.results.every(hasNoCheckBack);
     const isEarly = nowMs < this.#graceEndsMs && run.outstanding === undefined;
     if (timeDecided && record.decision.to !== 'succeed' && isEarly) {
       return this.#graceEndsMs;
     }
     const expectStatus = run.transaction.state.status;
-    const isWhole = record.results.length <= RESULTS_PER_COMMAND_MAX;
+    const fitsInOneCommand = record.results.length <= RESULTS_PER_COMMAND_MAX;
     const command: AdvanceCommand = {
       kind: 'advance',
       gid: run.gid,
       expectStatus,
-      results: isWhole ? record.results : record.results.slice(0, RESULTS_PER_COMMAND_MAX),
+      results: fitsInOneCommand ? record.results : record.results.slice(0, RESULTS_PER_COMMAND_MAX),
       // The decision waits until all results are recorded.
-      decision: isWhole ? record.decision : undefined,
-      retries: isWhole ? record.retries : 0,
+      decision: fitsInOneCommand ? record.decision : undefined,
+      retries: fitsInOneCommand ? record.retries : 0,
     };
     return this.#propose(run, withKeyChanges(command, keys), nowMs);
   }
@@ -341,7 +341,12 @@ export class Driver {
     if (run.heldBackAt !== undefined) return;
     const { status, dueMs } = run.transaction.state;
     const isOverdue = dueMs !== undefined && dueMs <= nowMs;
-    if (isOverdue && wakeMs !== undefined && wakeMs > nowMs && this.#events.isCrowded()) {
+    if (
+      isOverdue &&
+      wakeMs !== undefined &&
+      wakeMs > nowMs &&
+      this.#events.isDueWindowNearlyFull()
+    ) {
       const untilMs = Math.ceil(wakeMs);
       this.#propose(run, { kind: 'postpone', gid: run.gid, expectStatus: status, untilMs }, nowMs);
     }

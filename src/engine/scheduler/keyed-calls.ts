@@ -6,8 +6,8 @@ import {
   type ClockReadings,
   isLookup,
   isResolving,
+  keyMayHaveExpired,
   leaseMsOf,
-  mayBeForgotten,
   notRepeatedText,
   UNTIL_RESOLVED_MS,
 } from '../patterns/index.ts';
@@ -28,12 +28,12 @@ import type { LeaderCommand, Run } from './run.ts';
 export type AdvanceCommand = Extract<LeaderCommand, { readonly kind: 'advance' }>;
 
 export function clockReadingsOf(deps: SchedulerDeps, term: number, nowMs: number): ClockReadings {
-  const { behindMs = 0, aheadUntilMs = 0 } = deps.clockEvidence?.() ?? {};
+  const { behindMs = 0, aheadOfWallUntilMs = 0 } = deps.clockEvidence?.() ?? {};
   return {
     term,
     nowMs,
     wallMs: Math.max(deps.clock.wallMs(), nowMs + behindMs),
-    aheadUntilMs: Math.max(aheadUntilMs, deps.recordedAheadUntilMs?.() ?? 0),
+    aheadOfWallUntilMs: Math.max(aheadOfWallUntilMs, deps.recordedAheadOfWallUntilMs?.() ?? 0),
   };
 }
 
@@ -52,7 +52,7 @@ export function verdictOf(transaction: Transaction, row: number, at: ClockReadin
   const { key } = progressOf(transaction, row);
   if (key === undefined) return 'call';
   const isOnlyForRollback = isResolving(transaction, row);
-  const hasExpired = mayBeForgotten(key, at, key.sender === at.term);
+  const hasExpired = keyMayHaveExpired(key, at, key.sender === at.term);
   // `sender` is the Raft term of the only leader that may have sent the key. If that is still this
   // term, nothing was sent: the result of a call would have changed `sender`.
   if (key.sender === at.term && (isOnlyForRollback || hasExpired)) return 'unsent';
@@ -79,7 +79,11 @@ export function gateKeyedCalls(
   const withdrawn = (command?.kind === 'advance' && command.keys?.unsent) || [];
   const call = rowsWith('call').filter((row) => !withdrawn.includes(row));
   const capacity = Math.max(call.length > 0 ? 0 : 1, callsMax - call.length - run.inflight.size);
-  return { call, announced: rowsWith('logIntent').slice(0, capacity), unsent: rowsWith('unsent') };
+  return {
+    call,
+    sendIntents: rowsWith('logIntent').slice(0, capacity),
+    unsent: rowsWith('unsent'),
+  };
 }
 
 /**
@@ -88,13 +92,13 @@ export function gateKeyedCalls(
  */
 export function withKeyChanges(command: AdvanceCommand, changes?: KeyChanges): AdvanceCommand {
   if (changes === undefined) return command;
-  const { announced } = changes;
+  const { sendIntents } = changes;
   const unsent = changes.unsent.concat(
     command.results.flatMap(({ row, isUnsent }) => (isUnsent ? [row] : [])),
   );
-  return announced.length + unsent.length === 0
+  return sendIntents.length + unsent.length === 0
     ? command
-    : { ...command, keys: { announced, unsent } };
+    : { ...command, keys: { sendIntents, unsent } };
 }
 
 /**
@@ -140,14 +144,14 @@ function withSettleTime(
   // A 404 proves nothing if the lookup is by an idempotency key that may have expired at the
   // provider (keyed-steps.ts IK4).
   const isByKey = placeholdersIn(key.call.lookup?.url ?? '').includes(KEY_PLACEHOLDER);
-  if (isByKey && call.mayBeForgotten === true) {
+  if (isByKey && call.keyMayHaveExpired === true) {
     const detail = notRepeatedText(transaction, result.row);
     return { ...result, outcome: 'unknown', detail, retryAtMs: result.atMs + UNTIL_RESOLVED_MS };
   }
   // Count from the last jump of cluster time (the log's clock) at the earliest, so that a jump
   // shortens neither the settle time nor the lease under which a worker may still send the action.
   const leaseMs = transaction.state.lease === undefined ? 0 : leaseMsOf(transaction.definition);
-  const closedMs = Math.max(key.closedMs, (call.steadySinceMs ?? -leaseMs) + leaseMs);
+  const closedMs = Math.max(key.closedMs, (call.continuousSinceMs ?? -leaseMs) + leaseMs);
   const settledMs = closedMs + (key.call.lookup?.settleMs ?? LOOKUP_SETTLE_MS);
   if (result.atMs >= settledMs) return result;
   const detail = 'the lookup has not found the action, which may still be on its way';

@@ -62,11 +62,11 @@ export interface SchedulerDeps {
   /** Cluster time: the timestamp that the leader would give a log entry now. */
   readonly logTimeNowMs: () => number;
   /** How far cluster time is ahead of wall-clock time. The default is zero. */
-  readonly timeAheadMs?: () => number;
+  readonly aheadOfWallMs?: () => number;
   /** What this leader knows of the nodes' wall clocks. By default they agree with cluster time. */
   readonly clockEvidence?: () => ClockEvidence | undefined;
   /** Until when cluster time was ahead of wall-clock time, according to the log. */
-  readonly recordedAheadUntilMs?: () => number;
+  readonly recordedAheadOfWallUntilMs?: () => number;
   /** Sends the new leader the result of a call that ended after this node stopped leading. */
   readonly forwardResult: (gid: string, result: BranchResult) => void;
   readonly targets: Targets;

@@ -109,7 +109,7 @@ export class Scheduler {
       busy: (run, wakeMs) => this.#busy(run, wakeMs),
       idle: (run, wakeMs) => this.#idle(run, wakeMs),
       waitingCount: () => this.#window.idleCount,
-      isCrowded: () => this.#window.isNearlyFull,
+      isDueWindowNearlyFull: () => this.#window.isNearlyFull,
       capacity: () => this.#capacity(),
       wake: (gid) => this.#wake(gid),
     });
@@ -501,7 +501,7 @@ export class Scheduler {
       (error: unknown) => {
         if (!(error instanceof IncompleteTransactionError))
           this.#failed(error, 'reading a transaction');
-        else if (leadershipId === this.#leadershipId) this.#setAside(error, resumed);
+        else if (leadershipId === this.#leadershipId) this.#skipIncomplete(error, resumed);
       },
     );
   }
@@ -510,7 +510,7 @@ export class Scheduler {
    * Skips a transaction with missing stored records, instead of stopping the node: every leader
    * would fail on it. It waits for an operator, and blocks nothing.
    */
-  #setAside(error: IncompleteTransactionError, resumed: boolean): void {
+  #skipIncomplete(error: IncompleteTransactionError, resumed: boolean): void {
     const { gid } = error;
     this.#loading.delete(gid);
     this.#resumedCount -= resumed ? 1 : 0;

@@ -11,7 +11,7 @@ const WOKEN_PER_CALL = 2;
  * When its target has no slot left, a route (a URL path or gRPC method) may still use 1/16 of the
  * free slots.
  */
-const LIGHT_ROUTE_DIVISOR = 16;
+const LOW_LOAD_ROUTE_DIVISOR = 16;
 
 export interface Capacity {
   readonly transactions: number;
@@ -22,8 +22,8 @@ export interface Capacity {
  * Whether a route has so few calls that it may exceed its target's slots, which another route that
  * hangs may have used up.
  */
-export function isLightRoute(callCount: number, bytesEach: number, free: Capacity): boolean {
-  const count = LIGHT_ROUTE_DIVISOR * (callCount + 1);
+export function isLowLoadRoute(callCount: number, bytesEach: number, free: Capacity): boolean {
+  const count = LOW_LOAD_ROUTE_DIVISOR * (callCount + 1);
   return count <= free.transactions && count * bytesEach <= free.bytes;
 }
 

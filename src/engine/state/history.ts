@@ -314,7 +314,7 @@ export function historyListingIndex(listingIndex: string): string {
 }
 
 /** The prefixes for which `reindex` writes keys: none for a transaction in the history. */
-export function liveIndexes(prefixes: readonly string[]): readonly string[] {
+export function prefixesToWrite(prefixes: readonly string[]): readonly string[] {
   return prefixes[0]?.charCodeAt(0) === 0xfd ? NONE : prefixes;
 }
 

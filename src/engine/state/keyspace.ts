@@ -63,7 +63,7 @@ const OUTBOX = '\x10';
 export const SEARCH_START_KEY: Key = '\x12';
 const TERM = '\x13';
 /** The keys of the history (finished transactions) begin here. LevelDB holds those below. */
-export const LIVE_END: Key = '\xfa';
+export const HISTORY_KEYS_FROM: Key = '\xfa';
 
 /** Times and counters in keys are below this: 48 bits, some 8,900 years in milliseconds. */
 const U48_MAX = 2 ** 48 - 1;
@@ -85,8 +85,11 @@ export interface KeyRange {
  * changes. The last range includes all kinds from `PAYLOAD` on.
  */
 export function restOfKind(from: Key): KeyRange {
-  const gte = from < DEFINITION || from >= LIVE_END ? DEFINITION : from;
-  return { gte, lt: gte >= PAYLOAD ? LIVE_END : String.fromCharCode(gte.charCodeAt(0) + 1) };
+  const gte = from < DEFINITION || from >= HISTORY_KEYS_FROM ? DEFINITION : from;
+  return {
+    gte,
+    lt: gte >= PAYLOAD ? HISTORY_KEYS_FROM : String.fromCharCode(gte.charCodeAt(0) + 1),
+  };
 }
 
 // ---------------------------------------------------------------------------------------- gids

@@ -32,8 +32,8 @@ import {
 /** The number of rows, and of payloads, in one record. */
 export const PART_ROWS = 64;
 /** A transaction with more rows, or bytes of payloads and texts, is stored in parts. */
-const WHOLE_ROWS_MAX = PART_ROWS;
-const WHOLE_BYTES_MAX = 16 * 1024;
+const UNSPLIT_ROWS_MAX = PART_ROWS;
+const UNSPLIT_BYTES_MAX = 16 * 1024;
 /** Smaller payloads are stored with the rows, because a record of their own would cost more. */
 export const INLINE_BYTES_MAX = 256;
 
@@ -42,7 +42,7 @@ const PART_VERSION = 1;
 
 export function isLarge(definition: TransactionDefinition): boolean {
   return (
-    definition.branches.length > WHOLE_ROWS_MAX || variableBytesOf(definition) > WHOLE_BYTES_MAX
+    definition.branches.length > UNSPLIT_ROWS_MAX || variableBytesOf(definition) > UNSPLIT_BYTES_MAX
   );
 }
 

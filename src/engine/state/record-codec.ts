@@ -2,7 +2,7 @@
 // state, which every step rewrites. Times are relative to creation, and an untouched branch row
 // (one op of one branch) is one number, so a new two-step saga's state takes about 60 bytes.
 
-import { isOwnCall } from '../patterns/index.ts';
+import { isCallbackRow } from '../patterns/index.ts';
 import {
   type Attempt,
   BRANCH_OPS,
@@ -98,7 +98,7 @@ export function packRows(
  */
 function knownUrlAt({ type, branches, steps }: TransactionDefinition, position: number): number {
   const branch = branches[position];
-  if (isOwnCall(branch)) return 2 * steps.length;
+  if (isCallbackRow(branch)) return 2 * steps.length;
   // A saga has two rows per step, compensation first. A message has only actions.
   return type === 'msg' ? 2 * (branch?.payload ?? 0) : position ^ 1;
 }
@@ -341,7 +341,7 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     progress.status === 'prepared' &&
     progress.key === undefined &&
     progress.details === undefined &&
-    !progress.wanted &&
+    !progress.isUndoRequired &&
     progress.attemptCount === 0 &&
     progress.retryAtMs === undefined &&
     progress.finishTimeMs === undefined &&
@@ -358,7 +358,7 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     progress.createTimeMs - baseMs,
     progress.updateTimeMs - baseMs,
     finishTimeMs === undefined ? null : finishTimeMs - baseMs,
-    progress.wanted,
+    progress.isUndoRequired,
     retryAtMs === undefined ? null : retryAtMs - baseMs,
     progress.intervalMs,
     progress.attemptCount,
@@ -396,14 +396,14 @@ type ProgressFields = readonly [
 
 export function unpackProgress(row: number | readonly unknown[], baseMs: number): BranchProgress {
   const fields = progressFields(row);
-  const [status, create, update, finish, wanted, retryAt, intervalMs] = fields;
+  const [status, create, update, finish, isUndoRequired, retryAt, intervalMs] = fields;
   const [, , , , , , , attemptCount, ongoingCount, unknownCount, first, last] = fields;
   const progress: BranchProgress = {
     status: enumValueOf(BRANCH_STATUSES, status),
     createTimeMs: baseMs + create,
     updateTimeMs: baseMs + update,
     finishTimeMs: finish === null ? undefined : baseMs + finish,
-    wanted,
+    isUndoRequired,
     retryAtMs: retryAt === null ? undefined : baseMs + retryAt,
     intervalMs,
     attemptCount,

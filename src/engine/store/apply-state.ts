@@ -10,12 +10,12 @@
 import { assertThat, type Configuration } from '../../raft/index.ts';
 import {
   expiryOfValue,
+  HISTORY_KEYS_FROM,
   IncompleteTransactionError,
   isHistoryKey,
   type Key,
-  LIVE_END,
-  liveIndexes,
   type MutableState,
+  prefixesToWrite,
   WATERMARK_KEY,
 } from '../state/index.ts';
 import type { HistoryReader } from './history-reader.ts';
@@ -23,9 +23,9 @@ import type { KvLease } from './kv-lease.ts';
 import { type AppliedPosition, KEY_BYTES_MAX, KEYS_FROM } from './layout.ts';
 import type { LostRecords } from './lost-records.ts';
 import type { RecordFilter } from './record-filter.ts';
-import type { SealedReader } from './sealed-reader.ts';
 import { StateDigest } from './state-digest.ts';
 import type { StateLayers } from './state-layers.ts';
+import type { VerifyingReader } from './verifying-reader.ts';
 
 /** What entries are applied to: for each entry its changes, and then `commitBatch`. */
 export interface ApplyTarget extends MutableState {
@@ -61,7 +61,7 @@ export interface ApplyStart {
 export class ApplyState implements ApplyTarget {
   readonly #layers: StateLayers;
   readonly #lease: KvLease;
-  readonly #reader: SealedReader;
+  readonly #reader: VerifyingReader;
   readonly #records: Pick<RecordFilter, 'mayHave'>;
   readonly #lost: LostRecords;
   readonly #history: HistoryReader;
@@ -79,7 +79,7 @@ export class ApplyState implements ApplyTarget {
     deps: {
       readonly layers: StateLayers;
       readonly lease: KvLease;
-      readonly reader: SealedReader;
+      readonly reader: VerifyingReader;
       readonly records: Pick<RecordFilter, 'mayHave'>;
       readonly lost: LostRecords;
       readonly history: HistoryReader;
@@ -158,7 +158,7 @@ export class ApplyState implements ApplyTarget {
 
   reindex(name: string, before: readonly string[], after: readonly string[]): void {
     this.#isEntryOpen = true;
-    this.#layers.move(name, liveIndexes(before), liveIndexes(after));
+    this.#layers.move(name, prefixesToWrite(before), prefixesToWrite(after));
     this.#digest.move(name, before, after);
   }
 
@@ -207,7 +207,7 @@ export class ApplyState implements ApplyTarget {
 
   #mutate(key: Key): void {
     assertThat(
-      key >= KEYS_FROM && key < LIVE_END && key.length <= KEY_BYTES_MAX,
+      key >= KEYS_FROM && key < HISTORY_KEYS_FROM && key.length <= KEY_BYTES_MAX,
       'a key is outside of the keyspace of the machine',
     );
     this.#isEntryOpen = true;

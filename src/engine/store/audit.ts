@@ -2,7 +2,7 @@
 //
 // LevelDB can silently lose acknowledged writes: after a full disk, after a power failure between
 // two of its log files, and after a bit flip. A loss in the middle leaves a gap in the flush log, a
-// numbered list of flushes (ledger.ts). A loss at the end shows against the last flush mark, which
+// numbered list of flushes (flush-log.ts). A loss at the end shows against the last flush mark, which
 // records a flush's applied index and state digest in the Raft log. A state older than the first
 // log entry cannot be brought up to date. In each case the state is `stale`: it is rebuilt and
 // never used.
@@ -11,18 +11,18 @@ import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
 import {
   CONFIGURATION_KEY,
-  decodeLedger,
+  decodeFlushLogEntry,
   decodeMeta,
+  FLUSH_LOG_FROM,
+  FLUSH_LOG_TO,
+  type FlushLogEntry,
   KEYS_FROM,
   KEYS_TO,
-  LEDGER_FROM,
-  LEDGER_TO,
-  type LedgerEntry,
   META_KEY,
   SCRUB_KEY,
   type StateMeta,
   toBytes,
-  unseal,
+  verifiedValue,
 } from './layout.ts';
 import type { FlushMark, OrderedKv } from './ports.ts';
 
@@ -78,20 +78,20 @@ export async function auditState(
   if (decoded.kind === 'damaged') return stale('damaged', 'the meta value is damaged', 0);
   const { meta } = decoded;
   const problem =
-    (await auditLedger(kv, meta, expected.lastMark, config.pageKeysMax)) ??
+    (await auditFlushLog(kv, meta, expected.lastMark, config.pageKeysMax)) ??
     compareWithLog(meta, expected);
   if (problem !== undefined) return problem;
   const checksummedConfiguration = await kv.get(CONFIGURATION_KEY);
   const configuration =
     checksummedConfiguration === undefined
       ? undefined
-      : unseal(CONFIGURATION_KEY, checksummedConfiguration);
+      : verifiedValue(CONFIGURATION_KEY, checksummedConfiguration);
   if (configuration === undefined) {
     return stale('damaged', 'the configuration is damaged or missing', meta.index);
   }
   const checksummedPosition = await kv.get(SCRUB_KEY);
   // With a damaged position the scrub simply starts over.
-  const scrubPosition = checksummedPosition && unseal(SCRUB_KEY, checksummedPosition);
+  const scrubPosition = checksummedPosition && verifiedValue(SCRUB_KEY, checksummedPosition);
   return { kind: 'intact', meta, configuration, scrubPosition };
 }
 
@@ -100,9 +100,9 @@ async function auditEmpty(
   kv: OrderedKv,
   expected: AuditExpectation,
 ): Promise<IntactState | StaleState> {
-  const ledger = await kv.range({ gte: LEDGER_FROM, lt: LEDGER_TO, limit: 1 });
+  const flushLog = await kv.range({ gte: FLUSH_LOG_FROM, lt: FLUSH_LOG_TO, limit: 1 });
   const keys = await kv.range({ gte: toBytes(KEYS_FROM), lt: toBytes(KEYS_TO), limit: 1 });
-  if (ledger.length > 0 || keys.length > 0) {
+  if (flushLog.length > 0 || keys.length > 0) {
     return stale('ledgerHole', 'there are keys, but no flush is recorded', 0);
   }
   return (
@@ -115,19 +115,19 @@ async function auditEmpty(
   );
 }
 
-async function auditLedger(
+async function auditFlushLog(
   kv: OrderedKv,
   meta: StateMeta,
   mark: FlushMark | undefined,
   pageKeysMax: number,
 ): Promise<StaleState | undefined> {
-  let next = meta.ledgerFirst;
-  let previous: LedgerEntry | undefined;
-  let from = LEDGER_FROM;
+  let next = meta.firstFlushSeq;
+  let previous: FlushLogEntry | undefined;
+  let from = FLUSH_LOG_FROM;
   for (;;) {
-    const page = await kv.range({ gte: from, lt: LEDGER_TO, limit: pageKeysMax });
+    const page = await kv.range({ gte: from, lt: FLUSH_LOG_TO, limit: pageKeysMax });
     for (const [key, checksummed] of page) {
-      const entry = decodeLedger(key, checksummed);
+      const entry = decodeFlushLogEntry(key, checksummed);
       if (entry === undefined)
         return stale('damaged', `ledger entry ${next} is damaged`, meta.index);
       if (entry.flushSeq !== next || entry.appliedIndex < (previous?.appliedIndex ?? 0)) {
@@ -154,7 +154,7 @@ async function auditLedger(
 }
 
 /** Whether the flush log and the flush mark have different digests for the same flush. */
-function contradicts(entry: LedgerEntry, mark: FlushMark | undefined): boolean {
+function contradicts(entry: FlushLogEntry, mark: FlushMark | undefined): boolean {
   return (
     mark !== undefined &&
     entry.flushSeq === mark.ledger &&

@@ -15,8 +15,8 @@ export interface StoreConfig {
   /** How often a flush polls while it waits for the Raft log to be durable, or for disk space. */
   readonly flushPollMs: number;
   readonly readCacheBytesMax: number;
-  /** The minimum length of the flush log, the list of recent flushes (ledger.ts). */
-  readonly ledgerKeepMin: number;
+  /** The minimum length of the flush log, the list of recent flushes (flush-log.ts). */
+  readonly flushLogEntriesMin: number;
   /** Bounds the batches in LevelDB's write-ahead logs. Doubling it halves write amplification. */
   readonly writeBufferBytes: number;
   /** Pairs and bytes read from LevelDB at a time by ranges, snapshots and audits. */
@@ -24,12 +24,12 @@ export interface StoreConfig {
   readonly pageBytesMax: number;
   /**
    * Every interval, the scrub (a background check for corruption) reads up to the key and byte
-   * limits. It pauses for `scrubRestMs` after each pass. A byte limit of 0 disables it.
+   * limits. It pauses for `scrubPauseMs` after each pass. A byte limit of 0 disables it.
    */
   readonly scrubIntervalMs: number;
   readonly scrubKeysMax: number;
   readonly scrubBytesMax: number;
-  readonly scrubRestMs: number;
+  readonly scrubPauseMs: number;
   /**
    * How often the nodes compare their state digests and one key range, to detect divergence. The
    * range has at most `compareKeysMax` keys and `scrubBytesMax` bytes.
@@ -57,14 +57,14 @@ export const DEFAULT_STORE_CONFIG: StoreConfig = {
   overlayBytesMax: 64 * MIB,
   flushPollMs: 2,
   readCacheBytesMax: 16 * MIB,
-  ledgerKeepMin: 1_000,
+  flushLogEntriesMin: 1_000,
   writeBufferBytes: 8 * MIB,
   pageKeysMax: 512,
   pageBytesMax: MIB,
   scrubIntervalMs: 1_000,
   scrubKeysMax: 250,
   scrubBytesMax: MIB,
-  scrubRestMs: 3_600_000,
+  scrubPauseMs: 3_600_000,
   compareIntervalMs: 5_000,
   compareKeysMax: 2_000,
   chunkBytesMax: 256 * KIB,

@@ -20,18 +20,18 @@ import { assertThat, type Configuration } from '../../raft/index.ts';
 import type { History, Manifest } from '../history/index.ts';
 import type { ApplyState } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
+import type { FlushLog } from './flush-log.ts';
 import type { KvLease } from './kv-lease.ts';
 import {
   type AppliedPosition,
   batchBytes,
   CONFIGURATION_KEY,
+  checksummedPut,
   encodeConfiguration,
   metaPuts,
   SCRUB_KEY,
-  sealedPut,
   toBytes,
 } from './layout.ts';
-import type { Ledger } from './ledger.ts';
 import type { Overlay } from './overlay.ts';
 import type { FlushMark, KvOperation } from './ports.ts';
 import type { ShadowSums } from './shadow-sums.ts';
@@ -51,7 +51,7 @@ export interface FlusherComponents {
   /** A reference-counted handle on LevelDB. */
   readonly lease: KvLease;
   /** Numbers the flushes, so that a lost batch is detected. */
-  readonly flushLog: Ledger;
+  readonly flushLog: FlushLog;
   /** Checksums under separate keys, which reveal a stale value. */
   readonly sums: ShadowSums;
   readonly history: History;
@@ -237,7 +237,7 @@ export class Flusher {
       totalFlushMs: this.#metrics.totalFlushMs + elapsedMs,
     };
     await this.#moveToCache(frozen);
-    layers.thaw();
+    layers.dropFrozen();
     if (!this.#isOpen()) return;
     const mark: FlushMark = {
       appliedIndex: applied.index,
@@ -283,7 +283,9 @@ export class Flusher {
     let count = 0;
     for (const [key, { value, absentBelow }] of frozen.entries()) {
       const change: KvOperation =
-        value === undefined ? { type: 'del', key: toBytes(key) } : sealedPut(toBytes(key), value);
+        value === undefined
+          ? { type: 'del', key: toBytes(key) }
+          : checksummedPut(toBytes(key), value);
       const shadow = this.#components.sums.changeFor(key, change, absentBelow);
       operations.push(change);
       if (shadow !== undefined) operations.push(shadow);
@@ -291,10 +293,10 @@ export class Flusher {
       if (count % SLICE_KEYS === 0) await this.#nextIteration();
     }
     if (configuration !== this.#flushedConfiguration || this.#components.flushLog.last === 0) {
-      operations.push(sealedPut(CONFIGURATION_KEY, encodeConfiguration(configuration)));
+      operations.push(checksummedPut(CONFIGURATION_KEY, encodeConfiguration(configuration)));
     }
     const scrubPosition = this.#components.takeScrubPosition();
-    if (scrubPosition !== undefined) operations.push(sealedPut(SCRUB_KEY, scrubPosition));
+    if (scrubPosition !== undefined) operations.push(checksummedPut(SCRUB_KEY, scrubPosition));
     return { operations, bytes: batchBytes(operations) };
   }
 

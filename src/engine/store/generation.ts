@@ -19,21 +19,21 @@ import type { KeyRange, StateReader } from '../state/index.ts';
 import { ApplyState, type ApplyTarget } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
+import { FlushLog } from './flush-log.ts';
 import { Flusher, type FlusherDeps, type FlushMetrics } from './flusher.ts';
 import { HistoryReader } from './history-reader.ts';
 import { KvLease } from './kv-lease.ts';
 import { KEYS_FROM, type StateMeta, toKey } from './layout.ts';
-import { Ledger } from './ledger.ts';
 import { type LostRecord, LostRecords } from './lost-records.ts';
 import type { OrderedKv } from './ports.ts';
 import { RecordFilter } from './record-filter.ts';
 import { Scrub, type ScrubMetrics } from './scrub.ts';
-import { type ReadFailures, SealedReader } from './sealed-reader.ts';
 import type { ShadowSums } from './shadow-sums.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { StateDigest } from './state-digest.ts';
 import { StateLayers } from './state-layers.ts';
 import { LayeredReader } from './state-reader.ts';
+import { type ReadFailures, VerifyingReader } from './verifying-reader.ts';
 
 /**
  * Fetches from peers the first history records in a range of the expiry index. A page is complete
@@ -85,12 +85,12 @@ export class Generation {
   readonly #config: StoreConfig;
   readonly #spaceLow: () => boolean;
   readonly #lease: KvLease;
-  readonly #verifyingReader: SealedReader;
+  readonly #verifyingReader: VerifyingReader;
   readonly #records: RecordFilter;
   readonly #lost: LostRecords;
   readonly #layers: StateLayers;
   readonly #apply: ApplyState;
-  readonly #ledger: Ledger;
+  readonly #flushLog: FlushLog;
   readonly #flusher: Flusher;
   readonly #scrub: Scrub;
   readonly #history: History;
@@ -106,7 +106,7 @@ export class Generation {
     this.#config = config;
     this.#spaceLow = () => deps.spaceLow();
     this.#lease = new KvLease(start.kv);
-    this.#verifyingReader = new SealedReader(start.sums, deps);
+    this.#verifyingReader = new VerifyingReader(start.sums, deps);
     const disk = { lease: this.#lease, reader: this.#verifyingReader };
     this.#records = new RecordFilter(deps.clock, disk, config, (key) => lost.checkListed(key));
     this.#layers = new StateLayers(config.readCacheBytesMax, this.#records);
@@ -130,7 +130,7 @@ export class Generation {
       { applied: meta, configuration },
       config.overlayBytesMax,
     );
-    this.#ledger = new Ledger(meta, config);
+    this.#flushLog = new FlushLog(meta, config);
     const position = start.scrubPosition && toKey(start.scrubPosition);
     this.#scrub = new Scrub(deps.clock, components, position, config);
     const onUnreadable = (error: unknown): void => void this.#verifyingReader.failure(error, '');
@@ -146,7 +146,7 @@ export class Generation {
         layers: this.#layers,
         apply: this.#apply,
         lease: this.#lease,
-        flushLog: this.#ledger,
+        flushLog: this.#flushLog,
         sums: start.sums,
         history: start.history,
         onFlushed: () => this.#wakeHistory(),
@@ -284,7 +284,7 @@ export class Generation {
       generation: this.number,
       appliedIndex: this.#apply.appliedIndex,
       flushedIndex: this.flushedIndex,
-      ledger: this.#ledger.last,
+      ledger: this.#flushLog.last,
       overlayBytes: this.#layers.activeBytes,
       overlayKeyCount: this.#layers.activeKeys,
       flushingBytes: this.#layers.frozenBytes,
@@ -304,7 +304,7 @@ const EMPTY_META: StateMeta = {
   timeMs: 0,
   digest: new StateDigest().value(),
   flushSeq: 0,
-  ledgerFirst: 1,
+  firstFlushSeq: 1,
   bytesTotal: 0,
   history: EMPTY_MANIFEST,
 };

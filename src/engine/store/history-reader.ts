@@ -21,8 +21,8 @@ import {
   type KeyRange,
 } from '../state/index.ts';
 import type { KvLease } from './kv-lease.ts';
-import type { SealedReader } from './sealed-reader.ts';
 import type { StateLayers } from './state-layers.ts';
+import type { VerifyingReader } from './verifying-reader.ts';
 
 const RECORD_PAGE = { limit: 1_000, bytesMax: 256 * 1024 };
 
@@ -35,16 +35,20 @@ export class HistoryReader {
   readonly #layers: StateLayers;
   /** A reference count on LevelDB. It also keeps the history files open, as they close with it. */
   readonly #lease: KvLease;
-  readonly #sealed: SealedReader;
+  readonly #reader: VerifyingReader;
 
   constructor(
     history: History,
-    deps: { readonly layers: StateLayers; readonly lease: KvLease; readonly reader: SealedReader },
+    deps: {
+      readonly layers: StateLayers;
+      readonly lease: KvLease;
+      readonly reader: VerifyingReader;
+    },
   ) {
     this.#history = history;
     this.#layers = deps.layers;
     this.#lease = deps.lease;
-    this.#sealed = deps.reader;
+    this.#reader = deps.reader;
   }
 
   /** False if the history certainly has no such record. */
@@ -81,7 +85,7 @@ export class HistoryReader {
       const stored = await this.#lease.use(() => this.#history.range(page, watermarkMs));
       return merged(stored, recent);
     } catch (error) {
-      throw this.#sealed.failure(error, page.gte);
+      throw this.#reader.failure(error, page.gte);
     }
   }
 
@@ -96,7 +100,7 @@ export class HistoryReader {
     const { pairs, isCut, gaps } = await this.#lease
       .use(() => this.#history.readable({ ...range, ...RECORD_PAGE }, watermarkMs, except))
       .catch((error: unknown) => {
-        throw this.#sealed.failure(error, range.gte);
+        throw this.#reader.failure(error, range.gte);
       });
     const all = merged(pairs, recent);
     const ahead = gaps.filter(({ lt }) => lt > range.gte);
@@ -131,7 +135,7 @@ export class HistoryReader {
 
   #failure(error: unknown, key: Key): Error {
     if (error instanceof HistoryDamage) return new DamagedRecordError(gidOfHistoryKey(key));
-    return this.#sealed.failure(error, key);
+    return this.#reader.failure(error, key);
   }
 
   #unlessExpired(value: Uint8Array): Uint8Array | undefined {

@@ -1,5 +1,5 @@
 // The keys and encodings of the store's own records in LevelDB, under the prefix 0x00: the format
-// version, `meta` (the last flush), the flush log (a numbered list of recent flushes, ledger.ts),
+// version, `meta` (the last flush), the flush log (a numbered list of recent flushes, flush-log.ts),
 // the Raft configuration, the position of the scrub (the background corruption check), and
 // statistics of the history (immutable files of finished transactions).
 //
@@ -32,11 +32,11 @@ export const CONFIGURATION_KEY = toBytes('\x00configuration');
 export const SCRUB_KEY = toBytes('\x00scrub');
 /** Separate from `meta`, so that versions before 0.15 can still read that. */
 export const HISTORY_STATS_KEY = toBytes('\x00history-facts');
-/** The flush log is called `ledger` on disk and in messages. */
-const LEDGER_PREFIX = '\x00ledger/';
+/** The flush log is called `flushSeq` on disk and in messages. */
+const FLUSH_LOG_PREFIX = '\x00ledger/';
 /** Bounds of all keys of the flush log; '0' is the byte after '/'. */
-export const LEDGER_FROM = toBytes(LEDGER_PREFIX);
-export const LEDGER_TO = toBytes('\x00ledger0');
+export const FLUSH_LOG_FROM = toBytes(FLUSH_LOG_PREFIX);
+export const FLUSH_LOG_TO = toBytes('\x00ledger0');
 
 /** How far the state has been applied. */
 export interface AppliedPosition {
@@ -50,16 +50,16 @@ export interface AppliedPosition {
 /** Written by every flush, in the same batch as the mutations (flusher.ts FL1). */
 export interface StateMeta extends AppliedPosition {
   /** The sequence number of the last flush; 0 = none yet. */
-  readonly ledger: number;
+  readonly flushSeq: number;
   /** The oldest entry that the flush log still holds; `flushSeq + 1` when it is empty. */
-  readonly ledgerFirst: number;
+  readonly firstFlushSeq: number;
   /** Bytes of all batches ever written to this LevelDB directory. */
   readonly bytesTotal: number;
   readonly history: Manifest;
 }
 
-export interface LedgerEntry {
-  readonly ledger: number;
+export interface FlushLogEntry {
+  readonly flushSeq: number;
   readonly appliedIndex: number;
   readonly digest: bigint;
   /** `bytesTotal` after the batch. */
@@ -77,15 +77,15 @@ export function toKey(bytes: Uint8Array): Key {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1');
 }
 
-export function ledgerKey(ledger: number): Uint8Array {
-  const key = Buffer.alloc(LEDGER_PREFIX.length + 8);
-  key.write(LEDGER_PREFIX, 'latin1');
-  key.writeBigUInt64BE(BigInt(ledger), LEDGER_PREFIX.length);
+export function flushLogKey(flushSeq: number): Uint8Array {
+  const key = Buffer.alloc(FLUSH_LOG_PREFIX.length + 8);
+  key.write(FLUSH_LOG_PREFIX, 'latin1');
+  key.writeBigUInt64BE(BigInt(flushSeq), FLUSH_LOG_PREFIX.length);
   return key;
 }
 
-export function sealedPut(key: Uint8Array, value: Uint8Array): KvOperation {
-  return { type: 'put', key, value: seal(key, value) };
+export function checksummedPut(key: Uint8Array, value: Uint8Array): KvOperation {
+  return { type: 'put', key, value: appendChecksum(key, value) };
 }
 
 const META_BYTES = 2 + 7 * 8;
@@ -98,9 +98,9 @@ const FILE_BYTES = 6 + 3 * 4;
 
 /** The writes that end every batch. */
 export function metaPuts(meta: StateMeta): readonly KvOperation[] {
-  const put = sealedPut(META_KEY, encodeMeta(meta));
+  const put = checksummedPut(META_KEY, encodeMeta(meta));
   if (meta.history.files.length === 0) return [put];
-  return [sealedPut(HISTORY_STATS_KEY, encodeFileStats(meta.history)), put];
+  return [checksummedPut(HISTORY_STATS_KEY, encodeFileStats(meta.history)), put];
 }
 
 export function encodeMeta(meta: StateMeta): Uint8Array {
@@ -111,8 +111,8 @@ export function encodeMeta(meta: StateMeta): Uint8Array {
   bytes.writeBigUInt64BE(BigInt(meta.term), 10);
   bytes.writeDoubleBE(meta.timeMs, 18);
   bytes.writeBigUInt64BE(meta.digest, 26);
-  bytes.writeBigUInt64BE(BigInt(meta.ledger), 34);
-  bytes.writeBigUInt64BE(BigInt(meta.ledgerFirst), 42);
+  bytes.writeBigUInt64BE(BigInt(meta.flushSeq), 34);
+  bytes.writeBigUInt64BE(BigInt(meta.firstFlushSeq), 42);
   bytes.writeBigUInt64BE(BigInt(meta.bytesTotal), 50);
   return bytes;
 }
@@ -168,8 +168,8 @@ function encodeFileStats({ files }: Manifest): Uint8Array {
  * Adds the stored statistics to the manifest's files. They are matched by file number and checksum,
  * because an older version does not update them, so they can be stale after a downgrade.
  */
-export function withFileStats(manifest: Manifest, sealed: Uint8Array | undefined): Manifest {
-  const bytes = Buffer.from((sealed && unseal(HISTORY_STATS_KEY, sealed)) ?? []);
+export function withFileStats(manifest: Manifest, checksummed: Uint8Array | undefined): Manifest {
+  const bytes = Buffer.from((checksummed && verifiedValue(HISTORY_STATS_KEY, checksummed)) ?? []);
   const rows = new Map<string, ManifestEntry['stats']>();
   for (let at = 0; at + FILE_STATS_BYTES <= bytes.length; at += FILE_STATS_BYTES) {
     rows.set(`${bytes.readUIntBE(at, 6)} ${bytes.readUInt32BE(at + 6)}`, {
@@ -190,8 +190,8 @@ export type DecodedMeta =
   | { readonly kind: 'damaged' }
   | { readonly kind: 'unknownFormat'; readonly format: number };
 
-export function decodeMeta(sealed: Uint8Array): DecodedMeta {
-  const value = unseal(META_KEY, sealed);
+export function decodeMeta(checksummed: Uint8Array): DecodedMeta {
+  const value = verifiedValue(META_KEY, checksummed);
   if (value === undefined || value.length < 2) return { kind: 'damaged' };
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   const format = bytes.readUInt16BE(0);
@@ -206,8 +206,8 @@ export function decodeMeta(sealed: Uint8Array): DecodedMeta {
       term: Number(bytes.readBigUInt64BE(10)),
       timeMs: bytes.readDoubleBE(18),
       digest: bytes.readBigUInt64BE(26),
-      ledger: Number(bytes.readBigUInt64BE(34)),
-      ledgerFirst: Number(bytes.readBigUInt64BE(42)),
+      flushSeq: Number(bytes.readBigUInt64BE(34)),
+      firstFlushSeq: Number(bytes.readBigUInt64BE(42)),
       bytesTotal: Number(bytes.readBigUInt64BE(50)),
       history,
     },
@@ -215,10 +215,10 @@ export function decodeMeta(sealed: Uint8Array): DecodedMeta {
 }
 
 /** The middle four bytes are unused. Version 0.3 writes a checksum there that is never read. */
-const LEDGER_BYTES = 8 + 8 + 4 + 8;
+const FLUSH_LOG_ENTRY_BYTES = 8 + 8 + 4 + 8;
 
-export function encodeLedger(entry: LedgerEntry): Uint8Array {
-  const bytes = Buffer.alloc(LEDGER_BYTES);
+export function encodeFlushLogEntry(entry: FlushLogEntry): Uint8Array {
+  const bytes = Buffer.alloc(FLUSH_LOG_ENTRY_BYTES);
   bytes.writeBigUInt64BE(BigInt(entry.appliedIndex), 0);
   bytes.writeBigUInt64BE(entry.digest, 8);
   bytes.writeBigUInt64BE(BigInt(entry.bytesTotal), 20);
@@ -226,13 +226,17 @@ export function encodeLedger(entry: LedgerEntry): Uint8Array {
 }
 
 /** Returns undefined if the entry is corrupt. */
-export function decodeLedger(key: Uint8Array, sealed: Uint8Array): LedgerEntry | undefined {
-  const value = unseal(key, sealed);
-  if (value?.length !== LEDGER_BYTES || key.length !== LEDGER_PREFIX.length + 8) return undefined;
+export function decodeFlushLogEntry(
+  key: Uint8Array,
+  checksummed: Uint8Array,
+): FlushLogEntry | undefined {
+  const value = verifiedValue(key, checksummed);
+  if (value?.length !== FLUSH_LOG_ENTRY_BYTES || key.length !== FLUSH_LOG_PREFIX.length + 8)
+    return undefined;
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   const name = Buffer.from(key.buffer, key.byteOffset, key.byteLength);
   return {
-    ledger: Number(name.readBigUInt64BE(LEDGER_PREFIX.length)),
+    flushSeq: Number(name.readBigUInt64BE(FLUSH_LOG_PREFIX.length)),
     appliedIndex: Number(bytes.readBigUInt64BE(0)),
     digest: bytes.readBigUInt64BE(8),
     bytesTotal: Number(bytes.readBigUInt64BE(20)),
@@ -254,21 +258,24 @@ export function batchBytes(operations: readonly KvOperation[]): number {
 
 export const CHECKSUM_BYTES = 4;
 
-export function seal(key: Uint8Array, value: Uint8Array): Uint8Array {
-  const sealed = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);
-  sealed.set(value, 0);
+export function appendChecksum(key: Uint8Array, value: Uint8Array): Uint8Array {
+  const checksummed = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);
+  checksummed.set(value, 0);
   // Node 20 can ignore the initial value for an empty array, and return 0.
   const checksum = value.length === 0 ? crc32(key) : crc32(value, crc32(key));
-  sealed.writeUInt32LE(checksum, value.length);
-  return sealed;
+  checksummed.writeUInt32LE(checksum, value.length);
+  return checksummed;
 }
 
 /** The value without its checksum (a view), or undefined when it is damaged. */
-export function unseal(key: Uint8Array, sealed: Uint8Array): Uint8Array | undefined {
-  const length = sealed.length - CHECKSUM_BYTES;
+export function verifiedValue(key: Uint8Array, checksummed: Uint8Array): Uint8Array | undefined {
+  const length = checksummed.length - CHECKSUM_BYTES;
   if (length < 0) return undefined;
-  const value = sealed.subarray(0, length);
-  const stored = new DataView(sealed.buffer, sealed.byteOffset + length).getUint32(0, true);
+  const value = checksummed.subarray(0, length);
+  const stored = new DataView(checksummed.buffer, checksummed.byteOffset + length).getUint32(
+    0,
+    true,
+  );
   return stored === crc32(value, crc32(key)) ? value : undefined;
 }
 

@@ -14,16 +14,16 @@ import type { Logger } from '../../base/ports.ts';
 import type { StoreConfig } from './config.ts';
 import { copyLevel, ifAbsent, linkCheckpoint, TABLE_NAME } from './level-copy.ts';
 import {
+  compactFully,
   compactOnce,
   hasCrashedEarly,
   lacksCurrent,
   markClosed,
   markOpen,
-  needsRepair,
-  repair,
+  needsFullCompaction,
   requireAccess,
   requireReadableLogs,
-} from './level-repair.ts';
+} from './level-workarounds.ts';
 import type {
   CopyingKvOpener,
   KvCompaction,
@@ -81,10 +81,10 @@ export class LevelKvOpener implements CopyingKvOpener {
     await withKvErrors(requireAccess(directory));
     if (await withKvErrors(lacksCurrent(directory))) throw withoutCurrent(directory);
     await withKvErrors(requireReadableLogs(directory));
-    const isRepairNeeded = await withKvErrors(needsRepair(directory));
+    const mustCompact = await withKvErrors(needsFullCompaction(directory));
     // Verify the tables before LevelDB can compact them. Compacting a corrupt table would give its
     // data valid checksums, or abort the process at every start.
-    if (isRepairNeeded || (await withKvErrors(hasCrashedEarly(directory))))
+    if (mustCompact || (await withKvErrors(hasCrashedEarly(directory))))
       await checkTables(directory);
     const db = await this.#openDb(directory);
     const kv = new LevelKv(db, directory, {
@@ -93,9 +93,9 @@ export class LevelKvOpener implements CopyingKvOpener {
     });
     try {
       await removeCheckpoints(directory);
-      if (isRepairNeeded) {
+      if (mustCompact) {
         this.#logger?.info({}, 'compacting a state that another version has written, once');
-        await repair(db);
+        await compactFully(db);
       }
       await markOpen(directory);
     } catch (error) {
@@ -236,7 +236,7 @@ class LevelKv implements OrderedKv {
     let sliceBytes = 0;
     for (const operation of operations) {
       if (sliceOperations >= SLICE_OPERATIONS || sliceBytes >= SLICE_BYTES) {
-        await nextTurn();
+        await yieldToEventLoop();
         sliceOperations = 0;
         sliceBytes = 0;
       }
@@ -277,7 +277,7 @@ async function checkNextTable(directory: string, after: string | undefined): Pro
   if (file === undefined) return { kind: 'end' };
   // LevelDB may have replaced the file meanwhile.
   const table = await withKvErrors(readFile(join(directory, file)).catch(ifAbsent(undefined)));
-  const problem = table === undefined ? undefined : await checkTable(table, nextTurn);
+  const problem = table === undefined ? undefined : await checkTable(table, yieldToEventLoop);
   if (problem !== undefined) {
     throw new LevelKvError('KV_CORRUPT', new Error(`${file} has ${problem}`));
   }
@@ -325,7 +325,7 @@ async function read(
   }
 }
 
-function nextTurn(): Promise<void> {
+function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 

@@ -25,7 +25,7 @@ import type { StoreConfig } from './config.ts';
 import { FingerprintSet } from './fingerprint-set.ts';
 import type { KvLease } from './kv-lease.ts';
 import { toBytes, toKey } from './layout.ts';
-import type { SealedReader } from './sealed-reader.ts';
+import type { VerifyingReader } from './verifying-reader.ts';
 
 /** Sleeps this multiple of each page's read time, to leave the disk to others. */
 const PAUSE_FACTOR = 4;
@@ -36,7 +36,7 @@ const RETRY_MS = 60_000;
 export class RecordFilter {
   readonly #clock: Clock;
   readonly #lease: KvLease;
-  readonly #reader: SealedReader;
+  readonly #reader: VerifyingReader;
   readonly #config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>;
   readonly #onListed: ((key: Key) => void) | undefined;
   /**
@@ -60,7 +60,7 @@ export class RecordFilter {
    */
   constructor(
     clock: Clock,
-    deps: { readonly lease: KvLease; readonly reader: SealedReader },
+    deps: { readonly lease: KvLease; readonly reader: VerifyingReader },
     config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>,
     onListed?: (key: Key) => void,
   ) {

@@ -7,7 +7,7 @@ import type { Key } from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
 import type { KvLease } from './kv-lease.ts';
 import { KEYS_FROM, toBytes, toKey } from './layout.ts';
-import type { SealedReader } from './sealed-reader.ts';
+import type { VerifyingReader } from './verifying-reader.ts';
 
 export interface ScrubMetrics {
   /** The next key to read. */
@@ -28,7 +28,7 @@ const NO_KEY: Key = '';
 export class Scrub {
   readonly #clock: Clock;
   readonly #sharedKv: KvLease;
-  readonly #reader: SealedReader;
+  readonly #reader: VerifyingReader;
   readonly #config: StoreConfig;
   #position: Key;
   #savedPosition: Key;
@@ -43,7 +43,7 @@ export class Scrub {
 
   constructor(
     clock: Clock,
-    deps: { readonly lease: KvLease; readonly reader: SealedReader },
+    deps: { readonly lease: KvLease; readonly reader: VerifyingReader },
     position: Key | undefined,
     config: StoreConfig,
   ) {
@@ -96,7 +96,7 @@ export class Scrub {
     if (this.#stopped) return;
     try {
       const isPassDone = await this.#readSome();
-      this.#schedule(isPassDone ? this.#config.scrubRestMs : this.#config.scrubIntervalMs);
+      this.#schedule(isPassDone ? this.#config.scrubPauseMs : this.#config.scrubIntervalMs);
     } catch (error) {
       const key = this.#phase === 'keys' ? this.#position : NO_KEY;
       const { code } = this.#reader.failure(error, key);

@@ -13,7 +13,7 @@
 
 import { Buffer } from 'node:buffer';
 import { isIndexKey, isRecordKey, type Key } from '../state/index.ts';
-import { CHECKSUM_BYTES, sealedPut, toBytes, toKey, unseal } from './layout.ts';
+import { CHECKSUM_BYTES, checksummedPut, toBytes, toKey, verifiedValue } from './layout.ts';
 import type { KvOperation, KvPair, KvSnapshot, OrderedKv } from './ports.ts';
 
 const SHADOW_PREFIX = '\x00sum/';
@@ -30,8 +30,8 @@ export class ShadowSums {
 
   /** `flushSeq` is the sequence number of the last flush in `kv`. */
   static async open(kv: OrderedKv, flushSeq: number): Promise<ShadowSums> {
-    const sealed = await kv.get(EPOCH_KEY);
-    const value = sealed && unseal(EPOCH_KEY, sealed);
+    const checksummed = await kv.get(EPOCH_KEY);
+    const value = checksummed && verifiedValue(EPOCH_KEY, checksummed);
     const bytes = value?.length === 2 * NUMBER_BYTES ? Buffer.from(value) : undefined;
     const isSameEpoch = bytes?.readUIntBE(NUMBER_BYTES, NUMBER_BYTES) === flushSeq;
     return new ShadowSums(isSameEpoch ? bytes.readUIntBE(0, NUMBER_BYTES) : flushSeq + 1);
@@ -44,7 +44,7 @@ export class ShadowSums {
     const bytes = Buffer.alloc(2 * NUMBER_BYTES);
     bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);
     bytes.writeUIntBE(flushSeq, NUMBER_BYTES, NUMBER_BYTES);
-    return sealedPut(EPOCH_KEY, bytes);
+    return checksummedPut(EPOCH_KEY, bytes);
   }
 
   /**
@@ -59,17 +59,17 @@ export class ShadowSums {
     const bytes = Buffer.allocUnsafe(NUMBER_BYTES + CHECKSUM_BYTES);
     bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);
     bytes.set(change.value.subarray(-CHECKSUM_BYTES), NUMBER_BYTES);
-    return sealedPut(shadowKey(key), bytes);
+    return checksummedPut(shadowKey(key), bytes);
   }
 
   /**
    * Whether the stored value is the newest version, or rightly absent.
    * `key` must not be in a batch that is being written.
    */
-  isCurrent(kv: OrderedKv, key: Key, sealed: Uint8Array | undefined): boolean {
+  isCurrent(kv: OrderedKv, key: Key, checksummed: Uint8Array | undefined): boolean {
     const name = shadowKey(key);
     const shadow = kv.getSync(name);
-    return shadow === undefined || this.#agrees([name, shadow], sealed);
+    return shadow === undefined || this.#agrees([name, shadow], checksummed);
   }
 
   /** The first stale or missing key from `gte` to the end of `page`, or to `lt` if it is empty. */
@@ -86,7 +86,7 @@ export class ShadowSums {
       const shadows = await snapshot.range(range);
       for (const shadow of shadows) {
         const key = toKey(shadow[0]).slice(SHADOW_PREFIX.length);
-        values ??= new Map(page.map(([name, sealed]) => [toKey(name), sealed]));
+        values ??= new Map(page.map(([name, checksummed]) => [toKey(name), checksummed]));
         if (!this.#agrees(shadow, values.get(key))) return key;
         from = `${key}\x00`;
       }
@@ -94,13 +94,14 @@ export class ShadowSums {
     }
   }
 
-  #agrees([name, shadow]: KvPair, sealed: Uint8Array | undefined): boolean {
-    const value = unseal(name, shadow);
+  #agrees([name, shadow]: KvPair, checksummed: Uint8Array | undefined): boolean {
+    const value = verifiedValue(name, shadow);
     if (value?.length !== NUMBER_BYTES + CHECKSUM_BYTES) return false;
     const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
     if (bytes.readUIntBE(0, NUMBER_BYTES) !== this.#epoch) return true;
     return (
-      sealed !== undefined && bytes.subarray(NUMBER_BYTES).equals(sealed.subarray(-CHECKSUM_BYTES))
+      checksummed !== undefined &&
+      bytes.subarray(NUMBER_BYTES).equals(checksummed.subarray(-CHECKSUM_BYTES))
     );
   }
 }

@@ -158,19 +158,19 @@ export class RecordTally {
 
 const RECORD_HEAD_BYTES = 6;
 
-export function encodeRecord(key: Uint8Array, sealed: Uint8Array): Uint8Array {
-  const record = Buffer.allocUnsafe(RECORD_HEAD_BYTES + key.length + sealed.length);
+export function encodeRecord(key: Uint8Array, checksummed: Uint8Array): Uint8Array {
+  const record = Buffer.allocUnsafe(RECORD_HEAD_BYTES + key.length + checksummed.length);
   record.writeUInt16BE(key.length, 0);
-  record.writeUInt32BE(sealed.length, 2);
+  record.writeUInt32BE(checksummed.length, 2);
   record.set(key, RECORD_HEAD_BYTES);
-  record.set(sealed, RECORD_HEAD_BYTES + key.length);
+  record.set(checksummed, RECORD_HEAD_BYTES + key.length);
   return record;
 }
 
 export interface SnapshotRecord {
   readonly key: Uint8Array;
   /** The value together with its own checksum. */
-  readonly sealed: Uint8Array;
+  readonly checksummed: Uint8Array;
   /** The whole encoded record. */
   readonly record: Uint8Array;
 }
@@ -209,7 +209,7 @@ export class RecordParser {
       const record = bytes.subarray(position, position + length);
       yield {
         key: record.subarray(RECORD_HEAD_BYTES, RECORD_HEAD_BYTES + keyLength),
-        sealed: record.subarray(RECORD_HEAD_BYTES + keyLength),
+        checksummed: record.subarray(RECORD_HEAD_BYTES + keyLength),
         record,
       };
       position += length;

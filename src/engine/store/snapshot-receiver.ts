@@ -2,7 +2,7 @@
 // failure.
 //
 // Chunks and values are verified, and written to LevelDB in synced batches. Each batch has an entry
-// in the flush log, whose numbering reveals lost batches (ledger.ts). The last batch has the meta
+// in the flush log, whose numbering reveals lost batches (flush-log.ts). The last batch has the meta
 // record, and follows the history files (of finished transactions). The store is reopened, so that
 // LevelDB syncs its log again, and checked against the flush log and the stream's totals. Last, the
 // directories are synced, against power failure.
@@ -15,24 +15,24 @@ import {
   HistoryReceiver,
   type Manifest,
 } from '../history/index.ts';
-import { expiryOfValue, LIVE_END, WATERMARK_KEY } from '../state/index.ts';
+import { expiryOfValue, HISTORY_KEYS_FROM, WATERMARK_KEY } from '../state/index.ts';
 import { auditState } from './audit.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
+import { FlushLog } from './flush-log.ts';
 import {
   type AppliedPosition,
   batchBytes,
   CONFIGURATION_KEY,
+  checksummedPut,
   encodeConfiguration,
   KEYS_FROM,
   KEYS_TO,
   metaPuts,
-  sealedPut,
   toBytes,
   toKey,
-  unseal,
+  verifiedValue,
 } from './layout.ts';
-import { Ledger } from './ledger.ts';
 import type { KvOpener, KvOperation, OrderedKv } from './ports.ts';
 import {
   ChunkReader,
@@ -81,7 +81,7 @@ export async function receiveSnapshot(
 
 const FIRST_KEY = toBytes(KEYS_FROM);
 const END_OF_KEYS = toBytes(KEYS_TO);
-const END_OF_LIVE_KEYS = LIVE_END.charCodeAt(0);
+const FIRST_HISTORY_KIND = HISTORY_KEYS_FROM.charCodeAt(0);
 const WATERMARK = toBytes(WATERMARK_KEY);
 
 class SnapshotWriter {
@@ -89,7 +89,7 @@ class SnapshotWriter {
   readonly #history: HistoryReceiver;
   readonly #meta: SnapshotMeta;
   readonly #config: StoreConfig;
-  readonly #ledger: Ledger;
+  readonly #flushLog: FlushLog;
   readonly #parser: RecordParser;
   readonly #tally = new RecordTally();
   /** The totals of the records that go to LevelDB, which come first in the stream. */
@@ -109,7 +109,7 @@ class SnapshotWriter {
     this.#history = history;
     this.#meta = meta;
     this.#config = config;
-    this.#ledger = new Ledger({ ledger: 0, ledgerFirst: 1, bytesTotal: 0 }, config);
+    this.#flushLog = new FlushLog({ flushSeq: 0, firstFlushSeq: 1, bytesTotal: 0 }, config);
     this.#parser = new RecordParser(config.recordBytesMax);
   }
 
@@ -158,27 +158,27 @@ class SnapshotWriter {
   async #data(payload: Uint8Array): Promise<void> {
     const applied = this.#applied;
     if (applied === undefined) return;
-    for (const { key, sealed, record } of this.#parser.push(payload)) {
-      const value = unseal(key, sealed);
+    for (const { key, checksummed, record } of this.#parser.push(payload)) {
+      const value = verifiedValue(key, checksummed);
       const [kind = 0] = key;
       if (
         Buffer.compare(key, this.#lastKey) <= 0 ||
         Buffer.compare(key, FIRST_KEY) < 0 ||
         Buffer.compare(key, END_OF_KEYS) >= 0 ||
-        (kind >= END_OF_LIVE_KEYS && !HistoryReceiver.takes(kind)) ||
+        (kind >= FIRST_HISTORY_KIND && !HistoryReceiver.takes(kind)) ||
         value === undefined
       ) {
         throw damagedSnapshot('a record is damaged or out of order');
       }
       this.#tally.add(record);
       this.#lastKey = key;
-      if (kind >= END_OF_LIVE_KEYS) {
+      if (kind >= FIRST_HISTORY_KIND) {
         await this.#history.add(toKey(key), value);
         continue;
       }
       if (Buffer.compare(key, WATERMARK) === 0) this.#watermarkMs = expiryOfValue(value);
       this.#liveTotals = this.#tally.totals;
-      this.#operations.push({ type: 'put', key, value: sealed });
+      this.#operations.push({ type: 'put', key, value: checksummed });
       this.#bytes += record.length;
       if (this.#bytes >= this.#config.receiveBatchBytes) await this.#flush(applied);
     }
@@ -192,10 +192,13 @@ class SnapshotWriter {
     this.#operations = [];
     this.#bytes = 0;
     if (last !== undefined) {
-      operations.push(sealedPut(CONFIGURATION_KEY, encodeConfiguration(last.configuration)));
+      operations.push(checksummedPut(CONFIGURATION_KEY, encodeConfiguration(last.configuration)));
     }
-    const { operations: ledger, meta } = this.#ledger.next(applied, batchBytes(operations));
-    operations.push(...ledger);
+    const { operations: flushLogOperations, meta } = this.#flushLog.next(
+      applied,
+      batchBytes(operations),
+    );
+    operations.push(...flushLogOperations);
     if (last !== undefined) operations.push(...metaPuts({ ...meta, history: last.history }));
     await this.#kv.batch(operations, { sync: true });
   }

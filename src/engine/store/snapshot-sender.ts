@@ -10,9 +10,8 @@ import { HistoryDamage, type HistoryView, piecesOf, settledFiles } from '../hist
 import type { Key } from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
-import { KEYS_FROM, seal, toBytes, toKey } from './layout.ts';
+import { appendChecksum, KEYS_FROM, toBytes, toKey } from './layout.ts';
 import type { KvPair, KvSnapshot, OrderedKv } from './ports.ts';
-import { IGNORE_FAILURES, SealedReader } from './sealed-reader.ts';
 import type { ShadowSums } from './shadow-sums.ts';
 import {
   ChunkWriter,
@@ -22,6 +21,7 @@ import {
   RecordTally,
   type SnapshotHeader,
 } from './snapshot-chunks.ts';
+import { IGNORE_FAILURES, VerifyingReader } from './verifying-reader.ts';
 
 export type StatePair = readonly [Key, Uint8Array];
 
@@ -53,7 +53,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
   readonly #kv: OrderedKv;
   readonly #snapshot: KvSnapshot;
   readonly #history: HistoryView;
-  readonly #reader: SealedReader;
+  readonly #reader: VerifyingReader;
   readonly #config: StoreConfig;
   readonly #onClose: () => void;
   #closed = false;
@@ -64,7 +64,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
       readonly kv: OrderedKv;
       readonly image: KvSnapshot;
       readonly history: HistoryView;
-      readonly reader: SealedReader;
+      readonly reader: VerifyingReader;
     },
     config: StoreConfig,
     onClose: () => void,
@@ -90,7 +90,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
       this.#header,
       this.#read(this.#history.files, {
         live: (pair) => pair,
-        piece: ([name, value]): KvPair => [toBytes(name), seal(toBytes(name), value)],
+        piece: ([name, value]): KvPair => [toBytes(name), appendChecksum(toBytes(name), value)],
       }),
       this.#config,
     );
@@ -152,7 +152,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
 
   async *#pieces(files: Files): AsyncGenerator<StatePair, void> {
     try {
-      yield* piecesOf(files, this.#config.history.runBytes);
+      yield* piecesOf(files, this.#config.history.ioChunkBytes);
     } catch (error) {
       throw this.#failure(error);
     }
@@ -167,7 +167,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
 
 async function* livePages(
   snapshot: KvSnapshot,
-  reader: SealedReader,
+  reader: VerifyingReader,
   { pageKeysMax, pageBytesMax }: StoreConfig,
   checks?: AsyncIterator<void>,
 ): AsyncGenerator<readonly KvPair[], void> {
@@ -189,7 +189,7 @@ export async function verifyLiveState(
   sums: ShadowSums,
   config: StoreConfig,
 ): Promise<void> {
-  const reader = new SealedReader(sums, IGNORE_FAILURES);
+  const reader = new VerifyingReader(sums, IGNORE_FAILURES);
   const snapshot = kv.snapshot();
   try {
     for await (const page of livePages(snapshot, reader, config, checkFiles(kv)))

@@ -6,9 +6,8 @@ import { type Salvage, salvageDamaged } from '../history/index.ts';
 import type { StaleState } from './audit.ts';
 import type { StoreConfig } from './config.ts';
 import { kvErrorCode, StoreError } from './errors.ts';
-import { seal, toBytes } from './layout.ts';
+import { appendChecksum, toBytes } from './layout.ts';
 import type { CopyingKvOpener, KvOpener, KvPair } from './ports.ts';
-import { IGNORE_FAILURES, SealedReader } from './sealed-reader.ts';
 import { receiveSnapshot } from './snapshot-receiver.ts';
 import { SnapshotSender, type StateImage, snapshotChunks } from './snapshot-sender.ts';
 import { StateDigest } from './state-digest.ts';
@@ -19,6 +18,7 @@ import {
   openAndAudit,
   type StoreLocation,
 } from './store.ts';
+import { IGNORE_FAILURES, VerifyingReader } from './verifying-reader.ts';
 
 export interface StoredImage extends StateImage {
   readonly kind: 'image';
@@ -46,7 +46,7 @@ export async function openImage(
   const { kv, history, configuration } = opened;
   const { index = 0, term = 0, timeMs = 0, digest = 0n } = opened.meta ?? {};
   const meta = { index, term, timeMs, configuration };
-  const reader = new SealedReader(opened.sums, IGNORE_FAILURES);
+  const reader = new VerifyingReader(opened.sums, IGNORE_FAILURES);
   const image = kv.snapshot();
   let view = history.view();
   const senderDeps = () => ({ kv, image, history: view, reader });
@@ -89,7 +89,7 @@ export async function writeImage(
 async function* checksummedPairs(image: StateImage): AsyncGenerator<KvPair, void> {
   for await (const [name, value] of image.pairs()) {
     const key = toBytes(name);
-    yield [key, seal(key, value)];
+    yield [key, appendChecksum(key, value)];
   }
 }
 

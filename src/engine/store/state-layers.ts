@@ -15,7 +15,7 @@ import { indexPairsOf, type Pair } from '../history/index.ts';
 import type { Key, KeyRange } from '../state/index.ts';
 import { Overlay, type OverlayEntry, type SortedMap } from './overlay.ts';
 import type { RecordFilter } from './record-filter.ts';
-import { ReadCache } from './sealed-reader.ts';
+import { ReadCache } from './verifying-reader.ts';
 
 /** A key that is in memory. An undefined value means that the key does not exist. */
 export type InMemoryValue = Pick<OverlayEntry, 'value'>;
@@ -122,7 +122,7 @@ export class StateLayers {
     return frozen;
   }
 
-  /** LevelDB now has this frozen entry. Call it for all of them before `thaw`. */
+  /** LevelDB now has this frozen entry. Call it for all of them before `dropFrozen`. */
   written(key: Key, { value, absentBelow }: OverlayEntry): void {
     if (value === undefined) this.#records.delete(key);
     else this.#records.add(key);
@@ -145,7 +145,7 @@ export class StateLayers {
   }
 
   /** Ends a flush: drops the frozen overlay. */
-  thaw(): void {
+  dropFrozen(): void {
     this.#frozen = undefined;
   }
 

@@ -8,12 +8,12 @@ import type { Pair } from '../history/index.ts';
 import {
   DamagedRecordError,
   HISTORY_INDEXES,
+  HISTORY_KEYS_FROM,
   historyKeyOfRecordKey,
   IncompleteTransactionError,
   isHistoryKey,
   isRecordKey,
   type Key,
-  LIVE_END,
   readingOf,
   type StateReader,
   type WithPayloads,
@@ -28,8 +28,8 @@ import type { LostRecords } from './lost-records.ts';
 import type { OrderedKv } from './ports.ts';
 import { type KeyRange, mergeRange } from './range-merge.ts';
 import type { RecordFilter } from './record-filter.ts';
-import type { SealedReader } from './sealed-reader.ts';
 import type { StateLayers } from './state-layers.ts';
+import type { VerifyingReader } from './verifying-reader.ts';
 
 /** Decoding a value of this size takes about half a millisecond. */
 const LARGE_VALUE_BYTES = 128 * 1024;
@@ -39,7 +39,7 @@ export class LayeredReader implements StateReader {
   /** A reference-counted handle to LevelDB. */
   readonly #lease: KvLease;
   /** Verifies and strips the checksum of each stored value. */
-  readonly #sealed: SealedReader;
+  readonly #reader: VerifyingReader;
   readonly #lost: LostRecords;
   readonly #records: Pick<RecordFilter, 'mayHave'>;
   readonly #history: HistoryReader;
@@ -51,7 +51,7 @@ export class LayeredReader implements StateReader {
     deps: {
       readonly layers: StateLayers;
       readonly lease: KvLease;
-      readonly reader: SealedReader;
+      readonly reader: VerifyingReader;
       readonly lost: LostRecords;
       readonly records: Pick<RecordFilter, 'mayHave'>;
       readonly history: HistoryReader;
@@ -62,7 +62,7 @@ export class LayeredReader implements StateReader {
     this.#clock = clock;
     this.#layers = deps.layers;
     this.#lease = deps.lease;
-    this.#sealed = deps.reader;
+    this.#reader = deps.reader;
     this.#lost = deps.lost;
     this.#records = deps.records;
     this.#history = deps.history;
@@ -82,7 +82,7 @@ export class LayeredReader implements StateReader {
     try {
       return await this.#lease.use((kv) => this.#read(kv, key));
     } catch (error) {
-      throw error instanceof IncompleteTransactionError ? error : this.#sealed.failure(error, key);
+      throw error instanceof IncompleteTransactionError ? error : this.#reader.failure(error, key);
     }
   }
 
@@ -107,13 +107,14 @@ export class LayeredReader implements StateReader {
 
   async #read(kv: OrderedKv, key: Key): Promise<Uint8Array | undefined> {
     const name = toBytes(key);
-    const sealed = await this.#throttleLarge(await kv.get(name));
-    if (sealed === undefined) this.#lost.missed(key);
-    if (this.#sealed.isCurrent(kv, key, sealed)) return sealed && this.#sealed.open([name, sealed]);
+    const checksummed = await this.#throttleLarge(await kv.get(name));
+    if (checksummed === undefined) this.#lost.missed(key);
+    if (this.#reader.isCurrent(kv, key, checksummed))
+      return checksummed && this.#reader.open([name, checksummed]);
     // The value does not match the checksum of its newest version (shadow-sums.ts). Either the disk
     // returned a stale one, or it was overwritten during the read. A synchronous read tells which.
     const known = this.#layers.lookup(key);
-    return known === undefined ? this.#sealed.read(kv, key) : known.value;
+    return known === undefined ? this.#reader.read(kv, key) : known.value;
   }
 
   /** @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED} */
@@ -123,7 +124,7 @@ export class LayeredReader implements StateReader {
 
   async #withHistory(range: KeyRange): Promise<readonly Pair[]> {
     const [live, history] = await Promise.all([
-      range.gte < LIVE_END ? this.#liveRange(range) : [],
+      range.gte < HISTORY_KEYS_FROM ? this.#liveRange(range) : [],
       this.#history.range(range),
     ]);
     assertThat(range.reverse !== true || history.length === 0, 'the history is read forwards');
@@ -143,13 +144,13 @@ export class LayeredReader implements StateReader {
         {
           overlays: this.#layers.images(range),
           snapshot,
-          open: (pair) => this.#sealed.open(pair),
+          open: (pair) => this.#reader.open(pair),
         },
         withoutBookkeeping(range),
         this.#config,
       );
     } catch (error) {
-      throw this.#sealed.failure(error, range.gte);
+      throw this.#reader.failure(error, range.gte);
     } finally {
       await snapshot.close();
       this.#lease.release();
@@ -161,7 +162,7 @@ export class LayeredReader implements StateReader {
 function withoutBookkeeping(range: KeyRange): KeyRange {
   const { gte, lt } = range;
   const from = gte < KEYS_FROM ? { gte: KEYS_FROM } : {};
-  const to = lt > LIVE_END ? { lt: LIVE_END } : {};
+  const to = lt > HISTORY_KEYS_FROM ? { lt: HISTORY_KEYS_FROM } : {};
   return { ...range, ...from, ...to };
 }
 

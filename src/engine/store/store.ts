@@ -375,7 +375,7 @@ export async function openAndAudit(
         ? expected.logBase.configuration
         : decodeConfiguration(audit.configuration);
     const { meta, scrubPosition } = audit;
-    const sums = await ShadowSums.open(opened, meta?.ledger ?? 0);
+    const sums = await ShadowSums.open(opened, meta?.flushSeq ?? 0);
     if (expected.verify === true) await verifyLiveState(opened, sums, environment.config);
     const storedManifest = meta?.history ?? EMPTY_MANIFEST;
     const manifest =

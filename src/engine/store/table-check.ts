@@ -14,7 +14,7 @@ const MAGIC = 0xdb4775248b80fb57n;
 /** LevelDB masks checksums (rotate, then add this), so that a CRC over CRCs still works. */
 const MASK_DELTA = 0xa282ead8;
 /** Bytes checked per event loop iteration: about half a millisecond. */
-const BYTES_PER_TURN = 128 * 1024;
+const BYTES_PER_YIELD = 128 * 1024;
 
 const CASTAGNOLI = new Int32Array(256).map((_, byte) => {
   let crc = byte;
@@ -41,7 +41,7 @@ interface BlockHandle {
  */
 export async function checkTable(
   table: Buffer,
-  nextTurn: () => Promise<void>,
+  yieldToEventLoop: () => Promise<void>,
 ): Promise<string | undefined> {
   const footerAt = table.length - FOOTER_BYTES;
   if (footerAt < 0 || table.readBigUInt64LE(table.length - 8) !== MAGIC) return undefined;
@@ -57,7 +57,7 @@ export async function checkTable(
     if (table[handle.offset + handle.size] !== 0) return `a compressed ${name} block`;
   }
   let expectedOffset = 0;
-  let bytesThisTurn = 0;
+  let bytesSinceYield = 0;
   for (const handle of [...blockHandles(table, index), ...blockHandles(table, metaindex)]) {
     // The blocks are contiguous from offset 0. The last is the filter block, which the metaindex
     // lists.
@@ -65,10 +65,10 @@ export async function checkTable(
       return `a damaged block at ${expectedOffset}`;
     }
     expectedOffset += handle.size + TRAILER_BYTES;
-    bytesThisTurn += handle.size;
-    if (bytesThisTurn < BYTES_PER_TURN) continue;
-    bytesThisTurn = 0;
-    await nextTurn();
+    bytesSinceYield += handle.size;
+    if (bytesSinceYield < BYTES_PER_YIELD) continue;
+    bytesSinceYield = 0;
+    await yieldToEventLoop();
   }
   return expectedOffset === metaindex.offset ? undefined : `a missing block at ${expectedOffset}`;
 }

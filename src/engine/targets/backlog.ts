@@ -54,10 +54,10 @@ export class TargetBacklog {
   }
 
   /**
-   * Counts a transaction that starts to wait. `wanted` lists its branch rows (a row is one op of
+   * Counts a transaction that starts to wait. `dueRows` lists its branch rows (a row is one op of
    * one branch) that are due, but could not be called.
    */
-  track({ definition, state }: Transaction, wanted: readonly number[]): void {
+  track({ definition, state }: Transaction, dueRows: readonly number[]): void {
     const { gid } = definition;
     this.forget(gid);
     const targets = new Set<string>();
@@ -68,7 +68,7 @@ export class TargetBacklog {
         definition.branches[row]?.op === 'resume'
           ? lastAttempt(progress) !== undefined
           : progress.attemptCount > 0;
-      const isWaiting = progress.status === 'prepared' && (hasFailed || row === wanted[0]);
+      const isWaiting = progress.status === 'prepared' && (hasFailed || row === dueRows[0]);
       if (isWaiting)
         targets.add(calledTargetOf(definition.protocol, definition.branches[row]?.url ?? ''));
     }

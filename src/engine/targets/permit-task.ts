@@ -5,7 +5,7 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { wakeQueuedWorkflows } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
-import { PERMIT_ACCOUNTS, PERMIT_QUEUES, PermitLedger, TARGETS } from '../execution/index.ts';
+import { PERMIT_ACCOUNTS, PERMIT_QUEUES, StepLimiter, TARGETS } from '../execution/index.ts';
 import type { Admin } from '../operations/index.ts';
 
 interface PermitTaskDeps {
@@ -68,9 +68,9 @@ export class PermitTask {
     const ready: string[] = [];
     let nextMs = timeMs + POLL_MS_MAX;
     for (const target of this.#targets) {
-      const ledger = new PermitLedger(admin.state, target, { timeMs, term });
-      if (ledger.isOfEarlierTerm || ledger.nextQueue() !== undefined) ready.push(target);
-      else nextMs = Math.min(nextMs, ledger.nextChangeMs());
+      const limiter = new StepLimiter(admin.state, target, { timeMs, term });
+      if (limiter.isOfEarlierTerm || limiter.nextQueue() !== undefined) ready.push(target);
+      else nextMs = Math.min(nextMs, limiter.nextChangeMs());
       if (ready.length === TARGETS_AT_ONCE_MAX) break;
     }
     this.#state = ready.length > 0 ? 'proposing' : 'idle';

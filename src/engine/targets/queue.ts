@@ -22,14 +22,14 @@ const NEVER = Number.POSITIVE_INFINITY;
 /** The most reservations. Woken transactions of all targets share one queue of state reads. */
 const RESERVATIONS_MAX = 64;
 /** A target counts as having gone down or come back when it has stayed so for this long. */
-export const STEADY_MS = 1_000;
+export const DEBOUNCE_MS = 1_000;
 /**
  * A target gets this share of the node's concurrent calls. Its routes that have few calls in
  * flight may take it up to the larger share.
  */
 const TARGET_SHARE = 1 / 2;
 const TARGET_SHARE_MAX = 3 / 4;
-const LIGHT_ROUTE_SHARE = 1 / 4;
+const LOW_LOAD_ROUTE_SHARE = 1 / 4;
 
 export type Route = RouteQueue<TargetQueue>;
 
@@ -155,7 +155,7 @@ export class TargetQueue {
   reserve(nowMs: number): readonly string[] {
     const gids: string[] = [];
     for (let route = this.#next(nowMs); route !== undefined; route = this.#next(nowMs)) {
-      const isFromBacklog = this.#turnInMs(route, route.backlog, nowMs) === 0;
+      const isFromBacklog = this.#wakeInMs(route, route.backlog, nowMs) === 0;
       gids.push(route.reserve(isFromBacklog ? route.backlog : route.line));
       this.#waitingRoutes.delete(route);
       this.#waitingRoutes.add(route);
@@ -164,11 +164,11 @@ export class TargetQueue {
   }
 
   /** Returns infinity if no transaction can be woken until something else happens. */
-  nextTurnInMs(nowMs: number): number {
-    let turnInMs = NEVER;
+  nextWakeInMs(nowMs: number): number {
+    let wakeInMs = NEVER;
     for (const route of this.#waitingRoutes)
-      turnInMs = Math.min(turnInMs, this.#nextTurnOfRouteInMs(route, nowMs));
-    return turnInMs;
+      wakeInMs = Math.min(wakeInMs, this.#nextWakeOfRouteInMs(route, nowMs));
+    return wakeInMs;
   }
 
   /**
@@ -180,7 +180,7 @@ export class TargetQueue {
     if (isPaced) return 'release';
     const limits = route.gates.findLast((gate) => gate.isLimited)?.rules.limits;
     if (limits !== undefined) return limits.concurrency === null ? 'rate' : 'concurrency';
-    if (this.#isCrowded) return 'connections';
+    if (this.#isContended) return 'connections';
     return this.adaptiveLimitOf(route) === NEVER ? 'node' : 'adaptive';
   }
 
@@ -191,7 +191,7 @@ export class TargetQueue {
    */
   circuitRefused(url: string, retryAfterMs: number, nowMs: number): void {
     if (!this.#isDown && !this.isUsualSpelling(url)) return;
-    if (!this.#isDown && nowMs - this.#upMs >= STEADY_MS) this.#downMs = nowMs;
+    if (!this.#isDown && nowMs - this.#upMs >= DEBOUNCE_MS) this.#downMs = nowMs;
     if (!this.#isDown) for (const route of this.#waitingRoutes) route.moveLineToBacklog();
     this.#isDown = true;
     this.#probeAtMs = nowMs + Math.max(retryAfterMs, this.#config.probeGapMs());
@@ -208,7 +208,7 @@ export class TargetQueue {
   }
 
   /** Whether the routes may soon compete for the calls that the node allows this target. */
-  get #isCrowded(): boolean {
+  get #isContended(): boolean {
     const { callsPerTargetMax, callsMax } = this.#config.limits;
     return (
       callsPerTargetMax < TARGET_SHARE * callsMax && 2 * (this.inflight + 1) > callsPerTargetMax
@@ -225,7 +225,7 @@ export class TargetQueue {
   #mustQueue(route: Route, gid: string, isPaced: boolean): boolean {
     if (route.line.size > 0 || route.backlog.has(gid)) return true;
     const shared = route.gates.filter(
-      (gate, at) => gate.isLimited || (at === 0 && this.#isCrowded),
+      (gate, at) => gate.isLimited || (at === 0 && this.#isContended),
     );
     const releasing = isPaced ? route.releasingGate : undefined;
     if (shared.length === 0 && releasing === undefined) return false;
@@ -241,25 +241,25 @@ export class TargetQueue {
     let leastLoad = NEVER;
     for (const route of this.#waitingRoutes) {
       const competes =
-        this.#isCrowded ||
+        this.#isContended ||
         route.gates.some(hasConcurrency) ||
         this.adaptiveLimitOf(route.first) < NEVER;
       const load = competes ? route.inflight + route.reservations.size : 0;
-      if (load >= leastLoad || this.#nextTurnOfRouteInMs(route, nowMs) > 0) continue;
+      if (load >= leastLoad || this.#nextWakeOfRouteInMs(route, nowMs) > 0) continue;
       next = route;
       leastLoad = load;
     }
     return next;
   }
 
-  #nextTurnOfRouteInMs(route: Route, nowMs: number): number {
+  #nextWakeOfRouteInMs(route: Route, nowMs: number): number {
     return Math.min(
-      this.#turnInMs(route, route.backlog, nowMs),
-      this.#turnInMs(route, route.line, nowMs),
+      this.#wakeInMs(route, route.backlog, nowMs),
+      this.#wakeInMs(route, route.line, nowMs),
     );
   }
 
-  #turnInMs(route: Route, queue: GidQueue, nowMs: number): number {
+  #wakeInMs(route: Route, queue: GidQueue, nowMs: number): number {
     if (queue.size === 0 || this.routes.gate.reservedCount >= RESERVATIONS_MAX) return NEVER;
     return this.#waitMs(route, true, queue === route.backlog, nowMs);
   }
@@ -298,7 +298,7 @@ export class TargetQueue {
     const { callsPerTargetMax, callsMax } = this.#config.limits;
     if (calls > callsPerTargetMax) return false;
     if (calls <= Math.ceil(TARGET_SHARE * callsMax)) return true;
-    return routeCalls <= LIGHT_ROUTE_SHARE * (TARGET_SHARE_MAX * callsMax - calls);
+    return routeCalls <= LOW_LOAD_ROUTE_SHARE * (TARGET_SHARE_MAX * callsMax - calls);
   }
 
   #heldBy(limit: WaitLimit, waitMs: number): number {

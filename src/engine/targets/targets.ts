@@ -22,7 +22,7 @@ import {
   type TransactionWait,
   waitsAt,
 } from './live.ts';
-import { STEADY_MS } from './queue.ts';
+import { DEBOUNCE_MS } from './queue.ts';
 import type { TargetThrottle } from './throttle.ts';
 
 const CHANGES_AT_ONCE_MAX = 16;
@@ -156,7 +156,7 @@ export class Targets {
   reachabilityChanged(): void {
     const term = this.#term;
     if (term === undefined) return;
-    this.#cancelRecording ??= this.#deps.clock.after(STEADY_MS, () => void this.#record(term));
+    this.#cancelRecording ??= this.#deps.clock.after(DEBOUNCE_MS, () => void this.#record(term));
   }
 
   async #record(term: number): Promise<void> {
@@ -165,7 +165,7 @@ export class Targets {
       [...throttle().queues.values()].filter((queue) => queue.isDown !== queue.isRecordedDown);
     const reaches = unrecorded()
       .map((queue) => queue.reachability)
-      .filter(({ sinceMs }) => nowMs() - sinceMs >= STEADY_MS / 2)
+      .filter(({ sinceMs }) => nowMs() - sinceMs >= DEBOUNCE_MS / 2)
       .slice(0, CHANGES_AT_ONCE_MAX);
     if (reaches.length > 0 && admin.isAvailable) {
       const { kind } = await admin.propose(

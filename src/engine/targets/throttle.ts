@@ -245,9 +245,9 @@ export class TargetThrottle {
     // Ignores a stale queue: a call may have started while this node led an earlier term.
     if (queue.waitingCount === 0 || this.#queues.get(queue.record.target) !== queue) return;
     const { clock, nowMs, wake } = this.#deps;
-    const turnInMs = queue.nextTurnInMs(nowMs());
-    if (turnInMs === Number.POSITIVE_INFINITY) return;
-    const delayMs = turnInMs === 0 ? 0 : Math.min(Math.max(turnInMs, TIMER_MS_MIN), TIMER_MS_MAX);
+    const wakeInMs = queue.nextWakeInMs(nowMs());
+    if (wakeInMs === Number.POSITIVE_INFINITY) return;
+    const delayMs = wakeInMs === 0 ? 0 : Math.min(Math.max(wakeInMs, TIMER_MS_MIN), TIMER_MS_MAX);
     const atMs = clock.monotonicMs() + delayMs;
     const armed = this.#timers.get(queue);
     if (armed !== undefined && armed.atMs <= atMs) return;

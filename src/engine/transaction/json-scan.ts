@@ -7,7 +7,7 @@ export interface JsonLimits {
 }
 
 /** Texts up to this length cannot do harm, and are not scanned. Most bodies are shorter. */
-const HARMLESS_LENGTH = 1_024;
+const UNSCANNED_LENGTH_MAX = 1_024;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const COMMA = 0x2c;
@@ -30,7 +30,7 @@ function skipString(text: string, start: number): number {
 
 /** Returns which limit the text exceeds, or undefined. */
 export function scanJson(text: string, { depthMax, valuesMax }: JsonLimits): string | undefined {
-  if (text.length <= HARMLESS_LENGTH) return undefined;
+  if (text.length <= UNSCANNED_LENGTH_MAX) return undefined;
   let depth = 0;
   let values = 1;
   for (let at = 0; at < text.length; at += 1) {

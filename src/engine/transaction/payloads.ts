@@ -10,16 +10,16 @@ const C4 = 0xa1e38b93 | 0;
 const BLOCK_BYTES = 16;
 
 /** Compares out-of-line payloads by hash, so they need not be loaded. */
-export function samePayload(stored: Payload, given: Payload | undefined): boolean {
-  if (given === undefined || stored.length !== given.length) return false;
-  if (stored === given) return true;
-  if (stored instanceof Uint8Array && given instanceof Uint8Array) {
+export function samePayload(stored: Payload, incoming: Payload | undefined): boolean {
+  if (incoming === undefined || stored.length !== incoming.length) return false;
+  if (stored === incoming) return true;
+  if (stored instanceof Uint8Array && incoming instanceof Uint8Array) {
     // A plain loop, because a callback for each byte of 4 MiB would block the leader.
     let at = 0;
-    while (at < stored.length && stored[at] === given[at]) at += 1;
+    while (at < stored.length && stored[at] === incoming[at]) at += 1;
     return at === stored.length;
   }
-  return hashOf(stored) === hashOf(given);
+  return hashOf(stored) === hashOf(incoming);
 }
 
 function hashOf(payload: Payload): string {

@@ -16,7 +16,7 @@ export const PLACEHOLDERS = /\{(\w+)\}/g;
 /** Who may have sent a key. `IdempotencyKey.sender` is one of these, or a leader's Raft term. */
 export const SENDER = {
   /** Any leader or worker may have sent it, unless `sinceMs` is absent. */
-  anybody: 0,
+  unknown: 0,
   /** Only the worker that holds the workflow's lease. It has reported no attempt so far. */
   worker: -1,
   /** This cluster has not sent it, but the one whose backup it was restored from may have. */

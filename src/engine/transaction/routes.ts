@@ -81,8 +81,8 @@ export const PREFIX_FORM = `a path such as /mail or /shop.Payments, without a qu
 export function prefixOf(text: string): string | undefined {
   if (text.trim() === '' || /[?#]|:\/\//.test(text)) return undefined;
   // Rejects likely mistakes: `/..` would pause everything, and `/mail*` nothing.
-  const isMistaken = (one: string): boolean => /^(?:\.|%2e){1,2}(?:;|$)|.\*|\*./i.test(one);
-  if (text.trim().split(/[/\\]/).some(isMistaken)) return undefined;
+  const isLikelyMistake = (one: string): boolean => /^(?:\.|%2e){1,2}(?:;|$)|.\*|\*./i.test(one);
+  if (text.trim().split(/[/\\]/).some(isLikelyMistake)) return undefined;
   const segments = segmentsOf(pathnameOf(`http://host/${text.trim()}`));
   const fits =
     segments.length <= SEGMENTS_MAX && segments.every(({ length }) => length <= SEGMENT_LENGTH_MAX);

@@ -173,7 +173,7 @@ export interface IdempotencyKey {
 /** What the leader logs about calls with idempotency keys, as positions of branch rows. */
 export interface KeyChanges {
   /** The calls that it is about to send. It logs that intent first, as in a write-ahead log. */
-  readonly announced: readonly number[];
+  readonly sendIntents: readonly number[];
   /** The calls that it did not send after all. */
   readonly unsent: readonly number[];
 }
@@ -352,7 +352,7 @@ export interface BranchProgress {
   readonly updateTimeMs: number;
   readonly finishTimeMs: number | undefined;
   /** This row must be called to undo something. Once true, it stays true. In the API: wanted. */
-  readonly wanted: boolean;
+  readonly isUndoRequired: boolean;
   /** Not before this time; undefined = at once. */
   readonly retryAtMs: number | undefined;
   /** Current backoff interval of the row. */

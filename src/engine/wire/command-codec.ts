@@ -92,7 +92,7 @@ function commandFields(command: Command): readonly unknown[] {
         command.results.map(packResult),
         command.decision === undefined ? null : packDecision(command.decision),
         command.retries,
-        ...(command.keys === undefined ? [] : [command.keys.announced, command.keys.unsent]),
+        ...(command.keys === undefined ? [] : [command.keys.sendIntents, command.keys.unsent]),
       ];
     case 'park':
       return [command.gid, command.reason, command.untilMs];
@@ -205,7 +205,7 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
       return { kind, opId, lowestOpenSeq, request };
     }
     case 'advance': {
-      const [, gid, status, results, decision, retries, announced, unsent] =
+      const [, gid, status, results, decision, retries, sendIntents, unsent] =
         fields as AdvanceFields;
       return {
         kind,
@@ -214,7 +214,7 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
         results: results.map(unpackResult),
         decision: decision === null ? undefined : unpackDecision(decision),
         retries,
-        ...(announced && unsent && { keys: { announced, unsent } }),
+        ...(sendIntents && unsent && { keys: { sendIntents, unsent } }),
       };
     }
     case 'park': {

@@ -11,7 +11,7 @@ import { type ExportRecord, type ExportUse, exportRecordOf, recordExport } from 
 import { type Destination, folderOfCluster, type StoredFile } from './destination.ts';
 import type { ExportConfig } from './status.ts';
 
-const PACE = { workMs: 4, restMs: 2 };
+const PACE = { workMs: 4, pauseMs: 2 };
 
 export interface ExportIo {
   /** @throws DestinationError if this node lacks the settings for it. */

@@ -4,7 +4,12 @@
 // An incremental backup refers to *parts*: separate files that each hold one immutable file of
 // finished transactions. Its *watermark* is the time up to which those transactions have expired.
 
-import { BackupError, type BackupFile, readBackup, takeCensus } from '../../engine/backup/index.ts';
+import {
+  BackupError,
+  type BackupFile,
+  countRecords,
+  readBackup,
+} from '../../engine/backup/index.ts';
 import type { ExportContext } from './context.ts';
 import { DestinationError, type StoredFile } from './destination.ts';
 
@@ -18,7 +23,7 @@ export async function readBack(context: ExportContext, file: StoredFile): Promis
   const path = destination.location + file.name;
   try {
     const backup = await open(context, file);
-    const { problems } = await takeCensus(backup);
+    const { problems } = await countRecords(backup);
     // A part's problems are ignored. It has no watermark, so its counts may be off by the
     // transactions that had already expired when its file was merged.
     if (backup.part !== undefined) return;

@@ -4,7 +4,7 @@
 // and can be aborted on shutdown.
 
 import { createHash } from 'node:crypto';
-import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
+import { setTimeout as delay, setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
 import { s3Problems } from '../../server/config/archive.ts';
 import type { Config } from '../../server/config/index.ts';
@@ -122,7 +122,7 @@ async function checksumsOf(body: Uint8Array): Promise<Record<string, string>> {
   const md5 = createHash('md5');
   for (let at = 0; at < body.length; at += HASHED_BYTES_MAX) {
     for (const hash of [sha256, md5]) hash.update(body.subarray(at, at + HASHED_BYTES_MAX));
-    await nextTurn();
+    await yieldToEventLoop();
   }
   const signed = { 'x-amz-content-sha256': sha256.digest('hex') };
   return body.length === 0 ? signed : { ...signed, 'content-md5': md5.digest('base64') };

@@ -204,10 +204,10 @@ async function* partsOf(content: AsyncIterable<Uint8Array>): AsyncGenerator<Part
         yield { body, isLast: false };
         length = 0;
       }
-      const fitting = piece.subarray(at, at + PART_BYTES - length);
-      body.set(fitting, length);
-      length += fitting.length;
-      at += fitting.length;
+      const chunk = piece.subarray(at, at + PART_BYTES - length);
+      body.set(chunk, length);
+      length += chunk.length;
+      at += chunk.length;
     }
   }
   yield { body: body.subarray(0, length), isLast: true };

@@ -33,7 +33,7 @@ export async function archiveDueMs(
 ): Promise<number | null> {
   const { store, raft } = replica;
   const liveMs = await firstExpiryMs(store.reader, await replica.expiryHorizonMs());
-  const now = { timeMs: raft.logTimeNowMs(), aheadMs: raft.timeAheadMs() };
+  const now = { timeMs: raft.logTimeNowMs(), aheadOfWallMs: raft.aheadOfWallMs() };
   const historyMs = await firstExpiredMs(store, now);
   if (historyMs !== null) return Math.min(historyMs, liveMs ?? historyMs) + archive.intervalMs;
   if (liveMs === null) return null;

@@ -78,8 +78,8 @@ export class Transport {
     const { timeoutMs = TIMEOUT_MS, tls = this.#deps.tls?.() } = request;
     const url = new URL(`${tls === undefined ? 'http' : 'https'}://${member}${path}`);
     try {
-      const whole = { ...request, timeoutMs, tls, signal, clock };
-      const { status, headers, body } = await guardedRequest(egress, url, whole);
+      const fullRequest = { ...request, timeoutMs, tls, signal, clock };
+      const { status, headers, body } = await guardedRequest(egress, url, fullRequest);
       return { status, headers, body: body.toString() };
     } catch (error) {
       throw this.error(member, describeError(error, timeoutMs));

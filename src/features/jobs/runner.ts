@@ -18,7 +18,7 @@ import { advanceJob, RUNNING_JOBS, scopeOf, stopJob } from './commands.ts';
 const STEPS_PER_SECOND = 10;
 const BATCH_SIZE_MAX = 100;
 const RETRY_DELAY_MS = 500;
-const PACE = { workMs: 4, restMs: 4 };
+const PACE = { workMs: 4, pauseMs: 4 };
 
 interface ActiveJob {
   readonly id: string;

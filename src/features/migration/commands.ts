@@ -122,14 +122,14 @@ export const importTransactions = adminCommand({
   needs: 'cluster:admin',
   since: IMPORT_VERSION,
   run(context: AdminContext, input: ImportInput): AdminOutcome<readonly (string | null)[]> {
-    const { state, table, patterns, timeMs, aheadMs = 0 } = context;
+    const { state, table, patterns, timeMs, aheadOfWallMs = 0 } = context;
     let migration = migrationOf(state);
     const change = (fields: Partial<Migration>): void => {
       migration = { ...migration, ...fields };
       MIGRATION.put(state, NAME, migration);
     };
     const isStale = timeMs - (migration.unsealedSinceMs ?? timeMs) >= RESUME_MS;
-    const importContext = { ...input, nowMs: timeMs, aheadMs };
+    const importContext = { ...input, nowMs: timeMs, aheadOfWallMs };
     const importOne = (record: ImportedRecord): string | null => {
       const stored = table.load(record.gid);
       if (stored !== undefined)

@@ -73,15 +73,15 @@ export function checkedRecord(record: DtmRecord, rules: Rules): ImportedRecord {
   };
 }
 
-function enumValueOf<Word extends string>(
-  words: readonly Word[],
+function enumValueOf<Choice extends string>(
+  choices: readonly Choice[],
   text: string,
   field: string,
-): Word {
-  const word = words.find((one) => one === text);
-  if (word !== undefined) return word;
+): Choice {
+  const choice = choices.find((one) => one === text);
+  if (choice !== undefined) return choice;
   throw new InvalidRequestError(
-    `${field} must be one of ${words.join(', ')}, got ${shownValue(text)}`,
+    `${field} must be one of ${choices.join(', ')}, got ${shownValue(text)}`,
   );
 }
 

@@ -135,7 +135,7 @@ async function importRecords(
       defaults,
       hasLateResults,
       nowMs: raft.logTimeNowMs(),
-      aheadMs: raft.timeAheadMs(),
+      aheadOfWallMs: raft.aheadOfWallMs(),
     };
     const map = (stored: Transaction | undefined, at: number): string | null => {
       const record = records[at];

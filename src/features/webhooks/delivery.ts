@@ -20,7 +20,7 @@ import {
   recordGoneReceiver,
 } from './commands.ts';
 import { DEAD_QUEUE, NEW_QUEUE, Outbox, type StatusEvent, type Webhook } from './outbox.ts';
-import { QueueReader, type TakenEvent } from './queue-reader.ts';
+import { type InFlightEvent, QueueReader } from './queue-reader.ts';
 
 /** The sender for the URL of one hook. */
 export interface WebhookReceiver {
@@ -161,10 +161,10 @@ export class Delivery {
       // Every other probe sends the newest event, because the oldest may be the very ones that the
       // receiver rejects.
       const triesNewest = this.#isFailing && this.#probeCount % 2 === 0;
-      let taken = triesNewest ? this.#new.takeNewest(outbox) : undefined;
-      for (const reader of readers) taken ??= reader.take(outbox, nowMs);
-      if (taken === undefined) return Math.min(...readers.map((one) => one.dueMs(outbox))) - nowMs;
-      this.#send(taken);
+      let next = triesNewest ? this.#new.takeNewest(outbox) : undefined;
+      for (const reader of readers) next ??= reader.take(outbox, nowMs);
+      if (next === undefined) return Math.min(...readers.map((one) => one.dueMs(outbox))) - nowMs;
+      this.#send(next);
     }
     return Number.POSITIVE_INFINITY;
   }
@@ -179,7 +179,7 @@ export class Delivery {
       : [this.#new];
   }
 
-  #send({ queue, number, event }: TakenEvent): void {
+  #send({ queue, number, event }: InFlightEvent): void {
     const retryCount = queue === NEW_QUEUE ? 0 : 1;
     this.#inflightCount += 1;
     this.#retryingCount += retryCount;

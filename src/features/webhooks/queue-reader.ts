@@ -18,7 +18,7 @@ const BACKOFF_SECONDS = [1, 5, 30, 120, 600, 1_800, 3_600, 4 * 3_600, 8 * 3_600]
 const SCANNED_MAX = 256;
 
 /** An event that was read from a queue in order to be delivered. */
-export interface TakenEvent {
+export interface InFlightEvent {
   readonly queue: number;
   readonly number: number;
   readonly event: StatusEvent;
@@ -55,7 +55,7 @@ export class QueueReader {
     return Math.max(this.#next, first) > last ? Number.POSITIVE_INFINITY : this.#dueMs;
   }
 
-  take(outbox: Outbox, nowMs: number): TakenEvent | undefined {
+  take(outbox: Outbox, nowMs: number): InFlightEvent | undefined {
     if (nowMs < this.#dueMs) return undefined;
     const { first, last } = outbox.bounds(this.queue);
     if (first > this.#next) {
@@ -79,7 +79,7 @@ export class QueueReader {
     return undefined;
   }
 
-  takeNewest(outbox: Outbox): TakenEvent | undefined {
+  takeNewest(outbox: Outbox): InFlightEvent | undefined {
     const { last } = outbox.bounds(this.queue);
     const isTaken = last < this.#next || this.#takenOutOfOrder.has(last);
     const entry = isTaken ? undefined : outbox.get(this.queue, last);
@@ -96,7 +96,7 @@ export class QueueReader {
     this.#inFlight.delete(number);
   }
 
-  #track(number: number, event: StatusEvent): TakenEvent {
+  #track(number: number, event: StatusEvent): InFlightEvent {
     this.#inFlight.add(number);
     return { queue: this.queue, number, event };
   }

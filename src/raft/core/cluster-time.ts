@@ -2,7 +2,7 @@
 // a node's wall clock.
 //
 // Owns: the leader's cluster time, and its samples of the other nodes' clocks. Does not own: the
-// last time in the log (state.ts), and leadership transfer (fitness.ts).
+// last time in the log (state.ts), and leadership transfer (leader-health.ts).
 //
 // Cluster time continues from the last time in the log, by the monotonic clock of the leader. It is
 // slewed towards the median of the voters' wall clocks (the lower one of two), by running at most a
@@ -78,11 +78,11 @@ export class ClusterClock {
   #agreedAtMs: MonotonicMs;
   #hasAgreedSinceElection = false;
   #suspect = false;
-  #aheadMs = 0;
-  #wasAhead = false;
-  #aheadUntilMs: LogTimeMs = 0;
+  #aheadOfWallMs = 0;
+  #wasAheadOfWall = false;
+  #aheadOfWallUntilMs: LogTimeMs = 0;
   #behindMs = 0;
-  #steadySinceMs: LogTimeMs;
+  #continuousSinceMs: LogTimeMs;
   /** Since when a majority of the clocks has been more than `STEP_MS_MAX` ahead. */
   #jumpPendingSinceMs: MonotonicMs | undefined;
   /** A jump that no entry has recorded yet. */
@@ -94,7 +94,7 @@ export class ClusterClock {
   constructor(lastTimeMs: LogTimeMs, now: Instant, continuity: Continuity = 'outage') {
     this.#timeMs = lastTimeMs;
     this.#startMs = lastTimeMs;
-    this.#steadySinceMs = lastTimeMs;
+    this.#continuousSinceMs = lastTimeMs;
     this.#continuity = continuity;
     this.#agreedAtMs = now.monotonicMs;
     this.#atMs = now.monotonicMs;
@@ -114,8 +114,8 @@ export class ClusterClock {
    * Whether cluster time follows the monotonic clock alone, because no majority has agreed for some
    * seconds, or the agreed time is far from cluster time.
    */
-  get isAdrift(): boolean {
-    const isFar = this.#jumpPendingSinceMs !== undefined || this.#aheadMs > STEP_MS_MAX;
+  get isUnsynchronized(): boolean {
+    const isFar = this.#jumpPendingSinceMs !== undefined || this.#aheadOfWallMs > STEP_MS_MAX;
     return isFar || this.#atMs - this.#agreedAtMs > SAMPLE_AGE_MS_MAX;
   }
 
@@ -123,16 +123,17 @@ export class ClusterClock {
    * How far cluster time is ahead of wall-clock time, or 0 within `CLOCK_AGREEMENT_MS`. It is
    * subtracted before cluster time is compared with a wall-clock date.
    */
-  get aheadMs(): number {
-    return this.#aheadMs;
+  get aheadOfWallMs(): number {
+    return this.#aheadOfWallMs;
   }
 
   evidence(now: Instant): ClockEvidence {
     const timeMs = this.read(now);
     return {
       behindMs: Math.max(this.#behindMs, Math.ceil(now.wallMs - timeMs)),
-      aheadUntilMs: this.#aheadMs > SMALL_STEP_BACK_MS ? timeMs : this.#aheadUntilMs,
-      steadySinceMs: this.#steadySinceMs,
+      aheadOfWallUntilMs:
+        this.#aheadOfWallMs > SMALL_STEP_BACK_MS ? timeMs : this.#aheadOfWallUntilMs,
+      continuousSinceMs: this.#continuousSinceMs,
     };
   }
 
@@ -148,10 +149,10 @@ export class ClusterClock {
   }
 
   /** Whether cluster time was over `STEP_MS_MAX` ahead of wall-clock time since the last call. */
-  takeWasAhead(): boolean {
-    const wasAhead = this.#wasAhead;
-    this.#wasAhead = this.#aheadMs > STEP_MS_MAX;
-    return wasAhead;
+  takeWasAheadOfWall(): boolean {
+    const wasAheadOfWall = this.#wasAheadOfWall;
+    this.#wasAheadOfWall = this.#aheadOfWallMs > STEP_MS_MAX;
+    return wasAheadOfWall;
   }
 
   /** Cluster time now. */
@@ -191,26 +192,26 @@ export class ClusterClock {
     this.#atMs = now.monotonicMs;
     this.#errorMs = 0;
     this.#suspect = false;
-    if (this.#aheadMs > SMALL_STEP_BACK_MS) this.#aheadUntilMs = this.read(now);
+    if (this.#aheadOfWallMs > SMALL_STEP_BACK_MS) this.#aheadOfWallUntilMs = this.read(now);
     const wallTimes = this.#wallTimes(configuration, self, now);
     const medianMs = lowerMedian(wallTimes.values());
     if (medianMs === undefined) return;
     const near = (id: NodeId): boolean =>
       Math.abs((wallTimes.get(id) ?? Number.POSITIVE_INFINITY) - medianMs) <= CLOCK_AGREEMENT_MS;
     const isAgreed = hasQuorum(configuration, near);
-    const aheadMs = Math.floor(
+    const aheadOfWallMs = Math.floor(
       this.#timeMs - (isAgreed ? medianMs : Math.max(...wallTimes.values())),
     );
-    this.#aheadMs = aheadMs > CLOCK_AGREEMENT_MS ? aheadMs : 0;
-    this.#wasAhead ||= aheadMs > STEP_MS_MAX;
-    this.#behindMs = Math.max(0, -aheadMs);
+    this.#aheadOfWallMs = aheadOfWallMs > CLOCK_AGREEMENT_MS ? aheadOfWallMs : 0;
+    this.#wasAheadOfWall ||= aheadOfWallMs > STEP_MS_MAX;
+    this.#behindMs = Math.max(0, -aheadOfWallMs);
     if (!isAgreed) return;
     this.#agreedAtMs = now.monotonicMs;
     this.#suspect = Math.abs(now.wallMs - medianMs) > CLOCK_AGREEMENT_MS;
     const beforeMs = this.#timeMs;
     this.#follow(medianMs, now.monotonicMs);
     if (this.#timeMs > beforeMs) {
-      this.#steadySinceMs = this.read(now);
+      this.#continuousSinceMs = this.read(now);
       this.#behindMs = 0;
     }
     this.#hasAgreedSinceElection = true;

@@ -241,18 +241,18 @@ export function onPreVote(state: CoreState, message: PreVote): void {
  * Breaks the tie between two pre-candidates: the longer log goes first, then the lower id.
  * Otherwise both could vote for themselves, or both wait.
  */
-function breakTie(state: CoreState, rival: PreVote, granted: boolean): void {
+function breakTie(state: CoreState, request: PreVote, granted: boolean): void {
   if (state.role !== 'preCandidate') return;
   if (granted) {
     const isEqual =
-      rival.lastLogIndex === state.lastIndex && rival.lastLogTerm === state.termIndex.lastTerm;
-    if (!isEqual || rival.from < state.nodeId) retryLater(state, state.term);
+      request.lastLogIndex === state.lastIndex && request.lastLogTerm === state.termIndex.lastTerm;
+    if (!isEqual || request.from < state.nodeId) retryLater(state, state.term);
     return;
   }
   // Retries at once if the sender's log is behind and it has refused our pre-vote. It did so while
   // it followed the old leader, and its own request shows that it no longer does.
-  const isBehind = !isUpToDate(state, rival.lastLogIndex, rival.lastLogTerm);
-  if (isBehind && state.ballot?.refused.has(rival.from) === true) startPreVote(state);
+  const isBehind = !isUpToDate(state, request.lastLogIndex, request.lastLogTerm);
+  if (isBehind && state.ballot?.refused.has(request.from) === true) startPreVote(state);
 }
 
 /** Handles a request of the current term. */

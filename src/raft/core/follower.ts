@@ -77,7 +77,7 @@ function respondToHeartbeat(state: CoreState, message: Heartbeat): void {
     ...state.header(message.from),
     round: message.round,
     wallMs: state.now.wallMs,
-    ...(state.lowSpaceSinceMs !== undefined && { lacksRoom: true }),
+    ...(state.lowSpaceSinceMs !== undefined && { isSpaceLow: true }),
     ...(state.recovering &&
       clusterVersionOf(state.configuration) >= RECOVERING_FLAG_VERSION && { recovering: true }),
   });

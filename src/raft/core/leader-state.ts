@@ -63,9 +63,9 @@ export interface LeaderState {
   readonly removedPeers: Map<NodeId, MonotonicMs>;
   /**
    * When this leader steps down. Set once a configuration in which it is no longer a voter is
-   * committed (members/departure.ts).
+   * committed (members/removal.ts).
    */
-  resignsAtMs: MonotonicMs | undefined;
+  stepsDownAtMs: MonotonicMs | undefined;
   /** Index of the first entry of this leader (the no-op). Reads wait until it is committed. */
   readonly ownTermIndex: LogIndex;
   /** Earlier rounds belong to an earlier leadership. Their responses are ignored. */
@@ -81,7 +81,7 @@ export interface LeaderState {
   leaseFromRound: number;
   /**
    * Set while the commit index is past this node's durable index and no disk write completes
-   * (fitness.ts).
+   * (leader-health.ts).
    */
   diskStall: { readonly durableIndex: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
   /** The commit index at the last heartbeat. A follower below it is lagging. */

@@ -14,8 +14,8 @@
 import { assertThat } from './assert.ts';
 import { becomeFollower } from './become-follower.ts';
 import { ClusterClock, lowerMedian } from './cluster-time.ts';
-import { handOverIfUnfit } from './fitness.ts';
 import { broadcastRound, confirmRounds } from './heartbeat.ts';
+import { handOverIfUnhealthy } from './leader-health.ts';
 import { type LeaderState, PendingReads, RoundTimes, UncommittedBytes } from './leader-state.ts';
 import { entryBytes } from './log/window.ts';
 import { expireRemovedPeers, trackMembers } from './members/peers.ts';
@@ -88,7 +88,7 @@ function newLeaderState(state: CoreState): LeaderState {
     peers: [],
     progress: new Map(),
     removedPeers: new Map(),
-    resignsAtMs: undefined,
+    stepsDownAtMs: undefined,
     ownTermIndex: state.lastIndex + 1,
     firstRound: state.round + 1,
     confirmedRound: 0,
@@ -155,11 +155,11 @@ export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
   const jump = leader.clock.takeJump();
   const index = state.lastIndex + 1;
   const timeMs = nextTimeMs(state, leader);
-  const { aheadMs, tookOver, isAdrift } = leader.clock;
-  const isUnconfirmed = !tookOver || isAdrift;
-  const wasAhead = leader.clock.takeWasAhead();
+  const { aheadOfWallMs, tookOver, isUnsynchronized } = leader.clock;
+  const isUnconfirmed = !tookOver || isUnsynchronized;
+  const wasAheadOfWall = leader.clock.takeWasAheadOfWall();
   const evidence = leader.clock.evidence(state.now);
-  const at = { index, term, timeMs, aheadMs, isUnconfirmed, wasAhead, jump, evidence };
+  const at = { index, term, timeMs, aheadOfWallMs, isUnconfirmed, wasAheadOfWall, jump, evidence };
   const commands = offer.build(at);
   assertThat(commands.length > 0, 'a commands entry has at least one command');
   appendOwn(state, leader, { kind: 'commands', index, term, timeMs, commands });
@@ -261,7 +261,7 @@ export function onHeartbeatResponse(
   const { round } = message;
   if (round >= leader.firstRound && round <= state.round) {
     if (round > peer.ackedRound) peer.ackedRound = round;
-    peer.isSpaceLow = message.lacksRoom === true;
+    peer.isSpaceLow = message.isSpaceLow === true;
     peer.isRecovering = message.recovering === true;
     const sentAtMs = leader.roundTimes.sentAt(round);
     if (sentAtMs !== undefined) {
@@ -298,7 +298,7 @@ export function onPeerUnreachable(leader: LeaderState, peerId: NodeId): void {
 }
 
 /** A peer's clients wait for `index`, so the peer is notified as soon as that is committed. */
-export function onCommitInterest(
+export function notifyOnCommit(
   state: CoreState,
   leader: LeaderState,
   peerId: NodeId,
@@ -312,8 +312,8 @@ export function onCommitInterest(
     if (peer.state === 'replicate' && peer.commitSent < reachable) sendEmptyAppend(state, peer);
     return;
   }
-  peer.interestFrom = peer.interestFrom === 0 ? index : Math.min(peer.interestFrom, index);
-  peer.interestTo = Math.max(peer.interestTo, index);
+  peer.notifyFromIndex = peer.notifyFromIndex === 0 ? index : Math.min(peer.notifyFromIndex, index);
+  peer.notifyToIndex = Math.max(peer.notifyToIndex, index);
 }
 
 // --------------------------------------------------------------------------------------- reads
@@ -324,7 +324,7 @@ export function readOnLeader(
   read: number | ReadIndexRequest,
 ): void {
   // The requesting node must apply everything that is committed before it responds to its client.
-  if (typeof read !== 'number') onCommitInterest(state, leader, read.from, state.commitIndex);
+  if (typeof read !== 'number') notifyOnCommit(state, leader, read.from, state.commitIndex);
   if (addRead(state, leader, read) === 'startRound') broadcastRound(state, leader);
 }
 
@@ -346,7 +346,7 @@ export function onLeaderTimeout(state: CoreState, leader: LeaderState): void {
   expireRemovedPeers(state, leader);
   evaluateClock(state, leader);
   broadcastRound(state, leader);
-  handOverIfUnfit(state, leader);
+  handOverIfUnhealthy(state, leader);
 }
 
 /** Whether a quorum responded within an election timeout (L3). Schedules the next check. */

@@ -36,8 +36,8 @@ import {
 import { checkAll, checkAlways, type HighWaterMarks } from './invariants.ts';
 import {
   leaseUntilMs,
+  notifyOnCommit,
   onAppendResponse,
-  onCommitInterest,
   onHeartbeatResponse,
   onLeaderTimeout,
   onOwnWriteDurable,
@@ -49,8 +49,8 @@ import {
 } from './leader.ts';
 import type { LeaderState } from './leader-state.ts';
 import { amend, assessChange, beginChange, continueChange } from './members/change.ts';
-import { continueDeparture } from './members/departure.ts';
 import { trackRemovedPeer } from './members/peers.ts';
+import { handleDemotionOrRemoval } from './members/removal.ts';
 import {
   expireForwardedReads,
   forwardRead,
@@ -90,7 +90,10 @@ type SnapshotEvent = Extract<
   RaftEvent,
   { readonly kind: 'compacted' | 'snapshotReceived' | 'snapshotInstalled' }
 >;
-type ConditionEvent = Extract<RaftEvent, { readonly kind: 'diskSpace' | 'unreachable' | 'refused' }>;
+type ConditionEvent = Extract<
+  RaftEvent,
+  { readonly kind: 'diskSpace' | 'unreachable' | 'refused' }
+>;
 type LeaderEvent = Extract<
   RaftEvent,
   { readonly kind: 'fetched' | 'notifyOnCommit' | 'snapshotSent' }
@@ -219,8 +222,8 @@ export class RaftCore {
   }
 
   /** How far cluster time is ahead of the nodes' wall-clock time. 0 unless this node leads. */
-  timeAheadMs(): number {
-    return this.#state.leader?.clock.aheadMs ?? 0;
+  aheadOfWallMs(): number {
+    return this.#state.leader?.clock.aheadOfWallMs ?? 0;
   }
 
   /** How cluster time has deviated from wall-clock time. Undefined unless this node leads. */
@@ -245,7 +248,7 @@ export class RaftCore {
   #end(): void {
     const state = this.#state;
     continueChange(state);
-    continueDeparture(state);
+    handleDemotionOrRemoval(state);
     state.flush();
     state.window.evict(state.writes.durableIndex);
     checkAlways(state, this.#marks);
@@ -295,7 +298,8 @@ export class RaftCore {
   /** Handles a change in the state of the local disk or of a connection. */
   #onCondition(event: ConditionEvent): void {
     const state = this.#state;
-    if (event.kind === 'diskSpace') state.lowSpaceSinceMs = event.hasSpace ? undefined : state.nowMs;
+    if (event.kind === 'diskSpace')
+      state.lowSpaceSinceMs = event.hasSpace ? undefined : state.nowMs;
     else if (state.leader !== undefined) onPeerUnreachable(state.leader, event.peer);
     else if (event.kind === 'refused') onRefused(state, event.peer);
   }
@@ -308,7 +312,7 @@ export class RaftCore {
         onFetched(state, leader, event.fetchId, event.entries);
         return;
       case 'notifyOnCommit':
-        onCommitInterest(state, leader, event.peer, event.index);
+        notifyOnCommit(state, leader, event.peer, event.index);
         return;
       case 'snapshotSent': {
         const peer = leader.progress.get(event.to);

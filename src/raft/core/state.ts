@@ -19,6 +19,7 @@ import type {
   BootId,
   Configuration,
   Entry,
+  HandOverReason,
   HardState,
   Instant,
   LogIndex,
@@ -32,7 +33,6 @@ import type {
   Role,
   SnapshotMeta,
   Term,
-  Unfitness,
   WallMs,
 } from './types.ts';
 
@@ -187,7 +187,7 @@ export class CoreState {
   lastFetchId = 0;
   lastTransferId = 0;
   /** When this node last tried to hand over leadership, for each reason, such as a full disk. */
-  readonly lastHandOverMs: Partial<Record<Unfitness, MonotonicMs>> = {};
+  readonly lastHandOverMs: Partial<Record<HandOverReason, MonotonicMs>> = {};
   /** Since when this node's log has had no space for new work. */
   lowSpaceSinceMs: MonotonicMs | undefined;
   #reported: { role: Role; term: Term; leaderId: NodeId | undefined };

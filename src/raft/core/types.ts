@@ -180,7 +180,7 @@ export interface HeartbeatResponse extends MessageBase {
   /** The responder's wall clock, for cluster time. */
   readonly wallMs: WallMs;
   /** The responder's log has no space for new work, so it would be a poor leader. */
-  readonly lacksRoom?: true;
+  readonly isSpaceLow?: true;
   /**
    * The responder may have lost acknowledged entries, and does not vote until it has caught up.
    * Sent from cluster version 5 on.
@@ -258,11 +258,11 @@ export type RaftEvent =
 /** The position and time of the leader's next entry. */
 export interface EntryPosition extends EntryBase {
   /** How far `timeMs` is ahead of the wall clocks. Absent means 0. */
-  readonly aheadMs?: number;
+  readonly aheadOfWallMs?: number;
   /** The wall clocks do not confirm `timeMs`, which may be far from true time. */
   readonly isUnconfirmed?: boolean;
   /** Since the last commands entry, the wall clocks were at some point far behind cluster time. */
-  readonly wasAhead?: boolean;
+  readonly wasAheadOfWall?: boolean;
   /** Cluster time has jumped, and this is the first entry that shows it. */
   readonly jump?: ClockJump | undefined;
   readonly evidence?: ClockEvidence;
@@ -276,11 +276,11 @@ export interface ClockEvidence {
    * When cluster time was last ahead of wall-clock time by more than a small correction; 0 if never
    * in this term.
    */
-  readonly aheadUntilMs: LogTimeMs;
+  readonly aheadOfWallUntilMs: LogTimeMs;
   /**
    * Since this time, cluster time has followed the leader's monotonic clock without a step or jump.
    */
-  readonly steadySinceMs: LogTimeMs;
+  readonly continuousSinceMs: LogTimeMs;
 }
 
 export interface ClockJump {
@@ -430,12 +430,12 @@ export type RaftEffect =
       readonly leaderId: NodeId | undefined;
     }
   /** Leadership should go to `to`: prepare for it, then report `transferLeadership`. */
-  | { readonly kind: 'handOver'; readonly to: NodeId; readonly reason: Unfitness }
+  | { readonly kind: 'handOver'; readonly to: NodeId; readonly reason: HandOverReason }
   /** A transfer ended: `ok` when another node has been seen to lead. */
   | { readonly kind: 'transferEnded'; readonly ok: boolean };
 
-/** Why a leader should not lead (fitness.ts). */
-export type Unfitness = 'diskHangs' | 'diskFull' | 'wrongClock';
+/** Why a leader should not lead (leader-health.ts). */
+export type HandOverReason = 'diskHangs' | 'diskFull' | 'wrongClock';
 
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 

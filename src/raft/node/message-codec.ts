@@ -287,10 +287,10 @@ function readAppendResponse(reader: ByteReader, envelope: Envelope): Message {
   };
 }
 
-type Flags = Pick<HeartbeatResponse, 'lacksRoom' | 'recovering'>;
+type Flags = Pick<HeartbeatResponse, 'isSpaceLow' | 'recovering'>;
 
-function flagsOf({ lacksRoom, recovering }: Flags): number {
-  return (lacksRoom ? LOW_DISK_SPACE : 0) | (recovering ? RECOVERING : 0);
+function flagsOf({ isSpaceLow, recovering }: Flags): number {
+  return (isSpaceLow ? LOW_DISK_SPACE : 0) | (recovering ? RECOVERING : 0);
 }
 
 function readFlags(reader: ByteReader): Flags {
@@ -299,7 +299,7 @@ function readFlags(reader: ByteReader): Flags {
     throw new CodecError('malformed', `flags ${flags}, which are never written`);
   }
   return {
-    ...((flags & LOW_DISK_SPACE) !== 0 && { lacksRoom: true }),
+    ...((flags & LOW_DISK_SPACE) !== 0 && { isSpaceLow: true }),
     ...((flags & RECOVERING) !== 0 && { recovering: true }),
   };
 }

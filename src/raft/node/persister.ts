@@ -84,7 +84,7 @@ export class Persister {
     this.#queue.push({ kind: 'barrier', run, done });
   }
 
-  kick(): void {
+  startWriting(): void {
     if (this.#busy || this.#stopped) return;
     const head = this.#queue[0];
     if (head === undefined) return;
@@ -171,7 +171,7 @@ export class Persister {
       return;
     }
     report();
-    this.kick();
+    this.startWriting();
   }
 }
 

@@ -64,7 +64,7 @@ export interface BuiltEntry {
   /** The payloads to replicate: the state changes that the commands made. There is at least one. */
   readonly content: readonly Uint8Array[];
   /** How many of the offered commands it holds, from the first. The rest go into a later entry. */
-  readonly takenCount: number;
+  readonly includedCount: number;
 }
 
 /** Turns proposed commands into the content of entries. Only called on a leader. */

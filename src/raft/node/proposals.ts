@@ -298,14 +298,14 @@ export class Proposals<Command> {
     }
     const proposals = this.#dropExpired(waiting);
     let capacityBytes = this.#deps.admissionCapacityBytes();
-    const fittingCount = proposals.findIndex((proposal) => {
+    const acceptedCount = proposals.findIndex((proposal) => {
       const isFull = capacityBytes <= 0;
       capacityBytes -= proposal.bytes;
       return isFull;
     });
-    if (fittingCount === -1) return proposals;
-    this.#refuse(proposals.slice(fittingCount), 'overloaded');
-    return proposals.slice(0, fittingCount);
+    if (acceptedCount === -1) return proposals;
+    this.#refuse(proposals.slice(acceptedCount), 'overloaded');
+    return proposals.slice(0, acceptedCount);
   }
 
   /** Refuses the proposals that have waited too long. They must be in arrival order. */
@@ -332,7 +332,7 @@ export class Proposals<Command> {
       entry.reduce((sum, { bytes }) => sum + bytes, 0),
     );
     const { result, count } = appended;
-    if (result.accepted) this.#deps.observer.gathered(count);
+    if (result.accepted) this.#deps.observer.batched(count);
     if (!isOverloaded(result)) for (const { done } of entry.slice(0, count)) done(result);
     return appended;
   }

@@ -14,6 +14,7 @@ import {
   type DropReason,
   type Entry,
   type EntryPosition,
+  type HandOverReason,
   type Instant,
   LEASE_SHARE,
   type LogIndex,
@@ -24,7 +25,6 @@ import {
   type RaftEvent,
   type Role,
   type Term,
-  type Unfitness,
 } from '../core/index.ts';
 import { Applier } from './applier.ts';
 import type { RaftNodeConfig } from './config.ts';
@@ -89,7 +89,7 @@ export class RaftNode<Command = Uint8Array> {
   /** This leader's uncommitted entries with their append times, oldest first. */
   #uncommitted: { readonly index: LogIndex; readonly atMs: number }[] = [];
   readonly #roleListeners: ((change: RoleChange) => void)[] = [];
-  readonly #handOverListeners: ((to: NodeId, reason: Unfitness) => void)[] = [];
+  readonly #handOverListeners: ((to: NodeId, reason: HandOverReason) => void)[] = [];
   readonly #commitListeners: ((index: LogIndex) => void)[] = [];
   readonly #installListeners: ((index: LogIndex) => void)[] = [];
 
@@ -203,7 +203,7 @@ export class RaftNode<Command = Uint8Array> {
   }
 
   /** A peer's clients wait for `index`, so the peer is notified as soon as that is committed. */
-  commitInterest(peer: NodeId, index: LogIndex): void {
+  notifyOnCommit(peer: NodeId, index: LogIndex): void {
     // All commands of an entry wait for the same index, so one queued event is enough.
     const isQueued = this.#events.some(
       (event) => event.kind === 'notifyOnCommit' && event.peer === peer && event.index === index,
@@ -222,8 +222,8 @@ export class RaftNode<Command = Uint8Array> {
   }
 
   /** How far cluster time is ahead of wall-clock time. 0 unless this node leads. */
-  timeAheadMs(): number {
-    return this.#core.timeAheadMs();
+  aheadOfWallMs(): number {
+    return this.#core.aheadOfWallMs();
   }
 
   /** How cluster time has deviated from wall-clock time. Undefined unless this node leads. */
@@ -262,7 +262,7 @@ export class RaftNode<Command = Uint8Array> {
   }
 
   /** This node should not lead. The listener transfers leadership to the named node. */
-  onHandOver(listener: (to: NodeId, reason: Unfitness) => void): void {
+  onHandOver(listener: (to: NodeId, reason: HandOverReason) => void): void {
     this.#handOverListeners.push(listener);
   }
 
@@ -312,7 +312,7 @@ export class RaftNode<Command = Uint8Array> {
       do {
         this.#drainEvents();
         // An empty write completes synchronously, and queues further events.
-        this.#persister.kick();
+        this.#persister.startWriting();
       } while (this.#events.length > 0 || this.#flushDue());
       this.members.stepped();
       this.#timer.arm(this.#core.nextDeadlineMs());
@@ -470,8 +470,8 @@ export class RaftNode<Command = Uint8Array> {
     const now = this.#instant();
     let count = commands.length;
     const build = (at: EntryPosition): readonly Uint8Array[] => {
-      const { content, takenCount } = this.#deps.builder.build(commands, at);
-      count = takenCount;
+      const { content, includedCount } = this.#deps.builder.build(commands, at);
+      count = includedCount;
       return content;
     };
     const result = this.#core.propose({ bytes, build }, now);

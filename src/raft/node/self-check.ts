@@ -2,10 +2,10 @@
 // log entries) tracks wall-clock time.
 
 import type { Logger } from '../../base/ports.ts';
-import type { RaftEvent, RaftStatus, Unfitness } from '../core/index.ts';
+import type { HandOverReason, RaftEvent, RaftStatus } from '../core/index.ts';
 import type { LogStorage } from './ports.ts';
 
-export const HAND_OVER_MESSAGES: Readonly<Record<Unfitness, string>> = {
+export const HAND_OVER_MESSAGES: Readonly<Record<HandOverReason, string>> = {
   diskHangs: 'the disk of this leader does not answer, so it hands over to another node',
   diskFull:
     'the disk of this leader has no room for new transactions, so it hands over to another node',
@@ -16,7 +16,7 @@ export class SelfCheck {
   readonly #deps: { readonly log: LogStorage; readonly logger: Logger };
   readonly #dispatch: (event: RaftEvent) => void;
   #hasSpace = true;
-  #isTimeAdrift = false;
+  #wasUnsynchronized = false;
 
   constructor(
     deps: { readonly log: LogStorage; readonly logger: Logger },
@@ -34,12 +34,12 @@ export class SelfCheck {
   }
 
   checkTime({ timeAdrift, term }: RaftStatus): void {
-    if (timeAdrift && !this.#isTimeAdrift) {
+    if (timeAdrift && !this.#wasUnsynchronized) {
       this.#deps.logger.warn(
         { term },
         'no majority of the nodes agrees on the time, or their clocks have jumped, so timeouts follow the last time in the log: check the clocks',
       );
     }
-    this.#isTimeAdrift = timeAdrift;
+    this.#wasUnsynchronized = timeAdrift;
   }
 }

@@ -180,7 +180,7 @@ export class Snapshots {
     const run = async (): Promise<void> => {
       await new Promise<void>((resolve) => {
         persister.barrier(() => log.installed(meta, received.generation), resolve);
-        persister.kick();
+        persister.startWriting();
       });
       await machine.install(meta, received.generation);
     };

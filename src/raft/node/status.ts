@@ -48,7 +48,7 @@ export interface RaftObserver {
     readonly durationMs: number;
   }): void;
   /** The number of commands batched into one entry. */
-  gathered(commands: number): void;
+  batched(commands: number): void;
   /** From append on this leader to commit. */
   committed(durationMs: number): void;
   applied(entries: number, durationMs: number): void;
@@ -63,7 +63,7 @@ export interface RaftObserver {
 
 export const NO_OBSERVER: RaftObserver = {
   persisted: () => undefined,
-  gathered: () => undefined,
+  batched: () => undefined,
   committed: () => undefined,
   applied: () => undefined,
   timerLate: () => undefined,

@@ -4,8 +4,8 @@ import { parseIp } from '../../base/ip.ts';
 import { itemsOf } from '../../base/parse.ts';
 import { type AddressRange, rangeOf } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
-import type { Arrival } from '../listener/access-control.ts';
-import { mayHideHeaders, peerOf } from './arrival.ts';
+import type { RequestHead } from '../listener/access-control.ts';
+import { mayHideHeaders, peerOf } from './request-head.ts';
 
 /** The address of a client that its proxy has not named in a trustworthy way. No list admits it. */
 const UNKNOWN = 'unknown';
@@ -33,11 +33,11 @@ export class AddressLists {
   }
 
   /** Each proxy appends its client. Entries before the last untrusted address can be spoofed. */
-  clientOf(arrival: Arrival): string {
-    const peer = peerOf(arrival);
+  clientOf(head: RequestHead): string {
+    const peer = peerOf(head);
     if (this.#proxies.length === 0 || !isIn(parseIp(peer), this.#proxies)) return peer;
-    if (mayHideHeaders(arrival)) return UNKNOWN;
-    const hops = String(arrival.headers['x-forwarded-for'] ?? peer)
+    if (mayHideHeaders(head)) return UNKNOWN;
+    const hops = String(head.headers['x-forwarded-for'] ?? peer)
       .split(',')
       .slice(-PROXIES_MAX);
     let client: AddressRange[0] | undefined;

@@ -16,15 +16,21 @@ import { type Actor, hasPermission, permissionDenial } from '../../engine/comman
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
-import type { Arrival, Permit, Refusal, RouteRule, Verdict } from '../listener/access-control.ts';
+import type {
+  Permit,
+  Refusal,
+  RequestHead,
+  RouteRule,
+  Verdict,
+} from '../listener/access-control.ts';
 import { actingAs } from './acting.ts';
 import { AddressLists } from './address-lists.ts';
-import { hasTwoHosts, isCrossSite, isFromBrowser, isKnownHost } from './arrival.ts';
 import { AuditThrottle } from './audit-throttle.ts';
 import type { Identity } from './credentials.ts';
 import { ANONYMOUS, type Authentication, Identities } from './identities.ts';
 import { LocalAdmins } from './local-admins.ts';
 import type { ProviderDeps } from './provider.ts';
+import { hasTwoHosts, isCrossSite, isFromBrowser, isKnownHost } from './request-head.ts';
 import { derived, hashOf, secretOfCookie } from './secrets.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 
@@ -82,18 +88,17 @@ export class Authorizer {
   }
 
   /** The promise never rejects. */
-  decide(rule: RouteRule, arrival: Arrival): Verdict | Promise<Verdict> {
-    const address = this.#lists().clientOf(arrival);
+  decide(rule: RouteRule, head: RequestHead): Verdict | Promise<Verdict> {
+    const address = this.#lists().clientOf(head);
     if (rule.needs === 'probe') return actorAt(address, ANONYMOUS);
-    if (rule.isV1 && this.#dependsOnOwner(rule, arrival, address)) {
-      const lookup = this.#locals.lookUp(arrival);
-      if (lookup !== undefined) return lookup.then(() => this.decide(rule, arrival));
+    if (rule.isV1 && this.#dependsOnOwner(rule, head, address)) {
+      const lookup = this.#locals.lookUp(head);
+      if (lookup !== undefined) return lookup.then(() => this.decide(rule, head));
     }
-    const found =
-      this.#refusalOfSource(rule, arrival, address) ?? this.#identify(rule, arrival, address);
-    if (!(found instanceof Promise)) return this.#authorize(rule, arrival, address, found);
+    const found = this.#refusalOfSource(rule, head, address) ?? this.#identify(rule, head, address);
+    if (!(found instanceof Promise)) return this.#authorize(rule, head, address, found);
     return found
-      .then((authentication) => this.#authorize(rule, arrival, address, authentication))
+      .then((authentication) => this.#authorize(rule, head, address, authentication))
       .catch((error: unknown): Refusal => {
         this.#deps.logger.error({ err: error }, 'an error occurred while credentials were checked');
         return { code: 'INTERNAL', message: 'internal error' };
@@ -101,10 +106,10 @@ export class Authorizer {
   }
 
   /** Returns undefined if the actor's roles suffice for the route. */
-  refusalByRole({ name, needs, isOpen }: RouteRule, actor: Actor): Refusal | undefined {
+  refusalByRole({ name, needs, allowsAnonymous }: RouteRule, actor: Actor): Refusal | undefined {
     if (needs === undefined) return forbidden(`${name} has no rule of access`);
     if (needs === 'probe' || needs === 'nothing' || needs === 'credentials') return undefined;
-    if (actor.method === 'anonymous' && isOpen && !this.#isStrict) return undefined;
+    if (actor.method === 'anonymous' && allowsAnonymous && !this.#isStrict) return undefined;
     const denial = permissionDenial(actor, needs);
     return denial === undefined ? undefined : forbidden(denial);
   }
@@ -117,7 +122,7 @@ export class Authorizer {
   engineFor({ rule, actor }: Permit, engine: Coordinator): Coordinator {
     if (actor.method === 'anonymous' && rule.needs === 'txn:write') return engine;
     const acting = actingAs(engine, this.#replica, { actor, reason: '' });
-    if (actor.method !== 'anonymous' || !rule.isOpen || !rule.isChange) return acting;
+    if (actor.method !== 'anonymous' || !rule.allowsAnonymous || !rule.isChange) return acting;
     return {
       ...acting,
       execute: (request, timeoutMs) =>
@@ -136,60 +141,60 @@ export class Authorizer {
   }
 
   /** Whether the request that opened a stream of /v1 would still be accepted. */
-  isStillAllowed(actor: Actor, arrival: Arrival): boolean {
+  isStillAllowed(actor: Actor, head: RequestHead): boolean {
     if (!this.identities.credentials.isValid(actor)) return false;
     // A stream that a new IP allow or deny list excludes is ended, unless the OS user who owns its
     // socket turns out to be a local admin.
     const lists = this.#lists();
-    return this.#reachesV1(lists, arrival) || this.#locals.lookUp(arrival) !== undefined;
+    return this.#reachesV1(lists, head) || this.#locals.lookUp(head) !== undefined;
   }
 
   /**
    * Explains why these settings would lock out the client that requests them, or returns undefined.
    */
-  async lockOutBy(config: Config, arrival: Arrival): Promise<string | undefined> {
+  async lockOutBy(config: Config, head: RequestHead): Promise<string | undefined> {
     const lists = new AddressLists(config);
-    if (!this.#reachesV1(lists, arrival)) await this.#locals.lookUp(arrival);
-    if (this.#reachesV1(lists, arrival)) return undefined;
-    return `this change would lock you out: your address would be ${lists.clientOf(arrival)}, which security.allowedAddresses or security.deniedAddresses would refuse`;
+    if (!this.#reachesV1(lists, head)) await this.#locals.lookUp(head);
+    if (this.#reachesV1(lists, head)) return undefined;
+    return `this change would lock you out: your address would be ${lists.clientOf(head)}, which security.allowedAddresses or security.deniedAddresses would refuse`;
   }
 
-  #reachesV1(lists: AddressLists, arrival: Arrival): boolean {
-    return lists.admits(lists.clientOf(arrival)) || this.#locals.denialOf(arrival) === undefined;
+  #reachesV1(lists: AddressLists, head: RequestHead): boolean {
+    return lists.admits(lists.clientOf(head)) || this.#locals.denialOf(head) === undefined;
   }
 
   /**
    * Whether the decision depends on the OS user who owns the connection. A local admin needs no
    * credentials, and is exempt from the IP allow and deny lists and the rate limits.
    */
-  #dependsOnOwner(rule: RouteRule, { headers }: Arrival, address: string): boolean {
+  #dependsOnOwner(rule: RouteRule, { headers }: RequestHead, address: string): boolean {
     if (!this.#lists().admits(address)) return true;
     if (!this.identities.hasLocalAdmins) return false;
-    if (rule.isOpen) return this.#rates() !== undefined;
+    if (rule.allowsAnonymous) return this.#rates() !== undefined;
     return headers.authorization === undefined || rule.needs === 'nothing';
   }
 
-  #refusalOfSource(rule: RouteRule, arrival: Arrival, address: string): Refusal | undefined {
+  #refusalOfSource(rule: RouteRule, head: RequestHead, address: string): Refusal | undefined {
     const lists = this.#lists();
-    if (!(rule.isV1 ? this.#reachesV1(lists, arrival) : lists.admits(address))) {
+    if (!(rule.isV1 ? this.#reachesV1(lists, head) : lists.admits(address))) {
       return forbidden(`the address ${address} is not served`);
     }
     // dtm accepts an absolute URL instead of a path, so only /v1 and the strict profile refuse it.
-    const isAbsoluteUrl = (rule.isV1 || this.#isStrict) && arrival.url?.startsWith('/') === false;
-    if (isAbsoluteUrl || hasTwoHosts(arrival)) {
+    const isAbsoluteUrl = (rule.isV1 || this.#isStrict) && head.url?.startsWith('/') === false;
+    if (isAbsoluteUrl || hasTwoHosts(head)) {
       return {
         code: 'MALFORMED_HTTP',
         message: 'a request must name its host once, in the header Host',
       };
     }
-    if (this.#hosts.length > 0 && !isKnownHost(arrival, this.#hosts)) {
+    if (this.#hosts.length > 0 && !isKnownHost(head, this.#hosts)) {
       return {
         code: 'WRONG_HOST',
         message: 'the name in the header Host is not in security.allowedHosts',
       };
     }
-    const isHarmless = !rule.isChange && (rule.isOpen || rule.needs === 'nothing');
-    if (!isHarmless && isFromBrowser(arrival) && isCrossSite(arrival, rule.isChange)) {
+    const isPublicRead = !rule.isChange && (rule.allowsAnonymous || rule.needs === 'nothing');
+    if (!isPublicRead && isFromBrowser(head) && isCrossSite(head, rule.isChange)) {
       return forbidden(
         'the request came from a foreign web page, or from a browser that does not name its page',
       );
@@ -199,23 +204,23 @@ export class Authorizer {
 
   #identify(
     rule: RouteRule,
-    arrival: Arrival,
+    head: RequestHead,
     address: string,
   ): Authentication | Promise<Authentication> {
     if (rule.needs === 'nothing') return ANONYMOUS;
-    return rule.isOpen && !this.#isStrict
-      ? this.identities.optional(arrival, address)
-      : this.identities.required(arrival, address, rule.isV1);
+    return rule.allowsAnonymous && !this.#isStrict
+      ? this.identities.optional(head, address)
+      : this.identities.required(head, address, rule.isV1);
   }
 
-  #authorize(rule: RouteRule, arrival: Arrival, address: string, found: Authentication): Verdict {
+  #authorize(rule: RouteRule, head: RequestHead, address: string, found: Authentication): Verdict {
     const actor = actorAt(address, 'code' in found ? ANONYMOUS : found);
     const refusal =
       'code' in found
         ? found
-        : (this.#refusalByRate(rule, arrival, actor) ??
+        : (this.#refusalByRate(rule, head, actor) ??
           this.refusalByRole(rule, actor) ??
-          this.#refusalOfCsrf(rule, arrival, actor));
+          this.#refusalOfCsrf(rule, head, actor));
     if (refusal !== undefined) this.onResponse({ rule, actor }, refusal.code);
     const { logger } = this.#deps;
     if (logger.isDebugging?.())
@@ -226,14 +231,14 @@ export class Authorizer {
     return refusal ?? actor;
   }
 
-  #refusalByRate(rule: RouteRule, arrival: Arrival, actor: Actor): Refusal | undefined {
+  #refusalByRate(rule: RouteRule, head: RequestHead, actor: Actor): Refusal | undefined {
     const rates = this.#rates();
     if (rates === undefined) return undefined;
     const { method, name, address } = actor;
     const isAnonymous = method === 'anonymous';
     if (
       rule.isV1 &&
-      (isAnonymous ? this.identities.isLocal(arrival) : hasPermission(actor, 'security:admin'))
+      (isAnonymous ? this.identities.isLocal(head) : hasPermission(actor, 'security:admin'))
     )
       return undefined;
     const nowMs = this.#deps.clock.monotonicMs();
@@ -255,22 +260,21 @@ export class Authorizer {
    * Needed despite the cross-site check in `#refusalOfSource`: a foreign page can pass that by DNS
    * rebinding, or in an old browser.
    */
-  #refusalOfCsrf(rule: RouteRule, arrival: Arrival, actor: Actor): Refusal | undefined {
+  #refusalOfCsrf(rule: RouteRule, head: RequestHead, actor: Actor): Refusal | undefined {
     if (!rule.isChange) return undefined;
     if (
       actor.method === 'anonymous' &&
-      rule.isOpen &&
-      isFromBrowser(arrival) &&
-      !isKnownHost(arrival, this.#hosts)
+      rule.allowsAnonymous &&
+      isFromBrowser(head) &&
+      !isKnownHost(head, this.#hosts)
     ) {
       return forbidden(
         'a web page may make changes without credentials only if its host is in security.allowedHosts',
       );
     }
     if (actor.loginHash === undefined) return undefined;
-    const { 'assent-csrf': csrfHeader, 'content-type': type = 'application/json' } =
-      arrival.headers;
-    const expected = derived(secretOfCookie(arrival, 'login') ?? '', 'csrf');
+    const { 'assent-csrf': csrfHeader, 'content-type': type = 'application/json' } = head.headers;
+    const expected = derived(secretOfCookie(head, 'login') ?? '', 'csrf');
     if (hashOf(String(csrfHeader)) === hashOf(expected) && /^application\/json *(;|$)/i.test(type))
       return undefined;
     return forbidden(

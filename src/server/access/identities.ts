@@ -5,7 +5,7 @@ import { networkOf } from '../../base/ip.ts';
 import { TokenBuckets } from '../../base/token-buckets.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { LiveSettings } from '../config/index.ts';
-import type { Arrival, Refusal } from '../listener/access-control.ts';
+import type { Refusal, RequestHead } from '../listener/access-control.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
 import { Credentials, type Identity } from './credentials.ts';
 import { type InvalidCredentials, invalid, Jwts, NOT_VALID } from './jwt.ts';
@@ -66,8 +66,8 @@ export class Identities {
     return this.#noLocalAdmins === undefined;
   }
 
-  isLocal(arrival: Arrival): boolean {
-    return this.hasLocalAdmins && this.#locals.denialOf(arrival) === undefined;
+  isLocal(head: RequestHead): boolean {
+    return this.hasLocalAdmins && this.#locals.denialOf(head) === undefined;
   }
 
   /**
@@ -75,9 +75,9 @@ export class Identities {
    * proxy, are ignored. But one of our tokens must be valid, so that its owner learns of a mistake
    * before the route starts to require credentials.
    */
-  optional(arrival: Arrival, address: string): Authentication | Promise<Authentication> {
-    const { authorization } = arrival.headers;
-    const fallback = this.#byCertificate(arrival) ?? ANONYMOUS;
+  optional(head: RequestHead, address: string): Authentication | Promise<Authentication> {
+    const { authorization } = head.headers;
+    const fallback = this.#byCertificate(head) ?? ANONYMOUS;
     if (authorization === undefined) return fallback;
     const secret = secretOfAuthorization(authorization);
     if (secret.startsWith(TOKEN_PREFIX)) return this.#bySecret(secret, address);
@@ -89,20 +89,19 @@ export class Identities {
   }
 
   required(
-    arrival: Arrival,
+    head: RequestHead,
     address: string,
     takesCookie: boolean,
   ): Authentication | Promise<Authentication> {
-    const { authorization } = arrival.headers;
+    const { authorization } = head.headers;
     if (authorization !== undefined)
       return this.#bySecret(secretOfAuthorization(authorization), address);
-    const cookie = takesCookie ? secretOfCookie(arrival, 'login') : undefined;
+    const cookie = takesCookie ? secretOfCookie(head, 'login') : undefined;
     const login = () => (cookie === undefined ? undefined : this.credentials.login(hashOf(cookie)));
-    const found =
-      login() ?? this.#byCertificate(arrival) ?? (this.isLocal(arrival) ? LOCAL : undefined);
+    const found = login() ?? this.#byCertificate(head) ?? (this.isLocal(head) ? LOCAL : undefined);
     if (found !== undefined) return found;
     if (cookie !== undefined) return this.attempt(address, () => this.#findAfterCatchUp(login));
-    const because = this.#noLocalAdmins ?? this.#locals.denialOf(arrival) ?? '';
+    const because = this.#noLocalAdmins ?? this.#locals.denialOf(head) ?? '';
     return {
       code: 'UNAUTHENTICATED',
       message: `this request needs a token or other credentials, because ${because}; use security.adminToken, or have an admin run "assent token create"`,
@@ -170,7 +169,7 @@ export class Identities {
    * Ignores the certificate if the request is a node's branch call: any client can make a node send
    * one, and would gain the node's identity.
    */
-  #byCertificate({ socket, headers }: Arrival): Identity | undefined {
+  #byCertificate({ socket, headers }: RequestHead): Identity | undefined {
     const identity = this.credentials.certificate(socket);
     return identity === undefined || isCallOfNode(headers) ? undefined : identity;
   }

@@ -1,6 +1,6 @@
 export { actingAs, newGidFor } from './acting.ts';
-export { HEADERS_MAX, hasQueryOfCall } from './arrival.ts';
 export { Authorizer, actorAt } from './authorizer.ts';
+export { HEADERS_MAX, hasQueryOfCall } from './request-head.ts';
 export { NO_ROUTE, ruleOf } from './route-rules.ts';
 export { cookieOf, derived, hashOf, newSecret, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
 export { SocketOwners } from './socket-owners.ts';

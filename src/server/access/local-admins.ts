@@ -4,8 +4,8 @@
 
 import type { Socket } from 'node:net';
 import type { Config } from '../config/index.ts';
-import type { Arrival } from '../listener/access-control.ts';
-import { nonLocalReasonOf } from './arrival.ts';
+import type { RequestHead } from '../listener/access-control.ts';
+import { nonLocalReasonOf } from './request-head.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 
 export class LocalAdmins {
@@ -20,9 +20,9 @@ export class LocalAdmins {
   }
 
   /** Looks up the connection's owner. Returns undefined if `denialOf` need not wait for that. */
-  lookUp(arrival: Arrival): Promise<void> | undefined {
-    const { socket } = arrival;
-    if (this.#trustsAllUsers || nonLocalReasonOf(arrival) !== undefined) return undefined;
+  lookUp(head: RequestHead): Promise<void> | undefined {
+    const { socket } = head;
+    if (this.#trustsAllUsers || nonLocalReasonOf(head) !== undefined) return undefined;
     const known = this.#denials.get(socket);
     if (known !== undefined) return known instanceof Promise ? known : undefined;
     const lookup = this.#check(socket).then((denial) => {
@@ -33,10 +33,10 @@ export class LocalAdmins {
   }
 
   /** Says why the client is not local, or undefined if it is. */
-  denialOf(arrival: Arrival): string | undefined {
-    const nonLocalReason = nonLocalReasonOf(arrival);
+  denialOf(head: RequestHead): string | undefined {
+    const nonLocalReason = nonLocalReasonOf(head);
     if (nonLocalReason !== undefined || this.#trustsAllUsers) return nonLocalReason;
-    const known = this.#denials.get(arrival.socket);
+    const known = this.#denials.get(head.socket);
     if (known === null) return undefined;
     return typeof known === 'string' ? known : 'the owner of its connection is not known';
   }

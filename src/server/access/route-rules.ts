@@ -13,7 +13,7 @@ const MUTATING_PERMISSIONS: readonly unknown[] = [
 export const NO_ROUTE: RouteRule = {
   name: 'no route',
   needs: 'nothing',
-  isOpen: false,
+  allowsAnonymous: false,
   isV1: false,
   isChange: false,
 };
@@ -21,10 +21,10 @@ export const NO_ROUTE: RouteRule = {
 const keyOf = (name: string): string => name.replace(/\{\w+\}|:\w+/g, '{}');
 
 const BY_KEY: ReadonlyMap<string, RouteRule> = new Map(
-  Object.entries({ ...RULES, ...DEV_RULES }).map(([name, { needs, isOpen }]) => {
+  Object.entries({ ...RULES, ...DEV_RULES }).map(([name, { needs, allowsAnonymous }]) => {
     const isV1 = name.includes(' /v1/');
     const isChange = !name.startsWith('GET ') || (!isV1 && MUTATING_PERMISSIONS.includes(needs));
-    return [keyOf(name), { name, needs, isOpen, isV1, isChange }];
+    return [keyOf(name), { name, needs, allowsAnonymous, isV1, isChange }];
   }),
 );
 

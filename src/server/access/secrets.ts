@@ -2,8 +2,8 @@
 // enough. Lookup and comparison go by hash, which prevents timing attacks.
 
 import { createHmac, hash, randomBytes } from 'node:crypto';
-import type { Arrival } from '../listener/access-control.ts';
-import { isSecure } from './arrival.ts';
+import type { RequestHead } from '../listener/access-control.ts';
+import { isSecure } from './request-head.ts';
 
 /** Distinguishes a token from a proxy's credentials, and lets secret scanners find a leaked one. */
 export const TOKEN_PREFIX = 'assent_';
@@ -35,26 +35,26 @@ type CookieKind = 'login' | 'oidc';
  * `__Host-` makes browsers accept the cookie only from this host. It requires TLS, and the path
  * `/`, so clusters under different path prefixes of one host get different names.
  */
-function cookieName(arrival: Arrival, kind: CookieKind): string {
-  const pathPrefix = String(arrival.headers['x-forwarded-prefix'] ?? '').replace(/\/$/, '');
+function cookieName(head: RequestHead, kind: CookieKind): string {
+  const pathPrefix = String(head.headers['x-forwarded-prefix'] ?? '').replace(/\/$/, '');
   const suffix = pathPrefix === '' ? '' : `-${hashOf(pathPrefix).slice(0, 8)}`;
-  return `${isSecure(arrival) ? '__Host-' : ''}assent-${kind}${suffix}`;
+  return `${isSecure(head) ? '__Host-' : ''}assent-${kind}${suffix}`;
 }
 
-export function secretOfCookie(arrival: Arrival, kind: CookieKind): string | undefined {
-  const start = `${cookieName(arrival, kind)}=`;
-  const pairs = arrival.headers.cookie?.split(/; */);
+export function secretOfCookie(head: RequestHead, kind: CookieKind): string | undefined {
+  const start = `${cookieName(head, kind)}=`;
+  const pairs = head.headers.cookie?.split(/; */);
   const value = pairs?.find((pair) => pair.startsWith(start))?.slice(start.length);
   return value === '' ? undefined : value;
 }
 
 /** The value of a Set-Cookie header. */
 export function cookieOf(
-  arrival: Arrival,
+  head: RequestHead,
   kind: CookieKind,
   secret: string,
   lifeMs: number,
 ): string {
-  const flags = `Path=/; HttpOnly; SameSite=Strict${isSecure(arrival) ? '; Secure' : ''}`;
-  return `${cookieName(arrival, kind)}=${secret}; Max-Age=${Math.ceil(lifeMs / 1_000)}; ${flags}`;
+  const flags = `Path=/; HttpOnly; SameSite=Strict${isSecure(head) ? '; Secure' : ''}`;
+  return `${cookieName(head, kind)}=${secret}; Max-Age=${Math.ceil(lifeMs / 1_000)}; ${flags}`;
 }

@@ -10,16 +10,19 @@ export interface Rule {
    */
   readonly needs: Endpoint['needs'] | 'probe';
   /** Whether the route needs no credentials unless security.profile is strict. */
-  readonly isOpen: boolean;
+  readonly allowsAnonymous: boolean;
 }
 
-const closed = (needs: Rule['needs']): Rule => ({ needs, isOpen: false });
-const open = (needs: Permission): Rule => ({ needs, isOpen: true });
-const PROBE = closed('probe');
+const requires = (needs: Rule['needs']): Rule => ({ needs, allowsAnonymous: false });
+const anonymousOr = (needs: Permission): Rule => ({ needs, allowsAnonymous: true });
+const PROBE = requires('probe');
 
 function rulesOf(endpoints: Readonly<Record<string, Endpoint>>): Readonly<Record<string, Rule>> {
   return Object.fromEntries(
-    Object.entries(endpoints).map(([name, { needs, isOpen = false }]) => [name, { needs, isOpen }]),
+    Object.entries(endpoints).map(([name, { needs, allowsAnonymous = false }]) => [
+      name,
+      { needs, allowsAnonymous },
+    ]),
   );
 }
 
@@ -49,56 +52,56 @@ export const CONSOLE_PAGES = [
 export const RULES: Readonly<Record<string, Rule>> = {
   ...rulesOf(ENDPOINTS),
 
-  ...Object.fromEntries(CONSOLE_PAGES.map((path) => [`GET ${path}`, closed('nothing')])),
-  'GET /assets/{name}': closed('nothing'),
+  ...Object.fromEntries(CONSOLE_PAGES.map((path) => [`GET ${path}`, requires('nothing')])),
+  'GET /assets/{name}': requires('nothing'),
 
-  'GET /api/dtmsvr/version': open('txn:query'),
-  'GET /api/dtmsvr/newGid': open('txn:query'),
-  'GET /api/dtmsvr/query': open('txn:query'),
-  'POST /api/dtmsvr/prepare': open('txn:write'),
-  'POST /api/dtmsvr/submit': open('txn:write'),
-  'POST /api/dtmsvr/abort': open('txn:write'),
-  'POST /api/dtmsvr/registerBranch': open('txn:write'),
-  'POST /api/dtmsvr/registerXaBranch': open('txn:write'),
-  'POST /api/dtmsvr/registerTccBranch': open('txn:write'),
-  'POST /api/dtmsvr/prepareWorkflow': open('txn:write'),
-  'POST /api/dtmsvr/startWorkflow': open('txn:write'),
-  'POST /api/dtmsvr/checkpointWorkflow': open('txn:write'),
-  'POST /api/dtmsvr/signalWorkflow': open('txn:write'),
+  'GET /api/dtmsvr/version': anonymousOr('txn:query'),
+  'GET /api/dtmsvr/newGid': anonymousOr('txn:query'),
+  'GET /api/dtmsvr/query': anonymousOr('txn:query'),
+  'POST /api/dtmsvr/prepare': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/submit': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/abort': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/registerBranch': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/registerXaBranch': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/registerTccBranch': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/prepareWorkflow': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/startWorkflow': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/checkpointWorkflow': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/signalWorkflow': anonymousOr('txn:write'),
   // A workflow's result and errors are payloads, which only its own clients may read.
-  'GET /api/dtmsvr/queryWorkflow': open('txn:write'),
-  'GET /api/dtmsvr/all': open('txn:read'),
-  'GET /api/dtmsvr/scanKV': open('txn:read'),
-  'GET /api/dtmsvr/queryKV': open('txn:read'),
-  'POST /api/dtmsvr/forceStop': open('txn:operate'),
-  'POST /api/dtmsvr/resetNextCronTime': open('txn:operate'),
-  'GET /api/dtmsvr/resetCronTime': open('txn:operate'),
-  'GET /api/dtmsvr/subscribe': open('topic:write'),
-  'GET /api/dtmsvr/unsubscribe': open('topic:write'),
-  'DELETE /api/dtmsvr/topic/{name}': open('topic:write'),
+  'GET /api/dtmsvr/queryWorkflow': anonymousOr('txn:write'),
+  'GET /api/dtmsvr/all': anonymousOr('txn:read'),
+  'GET /api/dtmsvr/scanKV': anonymousOr('txn:read'),
+  'GET /api/dtmsvr/queryKV': anonymousOr('txn:read'),
+  'POST /api/dtmsvr/forceStop': anonymousOr('txn:operate'),
+  'POST /api/dtmsvr/resetNextCronTime': anonymousOr('txn:operate'),
+  'GET /api/dtmsvr/resetCronTime': anonymousOr('txn:operate'),
+  'GET /api/dtmsvr/subscribe': anonymousOr('topic:write'),
+  'GET /api/dtmsvr/unsubscribe': anonymousOr('topic:write'),
+  'DELETE /api/dtmsvr/topic/{name}': anonymousOr('topic:write'),
 
-  'POST /api/json-rpc': open('txn:write'),
-  'JSON-RPC newGid': open('txn:write'),
-  'JSON-RPC prepare': open('txn:write'),
-  'JSON-RPC submit': open('txn:write'),
-  'JSON-RPC abort': open('txn:write'),
-  'JSON-RPC registerBranch': open('txn:write'),
+  'POST /api/json-rpc': anonymousOr('txn:write'),
+  'JSON-RPC newGid': anonymousOr('txn:write'),
+  'JSON-RPC prepare': anonymousOr('txn:write'),
+  'JSON-RPC submit': anonymousOr('txn:write'),
+  'JSON-RPC abort': anonymousOr('txn:write'),
+  'JSON-RPC registerBranch': anonymousOr('txn:write'),
 
-  'gRPC /dtmgimp.Dtm/NewGid': open('txn:query'),
-  'gRPC /dtmgimp.Dtm/Prepare': open('txn:write'),
-  'gRPC /dtmgimp.Dtm/Submit': open('txn:write'),
-  'gRPC /dtmgimp.Dtm/Abort': open('txn:write'),
-  'gRPC /dtmgimp.Dtm/RegisterBranch': open('txn:write'),
-  'gRPC /dtmgimp.Dtm/PrepareWorkflow': open('txn:write'),
-  'gRPC /dtmgimp.Dtm/Subscribe': open('topic:write'),
-  'gRPC /dtmgimp.Dtm/Unsubscribe': open('topic:write'),
-  'gRPC /dtmgimp.Dtm/DeleteTopic': open('topic:write'),
-  'gRPC /grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo': open('status:read'),
+  'gRPC /dtmgimp.Dtm/NewGid': anonymousOr('txn:query'),
+  'gRPC /dtmgimp.Dtm/Prepare': anonymousOr('txn:write'),
+  'gRPC /dtmgimp.Dtm/Submit': anonymousOr('txn:write'),
+  'gRPC /dtmgimp.Dtm/Abort': anonymousOr('txn:write'),
+  'gRPC /dtmgimp.Dtm/RegisterBranch': anonymousOr('txn:write'),
+  'gRPC /dtmgimp.Dtm/PrepareWorkflow': anonymousOr('txn:write'),
+  'gRPC /dtmgimp.Dtm/Subscribe': anonymousOr('topic:write'),
+  'gRPC /dtmgimp.Dtm/Unsubscribe': anonymousOr('topic:write'),
+  'gRPC /dtmgimp.Dtm/DeleteTopic': anonymousOr('topic:write'),
+  'gRPC /grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo': anonymousOr('status:read'),
   'gRPC /grpc.health.v1.Health/Check': PROBE,
   'gRPC /grpc.health.v1.Health/Watch': PROBE,
 
-  'GET /metrics': open('status:read'),
-  'GET /api/metrics': open('status:read'),
+  'GET /metrics': anonymousOr('status:read'),
+  'GET /api/metrics': anonymousOr('status:read'),
   'ANY /api/ping': PROBE,
   'GET /api/health': PROBE,
   'GET /livez': PROBE,

@@ -116,7 +116,7 @@ export class Call {
 
   /** False once the actor's credentials are no longer valid, or its address is refused. Cheap. */
   isStillAllowed(): boolean {
-    return this.deps.authorizer.isStillAllowed(this.actor, this.request.arrival);
+    return this.deps.authorizer.isStillAllowed(this.actor, this.request.head);
   }
 
   /** @throws ApiError */

@@ -245,11 +245,11 @@ async function addRequest(
   const found = await opened(call.deps.cluster()).probe(at);
   const configuration = await confirmedConfiguration(call);
   if (found.kind === 'waiting') {
-    const refusal = refusalToAdd(found.newcomer, call.replica.identity.clusterId);
+    const refusal = refusalToAdd(found.node, call.replica.identity.clusterId);
     if (refusal !== undefined) {
       throw new ApiError('CHANGE_REFUSED', `the node at ${address} ${refusal}`);
     }
-    const { birthId, clusterVersionMax } = found.newcomer;
+    const { birthId, clusterVersionMax } = found.node;
     const version = clusterVersionOf(configuration);
     if (clusterVersionMax >= version) return { kind: 'add', address, birthId, ...placement };
     const message = `the node at ${address} does not know cluster version ${version}: upgrade it first`;

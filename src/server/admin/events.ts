@@ -14,7 +14,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ResponseOf } from '../../contract/index.ts';
 import { changesOf, type LocalReplica } from '../../engine/replica/index.ts';
 import { shownValue } from '../dtm/index.ts';
-import { jsonTextWithoutReservedWords } from '../http/json-text.ts';
+import { jsonTextWithEscapedKeywords } from '../http/json-text.ts';
 import { requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
@@ -66,7 +66,7 @@ export function eventHandlers() {
 }
 
 function lastEventId({ request }: Call): number | undefined {
-  const id = String(request.arrival.headers['last-event-id'] ?? '');
+  const id = String(request.head.headers['last-event-id'] ?? '');
   if (id === '') return undefined;
   if (/^\d{1,15}$/.test(id)) return Number(id);
   throw new ApiError(
@@ -106,7 +106,7 @@ function encodeEvent(event: ResponseOf<'GET /v1/events'>): EncodedEvent {
   const { index, kind } = event;
   return {
     index,
-    text: `id: ${index}\nevent: ${kind}\ndata: ${jsonTextWithoutReservedWords(event)}\n\n`,
+    text: `id: ${index}\nevent: ${kind}\ndata: ${jsonTextWithEscapedKeywords(event)}\n\n`,
   };
 }
 

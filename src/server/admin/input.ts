@@ -19,11 +19,11 @@ export function checkedInput(
 ): unknown {
   const { parameters, segment } = request;
   const isPost = name.startsWith('POST');
-  const [stray] = isPost && !takesQuery ? parameters.names() : [];
-  if (stray !== undefined) {
+  const [misplaced] = isPost && !takesQuery ? parameters.names() : [];
+  if (misplaced !== undefined) {
     throw new ApiError(
       'BAD_REQUEST',
-      `a POST takes its input as JSON in the body, but the query has ${shownValue(stray)}`,
+      `a POST takes its input as JSON in the body, but the query has ${shownValue(misplaced)}`,
     );
   }
   if (!takesQuery) rejectIgnoredInput(request, isPost);
@@ -49,10 +49,7 @@ export function checkedInput(
  * Rejects input that would be silently ignored, because it could be a `dryRun` or part of a filter.
  * The endpoints that date from version 0.5 (`takesQuery`) have neither, and skip this check.
  */
-function rejectIgnoredInput(
-  { parameters, arrival: { headers } }: ApiRequest,
-  isPost: boolean,
-): void {
+function rejectIgnoredInput({ parameters, head: { headers } }: ApiRequest, isPost: boolean): void {
   const hasBody = Number(headers['content-length']) > 0 || 'transfer-encoding' in headers;
   if (hasBody && !isPost) {
     throw new ApiError('BAD_REQUEST', 'only a POST has a body; give these fields in the query');

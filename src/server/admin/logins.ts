@@ -29,7 +29,7 @@ export function loginHandlers() {
     'GET /v1/whoami': (_input, { actor, request }) =>
       identityView(
         actor,
-        actor.loginHash === undefined ? undefined : secretOfCookie(request.arrival, 'login'),
+        actor.loginHash === undefined ? undefined : secretOfCookie(request.head, 'login'),
       ),
 
     'GET /v1/login': (_input, call) => loginMethodsView(call),
@@ -38,17 +38,13 @@ export function loginHandlers() {
       const { actor, deps, request } = call;
       // Require a token. A cookie must not renew itself, and a login based on a local connection or
       // a certificate could not be revoked together with that credential.
-      if (request.arrival.headers.authorization === undefined) {
+      if (request.head.headers.authorization === undefined) {
         throw new ApiError(
           'BAD_REQUEST',
           'a login needs a token or a JWT in the header Authorization',
         );
       }
-      const found = await deps.authorizer.identities.required(
-        request.arrival,
-        actor.address,
-        false,
-      );
+      const found = await deps.authorizer.identities.required(request.head, actor.address, false);
       if ('code' in found) throw errorOf(found);
       return startLogin(actor, found.grounds, call, rate);
     },
@@ -57,7 +53,7 @@ export function loginHandlers() {
       const secret = newSecret();
       const url = await requireOidc(call).jwts.loginUrl(secret);
       if (typeof url !== 'string') throw errorOf(url);
-      call.headers['set-cookie'] = cookieOf(call.request.arrival, 'oidc', secret, OIDC_TIMEOUT_MS);
+      call.headers['set-cookie'] = cookieOf(call.request.head, 'oidc', secret, OIDC_TIMEOUT_MS);
       return { url };
     },
 
@@ -65,7 +61,7 @@ export function loginHandlers() {
       const identities = requireOidc(call);
       const { address } = call.actor;
       takeLoginQuota(rate, networkOf(address));
-      const secret = secretOfCookie(call.request.arrival, 'oidc');
+      const secret = secretOfCookie(call.request.head, 'oidc');
       const found = await identities.attempt(address, () =>
         identities.jwts.finishLogin(secret, input),
       );
@@ -80,7 +76,7 @@ export function loginHandlers() {
     'POST /v1/logout': async (_input, call) => {
       const { actor, deps, request } = call;
       // The browser drops its cookie even if the logout cannot be committed.
-      call.headers['set-cookie'] = cookieOf(request.arrival, 'login', '', 0);
+      call.headers['set-cookie'] = cookieOf(request.head, 'login', '', 0);
       if (actor.loginHash === undefined) return { index: null };
       const { index } = await call.propose(logOut, null);
       deps.authorizer.auditThrottle.audit(actor, { action: 'login.end', subject: actor.name });
@@ -107,7 +103,7 @@ export function loginHandlers() {
 function loginMethodsView({ deps, request }: Call): ResponseOf<'GET /v1/login'> {
   const { profile, oidcClientId } = deps.settings.current.security;
   const has = {
-    local: deps.authorizer.identities.isLocal(request.arrival),
+    local: deps.authorizer.identities.isLocal(request.head),
     token: true,
     oidc: oidcClientId !== '',
   };
@@ -149,14 +145,14 @@ function requireOidc({ deps }: Call) {
 
 async function startLogin(
   actor: Actor,
-  grounds: Login['grounds'],
+  claims: Login['grounds'],
   call: Call,
   rate: TokenBuckets,
 ): Promise<ResponseOf<'POST /v1/login'>> {
   const { method, name, roles, expiresAtMs: endMs = Number.POSITIVE_INFINITY } = actor;
   if (roles.length === 0) {
     const message = `security.jwtRoles gives ${name} no role`;
-    const reason = `${message}: the claim ${grounds?.claim ?? ''} is missing, or has no listed value`;
+    const reason = `${message}: the claim ${claims?.claim ?? ''} is missing, or has no listed value`;
     call.deps.authorizer.identities.logRefusal(actor.address, reason);
     throw new ApiError('FORBIDDEN', message);
   }
@@ -166,12 +162,12 @@ async function startLogin(
   const expiresAtMs = Math.min(endMs, nowMs + call.deps.settings.current.security.loginMs);
   const proposed = await call.replica.admin.propose(
     logIn,
-    { loginHash: hashOf(secret), expiresAtMs, grounds },
+    { loginHash: hashOf(secret), expiresAtMs, grounds: claims },
     { actor },
   );
   if (proposed.kind === 'failed') throw errorOf(proposed);
   call.deps.authorizer.auditThrottle.audit(actor, { action: 'login.begin', subject: name });
-  call.headers['set-cookie'] = cookieOf(call.request.arrival, 'login', secret, expiresAtMs - nowMs);
+  call.headers['set-cookie'] = cookieOf(call.request.head, 'login', secret, expiresAtMs - nowMs);
   return identityView({ ...actor, expiresAtMs }, secret);
 }
 

@@ -34,7 +34,7 @@ const SECURITY_SCHEMES = {
 /** INVALID_REQUEST is omitted, because only dtm's routes respond with it. */
 const ERRORS = Object.entries(ERROR_CODES).filter(([code]) => code !== 'INVALID_REQUEST');
 
-const OPEN_ROUTE_NOTE = 'It needs no credentials unless security.profile is strict.';
+const ANONYMOUS_ROUTE_NOTE = 'It needs no credentials unless security.profile is strict.';
 
 /** Any error of a workflow route. */
 const WORKFLOW_ERROR_RESPONSE = {
@@ -109,7 +109,7 @@ function operation(name: string, { summary, input, response, stream }: Endpoint)
       .replace('{', 'by-')
       .replace(/\W+(\w?)/g, (_all, first: string) => first.toUpperCase()),
     summary,
-    ...(rule?.isOpen === true ? { description: OPEN_ROUTE_NOTE } : {}),
+    ...(rule?.allowsAnonymous === true ? { description: ANONYMOUS_ROUTE_NOTE } : {}),
     tags: [name.split('/')[2]],
     'x-permission': rule?.needs,
     ...(rule?.needs === 'nothing' ? { security: [] } : {}),
@@ -132,7 +132,7 @@ function workflowOperation(
   return {
     operationId: name.split('/').at(-1),
     summary,
-    description: `See docs/workflow-protocol.md. ${OPEN_ROUTE_NOTE}`,
+    description: `See docs/workflow-protocol.md. ${ANONYMOUS_ROUTE_NOTE}`,
     tags: ['workflows'],
     'x-permission': RULES[name]?.needs,
     ...(name.startsWith('GET')
@@ -156,7 +156,7 @@ function referenceTo(id: string): string {
 function workflowSchemas(): Json {
   const { schemas } = z.toJSONSchema(WORKFLOW_SCHEMAS, {
     uri: referenceTo,
-    override: ({ jsonSchema }) => tidy(jsonSchema, 'output'),
+    override: ({ jsonSchema }) => relaxSchema(jsonSchema, 'output'),
   });
   for (const schema of Object.values(schemas)) {
     delete schema.$schema;
@@ -193,12 +193,15 @@ function inputOf(endpoint: string, input: z.ZodObject): Json {
 }
 
 function schemaOf(type: z.ZodType, io: 'input' | 'output'): z.core.JSONSchema.BaseSchema {
-  const schema = z.toJSONSchema(type, { io, override: ({ jsonSchema }) => tidy(jsonSchema, io) });
+  const schema = z.toJSONSchema(type, {
+    io,
+    override: ({ jsonSchema }) => relaxSchema(jsonSchema, io),
+  });
   delete schema.$schema;
   return schema;
 }
 
-function tidy(schema: z.core.JSONSchema.BaseSchema, io: 'input' | 'output'): void {
+function relaxSchema(schema: z.core.JSONSchema.BaseSchema, io: 'input' | 'output'): void {
   if (schema.minimum === Number.MIN_SAFE_INTEGER) delete schema.minimum;
   if (schema.maximum === Number.MAX_SAFE_INTEGER) delete schema.maximum;
   // A client generated from this document must keep working when a response gets another field.

@@ -123,7 +123,7 @@ async function change(
   }
   const lockOut = await call.deps.authorizer.lockOutBy(
     call.deps.settings.with(values),
-    call.request.arrival,
+    call.request.head,
   );
   if (lockOut !== undefined) throw new ApiError('NOT_POSSIBLE', lockOut);
   if (dryRun) return { version, changes, index: null };

@@ -14,7 +14,7 @@ import {
 import type { TransactionFilter } from '../../engine/descriptions/index.ts';
 import {
   defaultTargetRecord,
-  PermitLedger,
+  StepLimiter,
   type TargetRecord,
 } from '../../engine/execution/index.ts';
 import {
@@ -64,7 +64,7 @@ export const targetHandlers = {
     return {
       ...viewOfTarget(recordOf(call, name), targetStats ?? stats, alerts),
       ...found,
-      steps: new PermitLedger(admin.state, name, { timeMs: raft.logTimeNowMs(), term: 0 }).counts,
+      steps: new StepLimiter(admin.state, name, { timeMs: raft.logTimeNowMs(), term: 0 }).counts,
       alerts: alerts.filter((alert) => alert.target === name).map(alertView),
       history: targetHistory(admin.state, name, raft.logTimeNowMs()),
     };

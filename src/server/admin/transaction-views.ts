@@ -99,11 +99,11 @@ function blockerView(
   transaction: Transaction,
   { nowMs, isHeld, holdOf }: QueryContext,
 ): Summary['obstacle'] {
-  const obstacle = blockerOf(transaction, nowMs, isHeld);
-  if (obstacle === undefined) return null;
-  const { row = null, target, errorKind, attemptCount, nextTryMs = null } = obstacle;
+  const blocker = blockerOf(transaction, nowMs, isHeld);
+  if (blocker === undefined) return null;
+  const { row = null, target, errorKind, attemptCount, nextTryMs = null } = blocker;
   const { branchId = null, op = null } = transaction.definition.branches[row ?? -1] ?? {};
-  const targetHold = holdOn(transaction, obstacle, holdOf);
+  const targetHold = holdOn(transaction, blocker, holdOf);
   const hold = awaitsRelease(transaction) ? 'quarantine' : (targetHold?.kind ?? null);
   return {
     row,

@@ -81,20 +81,18 @@ export class BootstrapRounds {
       const { address } = result;
       if (result.kind === 'unreachable')
         return wait(`${address} does not answer: ${result.reason}`);
-      if (result.newcomer.expect === 0) {
+      if (result.node.expect === 0) {
         return wait(`${address} may not bootstrap a cluster, and waits to be added to one`);
       }
-      if (result.newcomer.expect !== expect) {
-        return wait(
-          `cluster.expect is ${expect} here, and ${result.newcomer.expect} at ${address}`,
-        );
+      if (result.node.expect !== expect) {
+        return wait(`cluster.expect is ${expect} here, and ${result.node.expect} at ${address}`);
       }
       voters.push({
         nodeId: voters.length + 1,
-        birthId: result.newcomer.birthId,
-        address: result.newcomer.address ?? address,
+        birthId: result.node.birthId,
+        address: result.node.address ?? address,
       });
-      version = Math.min(version, result.newcomer.clusterVersionMax);
+      version = Math.min(version, result.node.clusterVersionMax);
     }
     const birthIds = [...new Set(voters.map((voter) => voter.birthId))].sort();
     if (birthIds.length < expect) return wait('two of cluster.seeds lead to the same node');

@@ -48,8 +48,8 @@ export async function probeForEmptyNode(
   if (found.kind === 'formatted') {
     return other('the node there has data, or does not share cluster.secret');
   }
-  const refusal = refusalToAdd(found.newcomer, clusterId);
+  const refusal = refusalToAdd(found.node, clusterId);
   if (refusal !== undefined) return other(`the node there ${refusal}`);
-  const { birthId, clusterVersionMax } = found.newcomer;
+  const { birthId, clusterVersionMax } = found.node;
   return { kind: 'empty', birthId, clusterVersionMax };
 }

@@ -40,7 +40,7 @@ import {
   hasMetCluster,
   isLeftByRemoval,
   markMetCluster,
-  moveAside,
+  moveToRemovedFolder,
   unmarkRemoved,
 } from './removal.ts';
 
@@ -102,7 +102,7 @@ export class Joining {
       this.#wait(self, adopt, reject).catch(reject);
     });
     await this.#metCluster;
-    if (former !== undefined) await moveAside(dataDir, former);
+    if (former !== undefined) await moveToRemovedFolder(dataDir, former);
     await unmarkRemoved(dataDir);
     await formatDirectory(new NodeFiles(), dataDir, identity, config.log);
     await deleteBirthIdFile(dataDir);

@@ -16,11 +16,11 @@ import { LOCK_NAME } from './data-directory-claim.ts';
 import { BIRTH_ID_FILE_NAME, ForeignDataError, writeDurably } from './directory-files.ts';
 
 const REMOVED_NAME = 'removed';
-const ASIDE_NAME = /^removed-node-\d+$/;
+const REMOVED_FOLDER_NAME = /^removed-node-\d+$/;
 
-/** Whether this file is a leftover of `moveAside`, finished or interrupted. */
+/** Whether this file is a leftover of `moveToRemovedFolder`, finished or interrupted. */
 export function isLeftByRemoval(name: string): boolean {
-  return name === REMOVED_NAME || ASIDE_NAME.test(name);
+  return name === REMOVED_NAME || REMOVED_FOLDER_NAME.test(name);
 }
 
 export function markRemoved(directory: string): Promise<void> {
@@ -53,20 +53,20 @@ export function removedError(directory: string, { nodeId }: Identity): ForeignDa
 }
 
 /** The directory may be a mount point, so the node's own files go into a folder inside it. */
-export async function moveAside(directory: string, { nodeId }: Identity): Promise<void> {
+export async function moveToRemovedFolder(directory: string, { nodeId }: Identity): Promise<void> {
   const files = new NodeFiles();
   const name = `removed-node-${nodeId}`;
-  const aside = join(directory, name);
+  const folder = join(directory, name);
   await markRemoved(directory);
-  await deleteAside(directory, name);
-  await mkdir(aside, { recursive: true });
+  await deleteRemovedFolders(directory, name);
+  await mkdir(folder, { recursive: true });
   const staying = [name, REMOVED_NAME, IDENTITY_NAME, BIRTH_ID_FILE_NAME, LOCK_NAME];
   const first = (await readdir(directory)).filter(
     (one) => isNodeFileName(one) && !staying.includes(one),
   );
   for (const names of [first, [IDENTITY_NAME]]) {
-    for (const one of names) await rename(join(directory, one), join(aside, one));
-    await files.syncDirectory(aside);
+    for (const one of names) await rename(join(directory, one), join(folder, one));
+    await files.syncDirectory(folder);
     await files.syncDirectory(directory);
   }
 }
@@ -76,9 +76,9 @@ export async function unmarkRemoved(directory: string): Promise<void> {
   await rm(join(directory, REMOVED_NAME), { force: true });
 }
 
-export async function deleteAside(directory: string, except = ''): Promise<void> {
+export async function deleteRemovedFolders(directory: string, except = ''): Promise<void> {
   for (const name of await readdir(directory)) {
-    if (!ASIDE_NAME.test(name) || name === except) continue;
+    if (!REMOVED_FOLDER_NAME.test(name) || name === except) continue;
     await rm(join(directory, name), { recursive: true, force: true });
   }
 }

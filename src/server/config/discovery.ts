@@ -12,13 +12,13 @@ export interface OwnRegistry extends RegistryTarget {
   readonly endpoint: string;
 }
 
-const SPONGE = 'dtm-driver-sponge';
-const DAPR = 'dtm-driver-dapr';
+const SPONGE_DRIVER = 'dtm-driver-sponge';
+const DAPR_DRIVER = 'dtm-driver-dapr';
 const DRIVERS: ReadonlyMap<string, Framework> = new Map([
   ['dtm-driver-gozero', 'gozero'],
   ['dtm-driver-kratos', 'kratos'],
   ['dtm-driver-ego', 'ego'],
-  [SPONGE, 'kratos'],
+  [SPONGE_DRIVER, 'kratos'],
   ['dtm-driver-springcloud', 'springcloud'],
 ]);
 const NAMESPACES_MAX = 7;
@@ -40,7 +40,9 @@ export function discoveryProblems(config: Config): readonly string[] {
 
 /** Whether this is one of dtm's microservice drivers that Assent does not support. */
 export function isUnknownDriver(driver: unknown): boolean {
-  return typeof driver === 'string' && !['', 'default', DAPR, ...DRIVERS.keys()].includes(driver);
+  return (
+    typeof driver === 'string' && !['', 'default', DAPR_DRIVER, ...DRIVERS.keys()].includes(driver)
+  );
 }
 
 /**
@@ -49,10 +51,10 @@ export function isUnknownDriver(driver: unknown): boolean {
 export function discoveryWarnings(config: Config): readonly string[] {
   const { driver, target, daprHttp, daprGrpc } = config.discovery;
   const served = `the drivers that register are ${[...DRIVERS.keys()].join(', ')}`;
-  if (driver === DAPR) {
+  if (driver === DAPR_DRIVER) {
     if (daprHttp !== '' || daprGrpc !== '') return [];
     return [
-      `discovery.driver (MicroService.Driver) is ${DAPR}, but neither DAPR_HTTP_PORT nor DAPR_GRPC_PORT is set, so URLs with DAPR_ENV are rejected`,
+      `discovery.driver (MicroService.Driver) is ${DAPR_DRIVER}, but neither DAPR_HTTP_PORT nor DAPR_GRPC_PORT is set, so URLs with DAPR_ENV are rejected`,
     ];
   }
   if (target.startsWith('k8s:')) {
@@ -136,7 +138,7 @@ function read(config: Config): OwnRegistry | string | undefined {
   const isSpring = framework === 'springcloud';
   const parsedTarget = isSpring ? readSpringTarget(target) : readTarget(target, config.discovery);
   if (typeof parsedTarget === 'string') return parsedTarget;
-  const service = parsedTarget.service || (driver === SPONGE ? 'dtmservice' : '');
+  const service = parsedTarget.service || (driver === SPONGE_DRIVER ? 'dtmservice' : '');
   const port = isSpring ? config.listen.httpPort : config.listen.grpcPort;
   const endpoint = config.discovery.endpoint || ownEndpoint(config, port);
   if (service !== '' && endpoint === '') {

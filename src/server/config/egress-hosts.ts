@@ -51,7 +51,7 @@ export function equivalentAddresses(address: Address): readonly Address[] {
 }
 
 const METADATA = 'the metadata service of a cloud';
-const DANGERS = Object.entries({
+const DANGEROUS_RANGES = Object.entries({
   '0.0.0.0/8': 'an unspecified address',
   '::/128': 'an unspecified address',
   '169.254.0.0/16': 'link-local, where clouds have their metadata service',
@@ -68,8 +68,8 @@ const DANGERS = Object.entries({
 }).map(([range, what]) => ({ range: ipaddr.parseCIDR(range), what }));
 
 /** Describes the address if no service belongs there, such as a cloud's metadata service. */
-export function dangerOf(address: Address): string | undefined {
-  return DANGERS.find(({ range }) => isIn(address, range))?.what;
+export function describeIfDangerous(address: Address): string | undefined {
+  return DANGEROUS_RANGES.find(({ range }) => isIn(address, range))?.what;
 }
 
 const LOOPBACK = ['127.0.0.0/8', '0.0.0.0/8', '::/127'].map((range) => ipaddr.parseCIDR(range));

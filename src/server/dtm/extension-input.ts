@@ -192,8 +192,8 @@ function mergedOptions(inHeader: JsonObject | undefined, inStep: JsonObject = {}
  */
 function withProviderFieldsParsed(raw: JsonObject, step: string, limits: JsonLimits): JsonObject {
   const { idempotency, refused_by: statuses } = raw;
-  const isWord = typeof idempotency === 'string' && !idempotency.includes('{');
-  if (isWord && idempotency !== 'key')
+  const isPlainString = typeof idempotency === 'string' && !idempotency.includes('{');
+  if (isPlainString && idempotency !== 'key')
     throw wrongType(`${step}.idempotency`, '"key" or an object', idempotency);
   return withoutUndefined<JsonObject>({
     ...raw,

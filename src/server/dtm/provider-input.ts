@@ -57,17 +57,20 @@ function providerCallOf({
   const header = raw['header'] ?? undefined;
   if (header !== undefined && !isKeyHeader(header))
     throw wrongType(`${field}.header`, 'the name of a header that has no other meaning', header);
-  const word = <Word extends string>(name: string, words: readonly Word[]): Word | undefined => {
+  const oneOf = <Choice extends string>(
+    name: string,
+    choices: readonly Choice[],
+  ): Choice | undefined => {
     const value = holder[prefix + name] ?? undefined;
-    const known = words.find((one) => one === value);
+    const known = choices.find((one) => one === value);
     if (known === value) return known;
-    throw wrongType(`${path}.${prefix}${name}`, `one of ${words.join(', ')}`, value);
+    throw wrongType(`${path}.${prefix}${name}`, `one of ${choices.join(', ')}`, value);
   };
   return {
     header,
     lifetimeMs: durationOf(raw['lifetime_ms'], `${field}.lifetime_ms`),
-    method: word('method', METHODS),
-    encoding: word('encoding', ['json', 'form']) === 'form' ? 'form' : undefined,
+    method: oneOf('method', METHODS),
+    encoding: oneOf('encoding', ['json', 'form']) === 'form' ? 'form' : undefined,
   };
 }
 
@@ -158,9 +161,9 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
   const { action, compensate, fields, options, isOfSaga } = step;
   const has = (name: string): boolean => fields[name] !== undefined;
   if (!has('idempotency')) {
-    const stray = PROVIDER_FIELDS.find(has);
-    if (stray === undefined) return {};
-    throw new InvalidRequestError(`${path}.${stray} is only for a step with idempotency`);
+    const misplaced = PROVIDER_FIELDS.find(has);
+    if (misplaced === undefined) return {};
+    throw new InvalidRequestError(`${path}.${misplaced} is only for a step with idempotency`);
   }
   const undoes = isOfSaga && compensate !== '';
   const ineffectiveField = PROVIDER_FIELDS.filter(has).find((name) =>

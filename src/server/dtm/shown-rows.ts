@@ -2,13 +2,13 @@
 // which dtm does not have: the check-back that asks a message's sender whether it committed,
 // and the callback that resumes a workflow.
 
-import { isOwnCall, leaseMsOf } from '../../engine/patterns/index.ts';
+import { isCallbackRow, leaseMsOf } from '../../engine/patterns/index.ts';
 import { payloadBytes, type Transaction } from '../../engine/transaction/index.ts';
 
 type Row = Transaction['definition']['branches'][number];
 
 export function isShownRow(row: Row): boolean {
-  return !isOwnCall(row);
+  return !isCallbackRow(row);
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -117,7 +117,7 @@ export class TransactionRequests {
     if (problem !== undefined) return problem;
     const request = { kind: 'submit', transaction, defaults } as const;
     if (!waits) return operationReply(await this.#execute(coordinator, request), gid);
-    const outcome = await ticket.inTurn(operationTimeoutMs, (leftMs) =>
+    const outcome = await ticket.withSemaphore(operationTimeoutMs, (leftMs) =>
       coordinator.execute(request, leftMs),
     );
     if (!succeeded(outcome)) return operationReply(outcome, gid);

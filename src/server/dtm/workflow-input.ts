@@ -77,10 +77,10 @@ export class JsonFields {
     return wellFormed(value);
   }
 
-  word<Word extends string>(key: string, ...words: readonly Word[]): Word {
-    const word = words.find((one) => one === this.#object[key]);
-    if (word !== undefined) return word;
-    throw wrongType(this.pathOf(key), `one of ${words.join(', ')}`, this.#object[key]);
+  oneOf<Choice extends string>(key: string, ...choices: readonly Choice[]): Choice {
+    const choice = choices.find((one) => one === this.#object[key]);
+    if (choice !== undefined) return choice;
+    throw wrongType(this.pathOf(key), `one of ${choices.join(', ')}`, this.#object[key]);
   }
 
   count(key: string, max: number, min = 0): number {
@@ -192,7 +192,7 @@ function nameWithOccurrenceOf(event: JsonFields): string {
 }
 
 function eventOf(event: JsonFields, reader: WorkflowReader, parent: ParentRun): WorkflowEvent {
-  const type = event.word('type', ...START_EVENTS, ...REPORT_EVENTS);
+  const type = event.oneOf('type', ...START_EVENTS, ...REPORT_EVENTS);
   const startType = START_EVENTS.find((one) => one === type);
   return startType === undefined
     ? reportEventOf(event, reader.limits)
@@ -247,7 +247,7 @@ function startEventOf(
 }
 
 function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
-  const type = event.word('type', ...REPORT_EVENTS);
+  const type = event.oneOf('type', ...REPORT_EVENTS);
   const data = (key: string): string => event.text(key, limits.transactionBytesMax);
   const detail = (): string => truncateText(event.text('detail'), DETAIL_BYTES_MAX);
   const trace = () => traceOf(event.text('stack'), event.text('thrown_at'));
@@ -257,7 +257,7 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
       return {
         type: 'result',
         name: nameWithOccurrenceOf(event),
-        status: event.word('status', 'succeed', 'failed'),
+        status: event.oneOf('status', 'succeed', 'failed'),
         data: data('data'),
         ...(type === 'timed_result' && { nowMs: event.count('now_ms', DATE_MS_MAX) }),
       };
@@ -271,8 +271,8 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
       return {
         type,
         name: nameOf(event),
-        op: event.word('op', 'action', 'rollback'),
-        outcome: event.word('outcome', 'unknown', 'ongoing'),
+        op: event.oneOf('op', 'action', 'rollback'),
+        outcome: event.oneOf('outcome', 'unknown', 'ongoing'),
         detail: detail(),
         durationMs: event.count('duration_ms', DURATION_MS_MAX),
         retryInMs: event.count('retry_in_ms', DURATION_MS_MAX, 1),

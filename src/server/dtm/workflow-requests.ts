@@ -118,7 +118,9 @@ export class WorkflowRequests {
   ): Promise<Reply<Transaction>> {
     ticket.wait();
     const { operationTimeoutMs } = this.#options;
-    const found = await ticket.inTurn(operationTimeoutMs, () => readDurable(coordinator, gid));
+    const found = await ticket.withSemaphore(operationTimeoutMs, () =>
+      readDurable(coordinator, gid),
+    );
     if (found.kind !== 'success' || isFinal(found.value.state.status)) return found;
     hold(found.value);
     const outcome = await coordinator.waitResult(gid);

@@ -7,7 +7,7 @@
 import { addressText } from '../../base/addresses.ts';
 import {
   type Address,
-  dangerOf,
+  describeIfDangerous,
   equivalentAddresses,
   isLoopbackAddress,
   isLoopbackName,
@@ -77,12 +77,12 @@ const cluster: Check = ({ members }, destination, equivalents) => {
 };
 
 const dangerous: Check = ({ dangerousAllow }, destination, equivalents) => {
-  const danger = equivalents.map(dangerOf).find((what) => what !== undefined);
-  if (danger === undefined) return [true, 'is in no dangerous range'];
+  const description = equivalents.map(describeIfDangerous).find((what) => what !== undefined);
+  if (description === undefined) return [true, 'is in no dangerous range'];
   const rule = findRule(dangerousAllow, destination, equivalents.slice(0, 1));
   return rule === undefined
-    ? [false, `is ${danger}; only egress.dangerousAllow can open it`]
-    : [true, `is ${danger}, but matches ${rule.text} in egress.dangerousAllow`];
+    ? [false, `is ${description}; only egress.dangerousAllow can open it`]
+    : [true, `is ${description}, but matches ${rule.text} in egress.dangerousAllow`];
 };
 
 const deny: Check = (policy, destination, equivalents) => {

@@ -89,7 +89,7 @@ export class Egress implements EgressPolicy {
    */
   readonly reading: PacedReading;
   /** The CAs of outgoing TLS, as PEM. Undefined: Node's defaults. */
-  readonly authorities: string | undefined;
+  readonly trustedCas: string | undefined;
   readonly #deps: EgressDeps;
   #secureContext: SecureContext | undefined;
   #policy: Policy;
@@ -113,7 +113,7 @@ export class Egress implements EgressPolicy {
       ...serviceNames(itemsOf(nameServers), deps.lookup, addressRefreshMs),
       proxyFor: proxyChoiceOf(egress),
     };
-    this.authorities = readTrustedCas(egress, deps.logger);
+    this.trustedCas = readTrustedCas(egress, deps.logger);
     this.#policy = this.#currentPolicy();
     deps.settings.follow(() => this.#rebuildPolicy());
   }
@@ -159,10 +159,10 @@ export class Egress implements EgressPolicy {
       : undefined;
   }
 
-  /** The cached context for `authorities`, which take tens of milliseconds to parse. */
+  /** The cached context for `trustedCas`, which take tens of milliseconds to parse. */
   get secureContext(): SecureContext | undefined {
-    if (this.authorities !== undefined)
-      this.#secureContext ??= createSecureContext({ ca: this.authorities });
+    if (this.trustedCas !== undefined)
+      this.#secureContext ??= createSecureContext({ ca: this.trustedCas });
     return this.#secureContext;
   }
 

@@ -214,9 +214,9 @@ function trustOf(
   url: URL,
   own: Tls,
 ): Tls & Pick<ConnectionOptions, 'secureContext'> {
-  if (egress.authorities === undefined || url.protocol !== 'https:' || own.ca !== undefined)
+  if (egress.trustedCas === undefined || url.protocol !== 'https:' || own.ca !== undefined)
     return own;
   return own.cert === undefined
     ? { secureContext: egress.secureContext }
-    : { ...own, ca: egress.authorities };
+    : { ...own, ca: egress.trustedCas };
 }

@@ -5,7 +5,7 @@ import type { Egress } from './egress.ts';
 
 export type Network = Pick<
   Egress,
-  'lookup' | 'services' | 'reading' | 'authorities' | 'secureContext' | 'guard' | 'refusal'
+  'lookup' | 'services' | 'reading' | 'trustedCas' | 'secureContext' | 'guard' | 'refusal'
 >;
 
 /**
@@ -13,7 +13,7 @@ export type Network = Pick<
  * that a request can choose.
  */
 export function withoutPolicy(egress: Egress): Network {
-  const { lookup, services, reading, authorities, secureContext } = egress;
+  const { lookup, services, reading, trustedCas, secureContext } = egress;
   const allowAll = { guard: (unguarded: Egress['lookup']) => unguarded, refusal: () => undefined };
-  return { lookup, services, reading, authorities, secureContext, ...allowAll };
+  return { lookup, services, reading, trustedCas, secureContext, ...allowAll };
 }

@@ -7,7 +7,7 @@ import { type Headers, ServerSession } from '../http2/index.ts';
 import type { Admission } from '../listener/admission.ts';
 import type { Connections } from '../listener/listening.ts';
 import type { WaitObserver } from '../listener/ticket.ts';
-import type { CallTurns } from './call-turns.ts';
+import type { CallPacer } from './call-pacer.ts';
 import type { EmptyFrames } from './empty-frames.ts';
 import type { CallHead } from './protocol.ts';
 import type { TransferHost, TransferLimits } from './transfer.ts';
@@ -29,12 +29,12 @@ export interface PortDeps {
   /** Closes connections that flood the port with frames outside any call. */
   readonly emptyFrames: EmptyFrames;
   /** Starts the calls of all connections fairly, a few in each event loop iteration. */
-  readonly callTurns: CallTurns;
+  readonly callPacer: CallPacer;
   readonly unfinished: UnfinishedCalls;
   readonly openSession: OpenSession;
   /** Ends a call whose headers are beyond the limits. */
   readonly oversized: (stream: CallStream) => void;
-  /** Runs when `callTurns` starts the call, if its stream is still open. */
+  /** Runs when `callPacer` starts the call, if its stream is still open. */
   readonly arrived: (head: CallHead) => void;
 }
 
@@ -76,7 +76,7 @@ export class ClientConnection implements TransferHost, WaitObserver {
 
   /** `wire`: the socket below TLS. */
   constructor(socket: Socket, wire: Socket, deps: PortDeps) {
-    const { clock, limits, connections, callTurns } = deps;
+    const { clock, limits, connections, callPacer } = deps;
     this.limits = limits;
     this.admission = deps.admission;
     this.#socket = socket;
@@ -88,21 +88,21 @@ export class ClientConnection implements TransferHost, WaitObserver {
       headerBytesMax: limits.headerBytesMax,
       opened: (stream, headers) => this.#opened(stream, headers),
       oversized: (stream) => {
-        this.cutShort();
+        this.requestAborted();
         deps.oversized(stream);
       },
       streamClosed: (stream) => connections.requestEnded(socket, stream),
       closed: () => {
         this.#isClosed = true;
         deps.unfinished.streamsAdded(-this.#addedStreams);
-        callTurns.forget(session);
+        callPacer.forget(session);
         this.#cancelKeepalive?.();
         for (const cancel of this.#timers) cancel();
       },
     });
     this.#session = session;
     deps.emptyFrames.watch(socket, wire);
-    callTurns.watch(session);
+    callPacer.watch(session);
     this.#pingLater();
     if (limits.grpcConnectionAgeMs === 0) return;
     const ageMs = limits.grpcConnectionAgeMs * (1 + AGE_JITTER * (2 * deps.random.next() - 1));
@@ -147,17 +147,17 @@ export class ClientConnection implements TransferHost, WaitObserver {
   /**
    * Reports a stream that closed mid-request: the client may still send bytes that nobody reads.
    */
-  cutShort(): void {
-    this.#deps.emptyFrames.callCutShort(this.#socket);
+  requestAborted(): void {
+    this.#deps.emptyFrames.callAborted(this.#socket);
   }
 
   #opened(stream: CallStream, headers: Headers): void {
-    const { emptyFrames, connections, callTurns, arrived } = this.#deps;
+    const { emptyFrames, connections, callPacer, arrived } = this.#deps;
     const socket = this.#socket;
     emptyFrames.callBegan(socket);
     if (stream.isClosed) return;
     connections.requestBegan(socket, stream);
-    callTurns.take(this.#session, () => {
+    callPacer.schedule(this.#session, () => {
       if (!stream.isClosed) arrived({ socket, headers, stream, connection: this });
     });
   }

@@ -94,7 +94,7 @@ export class EmptyFrames {
   }
 
   /** Credits the rest of the call's content, which is in flight and arrives without an event. */
-  callCutShort(socket: WatchedSocket): void {
+  callAborted(socket: WatchedSocket): void {
     this.contentArrived(socket, WINDOW_BYTES);
   }
 

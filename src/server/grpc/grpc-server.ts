@@ -14,7 +14,7 @@ import { BACKLOG, Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline } from '../listener/pipeline.ts';
 import type { Reply } from '../listener/reply.ts';
 import { Handshakes, type PortTls } from '../tls/index.ts';
-import { CallTurns } from './call-turns.ts';
+import { CallPacer } from './call-pacer.ts';
 import {
   ClientConnection,
   type ClientConnectionLimits,
@@ -89,7 +89,7 @@ export class GrpcServer {
       admission,
       connections: this.#connections,
       emptyFrames: this.#emptyFrames,
-      callTurns: new CallTurns(systemClock),
+      callPacer: new CallPacer(systemClock),
       unfinished: new UnfinishedCalls(systemClock, admission.waitingMax),
       openSession:
         limits.stack === 'libraries'
@@ -133,7 +133,7 @@ export class GrpcServer {
   }
 
   /** Sends GOAWAY, and waits up to `waitMs` for clients to leave. Calls get `moreMs` more. */
-  async dismiss(waitMs: number, moreMs: number): Promise<void> {
+  async drainConnections(waitMs: number, moreMs: number): Promise<void> {
     this.#goAway(waitMs + moreMs);
     await this.#connectionsClosed(waitMs);
   }
@@ -198,7 +198,7 @@ export class GrpcServer {
       if (stream.isClosed) return;
       const problem = checkHeaders(headers);
       if (problem !== undefined) {
-        connection.cutShort();
+        connection.requestAborted();
         sendStatus(stream, problem);
       } else if (!(stream instanceof Http2Stream && this.#dtm.serve(head, permit, stream))) {
         this.#library.serve(head, permit);

@@ -52,7 +52,7 @@ export class LibraryCall extends ServerInterceptingCall {
             pass(metadata);
           },
           onReceiveMessage: (message, pass) => {
-            if (method.isStreaming) this.#transfer.messageTaken();
+            if (method.isStreaming) this.#transfer.messageConsumed();
             if (this.#isOpen()) pass(message);
           },
           onReceiveHalfClose: (pass) => {

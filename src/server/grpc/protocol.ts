@@ -2,7 +2,7 @@
 
 import type { Logger } from '../../base/ports.ts';
 import type { Headers } from '../http2/index.ts';
-import type { Arrival } from '../listener/access-control.ts';
+import type { RequestHead } from '../listener/access-control.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import type { PermittedRequest, Protocol } from '../listener/pipeline.ts';
 import type { Reply } from '../listener/reply.ts';
@@ -13,7 +13,7 @@ import type { TransferHost } from './transfer.ts';
 import type { CallStream } from './transport.ts';
 
 /** A call before its message is read. It is authorized by these headers alone. */
-export interface CallHead extends Arrival {
+export interface CallHead extends RequestHead {
   readonly headers: Headers;
   readonly stream: CallStream;
   readonly connection: TransferHost & WaitObserver;
@@ -28,11 +28,11 @@ export interface GrpcRequest extends PermittedRequest {
 
 export function grpcProtocol(logger: Logger): Protocol<CallHead, GrpcRequest, Reply<object>> {
   return {
-    arrivalOf: (head) => head,
+    headOf: (head) => head,
     // Never drops a call here: a closed stream is skipped later, and a denial must still count.
     isAbandoned: () => false,
     refuse({ connection, stream }, { code, message, retryAfterMs }) {
-      connection.cutShort();
+      connection.requestAborted();
       sendStatus(stream, { code: ERROR_CODES[code].grpc, message, errorCode: code, retryAfterMs });
     },
     isStandalone: () => false,

@@ -33,7 +33,7 @@ export interface TransferHost {
   /**
    * Reports a stream that closed mid-request: the client may still send bytes that nobody reads.
    */
-  cutShort(): void;
+  requestAborted(): void;
 }
 
 /**
@@ -98,7 +98,7 @@ export class Transfer {
     return true;
   }
 
-  messageTaken(): void {
+  messageConsumed(): void {
     this.#host.admission.giveBytes(this.#requestBytes);
     this.#requestBytes = 0;
   }
@@ -107,7 +107,7 @@ export class Transfer {
   arrived(): void {
     clearTimeout(this.#receiveTimer);
     this.#requestFinished();
-    this.messageTaken();
+    this.messageConsumed();
   }
 
   /** To be called after a response message of this length was written to the stream. */
@@ -154,6 +154,6 @@ export class Transfer {
     this.arrived();
     this.#stopSending();
     this.#host.admission.giveBytes(this.#responseBytes);
-    if (!this.#stream.hasArrived) this.#host.cutShort();
+    if (!this.#stream.hasArrived) this.#host.requestAborted();
   }
 }

@@ -9,10 +9,10 @@ import { performance } from 'node:perf_hooks';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
-import { TurnQueue } from '../../base/turn-queue.ts';
+import { TimeSlicedQueue } from '../../base/time-sliced-queue.ts';
 import { HEADERS_MAX, hasQueryOfCall, NO_ROUTE, ruleOf } from '../access/index.ts';
 import type { Permit } from '../listener/access-control.ts';
-import { Admission, type AdmissionLimits, CrowdedError } from '../listener/admission.ts';
+import { Admission, type AdmissionLimits, OverloadedError } from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import { BACKLOG, Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
@@ -20,7 +20,7 @@ import { TOO_MANY_REQUESTS, UNLIMITED } from '../listener/ticket.ts';
 import { isCallLoop } from '../participants/index.ts';
 import type { IoThreads } from '../threads/index.ts';
 import type { PortTls } from '../tls/index.ts';
-import { closeCheaply, endInTurn } from './connection-ends.ts';
+import { paceDisconnect, skipStackTracesOnClose } from './connection-ends.ts';
 import { DirectExchange, type Exchange, type Incoming, RoutedExchange } from './exchange.ts';
 import { FastPath } from './fast-path.ts';
 import { type Https, serveHttps } from './https.ts';
@@ -98,7 +98,7 @@ export class ApiServer {
    * Spreads disconnects over event loop iterations. It is separate, so that requests do not wait
    * behind them.
    */
-  readonly #endTurns = new TurnQueue(systemClock);
+  readonly #disconnectQueue = new TimeSlicedQueue(systemClock);
   #isTrackingConnections = false;
 
   constructor(limits: ApiServerLimits, deps: ApiServerDeps) {
@@ -220,8 +220,8 @@ export class ApiServer {
     app.server.on('connection', (socket: Socket) => {
       const parse = takeParser(socket);
       socket.on('data', fastPath?.readerOf(socket, parse) ?? parse);
-      closeCheaply(socket);
-      endInTurn(socket, this.#endTurns);
+      skipStackTracesOnClose(socket);
+      paceDisconnect(socket, this.#disconnectQueue);
       this.#connections.accept(socket);
     });
     this.#authorizeAll(app);
@@ -283,7 +283,7 @@ export class ApiServer {
           next();
         });
       if (rule === NO_ROUTE || rule.needs === 'probe') authorize();
-      else this.#connections.inTurn(request.raw.socket, request.raw, authorize);
+      else this.#connections.afterEarlierResponses(request.raw.socket, request.raw, authorize);
     });
   }
 
@@ -303,7 +303,7 @@ export class ApiServer {
 
   #probe(route: Route, exchange: Exchange, permit: Permit): void {
     const hold = (): void => undefined;
-    const request = { route, exchange, permit, body: undefined, hold, isCrowded: false };
+    const request = { route, exchange, permit, body: undefined, hold, isOverloaded: false };
     void this.#pipeline
       .execute({ ...request, ticket: UNLIMITED })
       .then((apiResponse) => this.#send(exchange, apiResponse));
@@ -334,9 +334,9 @@ export class ApiServer {
         this.#deps.metrics.requestRejected('OVERLOADED');
       } else if (serve !== undefined) {
         const exchange = new DirectExchange(request, response);
-        this.#connections.inTurn(socket, request, () => serve(exchange));
-      } else if (isOwnCall(request)) {
-        this.#refuseOwnCall(new DirectExchange(request, response));
+        this.#connections.afterEarlierResponses(socket, request, () => serve(exchange));
+      } else if (isLoopedCall(request)) {
+        this.#refuseLoopedCall(new DirectExchange(request, response));
       } else {
         for (const listener of framework) listener(request, response);
       }
@@ -347,20 +347,20 @@ export class ApiServer {
   #handlerOf(route: Route): (exchange: Exchange) => void {
     const rule = ruleOf(route.method, route.path);
     return (exchange) => {
-      if (isOwnCall(exchange.request)) this.#refuseOwnCall(exchange);
+      if (isLoopedCall(exchange.request)) this.#refuseLoopedCall(exchange);
       else
         this.#pipeline.authorize(rule, exchange, (permit) => this.#serve(route, exchange, permit));
     };
   }
 
-  #refuseOwnCall(exchange: Exchange): void {
+  #refuseLoopedCall(exchange: Exchange): void {
     this.#send(exchange, errorResponse('OWN_CALL', ERROR_CODES.OWN_CALL.meaning));
     this.#deps.metrics.requestRejected('OWN_CALL');
   }
 
   #serve(route: Route, exchange: Exchange, permit: Permit): void {
     const startedMs = performance.now();
-    const isUnauthenticated = !permit.rule.isOpen && permit.actor.roles.length === 0;
+    const isUnauthenticated = !permit.rule.allowsAnonymous && permit.actor.roles.length === 0;
     const uploads = isUnauthenticated ? this.#unauthenticatedUploads : this.#uploads;
     const { admission } = uploads;
     const ticket = uploads.enter(route, exchange.request, permit.actor.address);
@@ -378,14 +378,14 @@ export class ApiServer {
       this.#count(route, startedMs, sent.status, sent.code);
     };
     const hold = (count: number): void => {
-      if (!admission.takeBytes(count, route.priority, bytes)) throw new CrowdedError();
+      if (!admission.takeBytes(count, route.priority, bytes)) throw new OverloadedError();
       bytes += count;
     };
     const enqueue = (body: Buffer | undefined): void => {
       // Samples the load now: by the time the request is dequeued, newer requests would make the
       // node look overloaded.
-      const { isCrowded } = this.#admission;
-      this.#pipeline.enqueue({ route, exchange, permit, body, ticket, hold, isCrowded }, finish);
+      const { isOverloaded } = this.#admission;
+      this.#pipeline.enqueue({ route, exchange, permit, body, ticket, hold, isOverloaded }, finish);
     };
     if (route.method !== 'POST') {
       enqueue(undefined);
@@ -456,10 +456,12 @@ export class ApiServer {
       exchange.send(apiResponse.status, headers, apiResponse.body);
       return;
     }
-    const taken = (): void => this.#connections.pieceTaken(exchange.request.socket);
-    sendStream(apiResponse.stream, exchange.takeOver(), headers, taken).catch((error: unknown) => {
-      this.#deps.logger.warn({ error: String(error) }, 'a large response was aborted');
-    });
+    const onChunkRead = (): void => this.#connections.chunkRead(exchange.request.socket);
+    sendStream(apiResponse.stream, exchange.takeOver(), headers, onChunkRead).catch(
+      (error: unknown) => {
+        this.#deps.logger.warn({ error: String(error) }, 'a large response was aborted');
+      },
+    );
   }
 
   #count(route: Route, startedMs: number, status: number, code: string | undefined): void {
@@ -479,6 +481,6 @@ function isDtmPath(url: string): boolean {
 }
 
 /** Whether the request is a node's call of a branch that has looped back to the cluster. */
-function isOwnCall({ headers, url = '' }: Incoming): boolean {
+function isLoopedCall({ headers, url = '' }: Incoming): boolean {
   return isCallLoop(headers, url) || hasQueryOfCall(url);
 }

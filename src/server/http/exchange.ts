@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { Arrival } from '../listener/access-control.ts';
+import type { RequestHead } from '../listener/access-control.ts';
 import type { ChunkedText } from './long-json.ts';
 import {
   type BodyReader,
@@ -15,7 +15,7 @@ import {
 } from './request-body.ts';
 
 /** A request without its body. The object identifies it throughout its life. */
-export interface Incoming extends Arrival {
+export interface Incoming extends RequestHead {
   readonly method?: string | undefined;
   /** The whole request has arrived. */
   readonly complete: boolean;

@@ -100,8 +100,8 @@ class FastConnection {
       if (head !== undefined) this.#remainingBytes = head.headBytes + head.bodyBytes;
     }
     this.#isNew = false;
-    const takenBytes = this.#parse(bytes);
-    this.#remainingBytes -= takenBytes;
+    const consumedBytes = this.#parse(bytes);
+    this.#remainingBytes -= consumedBytes;
   }
 
   /** The response has left this process, or never will. */

@@ -21,13 +21,15 @@ export function jsonText(value: unknown): string {
 // dtm's clients search a raw response for these keywords, and take a match for the transaction's
 // result (architecture.md P7). So in client-supplied values one letter is escaped: the JSON parses
 // to the same value, but its text no longer matches.
-const RESERVED = /FAILURE|ONGOING/g;
+const RESULT_KEYWORDS = /FAILURE|ONGOING/g;
 
-export function jsonTextWithoutReservedWords(value: unknown): string {
-  return withoutReservedWords(jsonText(value));
+export function jsonTextWithEscapedKeywords(value: unknown): string {
+  return escapeResultKeywords(jsonText(value));
 }
 
 /** `text`: JSON text already, or a part of it. */
-export function withoutReservedWords(text: string): string {
-  return text.replace(RESERVED, (word) => (word === 'FAILURE' ? '\\u0046AILURE' : '\\u004fNGOING'));
+export function escapeResultKeywords(text: string): string {
+  return text.replace(RESULT_KEYWORDS, (keyword) =>
+    keyword === 'FAILURE' ? '\\u0046AILURE' : '\\u004fNGOING',
+  );
 }

@@ -6,7 +6,7 @@
 // response for them (json-text.ts).
 
 import type { TimeSlice } from '../../base/time-slice.ts';
-import { jsonTextWithoutReservedWords, withoutReservedWords } from './json-text.ts';
+import { escapeResultKeywords, jsonTextWithEscapedKeywords } from './json-text.ts';
 
 const PIECE_LENGTH = 64 * 1024;
 const SHORT_LENGTH_MAX = 1024;
@@ -93,7 +93,7 @@ export async function viewText(
   const omitted: string[] = [];
   let short: View = {};
   const addShort = (): void => {
-    const members = jsonTextWithoutReservedWords(short).slice(1, -1);
+    const members = jsonTextWithEscapedKeywords(short).slice(1, -1);
     if (members !== '') text.add((text.length === 0 ? '{' : ',') + members);
     short = {};
   };
@@ -126,19 +126,19 @@ function shortViewText(view: View): string | undefined {
     if (value.shortText === undefined) return undefined;
     short[key] = value.shortText;
   }
-  return jsonTextWithoutReservedWords(short);
+  return jsonTextWithEscapedKeywords(short);
 }
 
 /** A string as JSON text, in pieces. */
 export function* textPieces(text: string): Generator<string> {
   if (text.length <= PIECE_LENGTH) {
-    yield jsonTextWithoutReservedWords(text);
+    yield jsonTextWithEscapedKeywords(text);
     return;
   }
   yield '"';
   for (let at = 0; at < text.length; at += PIECE_LENGTH) {
     const piece = text.slice(at, at + PIECE_LENGTH);
-    yield escaped(piece) + jsonTextWithoutReservedWords(piece.slice(1)).slice(1, -1);
+    yield escaped(piece) + jsonTextWithEscapedKeywords(piece.slice(1)).slice(1, -1);
   }
   yield '"';
 }
@@ -150,8 +150,8 @@ export function* base64Pieces({ buffer, byteOffset, length }: Uint8Array): Gener
     const bytes = Buffer.from(buffer, byteOffset + at, Math.min(BASE64_PIECE_BYTES, length - at));
     const piece = bytes.toString('base64');
     yield at === 0
-      ? withoutReservedWords(piece)
-      : escaped(piece) + withoutReservedWords(piece.slice(1));
+      ? escapeResultKeywords(piece)
+      : escaped(piece) + escapeResultKeywords(piece.slice(1));
   }
   yield '"';
 }
@@ -164,7 +164,7 @@ function escaped(piece: string): string {
 function* listPieces(items: readonly unknown[]): Generator<string> {
   yield '[';
   for (const [at, item] of items.entries()) {
-    yield (at === 0 ? '' : ',') + jsonTextWithoutReservedWords(item);
+    yield (at === 0 ? '' : ',') + jsonTextWithEscapedKeywords(item);
   }
   yield ']';
 }

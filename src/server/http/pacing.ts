@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../base/system.ts';
 import { REQUEST_PACE, TimeSlice } from '../../base/time-slice.ts';
-import { CrowdedError } from '../listener/admission.ts';
+import { OverloadedError } from '../listener/admission.ts';
 import type { ApiRequest } from './route.ts';
 
 /** Each large response gets its own time slice. */
@@ -23,15 +23,15 @@ export class ConcurrencyLimit {
     this.#limits = limits;
   }
 
-  /** @throws CrowdedError if the queue is full, or the client has left */
+  /** @throws OverloadedError if the queue is full, or the client has left */
   async serve<T>({ isGone }: Pick<ApiRequest, 'isGone'>, work: () => Promise<T>): Promise<T> {
     const { atOnceMax, waitingMax } = this.#limits;
     if (this.#running < atOnceMax) this.#running += 1;
-    else if (this.#waiting.length >= waitingMax) throw new CrowdedError();
+    else if (this.#waiting.length >= waitingMax) throw new OverloadedError();
     // A request that finishes hands its slot to the next.
     else await new Promise<void>((begin) => this.#waiting.push(begin));
     try {
-      if (isGone()) throw new CrowdedError();
+      if (isGone()) throw new OverloadedError();
       return await work();
     } finally {
       const next = this.#waiting.shift();

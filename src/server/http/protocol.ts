@@ -26,7 +26,7 @@ export function httpProtocol(
   send: (exchange: Exchange, response: ApiResponse, closes: boolean) => void,
 ): Protocol<Exchange, HttpRequest, ApiResponse> {
   return {
-    arrivalOf: (exchange) => exchange.request,
+    headOf: (exchange) => exchange.request,
     // The body of a client that has disconnected would never end, so the request would keep its
     // concurrency slot forever.
     isAbandoned: ({ request }) => request.socket.destroyed || request.destroyed,
@@ -40,16 +40,16 @@ export function httpProtocol(
     },
     isStandalone: ({ route }) => route.standalone,
     header: ({ exchange }, name) => exchange.request.headers[name],
-    handle: ({ route, exchange, body, permit, ticket, isCrowded, hold }, coordinator) =>
+    handle: ({ route, exchange, body, permit, ticket, isOverloaded, hold }, coordinator) =>
       route.handle({
         coordinator,
         parameters: new Parameters(exchange.query),
         segment: new Parameters(exchange.parameters).text('segment'),
         text: () => bodyText(body),
         actor: permit.actor,
-        arrival: exchange.request,
+        head: exchange.request,
         ticket,
-        isCrowded,
+        isOverloaded,
         isGone: () => exchange.request.socket.destroyed,
         hold,
       }),

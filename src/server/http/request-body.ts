@@ -8,12 +8,12 @@ import type { Admission } from '../listener/admission.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 
 /** Reading a body yields to other requests after this many bytes. Nearly every body is shorter. */
-const TURN_BYTES = 32 * 1024;
+const BYTES_PER_YIELD = 32 * 1024;
 /**
  * Bodies resumed per event loop iteration. Node reads 64 KiB of each at once, so this many take
  * about a millisecond.
  */
-const BODIES_PER_TURN = 16;
+const BODIES_PER_ITERATION = 16;
 
 /** How much of a rejected body is discarded beyond the body size limit, and for how long. */
 const DISCARDED_BYTES_MAX = 32 * 1024 * 1024;
@@ -62,8 +62,8 @@ export function readRequestBody(
     return;
   }
   const chunks: Buffer[] = [];
-  let taken = 0;
-  let pauseAt = TURN_BYTES;
+  let heldBytes = 0;
+  let pauseAt = BYTES_PER_YIELD;
   let ended = false;
   const end = (outcome: BodyOutcome): void => {
     if (ended) return;
@@ -71,19 +71,19 @@ export function readRequestBody(
     chunks.length = 0;
     if (outcome.kind !== 'body') {
       request.off('data', onData);
-      admission.giveBytes(taken);
+      admission.giveBytes(heldBytes);
     }
     done(outcome);
   };
   const onData = (chunk: Buffer): void => {
-    if (taken + chunk.length > bytesMax) end({ kind: 'tooLarge' });
-    else if (!admission.takeBytes(chunk.length, priority, taken)) end({ kind: 'overloaded' });
+    if (heldBytes + chunk.length > bytesMax) end({ kind: 'tooLarge' });
+    else if (!admission.takeBytes(chunk.length, priority, heldBytes)) end({ kind: 'overloaded' });
     else {
-      taken += chunk.length;
+      heldBytes += chunk.length;
       addChunk(chunks, chunk);
-      if (taken >= pauseAt) {
-        pauseAt = taken + TURN_BYTES;
-        pauseUntilTurn(request);
+      if (heldBytes >= pauseAt) {
+        pauseAt = heldBytes + BYTES_PER_YIELD;
+        pauseAndQueue(request);
       }
     }
   };
@@ -115,13 +115,13 @@ export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLi
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   socket.once('close', () => clearTimeout(timer));
   const endAt = socket.bytesRead + limits.bodyBytesMax + DISCARDED_BYTES_MAX;
-  let pauseAt = socket.bytesRead + TURN_BYTES;
+  let pauseAt = socket.bytesRead + BYTES_PER_YIELD;
   request.on('data', () => {
     const { bytesRead } = socket;
     if (bytesRead > endAt) socket.destroy();
     else if (bytesRead >= pauseAt) {
-      pauseAt = bytesRead + TURN_BYTES;
-      pauseUntilTurn(request);
+      pauseAt = bytesRead + BYTES_PER_YIELD;
+      pauseAndQueue(request);
     }
   });
   request.on('end', () => {
@@ -135,14 +135,14 @@ export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLi
 
 const paused: IncomingMessage[] = [];
 
-function pauseUntilTurn(request: IncomingMessage): void {
+function pauseAndQueue(request: IncomingMessage): void {
   request.pause();
   if (paused.length === 0) setImmediate(resumePaused);
   paused.push(request);
 }
 
 function resumePaused(): void {
-  for (const request of paused.splice(0, BODIES_PER_TURN)) request.resume();
+  for (const request of paused.splice(0, BODIES_PER_ITERATION)) request.resume();
   if (paused.length > 0) setImmediate(resumePaused);
 }
 

@@ -4,7 +4,7 @@
 
 import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
 import { RETRY_LATER, type Reply } from '../listener/reply.ts';
-import { jsonText, jsonTextWithoutReservedWords } from './json-text.ts';
+import { jsonText, jsonTextWithEscapedKeywords } from './json-text.ts';
 import type { ChunkedText } from './long-json.ts';
 import type { Stream } from './stream.ts';
 import { type Subcode, type SubcodeOf, subcodeOfTransaction } from './subcodes.ts';
@@ -35,7 +35,7 @@ const SUCCESS: ApiResponse = {
  * (docs/protocol.md §1.2, §10.6).
  */
 export function valueResponse(value: unknown): ApiResponse {
-  const body = jsonTextWithoutReservedWords(value);
+  const body = jsonTextWithEscapedKeywords(value);
   return { status: 200, body, code: undefined, retryAfterMs: undefined };
 }
 
@@ -49,20 +49,20 @@ export function streamResponse(contentType: string, stream: Stream): ApiResponse
 }
 
 /**
- * A transaction's outcome. Clients search the whole body for `word`, so FAILURE and ONGOING are
+ * A transaction's outcome. Clients search the whole body for `keyword`, so FAILURE and ONGOING are
  * escaped in `detail`.
  */
 function outcomeResponse(
   status: 409 | 425,
-  word: 'FAILURE' | 'ONGOING',
+  keyword: 'FAILURE' | 'ONGOING',
   { message, detail }: { readonly message: string; readonly detail?: string },
   code?: Subcode,
 ): ApiResponse {
-  const fields = jsonText({ dtm_result: word, message, code });
+  const fields = jsonText({ dtm_result: keyword, message, code });
   const body =
     detail === undefined
       ? fields
-      : `${fields.slice(0, -1)},"detail":${jsonTextWithoutReservedWords(detail)}}`;
+      : `${fields.slice(0, -1)},"detail":${jsonTextWithEscapedKeywords(detail)}}`;
   return { status, body, code: undefined, retryAfterMs: undefined };
 }
 
@@ -72,7 +72,7 @@ function plainErrorResponse(
   code: ErrorCode | undefined,
   more: { readonly detail?: string | undefined; readonly code?: Subcode | undefined } = {},
 ): ApiResponse {
-  const body = jsonTextWithoutReservedWords({ message, code: more.code, detail: more.detail });
+  const body = jsonTextWithEscapedKeywords({ message, code: more.code, detail: more.detail });
   return { status: ERROR_CODES.INVALID_REQUEST.http, body, code, retryAfterMs: undefined };
 }
 
@@ -107,7 +107,7 @@ export function errorResponse(
   };
   return {
     status: ERROR_CODES[code].http,
-    body: jsonTextWithoutReservedWords(fields),
+    body: jsonTextWithEscapedKeywords(fields),
     code,
     retryAfterMs: more.retryAfterMs,
   };

@@ -3,7 +3,7 @@
 import type { Priority } from '../../base/priority.ts';
 import type { Actor } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import type { Arrival } from '../listener/access-control.ts';
+import type { RequestHead } from '../listener/access-control.ts';
 import type { Ticket } from '../listener/ticket.ts';
 import type { Parameters } from './request-body.ts';
 import type { ApiResponse } from './response.ts';
@@ -18,14 +18,14 @@ export interface ApiRequest {
   readonly text: () => string;
   readonly actor: Actor;
   /** The request's socket and headers. */
-  readonly arrival: Arrival;
+  readonly head: RequestHead;
   /** Tracks the concurrency slot that the request holds. */
   readonly ticket: Ticket;
   /**
    * The node is over its in-flight limits. The remaining capacity is reserved for running
    * transactions, so new work must be refused.
    */
-  readonly isCrowded: boolean;
+  readonly isOverloaded: boolean;
   /** Whether the client has disconnected. */
   readonly isGone: () => boolean;
   /**

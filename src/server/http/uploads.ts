@@ -29,14 +29,14 @@ export class Uploads {
   enter(route: Route, request: Incoming, address: string): AdmissionTicket | undefined {
     const { admission } = this;
     if (!admission.enter(route.priority)) {
-      const [displaced] = this.#arriving.evictableFor(networkOf(address));
-      if (displaced === undefined) {
+      const [evicted] = this.#arriving.evictableFor(networkOf(address));
+      if (evicted === undefined) {
         const bodyBytes = bodyBytesOf(request);
         const overflows = route.mayWait === true && admission.enterOverflow(bodyBytes);
         return overflows ? new AdmissionTicket(admission, { bodyBytes }) : undefined;
       }
-      this.#arriving.delete(displaced);
-      displaced.socket.destroy();
+      this.#arriving.delete(evicted);
+      evicted.socket.destroy();
       admission.enterInsteadOfAnother();
     }
     if (admission.isHalfFull && request.method === 'POST') {

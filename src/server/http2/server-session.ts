@@ -105,7 +105,8 @@ export class ServerSession extends Http2Session {
     const headers = this.checked(stream, fields, 'request');
     if (headers === undefined) return;
     const length = headers['content-length'];
-    if (length !== undefined) stream.owedBytes = CONTENT_LENGTH.test(length) ? Number(length) : -1;
+    if (length !== undefined)
+      stream.remainingBytes = CONTENT_LENGTH.test(length) ? Number(length) : -1;
     if (!stream.fitsLength(0, isEnd)) {
       this.fail(stream, ERROR.PROTOCOL_ERROR, 'a wrong content-length');
       return;

@@ -47,9 +47,9 @@ const RECEIVE_WINDOW_BYTES = 1024 * 1024;
  * alone can cause, or two peers could deadlock.
  */
 const BACKLOG_BYTES_MAX = 256 * 1024;
-const FRAMES_PER_TURN_MAX = 1_000;
+const FRAMES_PER_ITERATION_MAX = 1_000;
 /**
- * This many bytes of a header block count as one frame towards `FRAMES_PER_TURN_MAX`, because
+ * This many bytes of a header block count as one frame towards `FRAMES_PER_ITERATION_MAX`, because
  * decoding time grows with the length.
  */
 const BLOCK_BYTES_PER_FRAME = 64;
@@ -209,7 +209,7 @@ export abstract class Http2Session {
       this.finish(error.message);
     }
     this.readEnded?.();
-    if (this.#reader.frameCount >= FRAMES_PER_TURN_MAX) this.#yield();
+    if (this.#reader.frameCount >= FRAMES_PER_ITERATION_MAX) this.#yield();
     this.#sendAndRead();
   }
 

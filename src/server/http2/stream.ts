@@ -39,7 +39,7 @@ export class Http2Stream implements Sender {
   /** Why the stream was closed early. */
   problem: string | undefined;
   /** The bytes still expected by the peer's `content-length`. Undefined: it is not checked. */
-  owedBytes: number | undefined;
+  remainingBytes: number | undefined;
   readonly #host: StreamHost;
   #reader: StreamReader | undefined;
   #isPaused = true;
@@ -118,10 +118,10 @@ export class Http2Stream implements Sender {
   sendFrame(bytesMax: number): number {
     const [first] = this.#unsent;
     if (first === undefined) return 0;
-    const isWhole = first.length <= bytesMax;
-    if (isWhole) this.#unsent.shift();
+    const fits = first.length <= bytesMax;
+    if (fits) this.#unsent.shift();
     else this.#unsent[0] = first.subarray(bytesMax);
-    const part = isWhole ? first : first.subarray(0, bytesMax);
+    const part = fits ? first : first.subarray(0, bytesMax);
     this.#hasSentEnd = this.#isEnding && this.#trailers === undefined && !this.hasData;
     this.#host.writer.frame(FRAME.data, this.#hasSentEnd ? FLAG.endStream : 0, this.id, part);
     this.#creditBytes -= part.length;
@@ -155,9 +155,9 @@ export class Http2Stream implements Sender {
 
   /** Counts received body bytes. False: they contradict the `content-length` (RFC 9113 §8.1.1). */
   fitsLength(bytes: number, isEnd: boolean): boolean {
-    if (this.owedBytes === undefined) return true;
-    this.owedBytes -= bytes;
-    return isEnd ? this.owedBytes === 0 : this.owedBytes >= 0;
+    if (this.remainingBytes === undefined) return true;
+    this.remainingBytes -= bytes;
+    return isEnd ? this.remainingBytes === 0 : this.remainingBytes >= 0;
   }
 
   /** False: the data exceeds the window. */

@@ -9,7 +9,7 @@ import type { Coordinator } from '../../engine/operations/index.ts';
 import type { ErrorCode } from './errors.ts';
 
 /** What is known of a request before its body is read. */
-export interface Arrival {
+export interface RequestHead {
   readonly socket: Socket;
   readonly headers: IncomingHttpHeaders;
   /** Only HTTP/1 requests have these three fields. */
@@ -33,7 +33,7 @@ export interface RouteRule {
    */
   readonly needs: Endpoint['needs'] | 'probe' | undefined;
   /** The route needs no credentials, unless security.profile is strict. */
-  readonly isOpen: boolean;
+  readonly allowsAnonymous: boolean;
   /** The route belongs to the admin API under /v1/. */
   readonly isV1: boolean;
   /** The route can change state. */
@@ -49,7 +49,7 @@ export interface Permit {
 }
 
 export interface AccessControl {
-  decide(rule: RouteRule, arrival: Arrival): Verdict | Promise<Verdict>;
+  decide(rule: RouteRule, head: RequestHead): Verdict | Promise<Verdict>;
   /** The engine, acting in the name of the permit's actor. */
   engineFor(permit: Permit, engine: Coordinator): Coordinator;
   /** Audits the response if it is a denial. */

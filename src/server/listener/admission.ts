@@ -15,7 +15,7 @@
 
 import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
-import { EngineTurns } from './engine-turns.ts';
+import { EngineSemaphore } from './engine-semaphore.ts';
 
 export interface AdmissionLimits {
   readonly inflightRequestsMax: number;
@@ -31,7 +31,7 @@ const OVERFLOW_SHARE = 1 / 8;
 const WAITING_PER_SLOT = 4;
 
 /** The request or its response exceeds an admission limit. It can be retried. */
-export class CrowdedError extends Error {
+export class OverloadedError extends Error {
   override readonly name = 'OverloadedError';
   readonly code = 'OVERLOADED';
 
@@ -43,7 +43,7 @@ export class CrowdedError extends Error {
 export class Admission {
   readonly waitingMax: number;
   /** A semaphore for the commits of waiting requests, which hold no slot. */
-  readonly turns: EngineTurns;
+  readonly semaphore: EngineSemaphore;
   readonly #limits: AdmissionLimits;
   #requests = 0;
   #overflow = 0;
@@ -57,7 +57,7 @@ export class Admission {
     this.waitingMax =
       waitingRequestsMax > 0 ? waitingRequestsMax : WAITING_PER_SLOT * inflightRequestsMax;
     // Half, because the engine's `inflightRequestsMax` open operations serve both HTTP and gRPC.
-    this.turns = new EngineTurns(systemClock, Math.ceil(inflightRequestsMax / 2));
+    this.semaphore = new EngineSemaphore(systemClock, Math.ceil(inflightRequestsMax / 2));
   }
 
   /** The requests in flight, without those that wait for a transaction. */
@@ -72,7 +72,7 @@ export class Admission {
   }
 
   /** Whether the limit for new work is exceeded, and the reserve for running work is in use. */
-  get isCrowded(): boolean {
+  get isOverloaded(): boolean {
     const { inflightRequestsMax, inflightBytesMax } = this.#limits;
     return this.#requests > inflightRequestsMax || this.#bytes > inflightBytesMax;
   }
@@ -128,11 +128,11 @@ export class Admission {
     this.#waiting -= 1;
   }
 
-  /** Reserves bytes. False: refused. `taken`: the bytes that the same request already holds. */
-  takeBytes(count: number, priority: Priority, taken = 0): boolean {
+  /** Reserves bytes. False: refused. `heldBytes`: the bytes that the same request already holds. */
+  takeBytes(count: number, priority: Priority, heldBytes = 0): boolean {
     const capacity = capacityOf(priority, this.#limits.inflightBytesMax);
     // A large request that is alone may take all the bytes, so that the largest allowed body fits.
-    const leavesReserve = taken + count > SMALL_BYTES && this.#bytes > taken;
+    const leavesReserve = heldBytes + count > SMALL_BYTES && this.#bytes > heldBytes;
     if (this.#bytes + count > (leavesReserve ? capacity * LARGE_SHARE : capacity)) return false;
     this.#bytes += count;
     return true;

@@ -190,13 +190,13 @@ export class Connections<Request> {
   accept(socket: Socket): boolean {
     const client = clientOf(socket);
     if (this.#all.size >= this.#limits.connectionsMax) {
-      const displaced = this.#victimFor(client);
-      if (displaced === undefined) {
+      const evicted = this.#connectionToEvict(client);
+      if (evicted === undefined) {
         socket.destroy();
         return false;
       }
-      this.forget(displaced);
-      displaced.destroy();
+      this.forget(evicted);
+      evicted.destroy();
     }
     this.#shares.add(client, socket);
     this.#all.set(socket, {
@@ -220,7 +220,7 @@ export class Connections<Request> {
   }
 
   /** Restarts `sendTimeoutMs`, because the client has read a chunk of a streamed response. */
-  pieceTaken(socket: Socket): void {
+  chunkRead(socket: Socket): void {
     const connection = this.#all.get(socket);
     if (connection !== undefined) connection.unreadSinceMs = undefined;
   }
@@ -247,7 +247,7 @@ export class Connections<Request> {
   }
 
   /** Calls `begin` once the connection's earlier responses are sent, or never if it closes. */
-  inTurn(socket: Socket, request: Request, begin: () => void): void {
+  afterEarlierResponses(socket: Socket, request: Request, begin: () => void): void {
     const requests = this.#all.get(socket)?.requests ?? [];
     const at = requests.findIndex((one) => one.request === request);
     const open = requests[at];
@@ -332,7 +332,7 @@ export class Connections<Request> {
    * Chooses the connection to evict: idle ones first, from the address with the most. A client that
    * is over its share loses one of its own.
    */
-  #victimFor(client: string): Socket | undefined {
+  #connectionToEvict(client: string): Socket | undefined {
     const own = this.#shares.of(client);
     const evictable = this.#shares.evictableFor(client);
     const idle = this.#longestIdleOf(evictable) ?? this.#longestIdleOf(own);

@@ -7,19 +7,19 @@
 
 import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system.ts';
-import { TurnQueue } from '../../base/turn-queue.ts';
+import { TimeSlicedQueue } from '../../base/time-sliced-queue.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Health } from '../metrics/health.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type {
   AccessControl,
-  Arrival,
   Permit,
   Refusal,
+  RequestHead,
   RouteRule,
   Verdict,
 } from './access-control.ts';
-import { Admission, type AdmissionLimits, CrowdedError } from './admission.ts';
+import { Admission, type AdmissionLimits, OverloadedError } from './admission.ts';
 import { InvalidRequestError } from './errors.ts';
 import { type ErrorReply, errorReply, invalidReply, RETRY_LATER } from './reply.ts';
 import type { RequestWrapper, WrappedRequest } from './request-wrapper.ts';
@@ -43,12 +43,12 @@ export interface PermittedRequest {
  * What differs between HTTP and gRPC. One per server, so a request allocates no callbacks.
  * `RawRequest` is a request before its body is read.
  */
-export interface Protocol<Head, Request, Response> {
+export interface Protocol<RawRequest, Request, Response> {
   /** What access control needs to know about the request. */
-  arrivalOf(head: Head): Arrival;
+  headOf(raw: RawRequest): RequestHead;
   /** True drops a request whose client left during an asynchronous authorization. */
-  isAbandoned(head: Head): boolean;
-  refuse(head: Head, refusal: Refusal): void;
+  isAbandoned(raw: RawRequest): boolean;
+  refuse(raw: RawRequest, refusal: Refusal): void;
   /** Whether the request is served without the engine, and so also during startup. */
   isStandalone(request: Request): boolean;
   header(request: Request, name: string): unknown;
@@ -59,17 +59,17 @@ export interface Protocol<Head, Request, Response> {
   codeOf(response: Response): string | undefined;
 }
 
-export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
+export class RequestPipeline<RawRequest, Request extends PermittedRequest, Response> {
   readonly admission: Admission;
   readonly #deps: PipelineDeps;
-  readonly #protocol: Protocol<Head, Request, Response>;
-  readonly #turns = new TurnQueue(systemClock);
+  readonly #protocol: Protocol<RawRequest, Request, Response>;
+  readonly #queue = new TimeSlicedQueue(systemClock);
   #idle: (() => void) | undefined;
 
   constructor(
     limits: AdmissionLimits,
     deps: PipelineDeps,
-    protocol: Protocol<Head, Request, Response>,
+    protocol: Protocol<RawRequest, Request, Response>,
   ) {
     this.admission = new Admission(limits);
     this.#deps = deps;
@@ -77,30 +77,30 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
   }
 
   /** Calls `serve`, or refuses the request. */
-  authorize(rule: RouteRule, head: Head, serve: (permit: Permit) => void): void {
-    const verdict = this.#deps.authorizer.decide(rule, this.#protocol.arrivalOf(head));
+  authorize(rule: RouteRule, raw: RawRequest, serve: (permit: Permit) => void): void {
+    const verdict = this.#deps.authorizer.decide(rule, this.#protocol.headOf(raw));
     if (verdict instanceof Promise) {
       void verdict.then((late) => {
-        if (!this.#protocol.isAbandoned(head)) this.#applyVerdict(late, rule, head, serve);
+        if (!this.#protocol.isAbandoned(raw)) this.#applyVerdict(late, rule, raw, serve);
       });
-    } else this.#applyVerdict(verdict, rule, head, serve);
+    } else this.#applyVerdict(verdict, rule, raw, serve);
   }
 
   #applyVerdict(
     verdict: Verdict,
     rule: RouteRule,
-    head: Head,
+    raw: RawRequest,
     serve: (permit: Permit) => void,
   ): void {
     if ('code' in verdict) {
-      this.#protocol.refuse(head, verdict);
+      this.#protocol.refuse(raw, verdict);
       this.#deps.metrics.requestRejected(verdict.code);
     } else serve({ rule, actor: verdict });
   }
 
   /** Queues the request for execution, so that a burst does not block the event loop. */
   enqueue(request: Request, done: (response: Response) => void): void {
-    this.#turns.take(() => void this.execute(request).then(done));
+    this.#queue.schedule(() => void this.execute(request).then(done));
   }
 
   /** Never rejects: every error becomes a response. */
@@ -118,7 +118,7 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
       authorizer.onResponse(request.permit, protocol.codeOf(response));
       return response;
     } catch (error) {
-      if (error instanceof CrowdedError)
+      if (error instanceof OverloadedError)
         return protocol.fromError(errorReply('OVERLOADED', error.message, RETRY_LATER));
       if (error instanceof InvalidRequestError)
         return protocol.fromError(invalidReply(error.message));

@@ -7,7 +7,7 @@
 // request.
 
 import type { Priority } from '../../base/priority.ts';
-import { type Admission, CrowdedError } from './admission.ts';
+import { type Admission, OverloadedError } from './admission.ts';
 
 export const TOO_MANY_REQUESTS = 'this node serves too many requests at the moment';
 const TOO_MANY_WAITING =
@@ -15,9 +15,9 @@ const TOO_MANY_WAITING =
 
 /** The handler of a route that `mayWait` calls `work` or `wait` before it uses the engine. */
 export interface Ticket {
-  /** Ensures that the request holds a regular slot. @throws CrowdedError */
+  /** Ensures that the request holds a regular slot. @throws OverloadedError */
   work(priority: Priority): void;
-  /** Exchanges the request's slot for a waiting slot. @throws CrowdedError */
+  /** Exchanges the request's slot for a waiting slot. @throws OverloadedError */
   wait(): void;
   /**
    * Like `wait`, but for when it is too late to refuse: if no waiting slot is free, the request
@@ -26,11 +26,11 @@ export interface Ticket {
   tryWait(): void;
   /**
    * After `wait`: runs `run` under the semaphore that limits waiting requests' use of the engine
-   * (engine-turns.ts), with what is left of `timeoutMs`.
+   * (engine-semaphore.ts), with what is left of `timeoutMs`.
    *
-   * @throws CrowdedError
+   * @throws OverloadedError
    */
-  inTurn<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T>;
+  withSemaphore<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T>;
 }
 
 const ignore = (): void => undefined;
@@ -40,7 +40,7 @@ export const UNLIMITED: Ticket = {
   work: ignore,
   wait: ignore,
   tryWait: ignore,
-  inTurn: (timeoutMs, run) => run(timeoutMs),
+  withSemaphore: (timeoutMs, run) => run(timeoutMs),
 };
 
 export interface WaitObserver {
@@ -68,14 +68,14 @@ export class AdmissionTicket implements Ticket {
 
   work(priority: Priority): void {
     if (this.#holds !== 'overflow') return;
-    if (!this.#admission.enter(priority)) throw new CrowdedError(TOO_MANY_REQUESTS);
+    if (!this.#admission.enter(priority)) throw new OverloadedError(TOO_MANY_REQUESTS);
     this.#admission.leaveOverflow(this.#overflowBytes);
     this.#holds = 'slot';
   }
 
   wait(): void {
     this.tryWait();
-    if (this.#holds !== 'waiting') throw new CrowdedError(TOO_MANY_WAITING);
+    if (this.#holds !== 'waiting') throw new OverloadedError(TOO_MANY_WAITING);
   }
 
   tryWait(): void {
@@ -85,14 +85,14 @@ export class AdmissionTicket implements Ticket {
     this.#observer?.waitBegan();
   }
 
-  async inTurn<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T> {
-    const { turns } = this.#admission;
-    const leftMs = turns.takeFree() ? timeoutMs : await turns.take(timeoutMs);
-    if (leftMs === undefined) throw new CrowdedError(TOO_MANY_REQUESTS);
+  async withSemaphore<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T> {
+    const { semaphore } = this.#admission;
+    const leftMs = semaphore.tryAcquire() ? timeoutMs : await semaphore.acquire(timeoutMs);
+    if (leftMs === undefined) throw new OverloadedError(TOO_MANY_REQUESTS);
     try {
       return await run(leftMs);
     } finally {
-      turns.give();
+      semaphore.release();
     }
   }
 

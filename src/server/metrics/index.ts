@@ -247,7 +247,7 @@ export class Metrics {
     this.#apply.record(durationMs);
   }
   /** Counts the commands that were batched into one entry. */
-  gathered(commands: number): void {
+  batched(commands: number): void {
     this.#entries.add([]);
     this.#commands.add([], commands);
   }

@@ -141,12 +141,12 @@ function isOn(name: string, value: string | undefined, isGoFlag: boolean): boole
   throw new ConfigError([`${name} takes no value; see --help`]);
 }
 
-function parseArguments(words: readonly string[]): ParsedArguments {
+function parseArguments(args: readonly string[]): ParsedArguments {
   const switches = new Set<string>();
   const values = new Map<string, string>();
-  const left = words.at(-1) === '--' ? words.slice(0, -1) : [...words];
-  for (let word = left.shift(); word !== undefined; word = left.shift()) {
-    const [, dashes, written = '', attached] = /^(--?)([^=]+)(?:=(.*))?$/s.exec(word) ?? [];
+  const left = args.at(-1) === '--' ? args.slice(0, -1) : [...args];
+  for (let arg = left.shift(); arg !== undefined; arg = left.shift()) {
+    const [, dashes, written = '', attached] = /^(--?)([^=]+)(?:=(.*))?$/s.exec(arg) ?? [];
     const goFlag = GO_FLAGS.get(written);
     const name = goFlag ?? `${dashes ?? ''}${written}`;
     if (SWITCHES.has(name)) {
@@ -154,7 +154,7 @@ function parseArguments(words: readonly string[]): ParsedArguments {
       continue;
     }
     if (!name.startsWith('--')) {
-      throw new ConfigError([`unexpected argument "${word.slice(0, 80)}"; see --help`]);
+      throw new ConfigError([`unexpected argument "${arg.slice(0, 80)}"; see --help`]);
     }
     const value = attached ?? left.shift();
     if (value === undefined) throw new ConfigError([`${name} needs a value`]);
@@ -177,15 +177,15 @@ function formatIdentity(clusterId: string | undefined, voters: string | undefine
   return { clusterId, voters: parseVoters(voters) };
 }
 
-function parseData(words: readonly string[]): CommandLine {
-  if (words.includes('--help') || words.includes('-h')) return { kind: 'help' };
-  const [word = '', path, ...rest] = words.filter(
+function parseData(args: readonly string[]): CommandLine {
+  if (args.includes('--help') || args.includes('-h')) return { kind: 'help' };
+  const [arg = '', path, ...rest] = args.filter(
     (one) => one !== ACCEPT_DATA_LOSS && one !== ACCEPT_DAMAGE,
   );
-  const action = DATA_ACTIONS.find((one) => one === word);
+  const action = DATA_ACTIONS.find((one) => one === arg);
   if (action === undefined) {
     throw new ConfigError([
-      `data must be followed by one of ${DATA_ACTIONS.join(', ')}; got "${word.slice(0, 80)}"`,
+      `data must be followed by one of ${DATA_ACTIONS.join(', ')}; got "${arg.slice(0, 80)}"`,
     ]);
   }
   if (path === undefined || path.startsWith('-')) {
@@ -199,8 +199,8 @@ function parseData(words: readonly string[]): CommandLine {
     throw new ConfigError([
       `data ${action} takes only settings, ${ACCEPT_DATA_LOSS} and ${ACCEPT_DAMAGE}`,
     ]);
-  const isAgreed = words.includes(ACCEPT_DATA_LOSS);
-  const acceptsDamage = words.includes(ACCEPT_DAMAGE);
+  const isAgreed = args.includes(ACCEPT_DATA_LOSS);
+  const acceptsDamage = args.includes(ACCEPT_DAMAGE);
   const flags = new Map(line.flags);
   const identityFile = take(flags, 'identity');
   const keys = identityFile === undefined ? {} : { identityFile };
@@ -209,9 +209,9 @@ function parseData(words: readonly string[]): CommandLine {
 }
 
 /** @throws ConfigError */
-export function parseCommandLine(words: readonly string[]): CommandLine {
-  if (words[0] === 'data') return parseData(words.slice(1));
-  const { switches, values } = parseArguments(words);
+export function parseCommandLine(args: readonly string[]): CommandLine {
+  if (args[0] === 'data') return parseData(args.slice(1));
+  const { switches, values } = parseArguments(args);
   if (switches.has('--help')) return { kind: 'help' };
   if (switches.has('--version')) return { kind: 'version' };
   // As in dtm, `-c ''` names no file.

@@ -290,7 +290,7 @@ export class Node {
     }
     await Promise.all([
       this.#replica.handOverLeadership(handOverTimeoutMs),
-      ...(isOutOfRotation ? [this.#grpc.dismiss(handOverTimeoutMs, drainTimeoutMs)] : []),
+      ...(isOutOfRotation ? [this.#grpc.drainConnections(handOverTimeoutMs, drainTimeoutMs)] : []),
     ]);
     logger.debug({}, 'this node accepts no more requests, and drains those in flight');
     // New requests are refused from here on. Otherwise a node under load would never drain.

@@ -23,13 +23,18 @@ import {
 } from '../../raft/index.ts';
 import type { Cluster } from '../admin/call.ts';
 import { deleteBootstrapFile } from '../cluster/bootstrap-file.ts';
+import { DirectoryCopyDetector } from '../cluster/copy-detector.ts';
 import { DataDirectoryClaim } from '../cluster/data-directory-claim.ts';
 import { ForeignDataError } from '../cluster/directory-files.ts';
-import { DirectoryCopyDetector } from '../cluster/directory-home.ts';
 import { probeForEmptyNode } from '../cluster/finding.ts';
 import { addressesOf, matchesConfiguredNodes, nodesOf } from '../cluster/format.ts';
 import { deleteBirthIdFile, Joining, PEER_KEYS } from '../cluster/joining.ts';
-import { deleteAside, isMarkedRemoved, markRemoved, removedError } from '../cluster/removal.ts';
+import {
+  deleteRemovedFolders,
+  isMarkedRemoved,
+  markRemoved,
+  removedError,
+} from '../cluster/removal.ts';
 import { configProblems, waitsWhenEmpty } from '../config/checks.ts';
 import { type Config, ConfigError } from '../config/index.ts';
 import { type AlertWebHook, alertWebHook } from '../dtm/alert-payload.ts';
@@ -283,7 +288,7 @@ class ProcessReplica implements Replica {
     const onView = ({ committed }: MembersView): void => {
       if (isDone || !committed.voters.includes(identity.nodeId)) return;
       isDone = true;
-      deleteAside(config.node.dataDir).catch((error: unknown) => {
+      deleteRemovedFolders(config.node.dataDir).catch((error: unknown) => {
         logger.warn({ error }, 'the data of the removed member could not be deleted');
       });
     };
@@ -328,8 +333,8 @@ class ProcessReplica implements Replica {
         address: advertisedAddress === '' ? undefined : advertisedAddress,
         listeners: listenersOf(config.listen),
       },
-      roster: {
-        founding: version === undefined ? { voters } : { voters, version },
+      peerTable: {
+        initialConfig: version === undefined ? { voters } : { voters, version },
         fallbacks: identity.isIdAssigned === true ? new Map() : addressesOf(config),
         overrides: new Map(config.cluster.peerOverrides.map((one) => [one.id, addressText(one)])),
       },
@@ -430,7 +435,7 @@ function participantCaller(
     gate,
     ioThreads,
     sign: signingKeys?.signAs(clusterId),
-    authorities: egress.authorities,
+    trustedCas: egress.trustedCas,
     ...egress.services,
     directories: egress.services.directories.concat(
       features.flatMap(({ directory }) => directory ?? []),
@@ -475,7 +480,7 @@ function observer({ metrics, gate }: ProcessReplicaDeps): RaftObserver {
   return {
     leaseChanged: (untilMs) => gate.leaseChanged(untilMs),
     persisted: ({ durationMs }) => metrics.logWritten(durationMs),
-    gathered: (commands) => metrics.gathered(commands),
+    batched: (commands) => metrics.batched(commands),
     committed: (durationMs) => metrics.committed(durationMs),
     applied: (_entries, durationMs) => metrics.applied(durationMs),
     timerLate: (latenessMs) => metrics.timerLate(latenessMs),

@@ -15,9 +15,9 @@ export interface ParticipantsConfig {
   /** Distinct branch URLs whose parsed form is remembered. */
   readonly parsedUrlsMax: number;
   /** The size limit of one response. A longer one gives the call an unknown outcome. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** The total memory for the HTTP responses that are being received. */
-  readonly answersBytesMax: number;
+  readonly responseMemoryBytesMax: number;
   /** The bytes of a response that an outcome keeps as its detail. */
   readonly detailBytesMax: number;
   readonly redirectsMax: number;
@@ -47,7 +47,7 @@ export interface ParticipantsConfig {
   /** PEM texts. Undefined: plaintext, as in dtm. Without CAs, Node's defaults apply. */
   readonly grpcTls:
     | {
-        readonly authorities: Uint8Array | undefined;
+        readonly trustedCas: Uint8Array | undefined;
         readonly certificates: Uint8Array | undefined;
         readonly privateKey: Uint8Array | undefined;
       }
@@ -63,8 +63,8 @@ export const DEFAULT_PARTICIPANTS_CONFIG: ParticipantsConfig = {
   targetsMax: 1024,
   inflightTotalMax: 16_384,
   parsedUrlsMax: 8192,
-  answerBytesMax: 1024 * 1024,
-  answersBytesMax: 64 * 1024 * 1024,
+  responseBytesMax: 1024 * 1024,
+  responseMemoryBytesMax: 64 * 1024 * 1024,
   detailBytesMax: 4 * 1024,
   redirectsMax: 10,
   connectTimeoutMs: 3000,

@@ -10,9 +10,9 @@ const SLOT_COUNT = 1024;
  * Expired deadlines run for `workMs`, then pause for `pauseMs`. Each timeout closes a connection
  * and records a result, so a wave of them would otherwise delay healthy calls.
  */
-const PACE = { workMs: 1, restMs: 4 };
+const PACE = { workMs: 1, pauseMs: 4 };
 /** A faster pace for deadlines that are `lateMs` overdue. */
-const CATCH_UP = { lateMs: 2_000, workMs: 5, restMs: 0 };
+const CATCH_UP = { lateMs: 2_000, workMs: 5, pauseMs: 0 };
 
 export interface Deadline {
   readonly atMs: number;
@@ -146,7 +146,7 @@ export class Deadlines {
     const startedMs = this.#clock.monotonicMs();
     const [first] = this.#expired;
     const isLate = startedMs - (first?.atMs ?? startedMs) >= CATCH_UP.lateMs;
-    const { workMs, restMs } = isLate ? CATCH_UP : PACE;
+    const { workMs, pauseMs } = isLate ? CATCH_UP : PACE;
     for (const deadline of this.#expired) {
       this.#expired.delete(deadline);
       const { run } = deadline;
@@ -155,7 +155,7 @@ export class Deadlines {
       if (this.#clock.monotonicMs() - startedMs >= workMs) break;
     }
     if (this.#expired.size === 0) return;
-    this.#cancelPause ??= this.#clock.after(restMs, () => {
+    this.#cancelPause ??= this.#clock.after(pauseMs, () => {
       this.#cancelPause = undefined;
       this.#runExpired();
     });

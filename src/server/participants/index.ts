@@ -5,7 +5,7 @@ export { CredentialStore } from './credentials/store.ts';
 export type { Instance } from './discovery/directory.ts';
 export { srvServiceOf } from './discovery/dns.ts';
 export { resolveTarget } from './discovery/resolve.ts';
-export { PacedReading } from './fair-turns.ts';
+export { PacedReading } from './fair-scheduler.ts';
 export { GrpcCaller } from './grpc/caller.ts';
 export { HttpCaller } from './http/caller.ts';
 export { JsonRpcCaller } from './http/json-rpc-caller.ts';

@@ -12,12 +12,12 @@ import { isCallOfNode } from './http/call-headers.ts';
 
 const REDIRECT_MARKER_HEADER = 'assent-redirected';
 /** Matched anywhere in a path, because a proxy may strip a prefix or normalize the path. */
-const COORDINATOR_WORDS = /dtmsvr|json-rpc/i;
+const COORDINATOR_PATH_PARTS = /dtmsvr|json-rpc/i;
 const ROUTES_CALLED_BY_SERVICES = /^\/api\/(?:dtmsvr\/|json-rpc)/;
 
 /** The headers with which a redirect to `url` is followed. */
 export function markedForRedirect(headers: string[], url: URL): string[] {
-  const isSuspect = COORDINATOR_WORDS.test(percentDecoded(url.pathname));
+  const isSuspect = COORDINATOR_PATH_PARTS.test(percentDecoded(url.pathname));
   return isSuspect ? [REDIRECT_MARKER_HEADER, '1', ...headers] : headers;
 }
 

@@ -21,7 +21,7 @@ import type { Cancel, Clock, Random } from '../../base/ports.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
 import { targetNameOf } from '../../engine/transaction/index.ts';
 import type { ParticipantsConfig } from './config.ts';
-import { FairTurns } from './fair-turns.ts';
+import { FairScheduler } from './fair-scheduler.ts';
 import type { ClientIdentity } from './grant.ts';
 import { type Connections, type QueuedCall, Target } from './target.ts';
 
@@ -56,7 +56,7 @@ export interface TargetTableDeps<T extends Connections> {
 
 export class TargetTable<T extends Connections, C extends QueuedCall> {
   readonly #deps: TargetTableDeps<T>;
-  readonly #turns: FairTurns;
+  readonly #scheduler: FairScheduler;
   readonly #targets = new Map<string, Target<T, C>>();
   #queuedCount = 0;
   #inflightCount = 0;
@@ -70,7 +70,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
 
   constructor(deps: TargetTableDeps<T>) {
     this.#deps = deps;
-    this.#turns = new FairTurns(deps.clock);
+    this.#scheduler = new FairScheduler(deps.clock);
   }
 
   /** Finds or creates a target. Undefined: the table is full, and none can be evicted. */
@@ -340,7 +340,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       }
       // While a target's connections keep breaking, its calls are started only a few at a time: a
       // broken connection costs many times as much CPU as a response.
-      if (target.isBreaking && !this.#turns.mayContinue(target.sender)) {
+      if (target.isBreaking && !this.#scheduler.mayContinue(target.sender)) {
         return;
       }
       const call = target.dequeue();

@@ -5,7 +5,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
 import { CallQueue } from './call-queue.ts';
 import type { ParticipantsConfig } from './config.ts';
-import type { PacedTask } from './fair-turns.ts';
+import type { PacedTask } from './fair-scheduler.ts';
 
 /**
  * The calls of one target that may wait for a new connection. Thousands of connects at once would
@@ -48,7 +48,7 @@ export class Target<T extends Connections, C extends QueuedCall> {
   key: string;
   readonly circuit: Circuit;
   readonly connections: T;
-  /** Sends calls from the queue. The senders of all targets take turns (fair-turns.ts). */
+  /** Sends calls from the queue. The senders of all targets take turns (fair-scheduler.ts). */
   readonly sender: PacedTask;
   inflightCount = 0;
   /**

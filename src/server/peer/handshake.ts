@@ -32,7 +32,7 @@ export interface SelfIdentity {
   readonly clusterVersionMax?: number;
   /**
    * The node's address. This and `origin`, the checksum of its cluster's initial members, are sent
-   * for peers that do not know the node yet (roster.ts).
+   * for peers that do not know the node yet (peer-table.ts).
    */
   readonly address?: string | undefined;
   readonly origin?: number | undefined;
@@ -206,10 +206,10 @@ export function readHello(payload: Buffer): Validated<Hello> {
   ) {
     return refuse('malformed', 'the hello lacks a field');
   }
-  const founding = isPositiveInteger(toNodeId)
+  const initialConfig = isPositiveInteger(toNodeId)
     ? readInitialConfig(content.value['founding'])
     : undefined;
-  return { ok: true, value: { ...sender, lane, toNodeId, toBirthId, founding } };
+  return { ok: true, value: { ...sender, lane, toNodeId, toBirthId, founding: initialConfig } };
 }
 
 /** The accepting side's validation of a hello. */

@@ -161,10 +161,10 @@ export class InboundConnection {
         return (type, payload) => this.#message(hello, type, payload);
       case 'forward': {
         const send = (frame: Buffer): boolean => {
-          const taken = link.send(frame);
+          const isQueued = link.send(frame);
           // Replies would pile up for a peer that sends requests and does not read.
-          if (!taken) link.close(new PeerError('unexpectedFrame', 'replies are not read'));
-          return taken;
+          if (!isQueued) link.close(new PeerError('unexpectedFrame', 'replies are not read'));
+          return isQueued;
         };
         const server = new ForwardServer(hello.nodeId, limits, send, forwardHandler);
         return (type, payload) => {
@@ -190,11 +190,12 @@ export class InboundConnection {
       if (cause instanceof CodecError) throw new PeerError('malformed', cause.message);
       throw cause;
     }
-    const genuine =
+    const matchesHandshake =
       message.from === hello.nodeId &&
       message.to === this.#deps.selfNodeId &&
       message.fromBoot === hello.bootId;
-    if (!genuine) throw new PeerError('malformed', 'a message in the name of another node');
+    if (!matchesHandshake)
+      throw new PeerError('malformed', 'a message in the name of another node');
     this.#deps.message(message);
   }
 

@@ -72,10 +72,10 @@ export class JoinListener {
     socket.on('error', () => undefined);
     const client = clientOf(socket);
     if (this.#sockets.size >= limits.unauthenticatedMax) {
-      const [displaced = socket] = this.#sockets.evictableFor(client);
-      this.#sockets.delete(displaced);
-      displaced.destroy();
-      if (displaced === socket) return;
+      const [evicted = socket] = this.#sockets.evictableFor(client);
+      this.#sockets.delete(evicted);
+      evicted.destroy();
+      if (evicted === socket) return;
     }
     const cancel = clock.after(limits.handshakeMsMax, () => socket.destroy());
     const handshake = new ListenerHandshake();
@@ -118,8 +118,8 @@ export class JoinListener {
       hello.value.toBirthId === birthId &&
       hello.value.clusterId === (formerClusterId ?? hello.value.clusterId);
     if (isForUs && hello.value.founding !== undefined) {
-      const { clusterId, toNodeId: nodeId, founding } = hello.value;
-      this.#handlers.admitted({ clusterId, nodeId, birthId, ...founding, isIdAssigned: true });
+      const { clusterId, toNodeId: nodeId, founding: initialConfig } = hello.value;
+      this.#handlers.admitted({ clusterId, nodeId, birthId, ...initialConfig, isIdAssigned: true });
       return undefined;
     }
     if (hello.ok && hello.value.nodeId !== ANONYMOUS.nodeId && !isForUs)
@@ -145,8 +145,8 @@ const ANONYMOUS = {
   toBirthId: '',
 };
 
-function isUntrusted({ code, newcomer }: Refusal): boolean {
-  return code === 'tls' || (code === 'waiting' && newcomer === undefined);
+function isUntrusted({ code, newcomer: joiningNode }: Refusal): boolean {
+  return code === 'tls' || (code === 'waiting' && joiningNode === undefined);
 }
 
 /** Sends an anonymous hello. The refusal shows what kind of node it is. */
@@ -174,13 +174,13 @@ export function probe(
           if (failure.kind === 'handshake' && isUntrusted(failure.refusal)) {
             resolve({ kind: 'unreachable', reason: failure.refusal.message });
           } else if (failure.kind === 'handshake') {
-            const { code, newcomer } = failure.refusal;
+            const { code, newcomer: joiningNode } = failure.refusal;
             // The sought node rejects only the anonymous sender, unless it is starting or stopping.
             const isSought = code === 'unknownPeer' || code === 'notReady';
             resolve(
-              newcomer === undefined
+              joiningNode === undefined
                 ? { kind: 'formatted', isSought }
-                : { kind: 'waiting', node: newcomer },
+                : { kind: 'waiting', node: joiningNode },
             );
           } else {
             const reason = failure.kind === 'refused' ? 'nobody listens there' : failure.reason;

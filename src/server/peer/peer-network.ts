@@ -45,14 +45,14 @@ import {
 import { InboundConnection } from './inbound.ts';
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.ts';
 import { NO_PEER_OBSERVER, Peer, type PeerObserver } from './peer.ts';
-import { type Contact, Roster, type RosterSettings } from './roster.ts';
+import { type Contact, PeerTable, type PeerTableSettings } from './peer-table.ts';
 import type { Secrets } from './sealing.ts';
 import { DEFAULT_TRUST, memberSecrets, type PeerTrust } from './secrets.ts';
 import { type SnapshotSending, sendSnapshot } from './snapshot-sender.ts';
 
 export interface PeerNetworkDeps {
   readonly self: SelfIdentity;
-  readonly roster: RosterSettings;
+  readonly peerTable: PeerTableSettings;
   /**
    * Whether a member may have run before. If so, its node id is not given to a node with an empty
    * data directory.
@@ -97,7 +97,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
   readonly #observer: PeerObserver;
   readonly #sockets: SocketFactory;
   readonly #peers = new Map<NodeId, Peer>();
-  readonly #roster: Roster;
+  readonly #peerTable: PeerTable;
   /** Timers that drop the peers that are no longer members. */
   readonly #removedPeers = new Map<NodeId, Cancel>();
   readonly #inbound = new Set<InboundConnection>();
@@ -118,7 +118,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     this.#limits = { ...DEFAULT_PEER_LIMITS, ...deps.limits };
     this.#observer = deps.observer ?? NO_PEER_OBSERVER;
     this.#sockets = deps.sockets ?? plainTcp();
-    this.#roster = new Roster(deps.self.nodeId, deps.roster);
+    this.#peerTable = new PeerTable(deps.self.nodeId, deps.peerTable);
     this.#bindings = new Bindings(deps.self.nodeId, deps.trust?.isBindingRequired === true);
   }
 
@@ -127,9 +127,13 @@ export class PeerNetwork implements Transport, ForwardTransport {
    * node's birth id, if it may still be waiting to join.
    */
   secrets(emptyBirthId?: string): Secrets {
-    const { self, roster, trust = DEFAULT_TRUST } = this.#deps;
-    const { clusterVersion } = this.#roster;
-    const membership = { clusterId: self.clusterId, founding: roster.founding, clusterVersion };
+    const { self, peerTable, trust = DEFAULT_TRUST } = this.#deps;
+    const { clusterVersion } = this.#peerTable;
+    const membership = {
+      clusterId: self.clusterId,
+      initialConfig: peerTable.initialConfig,
+      clusterVersion,
+    };
     return memberSecrets(trust, membership, emptyBirthId);
   }
 
@@ -152,7 +156,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
   /** Connects to the members of these configurations, and disconnects from other nodes. */
   follow(view: MembersView): void {
     const { address: before } = this.#self();
-    this.#roster.follow(view);
+    this.#peerTable.follow(view);
     this.#updatePeers();
     const { address } = this.#self();
     if (before === undefined || address === undefined || address === before) return;
@@ -249,8 +253,8 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   #updatePeers(): void {
     if (this.#closed) return;
-    this.#deps.located?.(this.#roster.memberAddresses());
-    const contacts = this.#roster.contacts();
+    this.#deps.located?.(this.#peerTable.memberAddresses());
+    const contacts = this.#peerTable.contacts();
     for (const contact of contacts) {
       const peer = this.#peers.get(contact.nodeId);
       if (peer?.contact.birthId === contact.birthId && !this.#removedPeers.has(contact.nodeId)) {
@@ -284,8 +288,8 @@ export class PeerNetwork implements Transport, ForwardTransport {
     const { self } = this.#deps;
     return {
       ...self,
-      address: self.address ?? this.#roster.ownAddress,
-      origin: this.#roster.origin,
+      address: self.address ?? this.#peerTable.ownAddress,
+      origin: this.#peerTable.origin,
     };
   }
 
@@ -318,8 +322,8 @@ export class PeerNetwork implements Transport, ForwardTransport {
   #accept(socket: Socket): void {
     const client = clientOf(socket);
     const isFull = (): boolean => this.#unauthenticated.size >= this.#limits.unauthenticatedMax;
-    const [displaced] = isFull() ? this.#unauthenticated.evictableFor(client) : [];
-    displaced?.close();
+    const [evicted] = isFull() ? this.#unauthenticated.evictableFor(client) : [];
+    evicted?.close();
     if (this.#closed || isFull()) {
       socket.on('error', () => undefined);
       socket.destroy();
@@ -362,7 +366,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   #checkBinding<T extends SelfIdentity>(validated: Validated<T>, socket: Socket): Validated<T> {
     if (!validated.ok) return validated;
-    const hosts = this.#roster.hostsOf(validated.value);
+    const hosts = this.#peerTable.hostsOf(validated.value);
     const message = this.#bindings.denialOf(socket, validated.value.nodeId, hosts);
     return message === undefined ? validated : { ok: false, refusal: { code: 'tls', message } };
   }
@@ -377,9 +381,9 @@ export class PeerNetwork implements Transport, ForwardTransport {
     const hello = read.value;
     const { nodeId, clusterId } = hello;
     if (clusterId === '') return { ok: false, refusal: PROBE_REFUSAL };
-    const refusal = clusterId === self.clusterId ? this.#roster.exclusionOf(hello) : undefined;
+    const refusal = clusterId === self.clusterId ? this.#peerTable.exclusionOf(hello) : undefined;
     if (refusal !== undefined) return { ok: false, refusal };
-    const birthId = this.#roster.birthIdFor(hello);
+    const birthId = this.#peerTable.birthIdFor(hello);
     const bootId = this.#peers.get(nodeId)?.known.bootId;
     return validateHello(
       hello,
@@ -397,7 +401,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
       const replaced = other.lane === hello.lane && hello.lane !== 'snapshot';
       if (replaced || other.bootId < hello.bootId) connection.close();
     }
-    this.#roster.recordHello(hello);
+    this.#peerTable.recordHello(hello);
     this.#updatePeers();
     this.#peers.get(hello.nodeId)?.inboundOpened(hello);
   }

@@ -34,7 +34,7 @@ import {
 } from './handshake.ts';
 import type { PeerLimits } from './limits.ts';
 import { OutboundLane } from './outbound-lane.ts';
-import type { Contact } from './roster.ts';
+import type { Contact } from './peer-table.ts';
 import type { Secrets } from './sealing.ts';
 
 export interface PeerDeps {
@@ -195,8 +195,8 @@ export class Peer {
       hello: () => {
         const { nodeId: toNodeId, birthId: toBirthId } = this.contact;
         // A waiting node needs the cluster's initial configuration to format its directory.
-        const founding = this.#isWaiting ? this.contact.initialConfig : undefined;
-        return encodeHello({ ...self(), lane, toNodeId, toBirthId, founding });
+        const initialConfig = this.#isWaiting ? this.contact.initialConfig : undefined;
+        return encodeHello({ ...self(), lane, toNodeId, toBirthId, founding: initialConfig });
       },
       secrets: () => secrets(this.#bootId === undefined ? this.contact.birthId : undefined),
       validate: (welcome, socket) => bound(validateWelcome(welcome, self(), this.known), socket),
@@ -286,9 +286,9 @@ export class Peer {
    * before waits again, it was restored from a disk copy and forgot its votes, so it does not
    * count.
    */
-  #awaitsAdmission({ newcomer }: Refusal): boolean {
+  #awaitsAdmission({ newcomer: joiningNode }: Refusal): boolean {
     const { nodeId, birthId } = this.contact;
-    if (newcomer?.birthId !== birthId || this.#bootId !== undefined) return false;
+    if (joiningNode?.birthId !== birthId || this.#bootId !== undefined) return false;
     return this.#deps.hasRun?.(nodeId) !== true;
   }
 

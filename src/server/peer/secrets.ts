@@ -46,7 +46,7 @@ export function trustOf({ cluster, peerTls }: Config): PeerTrust {
 export interface Membership {
   readonly clusterId: string;
   /** The initial members. */
-  readonly founding: InitialConfig;
+  readonly initialConfig: InitialConfig;
   readonly clusterVersion: number;
 }
 
@@ -56,14 +56,14 @@ export interface Membership {
  */
 export function memberSecrets(
   { secrets, isSecretOptional, isCertified }: PeerTrust,
-  { clusterId, founding, clusterVersion }: Membership,
+  { clusterId, initialConfig, clusterVersion }: Membership,
   emptyBirthId?: string,
 ): Secrets {
-  const founderIdentities = founding.voters
+  const voterIdentities = initialConfig.voters
     .map(({ nodeId, birthId }) => `${nodeId}=${birthId}`)
     .sort();
   // The label `founders` (the initial voters) is key material, so it must not change.
-  const derived = [`founders ${clusterId} ${founderIdentities.join()}`];
+  const derived = [`founders ${clusterId} ${voterIdentities.join()}`];
   if (emptyBirthId !== undefined) derived.push(`birth ${emptyBirthId}`);
   return {
     keys: isSecretOptional ? [...secrets, ...derived] : secrets,
@@ -86,7 +86,7 @@ export function probeSecrets({ secrets, isSecretOptional }: PeerTrust): Secrets 
  * is from this machine, or from one of `cluster.seeds`.
  */
 export function joiningSecrets(trust: PeerTrust, birthId: string, isLocalOrSeed: boolean): Secrets {
-  const isOpen = trust.isSecretOptional && (isLocalOrSeed || trust.isCertified);
-  const keys = isOpen ? [...trust.secrets, NO_SECRET, `birth ${birthId}`] : trust.secrets;
-  return { keys, allowsUnsealed: isOpen };
+  const allowsNoSecret = trust.isSecretOptional && (isLocalOrSeed || trust.isCertified);
+  const keys = allowsNoSecret ? [...trust.secrets, NO_SECRET, `birth ${birthId}`] : trust.secrets;
+  return { keys, allowsUnsealed: allowsNoSecret };
 }

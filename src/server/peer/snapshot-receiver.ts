@@ -127,11 +127,11 @@ export class SnapshotReceiver {
     if (!this.#begun || this.#complete || payload.length !== END_BYTES) {
       throw new PeerError('malformed', 'an end outside a snapshot');
     }
-    const whole =
+    const totalsMatch =
       payload.readBigUInt64BE(0) === BigInt(this.#totalBytes) &&
       payload.readUInt32BE(8) === this.#sequence &&
       payload.readUInt32BE(12) === this.#checksum;
-    if (!whole) this.#fail(new PeerError('snapshotDamaged', 'the totals do not match'));
+    if (!totalsMatch) this.#fail(new PeerError('snapshotDamaged', 'the totals do not match'));
     this.#complete = true;
     this.#wakeUp();
   }

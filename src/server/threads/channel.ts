@@ -24,7 +24,7 @@ type Port = MessagePort | Worker;
 /**
  * After delivering for this long, the receiver yields, so that a burst delays no Raft heartbeat.
  */
-const TURN_MS_MAX = 5;
+const SLICE_MS_MAX = 5;
 
 export class Sender<Message extends object> {
   readonly #port: Port;
@@ -122,7 +122,7 @@ export class Receiver<Message extends object> {
   /** Returns whether anything was delivered. */
   #deliver(): boolean {
     const { end, numbers } = this.#ring;
-    const untilMs = performance.now() + TURN_MS_MAX;
+    const untilMs = performance.now() + SLICE_MS_MAX;
     this.isBehind = false;
     for (let count = 0; ; count += 1) {
       if (this.#hasRecord(end)) this.#onMessage(this.#codec.unpack(numbers, this.#ring.take()));

@@ -143,7 +143,7 @@ export interface ThreadData {
   /** Shared memory that says whether requests may still be sent (write-gate.ts), if needed. */
   readonly gate: SharedArrayBuffer | undefined;
   /** The trusted CAs in PEM. Defaults to those of Node. */
-  readonly authorities: string | undefined;
+  readonly trustedCas: string | undefined;
   /** A request that has waited longer than this since the main thread wrote it is not sent. */
   readonly sendDelayMsMax: number;
   /**

@@ -65,12 +65,12 @@ const dials = new DialQueue<Message<'open'>>({
   defer: setImmediate,
   dial: tryToOpen,
   refuse: ({ id }) =>
-    send({ kind: 'closed', id, requestsSent: 0, error: serializeError(heldUpError()) }),
+    send({ kind: 'closed', id, requestsSent: 0, error: serializeError(localDelayError()) }),
 });
 const sessions = new Map<string, Buffer>();
 /** TLS contexts by their credentials. */
 const contexts = new Map<string, SecureContext>();
-const { toThread, fromThread, authorities, sendDelayMsMax, pulse, isShared, ...data } =
+const { toThread, fromThread, trustedCas, sendDelayMsMax, pulse, isShared, ...data } =
   workerData as ThreadData;
 const gate = data.gate && new WriteGate(data.gate);
 if (parentPort === null) throw new Error('this is the program of a worker thread');
@@ -97,7 +97,7 @@ function serializeError(cause: unknown): SerializedError {
 }
 
 /** The error for a request or connection that this node itself has delayed for too long. */
-function heldUpError(): Error {
+function localDelayError(): Error {
   return Object.assign(new Error('it was held up in this node'), { code: 'LOCAL_DELAY' });
 }
 
@@ -133,7 +133,7 @@ function timeHandshake(id: number, socket: TLSSocket, target: string, rawSocket:
     if (wasSlow || hasWorked) send({ kind: 'checked', id, target, wasSlow });
     if (!wasSlow || !isShared) return;
     // The target's other handshakes would stall this thread again, so they move to another one.
-    for (const [other, name] of handshakes) if (name === target) other.destroy(heldUpError());
+    for (const [other, name] of handshakes) if (name === target) other.destroy(localDelayError());
     dials.refuseAll(target);
   };
   socket.once('secureConnect', () => onHandshakeEnd(true));
@@ -210,7 +210,7 @@ function contextOf(credentials: Credentials = {}): SecureContext {
   const known = contexts.get(key);
   if (known !== undefined) return known;
   const context = createSecureContext({
-    ...(authorities === undefined ? {} : { ca: authorities }),
+    ...(trustedCas === undefined ? {} : { ca: trustedCas }),
     ...credentials,
   });
   if (contexts.size >= CONTEXTS_MAX) contexts.clear();
@@ -297,7 +297,7 @@ function holdUntilRead(connection: Connection, begins: RequestStart): void {
     if (connection.readBytes > begins.receivedBytes) {
       socket.destroy(new Error('bytes that nobody asked for'));
     } else if (!maySend(begins)) {
-      socket.destroy(heldUpError());
+      socket.destroy(localDelayError());
     } else {
       connection.requestsSent += 1;
       socket.uncork();
@@ -325,7 +325,7 @@ function write(connection: Connection, { id, bytes, begins, confirms }: Message<
   if (begins !== undefined && !connection.isMultiplexed) holdUntilRead(connection, begins);
   else if (begins !== undefined) {
     if (!maySend(begins)) {
-      socket.destroy(heldUpError());
+      socket.destroy(localDelayError());
       return;
     }
     connection.requestsSent += 1;

@@ -26,7 +26,7 @@ export interface ThreadOptions {
    */
   readonly gate?: WriteGate | undefined;
   /** The trusted CAs in PEM. Defaults to those of Node. */
-  readonly authorities?: string | undefined;
+  readonly trustedCas?: string | undefined;
   /** Overrides the built script. */
   readonly threadFile?: URL | undefined;
 }
@@ -138,7 +138,7 @@ export class SocketThread {
   }
 
   #run(): RunningThread {
-    const { threadFile = THREAD_FILE, authorities, sendDelayMsMax, gate } = this.#options;
+    const { threadFile = THREAD_FILE, trustedCas, sendDelayMsMax, gate } = this.#options;
     const { name, isShared } = this.#owner;
     const [toThread, fromThread] = [ringMemory(), ringMemory()];
     const taskId = new Int32Array(new SharedArrayBuffer(4));
@@ -147,7 +147,7 @@ export class SocketThread {
       toThread,
       fromThread,
       gate: gate?.memory,
-      authorities,
+      trustedCas,
       sendDelayMsMax,
       pulse: this.pulse,
       isShared,

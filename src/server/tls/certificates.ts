@@ -123,7 +123,7 @@ export class Certificates {
     for (const { use, material, problem } of this.keyrings) {
       tls.filesRead(use, problem === undefined);
       tls.expires(use, 'certificate', material.certificates.map(expiryMsOf));
-      tls.expires(use, 'authority', material.authorities.map(expiryMsOf));
+      tls.expires(use, 'authority', material.trustedCas.map(expiryMsOf));
     }
     for (const { use, certificates, problem } of this.others) {
       tls.filesRead(use, problem === undefined);
@@ -139,22 +139,22 @@ function filesOf(config: Config): Readonly<Record<Use, Files>> {
     api: {
       certificates: ['tls.certificatesFile', tls.certificatesFile],
       privateKey: ['tls.privateKeyFile', tls.privateKeyFile],
-      authorities: ['tls.clientAuthoritiesFile', tls.clientAuthoritiesFile],
+      trustedCas: ['tls.clientAuthoritiesFile', tls.clientAuthoritiesFile],
     },
     peer: {
       certificates: ['peerTls.certificatesFile', peerTls.certificatesFile],
       privateKey: ['peerTls.privateKeyFile', peerTls.privateKeyFile],
-      authorities: ['peerTls.authoritiesFile', peerTls.authoritiesFile],
+      trustedCas: ['peerTls.authoritiesFile', peerTls.authoritiesFile],
     },
     participants: {
       certificates: ['participants.grpcTlsCertificatesFile', participants.grpcTlsCertificatesFile],
       privateKey: ['participants.grpcTlsPrivateKeyFile', participants.grpcTlsPrivateKeyFile],
-      authorities: ['participants.grpcTlsAuthoritiesFile', participants.grpcTlsAuthoritiesFile],
+      trustedCas: ['participants.grpcTlsAuthoritiesFile', participants.grpcTlsAuthoritiesFile],
     },
     etcd: {
       certificates: ['certPath in discovery.target', etcd?.certPath ?? ''],
       privateKey: ['certKeyPath in discovery.target', etcd?.certKeyPath ?? ''],
-      authorities: ['caPath in discovery.target', etcd?.caPath ?? ''],
+      trustedCas: ['caPath in discovery.target', etcd?.caPath ?? ''],
     },
   };
 }

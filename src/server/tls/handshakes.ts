@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { clientOf, FairShare } from '../listener/fair-share.ts';
-import { HandshakeTurns } from './handshake-turns.ts';
+import { HandshakePacer } from './handshake-pacer.ts';
 import type { Keyring, Retire } from './keyring.ts';
 import { type Material, optionsOf } from './material.ts';
 import { peerCertificateOf, type Rejection, rejectionOf, type Trust } from './trust.ts';
@@ -62,18 +62,18 @@ export class Handshakes {
   readonly #pending = new Map<Socket, Pending>();
   readonly #shares = new FairShare<Socket>();
   /** A handshake costs a millisecond or more, and thousands of clients may connect at once. */
-  readonly #pacer: HandshakeTurns<Socket>;
+  readonly #pacer: HandshakePacer<Socket>;
   readonly #servers = new WeakMap<Material, Server>();
 
   constructor(tls: PortTls, options: HandshakesOptions) {
     this.#tls = tls;
     this.#options = options;
-    this.#pacer = new HandshakeTurns({
+    this.#pacer = new HandshakePacer({
       clock: tls.clock,
       begin: (wire) => {
         if (!wire.destroyed) this.#server().emit('connection', wire);
       },
-      displace: (wire) => this.#drop(wire, 'crowded'),
+      evict: (wire) => this.#drop(wire, 'crowded'),
     });
   }
 
@@ -128,7 +128,7 @@ export class Handshakes {
       ...SERVER_OPTIONS,
       ...this.#options.protocol,
       ...optionsOf(material.pem),
-      requestCert: material.authorities.length > 0,
+      requestCert: material.trustedCas.length > 0,
     });
     server.on('secureConnection', (socket) => this.#onSecureConnection(socket, material));
     server.on('tlsClientError', (_error, socket) => socket.destroy());

@@ -145,10 +145,10 @@ export class Keyring {
   #retireStale(): void {
     const { clock } = this.#deps;
     const [wallMs, nowMs] = [clock.wallMs(), clock.monotonicMs()];
-    const trusted = new Set(this.material.authorities.map((one) => one.fingerprint256));
+    const trusted = new Set(this.material.trustedCas.map((one) => one.fingerprint256));
     const isTrusted = (material: Material): boolean =>
       material === this.material ||
-      material.authorities.every((one) => trusted.has(one.fingerprint256));
+      material.trustedCas.every((one) => trusted.has(one.fingerprint256));
     for (const [socket, watched] of this.#connections) {
       if (wallMs > watched.expiryMs || !isTrusted(watched.material)) watched.retiredAtMs ??= nowMs;
       if (watched.retiredAtMs === undefined) continue;

@@ -24,7 +24,7 @@ export interface Material {
   readonly pem: Pem;
   /** This node's certificate, followed by its chain. */
   readonly certificates: readonly X509Certificate[];
-  readonly authorities: readonly X509Certificate[];
+  readonly trustedCas: readonly X509Certificate[];
 }
 
 const FILE_BYTES_MAX = 1_024 * 1_024;
@@ -40,7 +40,7 @@ export function readPem(files: Files, isStrict: boolean): Pem {
   return {
     certificates: read(files.certificates, false),
     privateKey: read(files.privateKey, isStrict),
-    authorities: read(files.authorities, false),
+    trustedCas: read(files.trustedCas, false),
   };
 }
 
@@ -53,7 +53,7 @@ export function isSamePem(left: Pem, right: Pem): boolean {
 /** @throws UnusableFilesError */
 export function materialOf(files: Files, pem: Pem): Material {
   const certificates = certificatesIn(files.certificates, pem.certificates);
-  const authorities = certificatesIn(files.authorities, pem.authorities);
+  const trustedCas = certificatesIn(files.trustedCas, pem.trustedCas);
   const key = keyIn(files.privateKey, pem.privateKey);
   if (key !== undefined && certificates[0]?.checkPrivateKey(key) !== true) {
     const problem = `is not the key of the first certificate in ${files.certificates[1]} (mismatch)`;
@@ -62,12 +62,12 @@ export function materialOf(files: Files, pem: Pem): Material {
   orUnusable(files.certificates, 'is refused by OpenSSL', () =>
     createSecureContext(optionsOf(pem)),
   );
-  return { pem, certificates, authorities };
+  return { pem, certificates, trustedCas };
 }
 
 /** Converts to Node's TLS options. */
 export function optionsOf(pem: Pem): Record<'ca' | 'cert' | 'key', Buffer | undefined> {
-  return { ca: pem.authorities, cert: pem.certificates, key: pem.privateKey };
+  return { ca: pem.trustedCas, cert: pem.certificates, key: pem.privateKey };
 }
 
 /** @throws UnusableFilesError */

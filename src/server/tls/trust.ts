@@ -63,7 +63,7 @@ export function requireValidAsPeer(
   const [leaf] = material.certificates;
   if (leaf === undefined) return;
   if (!leadsToRoot(leaf, material)) {
-    throw unusable(files.certificates, `is not signed by a root CA in ${files.authorities[1]}`);
+    throw unusable(files.certificates, `is not signed by a root CA in ${files.trustedCas[1]}`);
   }
   const rejection = rejectionAsPeer(leaf, names);
   if (rejection === undefined) return;
@@ -87,12 +87,12 @@ function rejectionAsPeer(
   return namesOf(certificate).some(isAllowed) ? undefined : 'wrong_name';
 }
 
-function leadsToRoot(leaf: X509Certificate, { certificates, authorities }: Material): boolean {
+function leadsToRoot(leaf: X509Certificate, { certificates, trustedCas }: Material): boolean {
   const reached = new Set([leaf]);
   for (const one of reached) {
-    for (const issuer of [...authorities, ...certificates]) {
+    for (const issuer of [...trustedCas, ...certificates]) {
       if (one.issuer === issuer.subject && one.verify(issuer.publicKey)) reached.add(issuer);
     }
   }
-  return authorities.some((one) => one.issuer === one.subject && reached.has(one));
+  return trustedCas.some((one) => one.issuer === one.subject && reached.has(one));
 }

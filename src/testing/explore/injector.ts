@@ -49,7 +49,7 @@ interface PendingPoint extends InterceptedOperation {
   /** Identifies the operation. It is the same for all attempts, and in all runs. */
   readonly key: string;
   /** It was moved behind the other waiting operations, for the failure `overtaken`. */
-  isOvertaken: boolean;
+  isReordered: boolean;
 }
 
 export class Injector {
@@ -121,7 +121,7 @@ export class Injector {
     if (!this.#gids.includes(gid)) this.#gids.push(gid);
     if (kind === 'request' && op === 'startWorkflow') this.#typed.add(gid);
     const key = [kind, this.#gids.indexOf(gid), branchId, op, url].join(' ');
-    this.#waiting.push({ ...intercepted, key, isOvertaken: false });
+    this.#waiting.push({ ...intercepted, key, isReordered: false });
   }
 
   #next(): boolean {
@@ -180,12 +180,12 @@ export class Injector {
     this.#fail(failure, point);
   }
 
-  #possibleAt({ operation, sender, key, isOvertaken }: PendingPoint): readonly Failure[] {
+  #possibleAt({ operation, sender, key, isReordered }: PendingPoint): readonly Failure[] {
     const { url, branchId, op } = operation;
     const kinds = failuresAt(operation, {
       wasServed: this.#served.has(key),
       hasLateCall: this.#late.length > 0,
-      hasConcurrentCall: !isOvertaken && this.#waiting.length > 0,
+      hasConcurrentCall: !isReordered && this.#waiting.length > 0,
       canCrash: sender !== undefined && this.#application.canCrash(sender),
       canPause: this.#canPause(operation),
       canCancel: this.#canCancel(operation.gid),
@@ -264,7 +264,7 @@ export class Injector {
         for (const late of this.#late.splice(0, 1))
           void this.#serve(late, `The service gets ${nameOf(late.operation)}`);
       }),
-      overtaken: instead(() => this.#waiting.push({ ...point, isOvertaken: true })),
+      overtaken: instead(() => this.#waiting.push({ ...point, isReordered: true })),
       'leader-crash': afterServing(() => {
         node.crash();
         point.disconnect();
@@ -340,7 +340,7 @@ export class Injector {
  */
 function comparePoints(one: PendingPoint, other: PendingPoint): number {
   return (
-    Number(one.isOvertaken) - Number(other.isOvertaken) ||
+    Number(one.isReordered) - Number(other.isReordered) ||
     Number(isFromOutside(one.operation)) - Number(isFromOutside(other.operation)) ||
     Number(one.key > other.key) - Number(one.key < other.key)
   );

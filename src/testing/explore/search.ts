@@ -108,7 +108,7 @@ async function tryAll(
       const trial = await runTrial(scenario, plan, length < depth);
       await throwIfFailed(scenario, plan, trial);
       onPassed(trial);
-      const why = GAPS[trial.course];
+      const why = GAPS[trial.planStatus];
       if (why !== undefined) gap ??= { depth: length - 1, why: `${why} (seed '${seedOf(plan)}')` };
       // Keep one plan more than can run, so that reaching `runsMax` is noticed.
       else
@@ -134,7 +134,7 @@ function refusalsIn(plan: Plan): number {
   return plan.filter(({ kind }) => kind === 'refusal').length;
 }
 
-const GAPS: Readonly<Record<Trial['course'], string | undefined>> = {
+const GAPS: Readonly<Record<Trial['planStatus'], string | undefined>> = {
   followed: undefined,
   diverged: 'the scenario does not make the same calls in every run',
   tooLong: `a run was given up after ${pluralize(POINTS_MAX, 'call')}`,
@@ -166,9 +166,9 @@ async function throwIfFailed(scenario: Scenario<unknown>, plan: Plan, trial: Tri
 async function replay(scenario: Scenario<unknown>, seed: string): Promise<Exploration> {
   const plan = planOf(seed);
   const trial = await runTrial(scenario, plan, false);
-  const { problem, course, failures } = trial;
+  const { problem, planStatus, failures } = trial;
   if (problem !== undefined) throw reportOf(problem, plan.slice(0, failures.length), trial, true);
-  if (course !== 'followed') {
+  if (planStatus !== 'followed') {
     throw new TypeError(`the seed '${seed}' does not fit the calls that this scenario makes`);
   }
   const end = trial.needsOperator
@@ -180,8 +180,8 @@ async function replay(scenario: Scenario<unknown>, seed: string): Promise<Explor
   return { runs: 1, outcomes, depth: 0, isComplete: true, summary: summary.join(' ') };
 }
 
-function timelineText(story: readonly string[]): string {
-  const lines = story.map((line, at) => `  ${String(at + 1).padStart(2)}. ${line}`);
+function timelineText(timeline: readonly string[]): string {
+  const lines = timeline.map((line, at) => `  ${String(at + 1).padStart(2)}. ${line}`);
   const omitted = lines.length - TIMELINE_LINES_MAX;
   if (omitted > 1)
     lines.splice(TIMELINE_LINES_MAX - 5, omitted, `      (${pluralize(omitted, 'line')} more)`);
@@ -189,7 +189,7 @@ function timelineText(story: readonly string[]): string {
 }
 
 function reportOf(problem: Problem, plan: Plan, trial: Trial, repeats: boolean): ExplorationError {
-  const { failures, timeline: story } = trial;
+  const { failures, timeline } = trial;
   const seed = seedOf(plan);
   const when =
     plan.length === 0 ? 'Without any failure' : `After ${pluralize(plan.length, 'failure')}`;
@@ -199,13 +199,13 @@ function reportOf(problem: Problem, plan: Plan, trial: Trial, repeats: boolean):
   const paragraphs = [
     `${when}, ${problem.text}`,
     failures.map(({ text }) => `  ✗ ${text}`).join('\n'),
-    story.length === 0 ? '' : `What happened:\n${timelineText(story)}`,
+    timeline.length === 0 ? '' : `What happened:\n${timelineText(timeline)}`,
     `Replay it with seed: '${seed}'${flakinessNote}.`,
   ];
   const message = paragraphs.filter((text) => text !== '').join('\n\n');
   return new ExplorationError(
     message,
-    { problem: problem.kind, failures, story, seed },
+    { problem: problem.kind, failures, story: timeline, seed },
     problem.cause,
   );
 }

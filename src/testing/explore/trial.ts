@@ -39,7 +39,7 @@ export interface Trial {
    * `diverged`: the run left the plan, so not all planned failures were injected. `tooLong`: the
    * run was abandoned after too many operations.
    */
-  readonly course: 'followed' | 'diverged' | 'tooLong';
+  readonly planStatus: 'followed' | 'diverged' | 'tooLong';
   readonly problem: Problem | undefined;
   readonly transactionCount: number;
   /**
@@ -50,7 +50,7 @@ export interface Trial {
   readonly outcome: keyof OutcomeCounts;
   readonly failures: readonly Failure[];
   /** The timeline of the run, for the report. */
-  readonly story: readonly string[];
+  readonly timeline: readonly string[];
   /** The failures that could extend the plan. Collected only with `looksFurther`. */
   readonly further: readonly PlannedFailure[];
 }
@@ -136,18 +136,18 @@ class Run {
     const { injector } = this.#deps;
     const stalled = await this.#runToEnd();
     injector.stop();
-    const story = timelineOf(injector.lines, this.#startMs);
+    const timeline = timelineOf(injector.lines, this.#startMs);
     const { failures, further, stopped, hasFollowedPlan } = injector;
     if (typeof stopped === 'object' && 'misuse' in stopped) throw stopped.misuse;
     const records = await this.#records();
-    const course = stopped === 'long' ? 'tooLong' : hasFollowedPlan ? 'followed' : 'diverged';
+    const planStatus = stopped === 'long' ? 'tooLong' : hasFollowedPlan ? 'followed' : 'diverged';
     const needsOperator =
       failures.some(({ kind }) => kind === 'key-expiry') && isLeftToOperator(records);
-    const shouldCheck = course !== 'tooLong' && !(needsOperator && !this.#hasUnexpectedError());
+    const shouldCheck = planStatus !== 'tooLong' && !(needsOperator && !this.#hasUnexpectedError());
     const problem = shouldCheck ? await this.#problem(records, stalled) : undefined;
     const ends = records.flatMap((record, at) => endText(record, records.length > 1 ? at + 1 : 0));
     const ending = { transactionCount: records.length, outcome: outcomeOf(records), needsOperator };
-    return { course, problem, ...ending, failures, story: [...story, ...ends], further };
+    return { planStatus, problem, ...ending, failures, timeline: [...timeline, ...ends], further };
   }
 
   async #runToEnd(): Promise<StandstillError | undefined> {

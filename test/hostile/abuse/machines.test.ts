@@ -86,7 +86,7 @@ it('a forged or damaged backup is refused before anything is written', async () 
     const path = join(root, 'backup');
     writeFileSync(path, bytes);
     const command = { action: 'restore', path, isAgreed: true, acceptsDamage: false } as const;
-    return runDataCommand(command, config, { say: ignore, progress: ignore }).then(
+    return runDataCommand(command, config, { print: ignore, progress: ignore }).then(
       () => EXIT.ok,
       exitCodeOf,
     );

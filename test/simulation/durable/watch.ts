@@ -73,7 +73,9 @@ export class DurableWatch {
         .slice(at + 1)
         .find(
           (row) =>
-            ['compensate', 'rollback'].includes(row.op) && row.wanted && row.status !== 'succeed',
+            ['compensate', 'rollback'].includes(row.op) &&
+            row.isUndoRequired &&
+            row.status !== 'succeed',
         );
       demand(later === undefined, `${gid}/${branchId} is compensated before ${later?.branchId}`);
       const leasedMs = (transaction.state.lease?.untilMs ?? 0) - timeMs;

@@ -33,7 +33,7 @@ export function abortedBeforeDecision(
     const outcome = ended.get(row)?.outcome;
     return {
       ...progress,
-      wanted: progress.wanted || decision.compensate.includes(row),
+      isUndoRequired: progress.isUndoRequired || decision.compensate.includes(row),
       status: outcome === 'failure' ? ('failed' as const) : progress.status,
     };
   });

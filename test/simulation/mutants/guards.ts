@@ -129,8 +129,8 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'do not wait behind a flood',
     edits: [
       {
-        file: 'server/tls/handshake-turns.ts',
-        replace: 'if (this.#starts === STARTS_PER_TURN) break;',
+        file: 'server/tls/handshake-pacer.ts',
+        replace: 'if (this.#starts === STARTS_PER_ITERATION) break;',
         by: '',
       },
     ],

@@ -184,7 +184,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     knownSeed: 24,
     edits: [
       {
-        file: 'engine/store/sealed-reader.ts',
+        file: 'engine/store/verifying-reader.ts',
         replace: "if (kvErrorCode(error) === 'KV_CORRUPT') return",
         by: "if (kvErrorCode(error) !== 'KV_NO_RESOURCES') return",
       },

@@ -11,7 +11,7 @@ export const INTEGRITY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/store/shadow-sums.ts',
-        replace: 'return shadow === undefined || this.#agrees([name, shadow], sealed);',
+        replace: 'return shadow === undefined || this.#agrees([name, shadow], checksummed);',
         by: 'return true;',
       },
     ],
@@ -23,7 +23,7 @@ export const INTEGRITY_MUTANTS: readonly Mutant[] = [
     knownSeed: 12,
     edits: [
       {
-        file: 'engine/store/sealed-reader.ts',
+        file: 'engine/store/verifying-reader.ts',
         replace: '    if (stale !== undefined) throw this.#damaged(stale);\n',
         by: '',
       },

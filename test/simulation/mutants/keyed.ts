@@ -75,7 +75,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'engine/execution/durable/keyed.ts',
-        replace: 'mayBeForgotten(key, moment, isFirstCall) ||',
+        replace: 'keyMayHaveExpired(key, moment, isFirstCall) ||',
         by: '',
       },
     ],
@@ -94,7 +94,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a leader trusts clocks that an earlier one has seen set back (IK4)',
     testFile: 'unit/engine/replica/key-lifetimes.test.ts',
     testName: 'a later leader knows',
-    edits: [{ file: GATE, replace: 'deps.recordedAheadUntilMs?.() ?? 0', by: '0' }],
+    edits: [{ file: GATE, replace: 'deps.recordedAheadOfWallUntilMs?.() ?? 0', by: '0' }],
   },
   {
     name: 'lateRefusalOfRepeat',

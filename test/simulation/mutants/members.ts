@@ -76,7 +76,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     knownSeed: 4,
     edits: [
       {
-        file: 'raft/core/members/departure.ts',
+        file: 'raft/core/members/removal.ts',
         replace: 'state.configurations.at(state.commitIndex)',
         by: 'state.configuration',
       },

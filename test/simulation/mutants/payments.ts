@@ -33,7 +33,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   }),
   mutant('repeatsExpiredKey', 'an unknown outcome is repeated after the lifetime of its key', 2, {
     file: 'engine/scheduler/keyed-calls.ts',
-    replace: 'mayBeForgotten(key, at, key.sender === at.term)',
+    replace: 'keyMayHaveExpired(key, at, key.sender === at.term)',
     by: 'at.nowMs < 0',
   }),
   mutant(
@@ -108,7 +108,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     4,
     {
       file: 'engine/execution/durable/keyed.ts',
-      replace: 'mayBeForgotten(key, moment, isFirstCall) ||',
+      replace: 'keyMayHaveExpired(key, moment, isFirstCall) ||',
       by: '',
     },
     {

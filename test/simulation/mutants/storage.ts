@@ -56,9 +56,9 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     what: 'a node forgets that its log was damaged, and votes as if it had lost nothing',
     knownSeed: 28,
     edits: [
-      { file: 'engine/log/healing.ts', replace: '  state.recovering = info;\n', by: '' },
+      { file: 'engine/log/recovery.ts', replace: '  state.recovering = info;\n', by: '' },
       {
-        file: 'engine/log/healing.ts',
+        file: 'engine/log/recovery.ts',
         replace: "  await writer.write([{ kind: 'recovering', info }]);\n",
         by: '',
       },
@@ -115,9 +115,9 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     knownSeed: 34,
     edits: [
       {
-        file: 'engine/store/sealed-reader.ts',
-        replace: 'unseal(key, sealed)',
-        by: 'sealed.subarray(0, Math.max(0, sealed.length - 4))',
+        file: 'engine/store/verifying-reader.ts',
+        replace: 'verifiedValue(key, checksummed)',
+        by: 'checksummed.subarray(0, Math.max(0, checksummed.length - 4))',
       },
     ],
   },
@@ -130,7 +130,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       {
         file: 'engine/store/audit.ts',
         replace:
-          '(await auditLedger(kv, meta, expected.lastMark, config.pageKeysMax)) ??\n    compareWithLog(meta, expected)',
+          '(await auditFlushLog(kv, meta, expected.lastMark, config.pageKeysMax)) ??\n    compareWithLog(meta, expected)',
         by: 'undefined as StaleState | undefined',
       },
     ],

@@ -263,7 +263,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
       {
         file: 'engine/patterns/msg-next.ts',
         replace:
-          "  return { ...waiting('the response of query_prepared'), call: [OWN_CALL_ROW] };\n",
+          "  return { ...waiting('the response of query_prepared'), call: [CALLBACK_ROW] };\n",
         by: "  return decide(view, { to: 'submitted' });\n",
       },
       {
@@ -334,7 +334,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/patterns/workflow.ts',
-        replace: 'if (pending.inflight.has(OWN_CALL_ROW)) {',
+        replace: 'if (pending.inflight.has(CALLBACK_ROW)) {',
         by: 'if (pending.inflight.size > 1) {',
       },
     ],

@@ -3,7 +3,7 @@
 import type { GuardMutant } from './guards.ts';
 
 const ADMISSION = 'engine/execution/permits/admission.ts';
-const LEDGER = 'engine/execution/permits/ledger.ts';
+const LEDGER = 'engine/execution/permits/step-limiter.ts';
 const MACHINE_TEST = 'unit/engine/execution/workflow-operating.test.ts';
 const RESOLUTIONS_TEST = 'unit/client/durable/resolutions.test.ts';
 
@@ -21,7 +21,7 @@ export const WORKFLOW_OPERATING_MUTANTS: readonly GuardMutant[] = [
     'dueWithoutPermit',
     "an operator's retry starts a step that has no permit",
     [MACHINE_TEST, 'a retry between a checkpoint and its response'],
-    ['server/dtm/http/turn-view.ts', 'Math.max(1, retryInMs)', 'retryInMs'],
+    ['server/dtm/http/start-delay-view.ts', 'Math.max(1, retryInMs)', 'retryInMs'],
   ),
   mutant(
     'failoverEndsPermits',

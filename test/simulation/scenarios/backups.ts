@@ -1,6 +1,6 @@
 // Slow backups under load. One that passes its own checks must be the expected state at its index.
 
-import { takeCensus } from '../../../src/engine/backup/index.ts';
+import { countRecords } from '../../../src/engine/backup/index.ts';
 import { type StatePair, StoreError } from '../../../src/engine/store/index.ts';
 import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';
@@ -35,7 +35,7 @@ export class Backups implements Scenario {
       const image = await replica.store.snapshot();
       const pairs = [] as StatePair[];
       const slow = { meta: image.meta, pairs: () => this.#copy(image.pairs(), pairs) };
-      const { problems } = await takeCensus(slow).finally(() => image.close());
+      const { problems } = await countRecords(slow).finally(() => image.close());
       if (problems.length > 0) {
         this.#failed(host, problems.join(' '));
         return;

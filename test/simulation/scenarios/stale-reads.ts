@@ -3,7 +3,7 @@
 // The oracle and the expected state reveal a node that acts on it. This checks that the damage is found in the end.
 
 import { definitionKey, isIndexKey, stateKey } from '../../../src/engine/state/index.ts';
-import { seal, toBytes } from '../../../src/engine/store/layout.ts';
+import { appendChecksum, toBytes } from '../../../src/engine/store/layout.ts';
 import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';
 import { repeatWhileFaulty, type Scenario, type ScenarioWorld } from '../scenario.ts';
@@ -44,7 +44,7 @@ export class StaleReads implements Scenario {
     const expected = this.#world.reference.get(key);
     if (host.statePath() !== path || expected === undefined) return false;
     // A key can return to an earlier value, which is then correct again.
-    const isCorrect = value === textOf(seal(toBytes(key), expected));
+    const isCorrect = value === textOf(appendChecksum(toBytes(key), expected));
     return !isCorrect && textOf(host.kv.contents(path).get(key)) === value;
   }
 

@@ -15,7 +15,7 @@ export function drawZonesOptions(random: Prng, nodes: number | undefined): Repli
   return {
     ...options,
     hasNewestVersion: true,
-    candidateSteadyMs: random.pick([0, 1_000]),
+    candidateEligibleMsMin: random.pick([0, 1_000]),
     config: { ...options.config, pacedAppendsMax: random.pick([3, 64, 64]) },
     network: {
       ...options.network,

@@ -72,7 +72,7 @@ describe('time slices of requests', () => {
 });
 
 describe('the budget of a node', () => {
-  const TASK = { workMs: 4, restMs: 4 };
+  const TASK = { workMs: 4, pauseMs: 4 };
 
   /** Which scans get a slice within 400 ms, if each uses all of its slices. */
   async function slicesOf(paces: Record<string, Pace>): Promise<string> {

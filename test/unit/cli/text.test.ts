@@ -9,7 +9,7 @@ import {
   numberText,
   operand,
   sanitize,
-  shellWord,
+  shellQuote,
   timeText,
 } from '../../../src/cli/text.ts';
 
@@ -28,7 +28,7 @@ it('JSON is safe on a terminal, and still exact', () => {
 
 it('a gid in a hint stays one word when it is pasted into a shell', () => {
   const gids = ["a'; echo b '", '$(echo a)', '`echo a`', 'a b', '*', '~', "\\'", '#a', '{a,b}'];
-  const printed = execFileSync('bash', ['-c', `printf '%s\\n' ${gids.map(shellWord).join(' ')}`]);
+  const printed = execFileSync('bash', ['-c', `printf '%s\\n' ${gids.map(shellQuote).join(' ')}`]);
   expect(printed.toString()).toBe(`${gids.join('\n')}\n`);
   expect(operand('--all')).toBe("-- '--all'");
 });

@@ -28,8 +28,8 @@ function routeTables(): Tables {
   const rules = { ...RULES, ...DEV_RULES };
   const endpoints = { ...ENDPOINTS, ...DEV_ENDPOINTS };
   const rowOf = (route: string): Row => {
-    const { needs, isOpen } = rules[route]!;
-    return [code(route), code(needs), isOpen ? 'yes' : ''];
+    const { needs, allowsAnonymous } = rules[route]!;
+    return [code(route), code(needs), allowsAnonymous ? 'yes' : ''];
   };
   const consoleRoutes = [...CONSOLE_PAGES, '/assets/{name}'].map((path) => `GET ${path}`);
   const others = Object.keys(rules).filter(

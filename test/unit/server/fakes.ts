@@ -392,7 +392,7 @@ export function ongoing(status: 'submitted' | 'aborting'): Transaction {
   };
   const called = {
     status: 'prepared',
-    wanted: true,
+    isUndoRequired: true,
     attemptCount: 1,
     firstAttempts: [{ ...attempt, outcome: 'ongoing' }],
   } as const;
@@ -404,7 +404,7 @@ export function ongoing(status: 'submitted' | 'aborting'): Transaction {
 /** The saga of the example in docs/protocol.md §1.5: it has succeeded. */
 export function transaction(changes: Partial<TransactionState> = {}): Transaction {
   const branch = {
-    wanted: false,
+    isUndoRequired: false,
     retryAtMs: undefined,
     intervalMs: 10_000,
     attemptCount: 0,

@@ -82,7 +82,7 @@ export function addsAuthority(path: string, name: string): Tried {
     fileURLToPath(new URL(`../../fixtures/tls/${of}`, import.meta.url));
   return {
     shows: () =>
-      expect(testEgress({ [path]: fixture(name) }).authorities).toContain(
+      expect(testEgress({ [path]: fixture(name) }).trustedCas).toContain(
         readFileSync(fixture('authority.pem'), 'latin1').trim(),
       ),
   };

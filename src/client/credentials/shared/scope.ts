@@ -12,7 +12,7 @@
 
 import { unescape as percentDecoded } from 'node:querystring';
 
-export const EVERYBODY = '*';
+export const ANY_PRINCIPAL = '*';
 
 /** Where one set of credentials applies, and who may use it. */
 export interface Scope {
@@ -20,11 +20,11 @@ export interface Scope {
   readonly target: string;
   /** The normalized prefix, without a trailing slash. It is empty for the whole target. */
   readonly pathPrefix: string;
-  /** The names of the principals that are allowed, or `EVERYBODY`. */
+  /** The names of the principals that are allowed, or `ANY_PRINCIPAL`. */
   readonly tokens: readonly string[];
 }
 
-export type Choice<S> = { readonly scope: S } | { readonly withheld: string };
+export type Choice<S> = { readonly scope: S } | { readonly withheldReason: string };
 
 const PLAIN_PATH = /^(?:\/[a-z0-9_~-][a-z0-9_.~-]*)*\/?$/;
 const DECODINGS_MAX = 3;
@@ -75,15 +75,17 @@ export function chooseScope<S extends Scope>(
   const normalized = normalizedPath(path);
   const prefix = scopes.find(({ pathPrefix }) => isUnder(normalized, pathPrefix))?.pathPrefix;
   if (prefix === undefined) return undefined;
-  if (isAmbiguous(scopes, path, prefix)) return { withheld: 'its path can be read in two ways' };
+  if (isAmbiguous(scopes, path, prefix))
+    return { withheldReason: 'its path can be read in two ways' };
   const rerouting = Object.keys(call.headers).find((name) => REROUTING_HEADER.test(name));
-  if (rerouting !== undefined) return { withheld: `the transaction sets the header ${rerouting}` };
+  if (rerouting !== undefined)
+    return { withheldReason: `the transaction sets the header ${rerouting}` };
   const { principals = [] } = call;
   const selecting = call.plainMethod === undefined ? principals : principals.slice(0, 1);
   const scope = scopes.find((one) => one.pathPrefix === prefix && allows(one, selecting));
   if (scope !== undefined && allows(scope, principals)) return { scope };
   return {
-    withheld:
+    withheldReason:
       principals.length === 0
         ? 'the token that created the transaction is not recorded'
         : `they are not for ${principals.join(' together with ')}`,
@@ -103,6 +105,6 @@ function isAmbiguous(scopes: readonly Scope[], path: string, prefix: string): bo
 }
 
 function allows({ tokens }: Scope, principals: readonly string[]): boolean {
-  if (tokens.includes(EVERYBODY)) return true;
+  if (tokens.includes(ANY_PRINCIPAL)) return true;
   return principals.length > 0 && principals.every((name) => tokens.includes(name));
 }

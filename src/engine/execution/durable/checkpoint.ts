@@ -3,7 +3,7 @@
 //
 // A run is one execution of the workflow's function by a worker, under a lease. The journal is the
 // workflow's list of branch rows: one for each step, compensation, timer and signal, and
-// `OWN_CALL_ROW` for the callback to the worker. Continue-as-new starts a new generation with a new
+// `CALLBACK_ROW` for the callback to the worker. Continue-as-new starts a new generation with a new
 // journal. A provider is a service that deduplicates by idempotency key, such as a payment API.
 //
 // Invariants
@@ -23,19 +23,19 @@ import {
   asPossiblySent,
   asUnsent,
   awaitsReplay,
+  CALLBACK_ROW,
   firstOnlyRefusalsOf,
   isRunning,
   isStep,
-  isWorkersTurn,
   leasedUntilMs,
   leaseHolder,
   leaseMsOf,
   needsWorker,
   nextCompensation,
-  OWN_CALL_ROW,
   openTimers,
   type RequestOutcome,
   standaloneCompensations,
+  workerRunsNext,
 } from '../../patterns/index.ts';
 import {
   type Checkpoint,
@@ -136,7 +136,7 @@ function mismatchOf(
   if (callbacks === undefined) return undefined;
   // Accepts the original URL and the callback row's, which an operator may have corrected. Ignores
   // query strings, which may hold a secret that is rotated.
-  const storedUrls = [definition.queryPrepared, definition.branches[OWN_CALL_ROW]?.url].map(
+  const storedUrls = [definition.queryPrepared, definition.branches[CALLBACK_ROW]?.url].map(
     withoutQuery,
   );
   return callbacks.some((url) => storedUrls.includes(withoutQuery(url)))
@@ -162,8 +162,8 @@ export function withRun(stored: Transaction, run: string, at: LogTime): Transact
     if (progress.key?.sender === SENDER.worker) draft.change(row, asPossiblySent(progress));
   draft.state.lease = { run, untilMs, term: at.term, seq: 0 };
   if (isFree) {
-    const attemptCount = (draft.progressOf(OWN_CALL_ROW)?.attemptCount ?? 0) + 1;
-    draft.change(OWN_CALL_ROW, { attemptCount, retryAtMs: undefined });
+    const attemptCount = (draft.progressOf(CALLBACK_ROW)?.attemptCount ?? 0) + 1;
+    draft.change(CALLBACK_ROW, { attemptCount, retryAtMs: undefined });
   } else recordLostRun(draft, leasedUntilMs(stored));
   scheduleLostRunBackoff(draft);
   applyResolutions(draft);
@@ -261,8 +261,9 @@ function begin(draft: WorkflowDraft, event: Event<BeginEventType>): string | und
 
 function beginTimer(draft: WorkflowDraft, event: Event<'sleep' | 'wait'>): string | undefined {
   const { type: op, name, durationMs, untilMs } = event;
-  const { timeMs, aheadMs = 0 } = draft.at;
-  const intervalMs = untilMs === undefined ? durationMs : Math.max(1, untilMs + aheadMs - timeMs);
+  const { timeMs, aheadOfWallMs = 0 } = draft.at;
+  const intervalMs =
+    untilMs === undefined ? durationMs : Math.max(1, untilMs + aheadOfWallMs - timeMs);
   if (intervalMs > TIMER_MS_MAX) return `step ${name}: its date is more than ten years ahead`;
   draft.add({ op, name, intervalMs });
   return op === 'wait' ? prepareWait(draft, name) : undefined;
@@ -319,7 +320,7 @@ function endExhaustedSteps(draft: WorkflowDraft, events: readonly WorkflowEvent[
     hasGivenUp = true;
     const compensation = draft.find(event.name, 'compensate', 'rollback');
     if (needsCompensationAfterRefusal(draft.progressOf(row)))
-      draft.change(compensation, { wanted: true });
+      draft.change(compensation, { isUndoRequired: true });
   }
   return hasGivenUp;
 }
@@ -342,7 +343,7 @@ function keyMismatchOf(
 
 /** Errors of a code step are attributed to the worker's URL, unless the step names a service. */
 function workerUrlOf(draft: WorkflowDraft): string {
-  return draft.rows[OWN_CALL_ROW]?.url ?? '';
+  return draft.rows[CALLBACK_ROW]?.url ?? '';
 }
 
 function appendCompensation(
@@ -369,7 +370,7 @@ function addCompensation(draft: WorkflowDraft, event: Event<'compensation'>): st
   const isUndone = status === 'aborting' && step.isCommitted !== true;
   const isGivenUp = status === 'submitted' || step.details?.isExhausted === true;
   if (isUndone || (isGivenUp && needsCompensationAfterRefusal(step)))
-    draft.change(draft.rows.length - 1, { wanted: true });
+    draft.change(draft.rows.length - 1, { isUndoRequired: true });
   return undefined;
 }
 
@@ -403,7 +404,7 @@ function recordAttempt(
 ): string | undefined {
   const op = event.type === 'attempt' ? event.op : 'rollback';
   const row = draft.find(event.name, op);
-  if (row < 0 || (op === 'rollback' && draft.progressOf(row)?.wanted !== true))
+  if (row < 0 || (op === 'rollback' && draft.progressOf(row)?.isUndoRequired !== true))
     return `the ${op} of step ${event.name} was not due`;
   // An operator may have marked it as done.
   if (!draft.isOpen(row)) return undefined;
@@ -467,13 +468,13 @@ function settleLease(
   // This run was the replay that a rollback waits for, to learn of compensations that a deploy has
   // added (patterns/durable.ts DW6).
   if (last?.type === 'suspend' && last.unchecked !== true && awaitsReplay(transaction))
-    draft.change(OWN_CALL_ROW, { wanted: false });
+    draft.change(CALLBACK_ROW, { isUndoRequired: false });
   if (isFinal(state.status)) state.lease = undefined;
   else if (state.status === 'prepared' && !isRunning(state)) lease(0);
   else if (last?.type === 'suspend' && maySuspend(draft, hasUnseenResults, last.force)) {
     if (state.status === 'prepared') draft.planCallback(retryTimeOf(draft, last.retries));
     lease(0);
-  } else if (isWorkersTurn(transaction)) lease(timeMs + leaseMsOf(transaction.definition));
+  } else if (workerRunsNext(transaction)) lease(timeMs + leaseMsOf(transaction.definition));
   // Otherwise the lease is not extended, so a step that hangs delays the cluster's compensations by
   // one lease at most.
   else lease(state.lease?.untilMs ?? 0);
@@ -503,12 +504,12 @@ function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number |
 
 function recordError(draft: WorkflowDraft, { detail, trace }: Event<'error'>): void {
   const { baseIntervalMs } = draft.transaction.definition;
-  const errors = draft.progressOf(OWN_CALL_ROW)?.unknownCount ?? 0;
+  const errors = draft.progressOf(CALLBACK_ROW)?.unknownCount ?? 0;
   const intervalMs = backoffMs(
     errors,
     baseIntervalMs,
     Math.max(baseIntervalMs, ERROR_BACKOFF_MS_MAX),
   );
-  draft.recordAttempt(OWN_CALL_ROW, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
-  recordTrace(draft, OWN_CALL_ROW, trace);
+  draft.recordAttempt(CALLBACK_ROW, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
+  recordTrace(draft, CALLBACK_ROW, trace);
 }

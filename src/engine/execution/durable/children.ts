@@ -10,8 +10,8 @@
 import { isAllowedGid } from '../../commands/index.ts';
 import {
   asDurable,
+  CALLBACK_ROW,
   dueJoins,
-  OWN_CALL_ROW,
   rollingBack,
   withReplayPlanned,
 } from '../../patterns/index.ts';
@@ -95,7 +95,7 @@ function newChild(
   row: number,
   { start }: ChildEvent,
 ): Transaction | OperationResult {
-  const { timeMs, aheadMs = 0 } = context;
+  const { timeMs, aheadOfWallMs = 0 } = context;
   const { gid, branches, options, baseIntervalMs, ...limits } = parent.definition;
   const extensions = { ...start.options.extensions, keySeed: keyTextOf(parent, row) };
   const input = {
@@ -105,7 +105,7 @@ function newChild(
     steps: undefined,
     payloads: undefined,
     rollbackReason: undefined,
-    queryPrepared: start.queryPrepared ?? branches[OWN_CALL_ROW]?.url,
+    queryPrepared: start.queryPrepared ?? branches[CALLBACK_ROW]?.url,
     options: { ...start.options, extensions },
   } as const;
   const defaults = {
@@ -123,7 +123,7 @@ function newChild(
   draft.planCallback(timeMs);
   draft.state.lineage = {
     parent: { gid, branchId: branches[row]?.branchId ?? '', depth: depthOf(parent) + 1 },
-    startMs: timeMs - aheadMs,
+    startMs: timeMs - aheadOfWallMs,
     restored: restoredStartOf(context.state, parent, row),
   };
   const { definition, state } = draft.transaction;
@@ -151,7 +151,7 @@ export function notifyChildren(context: Context, stored: Transaction): void {
   const draft = new WorkflowDraft(stored, context);
   const changes: (readonly [Transaction, Transaction])[] = [];
   for (const row of rows) {
-    const { wanted, details } = draft.progressOf(row) ?? {};
+    const { isUndoRequired, details } = draft.progressOf(row) ?? {};
     const child = table.load(details?.child ?? '');
     // `isTold` records that the child has been notified.
     draft.addDetails(row, { isTold: true });
@@ -159,7 +159,7 @@ export function notifyChildren(context: Context, stored: Transaction): void {
     if (child?.state.lineage?.parent?.gid !== stored.state.gid || isFinal(child.state.status))
       draft.close(row, 'succeed');
     else if (child.state.status === 'prepared') {
-      const after = wanted ? cancelled(context, child, stored) : succeeded(context, child);
+      const after = isUndoRequired ? cancelled(context, child, stored) : succeeded(context, child);
       // Close the join now. Otherwise the child's report would close it, and write the parent
       // again.
       if (after.state.status === 'succeed') draft.close(row, 'succeed');

@@ -9,10 +9,10 @@
 //   CN3. The steps of each run have their own branch ids, and so their own idempotency keys.
 
 import {
+  CALLBACK_ROW,
   freshProgress,
   isCompensation,
   isStep,
-  OWN_CALL_ROW,
   pendingSignals,
 } from '../../patterns/index.ts';
 import { gidProblem, INLINE_BYTES_MAX } from '../../state/index.ts';
@@ -56,13 +56,13 @@ export function continueAsNew(
 }
 
 function nextRun(context: OperationContext, ended: Transaction, input: string): Transaction {
-  const { timeMs, aheadMs = 0 } = context;
+  const { timeMs, aheadOfWallMs = 0 } = context;
   const { definition, state } = ended;
   const generation = (state.lineage?.generation ?? 1) + 1;
   const payloads: Payload[] = input === '' ? [] : [new TextEncoder().encode(input)];
-  // `OWN_CALL_ROW` is the callback to the workflow's worker. Its payload is the run's input.
+  // `CALLBACK_ROW` is the callback to the workflow's worker. Its payload is the run's input.
   const callback: BranchDefinition[] = definition.branches
-    .slice(OWN_CALL_ROW, OWN_CALL_ROW + 1)
+    .slice(CALLBACK_ROW, CALLBACK_ROW + 1)
     .map((row) => ({ ...row, payload: input === '' ? undefined : 0 }));
   const inherited = [...inheritedRows(ended, generation), ...unconsumedSignals(ended)];
   const rows = inherited.map(([row]): BranchDefinition => {
@@ -89,7 +89,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
         parent: state.lineage?.parent,
         isOrphan: state.lineage?.isOrphan,
         generation,
-        startMs: timeMs - aheadMs,
+        startMs: timeMs - aheadOfWallMs,
         restored: restoredStartOf(context.state, ended, state.branches.length),
       },
       branches: [callbackProgress, ...inherited.map(([, progress]) => progress)],
@@ -106,7 +106,7 @@ function inheritedRows({ definition, state }: Transaction, generation: number): 
     if (row.op === 'join') return [[row, { ...inherited, isCommitted: true }]];
     if (progress.details?.isCleanup === true)
       return [[{ ...row, branchId: branchIdOf(stepNameOf(row.branchId), generation) }, inherited]];
-    return isCompensation(row.op) && progress.wanted ? [[row, inherited]] : [];
+    return isCompensation(row.op) && progress.isUndoRequired ? [[row, inherited]] : [];
   });
 }
 
@@ -148,7 +148,7 @@ function historicalCopyOfRun({ definition, state }: Transaction, timeMs: number)
       ...state,
       gid,
       status: 'succeed',
-      createTimeMs: state.branches[OWN_CALL_ROW]?.createTimeMs ?? state.createTimeMs,
+      createTimeMs: state.branches[CALLBACK_ROW]?.createTimeMs ?? state.createTimeMs,
       finishTimeMs: timeMs,
       parked: undefined,
       lease: undefined,

@@ -4,13 +4,13 @@
 // process that runs the workflow's function.
 
 import {
+  CALLBACK_ROW,
   compensatedRows,
   freshProgress,
   hasOpenJoins,
   isCompensation,
   newKey,
   nextCompensation,
-  OWN_CALL_ROW,
   REGISTERED_BYTES_MAX,
   rollingBack,
   SHORT_RESULT_BYTES_MAX,
@@ -41,7 +41,7 @@ export interface LogTime {
   readonly timeMs: number;
   readonly term: number;
   /** How far `timeMs` is ahead of wall-clock time, which the workflow's function sees. */
-  readonly aheadMs?: number;
+  readonly aheadOfWallMs?: number;
 }
 
 interface NewRow {
@@ -182,8 +182,8 @@ export class WorkflowDraft {
    * function saw.
    */
   end(row: number, status: 'succeed' | 'failed', data?: string | number, nowMs?: number): void {
-    const { timeMs, aheadMs = 0 } = this.at;
-    const wallMs = nowMs ?? (aheadMs === 0 ? undefined : timeMs - aheadMs);
+    const { timeMs, aheadOfWallMs = 0 } = this.at;
+    const wallMs = nowMs ?? (aheadOfWallMs === 0 ? undefined : timeMs - aheadOfWallMs);
     const details = wallMs === undefined ? undefined : { nowMs: wallMs };
     this.close(row, status);
     this.add({ op: 'result', name: this.rows[row]?.branchId ?? '', status, data, details });
@@ -209,7 +209,7 @@ export class WorkflowDraft {
     for (const [row, step] of compensatedRows(this.transaction.definition)) {
       const isOpenCompensation = isCompensation(this.rows[row]?.op) && this.isOpen(row);
       if (isOpenCompensation && needsCompensationAfterRefusal(this.#progress[step]))
-        this.change(row, { wanted: true });
+        this.change(row, { isUndoRequired: true });
     }
   }
 
@@ -249,20 +249,20 @@ export class WorkflowDraft {
 
   /**
    * Clears the worker's errors and their backoff, and schedules the next callback to the worker,
-   * whose row is `OWN_CALL_ROW`.
+   * whose row is `CALLBACK_ROW`.
    */
   planCallback(retryAtMs: number | undefined): void {
     const { timeMs } = this.at;
-    const before = this.#progress[OWN_CALL_ROW];
+    const before = this.#progress[CALLBACK_ROW];
     if (before === undefined) return;
     if (lastAttempt(before) === undefined && before.retryAtMs === retryAtMs) return;
     const fresh = freshProgress(before.createTimeMs, this.#definition.baseIntervalMs);
-    const { attemptCount, wanted } = before;
-    this.#progress[OWN_CALL_ROW] = {
+    const { attemptCount, isUndoRequired } = before;
+    this.#progress[CALLBACK_ROW] = {
       ...fresh,
       updateTimeMs: timeMs,
       attemptCount,
-      wanted,
+      isUndoRequired,
       retryAtMs,
     };
   }

@@ -3,22 +3,22 @@
 // sent. So a key without that record was provably never sent.
 
 import {
+  ageUncertaintyMs,
   hasKeys,
-  isWorkersTurn,
+  keyMayHaveExpired,
   leaseHolder,
-  mayBeForgotten,
   nextCompensation,
   notRepeatedText,
   rowToCall,
   standaloneCompensations,
   UNTIL_RESOLVED_MS,
-  unnoticedAgeMs,
   withCompensationsAligned,
+  workerRunsNext,
 } from '../../patterns/index.ts';
 import type { ReadableState } from '../../state/index.ts';
 import { SENDER, type Transaction } from '../../transaction/index.ts';
 import { withRestoredKeys } from '../keys.ts';
-import { aheadUntilMsOf } from '../time-jumps.ts';
+import { aheadOfWallUntilMsOf } from '../time-jumps.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
 
 /**
@@ -29,7 +29,7 @@ import { type LogTime, WorkflowDraft } from './draft.ts';
  *
  * `behindMs` is how far cluster time, the clock of the log, lags behind wall-clock time.
  */
-export function withKeysHandedOut(
+export function withKeysIssued(
   stored: ReadableState,
   original: Transaction,
   at: LogTime,
@@ -39,7 +39,12 @@ export function withKeysHandedOut(
   const transaction = withCompensationsAligned(withRestoredKeys(stored, original), at.timeMs);
   const draft = new WorkflowDraft(transaction, at);
   const { term, timeMs: nowMs } = at;
-  const moment = { term, nowMs, wallMs: nowMs + behindMs, aheadUntilMs: aheadUntilMsOf(stored) };
+  const moment = {
+    term,
+    nowMs,
+    wallMs: nowMs + behindMs,
+    aheadOfWallUntilMs: aheadOfWallUntilMsOf(stored),
+  };
   for (const row of rowsOfWorker(transaction)) {
     const { key, retryAtMs = 0 } = draft.progressOf(row) ?? {};
     if (key === undefined || retryAtMs > at.timeMs) continue;
@@ -47,8 +52,8 @@ export function withKeysHandedOut(
     const isRestored = key.sender === SENDER.oldCluster;
     const isOnlyForRollback = draft.state.status === 'aborting' && draft.rows[row]?.op === 'action';
     const isFirstCall = key.sender === SENDER.worker;
-    const lagMs = Math.max(behindMs + unnoticedAgeMs(key, term), key.behindMs ?? 0);
-    if (mayBeForgotten(key, moment, isFirstCall) || (isRestored && isOnlyForRollback)) {
+    const lagMs = Math.max(behindMs + ageUncertaintyMs(key, term), key.behindMs ?? 0);
+    if (keyMayHaveExpired(key, moment, isFirstCall) || (isRestored && isOnlyForRollback)) {
       const detail = notRepeatedText(transaction, row);
       const intervalMs = UNTIL_RESOLVED_MS;
       draft.recordAttempt(row, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
@@ -56,7 +61,7 @@ export function withKeysHandedOut(
       draft.change(row, { key: { ...key, sinceMs: nowMs, term, sender: SENDER.worker } });
     } else if (isRestored || (!isFirstCall && lagMs > (key.behindMs ?? 0))) {
       // The worker is sent the key's remaining lifetime, which must allow for cluster time's lag.
-      draft.change(row, { key: { ...key, behindMs: lagMs, sender: SENDER.anybody } });
+      draft.change(row, { key: { ...key, behindMs: lagMs, sender: SENDER.unknown } });
     }
   }
   return draft.transaction;
@@ -70,11 +75,11 @@ export function rowsOfWorker(transaction: Transaction): readonly number[] {
     state.branches.forEach(({ status }, row) => {
       if (status === 'prepared' && definition.branches[row]?.op === 'action') rows.push(row);
     });
-    const hasCompensation = state.branches.some(({ wanted }) => wanted);
+    const hasCompensation = state.branches.some(({ isUndoRequired }) => isUndoRequired);
     return hasCompensation
       ? rows.concat(standaloneCompensations(transaction, 'rollback').slice(0, 1))
       : rows;
   }
-  const row = isWorkersTurn(transaction) ? nextCompensation(transaction) : undefined;
+  const row = workerRunsNext(transaction) ? nextCompensation(transaction) : undefined;
   return row === undefined ? [] : [rowToCall(transaction, row)];
 }

@@ -10,11 +10,11 @@
 
 import { backoffMs } from '../../../base/backoff.ts';
 import {
-  isWorkersTurn,
+  CALLBACK_ROW,
   leaseMsOf,
   nextCompensation,
-  OWN_CALL_ROW,
   rowToCall,
+  workerRunsNext,
 } from '../../patterns/index.ts';
 import { lacksPermit, lastAttempt } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
@@ -39,7 +39,7 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
     intervalMs: 0,
   } as const;
   const lastCheckpointMs = untilMs - leaseMsOf(definition);
-  const next = isWorkersTurn(transaction) ? nextCompensation(transaction) : undefined;
+  const next = workerRunsNext(transaction) ? nextCompensation(transaction) : undefined;
   const compensation = next === undefined ? undefined : rowToCall(transaction, next);
   for (const [row, { op }] of draft.rows.entries()) {
     const mayHaveBegun = state.status === 'prepared' ? op === 'action' : row === compensation;
@@ -49,11 +49,11 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
     if (progress !== undefined && lacksPermit(progress)) continue;
     if (mayHaveBegun && wasDue && draft.isOpen(row)) draft.recordAttempt(row, lost);
   }
-  // `OWN_CALL_ROW` tracks the callbacks that start a run, so it holds the backoff (LR2).
+  // `CALLBACK_ROW` tracks the callbacks that start a run, so it holds the backoff (LR2).
   const { baseIntervalMs } = definition;
-  const errors = draft.progressOf(OWN_CALL_ROW)?.unknownCount ?? 0;
+  const errors = draft.progressOf(CALLBACK_ROW)?.unknownCount ?? 0;
   const intervalMs = backoffMs(errors, baseIntervalMs, Math.max(baseIntervalMs, BACKOFF_MS_MAX));
-  draft.recordAttempt(OWN_CALL_ROW, { ...lost, intervalMs });
+  draft.recordAttempt(CALLBACK_ROW, { ...lost, intervalMs });
 }
 
 /**
@@ -61,8 +61,8 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
  * run sends nothing more, so this is done whenever its lease is renewed.
  */
 export function scheduleLostRunBackoff(draft: WorkflowDraft): void {
-  const progress = draft.progressOf(OWN_CALL_ROW);
+  const progress = draft.progressOf(CALLBACK_ROW);
   if (progress === undefined || lastAttempt(progress)?.detail !== LOST_LEASE_DETAIL) return;
   const retryAtMs = (draft.state.lease?.untilMs ?? 0) + progress.intervalMs;
-  draft.change(OWN_CALL_ROW, { retryAtMs });
+  draft.change(CALLBACK_ROW, { retryAtMs });
 }

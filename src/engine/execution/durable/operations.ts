@@ -35,7 +35,7 @@ import { recordCheckpoint } from './checkpoint.ts';
 import { newChildren } from './children.ts';
 import { continueAsNew } from './continuation.ts';
 import type { LogTime } from './draft.ts';
-import { withKeysHandedOut } from './keyed.ts';
+import { withKeysIssued } from './keyed.ts';
 import { recordSignal } from './signal.ts';
 import { withTargetRulesApplied } from './target-rules.ts';
 import { checkpointAsOf } from './versions.ts';
@@ -121,8 +121,13 @@ function logTimeOf(
   context: OperationContext,
   rowsMax: number,
 ): LogTime & { readonly rowsMax: number } {
-  const { timeMs, term, aheadMs = 0, clusterVersion = 0 } = context;
-  return { timeMs, term, rowsMax, aheadMs: clusterVersion >= LONG_WORKFLOWS_VERSION ? aheadMs : 0 };
+  const { timeMs, term, aheadOfWallMs = 0, clusterVersion = 0 } = context;
+  return {
+    timeMs,
+    term,
+    rowsMax,
+    aheadOfWallMs: clusterVersion >= LONG_WORKFLOWS_VERSION ? aheadOfWallMs : 0,
+  };
 }
 
 /** Also starts the child workflows and the continue-as-new that the recorded `events` ask for. */
@@ -167,6 +172,6 @@ function withRunnableRows(
   const { state, timeMs, term, behindMs = 0 } = context;
   if (outcome.after === undefined) return outcome;
   const paused = withTargetRulesApplied(context, outcome.after, run);
-  const after = withKeysHandedOut(state, paused, { timeMs, term }, behindMs);
+  const after = withKeysIssued(state, paused, { timeMs, term }, behindMs);
   return after === outcome.after ? outcome : { result: success(after), after };
 }

@@ -41,14 +41,15 @@ export function hasSlots(draft: WorkflowDraft, name: string): boolean {
  * The next free slot for a signal of this name (SS1). With `acceptsLateSignal`, a wait that is past
  * its timeout still accepts the signal, until the timeout is recorded (signal.ts).
  */
-export function freeSlot(draft: WorkflowDraft, name: string, isRescue = false): string {
+export function freeSlot(draft: WorkflowDraft, name: string, acceptsLateSignal = false): string {
   const prefix = name + SIGNAL_NUMBER_SEPARATOR;
   let last = 0;
   for (const [row, { op, branchId }] of draft.rows.entries()) {
     const progress = draft.progressOf(row);
     if (progress === undefined || !branchId.startsWith(prefix)) continue;
     const endMs = timerEndMs(progress) ?? Number.POSITIVE_INFINITY;
-    const isOpenWait = op === 'wait' && (isRescue ? draft.isOpen(row) : endMs > draft.at.timeMs);
+    const isOpenWait =
+      op === 'wait' && (acceptsLateSignal ? draft.isOpen(row) : endMs > draft.at.timeMs);
     if (!isOpenWait) last = Math.max(last, Number(branchId.slice(prefix.length)));
   }
   return `${prefix}${last + 1}`;

@@ -47,16 +47,16 @@ export function recordSignal(
   signal: Signal,
   {
     rowsMax,
-    isRescue = false,
+    acceptsLateSignal = false,
     ...at
-  }: LogTime & { readonly rowsMax: number; readonly isRescue?: boolean },
+  }: LogTime & { readonly rowsMax: number; readonly acceptsLateSignal?: boolean },
 ): RequestOutcome {
   const { data, workflow } = signal;
   const ownName = nameOfTransaction(stored.definition) ?? '';
   if (workflow !== undefined && workflow !== ownName)
     return { result: failure(`this workflow is ${ownName}, and not ${workflow}`) };
   const draft = new WorkflowDraft(stored, at);
-  const { name, identity, isRepeatable } = slotOf(draft, signal, isRescue);
+  const { name, identity, isRepeatable } = slotOf(draft, signal, acceptsLateSignal);
   const bytes = encoder.encode(data);
   const earlier = draft.find(name, 'signal');
   const payload = stored.definition.payloads[draft.rows[earlier]?.payload ?? -1];
@@ -70,7 +70,7 @@ export function recordSignal(
   const wait = draft.find(name, 'wait');
   const refusal = isRepeat
     ? rejectionOf(draft, earlier)
-    : refusalIfTooLate(draft, wait, name, isRescue);
+    : refusalIfTooLate(draft, wait, name, acceptsLateSignal);
   if (refusal !== undefined) return { result: failure(refusal) };
   const details = isRepeatable ? { signalId: identity } : undefined;
   draft.add({ op: 'signal', name, data, status: 'succeed', details });
@@ -110,7 +110,7 @@ function wakeWorkflow(draft: WorkflowDraft, stored: Transaction, signal: Signal)
 function slotOf(
   draft: WorkflowDraft,
   { name: requestedName, id }: Signal,
-  isRescue: boolean,
+  acceptsLateSignal: boolean,
 ): {
   readonly name: string;
   readonly identity?: string | undefined;
@@ -124,7 +124,11 @@ function slotOf(
     const { status, details } = draft.progressOf(row) ?? {};
     return identity !== undefined && status === 'succeed' && details?.signalId === identity;
   });
-  return { name: first?.branchId ?? freeSlot(draft, name, isRescue), identity, isRepeatable: true };
+  return {
+    name: first?.branchId ?? freeSlot(draft, name, acceptsLateSignal),
+    identity,
+    isRepeatable: true,
+  };
 }
 
 function rejectionOf(draft: WorkflowDraft, row: number): string {
@@ -137,13 +141,13 @@ function refusalIfTooLate(
   draft: WorkflowDraft,
   wait: number,
   name: string,
-  isRescue: boolean,
+  acceptsLateSignal: boolean,
 ): string | undefined {
   const { status, createTimeMs } = draft.state;
   if (status === 'aborting') return 'the workflow is being rolled back';
   if (!isRunning(draft.state))
     return `the workflow has ended as ${status === 'failed' ? 'failed' : 'a success'}`;
-  if (isRescue && draft.progressOf(wait)?.status !== 'failed') return undefined;
+  if (acceptsLateSignal && draft.progressOf(wait)?.status !== 'failed') return undefined;
   const { timeMs } = draft.at;
   const { timeoutMs = Number.POSITIVE_INFINITY } = draft.transaction.definition;
   if (timeMs >= createTimeMs + timeoutMs) return 'the workflow has timed out';

@@ -26,14 +26,17 @@ export function withTargetRulesApplied(
   const runnable = (rulesApply ? rowsOfWorker(transaction) : []).filter(
     (row) => transaction.state.branches[row]?.details?.resolution === undefined,
   );
-  const ruled = rowsWithRules(context, transaction, runnable);
-  if (ruled.length === 0 && transaction.state.branches.every(({ details }) => !details?.throttle))
+  const withRules = rowsWithRules(context, transaction, runnable);
+  if (
+    withRules.length === 0 &&
+    transaction.state.branches.every(({ details }) => !details?.throttle)
+  )
     return transaction;
   const limited =
     hasLimits && (holder === undefined || holder === run)
-      ? withLimitsApplied(state, transaction, { runnable, ruled }, context)
+      ? withLimitsApplied(state, transaction, { runnable, withRules }, context)
       : transaction;
-  return withPausesApplied(limited, ruled, context);
+  return withPausesApplied(limited, withRules, context);
 }
 
 /**
@@ -45,7 +48,7 @@ function rowsWithRules(
   transaction: Transaction,
   rows: readonly number[],
 ): readonly RowWithRules[] {
-  const ruled: RowWithRules[] = [];
+  const withRules: RowWithRules[] = [];
   let lastTarget: string | undefined;
   let record: TargetRecord | undefined;
   for (const row of rows) {
@@ -55,7 +58,7 @@ function rowsWithRules(
       record = stored && targetAsOf(stored, timeMs);
       lastTarget = target;
     }
-    if (record !== undefined) ruled.push({ row, record });
+    if (record !== undefined) withRules.push({ row, record });
   }
-  return ruled;
+  return withRules;
 }

@@ -14,14 +14,14 @@
 //        no longer reaches cannot starve the others.
 
 import { pathOfRow, targetOfRow } from '../../descriptions/index.ts';
-import { isWorkerFailing, leasedUntilMs, leaseHolder, OWN_CALL_ROW } from '../../patterns/index.ts';
+import { CALLBACK_ROW, isWorkerFailing, leasedUntilMs, leaseHolder } from '../../patterns/index.ts';
 import type { MutableState } from '../../state/index.ts';
 import { awaitsPermit, type Throttle, type Transaction } from '../../transaction/index.ts';
 import { type LogTime, WorkflowDraft } from '../durable/draft.ts';
 import { pauseOf, type TargetRecord } from '../target-records.ts';
-import { limitedPrefixesOf, PermitLedger } from './ledger.ts';
 import { gidAt, lengthOf, push, type Queue, shift } from './queue.ts';
 import { callsService, setThrottle, throttleOf } from './rows.ts';
+import { limitedPrefixesOf, StepLimiter } from './step-limiter.ts';
 
 /** A row that the current run may start, and the rules (pauses, limits) of its target service. */
 export interface RowWithRules {
@@ -32,7 +32,7 @@ export interface RowWithRules {
 interface AdmissionContext {
   readonly state: MutableState;
   readonly draft: WorkflowDraft;
-  readonly ledger: PermitLedger;
+  readonly limiter: StepLimiter;
   readonly gid: string;
   readonly run: string;
   readonly untilMs: number;
@@ -54,12 +54,12 @@ export function withLimitsApplied(
   transaction: Transaction,
   {
     runnable,
-    ruled,
-  }: { readonly runnable: readonly number[]; readonly ruled: readonly RowWithRules[] },
+    withRules,
+  }: { readonly runnable: readonly number[]; readonly withRules: readonly RowWithRules[] },
   at: LogTime,
 ): Transaction {
   const rows = new Set<number>();
-  for (const { row, record } of ruled)
+  for (const { row, record } of withRules)
     if (limitedPrefixesOf(record).length > 0 && callsService(transaction, row)) rows.add(row);
   transaction.state.branches.forEach(({ details }, row) => {
     if (details?.throttle !== undefined) rows.add(row);
@@ -73,16 +73,16 @@ export function withLimitsApplied(
     const context = {
       state,
       draft,
-      ledger: new PermitLedger(state, target, at),
+      limiter: new StepLimiter(state, target, at),
       gid,
       run,
       untilMs,
     };
-    context.ledger.release(gid);
-    if (run !== '') context.ledger.endReservations(gid);
+    context.limiter.release(gid);
+    if (run !== '') context.limiter.endReservations(gid);
     const idle = atTarget.filter((row) => !keepsPermit(context, row) && mayRun.has(row));
     admit(context, idle);
-    context.ledger.save(state);
+    context.limiter.save(state);
   }
   if (run === '') planPermitCallback(draft, rows);
   return draft.transaction;
@@ -99,32 +99,32 @@ function groupedBy<Key>(rows: readonly number[], keyOf: (row: number) => Key): M
   return groups;
 }
 
-function prefixesOf({ draft, ledger }: AdmissionContext, row: number): readonly string[] {
+function prefixesOf({ draft, limiter }: AdmissionContext, row: number): readonly string[] {
   const { transaction } = draft;
   if (!callsService(transaction, row)) return [];
-  return limitedPrefixesOf(ledger.record, pathOfRow(transaction, row));
+  return limitedPrefixesOf(limiter.record, pathOfRow(transaction, row));
 }
 
 /** Renews the row's permit if this run has one, and returns true. Clears an outdated permit. */
 function keepsPermit(context: AdmissionContext, row: number): boolean {
-  const { draft, ledger, gid, run, untilMs } = context;
+  const { draft, limiter, gid, run, untilMs } = context;
   const throttle = draft.isOpen(row) ? throttleOf(draft, row) : undefined;
   const keeps = throttle?.run === run;
-  if (keeps) ledger.hold(gid, prefixesOf(context, row), 1, untilMs);
+  if (keeps) limiter.hold(gid, prefixesOf(context, row), 1, untilMs);
   else if (throttle === undefined || throttle.run !== undefined)
     setThrottle(draft, row, undefined, draft.progressOf(row)?.retryAtMs);
   return keeps;
 }
 
 function admit(context: AdmissionContext, rows: readonly number[]): void {
-  const { draft, ledger } = context;
+  const { draft, limiter } = context;
   const { timeMs } = draft.at;
   const { transaction } = draft;
   const due: number[] = [];
   for (const row of rows) {
     const isWaiting = throttleOf(draft, row)?.sinceMs !== undefined;
     const retryAtMs = isWaiting ? undefined : draft.progressOf(row)?.retryAtMs;
-    const isPaused = pauseOf(ledger.record, pathOfRow(transaction, row)) !== undefined;
+    const isPaused = pauseOf(limiter.record, pathOfRow(transaction, row)) !== undefined;
     if (prefixesOf(context, row).length === 0) setThrottle(draft, row, undefined, retryAtMs);
     else if (isPaused || (retryAtMs ?? 0) > timeMs) setThrottle(draft, row, {}, retryAtMs);
     else due.push(row);
@@ -132,9 +132,9 @@ function admit(context: AdmissionContext, rows: readonly number[]): void {
   // The rows that have waited longest go first (PA4).
   const sinceMs = (row: number): number => throttleOf(draft, row)?.sinceMs ?? timeMs + 1;
   due.sort((a, b) => sinceMs(a) - sinceMs(b));
-  const worker = targetOfRow(transaction, OWN_CALL_ROW) + pathOfRow(transaction, OWN_CALL_ROW);
+  const worker = targetOfRow(transaction, CALLBACK_ROW) + pathOfRow(transaction, CALLBACK_ROW);
   for (const [key, same] of groupedBy(due, (row) => JSON.stringify(prefixesOf(context, row))))
-    grantOrEnqueue(context, ledger.queueOf(worker, JSON.parse(key) as readonly string[]), same);
+    grantOrEnqueue(context, limiter.queueOf(worker, JSON.parse(key) as readonly string[]), same);
 }
 
 /**
@@ -142,7 +142,7 @@ function admit(context: AdmissionContext, rows: readonly number[]): void {
  * subject to the limits of this queue.
  */
 function grantOrEnqueue(context: AdmissionContext, queue: Queue, rows: readonly number[]): void {
-  const { state, draft, ledger, gid, run, untilMs } = context;
+  const { state, draft, limiter, gid, run, untilMs } = context;
   const { prefixes } = queue;
   const throttles = rows.map((row) => throttleOf(draft, row) ?? {});
   const invited = throttles.reduce((sum, one) => sum + (one.invited ?? 0), 0);
@@ -150,13 +150,15 @@ function grantOrEnqueue(context: AdmissionContext, queue: Queue, rows: readonly 
     (one) => one.queue === queue.id && one.ticket && gidAt(state, queue, one.ticket.seq) === gid,
   )?.ticket;
   if (invited > 0) queue.probeAtMs = undefined;
-  let count = Math.min(rows.length, invited, ledger.capacity(prefixes, 'invited'));
-  ledger.start(gid, prefixes, count, untilMs);
+  let count = Math.min(rows.length, invited, limiter.capacity(prefixes, 'invited'));
+  limiter.start(gid, prefixes, count, untilMs);
   const isFirst = lengthOf(queue) === 0 || ticket?.seq === queue.first;
-  if (isFirst && !ledger.mustYield(queue)) {
-    const share = Math.ceil(ledger.capacity(prefixes, 'unreserved') / Math.max(1, lengthOf(queue)));
+  if (isFirst && !limiter.mustYield(queue)) {
+    const share = Math.ceil(
+      limiter.capacity(prefixes, 'unreserved') / Math.max(1, lengthOf(queue)),
+    );
     const more = Math.min(rows.length - count, share);
-    ledger.start(gid, prefixes, more, untilMs);
+    limiter.start(gid, prefixes, more, untilMs);
     count += more;
     if (more > 0 && ticket !== undefined) {
       shift(state, queue);
@@ -165,15 +167,18 @@ function grantOrEnqueue(context: AdmissionContext, queue: Queue, rows: readonly 
   }
   for (const row of rows.slice(0, count)) setThrottle(draft, row, { run }, undefined);
   if (count < rows.length)
-    wait(context, queue, rows.slice(count), { ticket, owed: Math.max(0, invited - count) });
+    wait(context, queue, rows.slice(count), {
+      ticket,
+      stillReserved: Math.max(0, invited - count),
+    });
 }
 
 /** Makes the rows wait. `stillReserved` counts the reserved slots that are not permits yet. */
 function wait(
-  { state, draft, ledger, gid }: AdmissionContext,
+  { state, draft, limiter, gid }: AdmissionContext,
   queue: Queue,
   rows: readonly number[],
-  { ticket, owed }: Pick<Throttle, 'ticket'> & { readonly owed: number },
+  { ticket, stillReserved }: Pick<Throttle, 'ticket'> & { readonly stillReserved: number },
 ): void {
   const { timeMs } = draft.at;
   const { id, prefixes } = queue;
@@ -191,17 +196,17 @@ function wait(
   };
   const [first = -1, ...others] = rows;
   for (const row of others) set(row, {});
-  const paceMs = Math.max(1, ledger.paceMs(prefixes));
-  const invited = Math.min(owed, rows.length, ledger.slots(prefixes, 'invited'));
+  const paceMs = Math.max(1, limiter.paceMs(prefixes));
+  const invited = Math.min(stillReserved, rows.length, limiter.slots(prefixes, 'invited'));
   if (invited > 0 && paceMs <= POLL.msMax) {
     // The woken workflow has arrived before the rate limit allows a call: renew its reservation.
-    ledger.reserve(gid, queue, invited, paceMs);
+    limiter.reserve(gid, queue, invited, paceMs);
     set(first, { invited }, paceMs);
     return;
   }
-  const end = owed > 0 ? 'front' : 'back';
+  const end = stillReserved > 0 ? 'front' : 'back';
   const seq =
-    ticket?.seq ?? (ledger.mayGrow(state, queue) ? push(state, queue, gid, end) : undefined);
+    ticket?.seq ?? (limiter.mayGrow(state, queue) ? push(state, queue, gid, end) : undefined);
   if (seq === undefined) {
     const shareMs = UNQUEUED_POLL.share * (timeMs - (throttleOf(draft, first)?.sinceMs ?? timeMs));
     set(first, {}, Math.min(UNQUEUED_POLL.msMax, Math.max(UNQUEUED_POLL.msMin, shareMs)));
@@ -222,7 +227,7 @@ function planPermitCallback(draft: WorkflowDraft, rows: ReadonlySet<number>): vo
   for (const row of rows) {
     const progress = draft.progressOf(row);
     if (progress?.retryAtMs === undefined || !awaitsPermit(progress)) continue;
-    const plannedMs = draft.progressOf(OWN_CALL_ROW)?.retryAtMs ?? Number.POSITIVE_INFINITY;
+    const plannedMs = draft.progressOf(CALLBACK_ROW)?.retryAtMs ?? Number.POSITIVE_INFINITY;
     if (progress.retryAtMs < plannedMs) draft.planCallback(progress.retryAtMs);
   }
 }

@@ -1,7 +1,7 @@
 // Reads and writes the throttle of a workflow's branch row (one op of one step): its permit or its
 // queue position under the rate and concurrency limits of the target service.
 
-import { OWN_CALL_ROW } from '../../patterns/index.ts';
+import { CALLBACK_ROW } from '../../patterns/index.ts';
 import type { Throttle, Transaction } from '../../transaction/index.ts';
 import type { WorkflowDraft } from '../durable/draft.ts';
 
@@ -12,7 +12,7 @@ import type { WorkflowDraft } from '../durable/draft.ts';
 export function callsService({ definition }: Transaction, row: number): boolean {
   const { branches, queryPrepared } = definition;
   const url = branches[row]?.url;
-  return url !== queryPrepared && url !== branches[OWN_CALL_ROW]?.url;
+  return url !== queryPrepared && url !== branches[CALLBACK_ROW]?.url;
 }
 
 /** The row's throttle. Undefined: it has none, or a later attempt has outdated it. */

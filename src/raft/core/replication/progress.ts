@@ -52,8 +52,8 @@ export class Progress {
    * The peer's clients wait for indexes in `[notifyFromIndex, notifyToIndex]`, so their commit is
    * pushed to it at once. 0 for none.
    */
-  interestFrom: LogIndex = 0;
-  interestTo: LogIndex = 0;
+  notifyFromIndex: LogIndex = 0;
+  notifyToIndex: LogIndex = 0;
   /** The highest commit index that was sent to the peer in an append. */
   commitSent: LogIndex = 0;
   /**
@@ -83,8 +83,8 @@ export class Progress {
     this.commitSent = 0;
     // A snapshot that was being sent has ended with the restart, even if nobody reports it.
     this.streamingTo = undefined;
-    this.interestFrom = 0;
-    this.interestTo = 0;
+    this.notifyFromIndex = 0;
+    this.notifyToIndex = 0;
     this.becomeProbe(lastIndex + 1);
   }
 

@@ -74,12 +74,12 @@ export function sendEmptyAppend(state: CoreState, peer: Progress): void {
 /** Sends the commit index at once to peers whose clients wait for it. */
 export function pushCommit(state: CoreState, leader: LeaderState): void {
   for (const peer of leader.peers) {
-    if (peer.interestFrom === 0 || state.commitIndex < peer.interestFrom) continue;
+    if (peer.notifyFromIndex === 0 || state.commitIndex < peer.notifyFromIndex) continue;
     const reachable = Math.min(state.commitIndex, peer.nextIndex - 1);
     if (peer.state === 'replicate' && peer.commitSent < reachable) sendEmptyAppend(state, peer);
-    const isServed = state.commitIndex >= peer.interestTo;
-    peer.interestFrom = isServed ? 0 : state.commitIndex + 1;
-    if (isServed) peer.interestTo = 0;
+    const isServed = state.commitIndex >= peer.notifyToIndex;
+    peer.notifyFromIndex = isServed ? 0 : state.commitIndex + 1;
+    if (isServed) peer.notifyToIndex = 0;
   }
 }
 
@@ -112,10 +112,10 @@ export function onFetched(
     return;
   }
   if (first.index === peer.nextIndex && state.termIndex.termAt(first.index - 1) !== undefined) {
-    const fitting = sendablePrefix(state, peer, entries);
+    const sendable = sendablePrefix(state, peer, entries);
     // Other appends must be acknowledged first. Then the entries are read again.
-    if (fitting.length === 0) return;
-    sendEntries(state, peer, fitting);
+    if (sendable.length === 0) return;
+    sendEntries(state, peer, sendable);
   }
   replicateTo(state, peer);
 }

@@ -15,10 +15,10 @@
 import type { Coordinator } from '../../../engine/operations/index.ts';
 import { type JsonLimits, topLevelMembers } from '../../../engine/transaction/index.ts';
 import { type Authorizer, newGidFor, ruleOf } from '../../access/index.ts';
-import { jsonText, jsonTextWithoutReservedWords } from '../../http/json-text.ts';
+import { jsonText, jsonTextWithEscapedKeywords } from '../../http/json-text.ts';
 import type { ApiResponse } from '../../http/response.ts';
 import type { ApiRequest, Route } from '../../http/route.ts';
-import { CrowdedError } from '../../listener/admission.ts';
+import { OverloadedError } from '../../listener/admission.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
 import {
   type ErrorReply,
@@ -60,7 +60,7 @@ const PROGRESS_METHODS: ReadonlySet<string> = new Set(['abort', 'registerBranch'
 type Procedure = (
   coordinator: Coordinator,
   params: string,
-  request: Pick<ApiRequest, 'actor' | 'ticket' | 'isCrowded'>,
+  request: Pick<ApiRequest, 'actor' | 'ticket' | 'isOverloaded'>,
 ) => Promise<Reply<unknown>>;
 
 interface Call {
@@ -106,7 +106,7 @@ function readCall(text: string, limits: JsonLimits): Call | InvalidCall {
   }
   // A numeric id is echoed as it was written, because a JavaScript number could lose digits.
   const echo =
-    typeof id === 'string' ? jsonTextWithoutReservedWords(id) : (texts.get('id') ?? NO_ID).trim();
+    typeof id === 'string' ? jsonTextWithEscapedKeywords(id) : (texts.get('id') ?? NO_ID).trim();
   if (id === '' || !texts.has('id') || version !== '2.0') {
     return invalidCall(echo, INVALID_REQUEST, 'jsonrpc must be "2.0", and id must be given');
   }
@@ -127,9 +127,10 @@ export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<st
     ],
     [
       'submit',
-      async (coordinator, params, { ticket, isCrowded }) => {
+      async (coordinator, params, { ticket, isOverloaded }) => {
         const transaction = reader.readTransaction(params);
-        if (isCrowded && !isWaitingSubmit(transaction)) throw new CrowdedError(TOO_MANY_REQUESTS);
+        if (isOverloaded && !isWaitingSubmit(transaction))
+          throw new OverloadedError(TOO_MANY_REQUESTS);
         return requests.submit(coordinator, transaction, ticket);
       },
     ],
@@ -151,7 +152,7 @@ function responseText(id: string, error: string, result: string): string {
 }
 
 function invalidCallResponse({ id, code, message }: InvalidCall): ApiResponse {
-  const error = jsonTextWithoutReservedWords({ code, message });
+  const error = jsonTextWithEscapedKeywords({ code, message });
   return jsonResponse(responseText(id, error, 'null'), 'INVALID_REQUEST');
 }
 
@@ -164,7 +165,7 @@ function replyResponse(id: string, reply: Reply<unknown>): ApiResponse {
     case 'ongoing':
       return outcomeResponse(id, INTERNAL_ERROR, reply);
     case 'error': {
-      const error = jsonTextWithoutReservedWords(errorObject(reply));
+      const error = jsonTextWithEscapedKeywords(errorObject(reply));
       return jsonResponse(responseText(id, error, 'null'), reply.code);
     }
   }
@@ -183,7 +184,7 @@ function outcomeResponse(
   const error =
     detail === undefined
       ? fields
-      : `${fields.slice(0, -1)},"data":${jsonTextWithoutReservedWords({ detail })}}`;
+      : `${fields.slice(0, -1)},"data":${jsonTextWithEscapedKeywords({ detail })}}`;
   return jsonResponse(responseText(id, error, 'null'), undefined);
 }
 
@@ -204,7 +205,7 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
   const byName = procedures(options);
 
   async function handle(request: ApiRequest): Promise<ApiResponse> {
-    const { coordinator, text, isCrowded, actor, ticket } = request;
+    const { coordinator, text, isOverloaded, actor, ticket } = request;
     const call = orInvalid(
       () => readCall(text(), options.limits),
       (message) => invalidCall(NO_ID, PARSE_ERROR, message),
@@ -212,9 +213,9 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
     if (call.kind === 'noCall') return invalidCallResponse(call);
     if (PROGRESS_METHODS.has(call.method)) ticket.work('progress');
     // `ticket` is the request's concurrency slot. A submit takes its slot later, because the kind
-    // depends on whether it waits for the result. `isCrowded`: the node must refuse new work.
+    // depends on whether it waits for the result. `isOverloaded`: the node must refuse new work.
     else if (call.method !== 'submit') {
-      if (isCrowded) throw new CrowdedError(TOO_MANY_REQUESTS);
+      if (isOverloaded) throw new OverloadedError(TOO_MANY_REQUESTS);
       ticket.work('admission');
     }
     const procedure = byName.get(call.method);

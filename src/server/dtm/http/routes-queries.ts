@@ -34,7 +34,7 @@ export interface QueryRoutesOptions {
   readonly authorizer: { readonly auditThrottle: Pick<Authorizer['auditThrottle'], 'audit'> };
   readonly times: ViewTimes;
   readonly listLimitMax: number;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   readonly timeoutToFailMs: () => number;
   readonly requests: TransactionRequests;
 }
@@ -94,7 +94,7 @@ class QueryRoutes {
   }
 
   async query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<ApiResponse> {
-    const { answerBytesMax } = this.#options;
+    const { responseBytesMax } = this.#options;
     const gid = parameters.text('gid');
     if (gid === '') throw new InvalidRequestError('no gid specified');
     const nothing = valueResponse({ branches: [], transaction: null });
@@ -104,12 +104,12 @@ class QueryRoutes {
     if (reply.kind !== 'success') return replyResponse(reply);
     if (reply.value === undefined) return nothing;
     // `hold` counts the response against the node's limit on in-flight bytes.
-    hold(queryBytes(reply.value, answerBytesMax));
+    hold(queryBytes(reply.value, responseBytesMax));
     // A service (`txn:write` without `payload:read`) finds only its own gids, so it may see the
     // payloads, which it has sent itself.
     const isOwn = hasPermission(actor, 'txn:write') && !hasPermission(actor, 'payload:read');
     const times = isOwn ? this.#options.times : this.#viewFor(actor, gid);
-    return textResponse(await queryText(reply.value, times, answerBytesMax));
+    return textResponse(await queryText(reply.value, times, responseBytesMax));
   }
 
   async all(request: ApiRequest): Promise<ApiResponse> {
@@ -117,7 +117,7 @@ class QueryRoutes {
     const gid = parameters.text('gid');
     if (gid !== '') return this.#allByGid(request, gid);
     const limit = parameters.limit(this.#options.listLimitMax);
-    const bytesMax = Math.min(this.#options.answerBytesMax, limit * LISTED_LENGTH_MAX);
+    const bytesMax = Math.min(this.#options.responseBytesMax, limit * LISTED_LENGTH_MAX);
     const filter = filterOf(parameters, { limit, bytesMax });
     if (filter === undefined) return valueResponse({ next_position: '', transactions: [] });
     return this.#lists.serve(request, () => this.#list(request, filter));
@@ -159,7 +159,7 @@ class QueryRoutes {
     { coordinator, parameters, hold, actor }: ApiRequest,
     gid: string,
   ): Promise<ApiResponse> {
-    const { answerBytesMax } = this.#options;
+    const { responseBytesMax } = this.#options;
     const position = parameters.text('position').slice(0, POSITION_LENGTH_MAX);
     const nothing = valueResponse({ next_position: position, transactions: null });
     if (validateGid(gid) !== undefined) return nothing;
@@ -168,7 +168,7 @@ class QueryRoutes {
     if (reply.value === undefined) return nothing;
     hold(estimatedMemoryBytes(reply.value));
     return textResponse(
-      await foundText(reply.value, position, this.#viewFor(actor, gid), answerBytesMax),
+      await foundText(reply.value, position, this.#viewFor(actor, gid), responseBytesMax),
     );
   }
 }

@@ -24,7 +24,7 @@ import type { TimeFormat } from './transaction-view.ts';
 export interface TopicRoutesOptions {
   readonly time: TimeFormat;
   readonly listLimitMax: number;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   readonly topics: TopicRequests;
 }
 
@@ -86,7 +86,7 @@ function isOtherCategory(parameters: Parameters): boolean {
 }
 
 export function topicRoutes(options: TopicRoutesOptions): readonly Route[] {
-  const { time, listLimitMax, answerBytesMax: bytesMax, topics } = options;
+  const { time, listLimitMax, responseBytesMax: bytesMax, topics } = options;
 
   async function subscribe({ coordinator, parameters }: ApiRequest): Promise<ApiResponse> {
     const [topic, url] = [parameters.text('topic'), parameters.text('url')];
@@ -126,8 +126,8 @@ export function topicRoutes(options: TopicRoutesOptions): readonly Route[] {
     const reply = await topics.list(coordinator, filter);
     if (reply.kind !== 'success') return replyResponse(reply);
     const { kv, nextPosition } = await pageText(reply.value, time, bytesMax, actor);
-    const isWhole = filter.name !== '' || nextPosition === '';
-    return kvResponse(kv, isWhole ? '' : `,"next_position":"${nextPosition}"`);
+    const isComplete = filter.name !== '' || nextPosition === '';
+    return kvResponse(kv, isComplete ? '' : `,"next_position":"${nextPosition}"`);
   }
 
   return [

@@ -41,7 +41,7 @@ export function dtmRoutes(
   const times = { format: time, nowMs: () => clock.wallMs() };
   const responseLimits = {
     listLimitMax: api.listLimitMax,
-    answerBytesMax: responseBytesMax(config),
+    responseBytesMax: responseBytesMax(config),
   };
   const timeoutToFailMs = (): number => requestsOptions.defaults.timeoutToFailMs;
   const routes = [

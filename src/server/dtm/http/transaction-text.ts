@@ -4,7 +4,7 @@
 import type { TimeSlice } from '../../../base/time-slice.ts';
 import { positionAfter } from '../../../engine/state/index.ts';
 import type { Transaction } from '../../../engine/transaction/index.ts';
-import { jsonTextWithoutReservedWords } from '../../http/json-text.ts';
+import { jsonTextWithEscapedKeywords } from '../../http/json-text.ts';
 import { base64Pieces, ChunkedText, LongValue, viewText } from '../../http/long-json.ts';
 import { requestSlice } from '../../http/pacing.ts';
 import { shownLease } from '../index.ts';
@@ -109,7 +109,7 @@ export async function workflowText(
   const timeSlice = requestSlice();
   const text = new ChunkedText();
   const lease = shownLease(transaction);
-  text.add(lease === undefined ? '{' : `{"lease":${jsonTextWithoutReservedWords(lease)},`);
+  text.add(lease === undefined ? '{' : `{"lease":${jsonTextWithEscapedKeywords(lease)},`);
   text.add('"progresses":[');
   await addBranches(text, transaction, times, Number.POSITIVE_INFINITY, timeSlice);
   text.add('],"transaction":');
@@ -127,7 +127,7 @@ export async function foundText(
   lengthMax: number,
 ): Promise<ChunkedText> {
   const text = new ChunkedText();
-  text.add(`{"next_position":${jsonTextWithoutReservedWords(position)},"transactions":[`);
+  text.add(`{"next_position":${jsonTextWithEscapedKeywords(position)},"transactions":[`);
   text.addAll(await viewText(transactionView(transaction, times), lengthMax, requestSlice()));
   text.add(']}');
   return text;
@@ -158,7 +158,7 @@ export async function listText(
     await timeSlice.yieldIfOver();
   }
   const text = new ChunkedText();
-  text.add(`{"next_position":${jsonTextWithoutReservedWords(nextPosition)},"transactions":[`);
+  text.add(`{"next_position":${jsonTextWithEscapedKeywords(nextPosition)},"transactions":[`);
   text.addAll(list);
   text.add(']}');
   return text;

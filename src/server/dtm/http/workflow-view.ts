@@ -6,22 +6,22 @@
 
 import { describeTransaction, lastError } from '../../../engine/descriptions/index.ts';
 import {
+  CALLBACK_ROW,
   callbackOf,
   committedSteps,
   isCompensating,
   isCompensation,
-  isWorkersTurn,
   lateSignals,
   leaseHolder,
   leaseMsOf,
   nextCompensation,
-  OWN_CALL_ROW,
   openTimers,
   providerRequestOf,
   refusalsOf,
   rowToCall,
   standaloneCompensations,
   workerKeyOf,
+  workerRunsNext,
 } from '../../../engine/patterns/index.ts';
 import {
   isFinal,
@@ -37,7 +37,7 @@ import {
 } from '../../../engine/transaction/index.ts';
 import { textOf } from '../input-limits.ts';
 import { failureView, withFailureView } from './failure-view.ts';
-import { startDelayView } from './turn-view.ts';
+import { startDelayView } from './start-delay-view.ts';
 
 type View = Record<string, unknown>;
 
@@ -49,7 +49,7 @@ function committedView(transaction: Transaction): readonly string[] | undefined 
 /** After a continue-as-new, the input is stored as the payload of the callback's row. */
 function inputOf({ definition, state }: Transaction): string {
   if (state.lineage?.generation === undefined) return textOf(callbackOf(definition).payload);
-  const payload = definition.payloads[definition.branches[OWN_CALL_ROW]?.payload ?? -1];
+  const payload = definition.payloads[definition.branches[CALLBACK_ROW]?.payload ?? -1];
   return payload === undefined ? '' : textOf(payloadBytes(payload));
 }
 
@@ -223,7 +223,7 @@ export function runView(
     op === 'action' && state.branches[row]?.status === 'prepared' ? [openView(row)] : [],
   );
   const late = lateSignals(transaction);
-  const isUndoing = isCompensating(state) && isWorkersTurn(transaction);
+  const isUndoing = isCompensating(state) && workerRunsNext(transaction);
   const [undone] = isUndoing
     ? [nextCompensation(transaction)]
     : standaloneCompensations(transaction, 'rollback');

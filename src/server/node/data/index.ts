@@ -11,16 +11,16 @@ import { parseAddress } from '../../../base/addresses.ts';
 import {
   BackupError,
   bootstrapCluster,
-  type Census,
+  countRecords,
   type DataDeps,
+  type DirectorySource,
   type NewNode,
   openBackup,
-  openSurvivor,
+  openDirectorySource,
+  type RecordCounts,
   requireEmpty,
   resetDirectory,
   type Source,
-  type Survivor,
-  takeCensus,
 } from '../../../engine/backup/index.ts';
 import { type Identity, NodeFiles } from '../../../engine/log/index.ts';
 import { LevelKvOpener } from '../../../engine/store/index.ts';
@@ -33,10 +33,16 @@ import { replicaConfig } from '../engine-config.ts';
 import { EXIT, exitCodeOf } from '../exit.ts';
 import { requireRealTime } from '../time-skipping/data.ts';
 import { backupIn, readSecretKeys } from './backup-paths.ts';
-import { censusLines, createdLine, lossLines, positionLines, QUARANTINE_LINE } from './texts.ts';
+import {
+  createdLine,
+  lossLines,
+  positionLines,
+  QUARANTINE_LINE,
+  recordCountLines,
+} from './texts.ts';
 
 export interface DataOutput {
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   /** Called every few seconds while the work lasts. */
   readonly progress: (line: string) => void;
 }
@@ -104,8 +110,8 @@ class DataCommandRunner {
 
   async #verify(command: DataCommand): Promise<void> {
     const source = await this.#open(command);
-    const census = await this.#count(source);
-    if (isDamaged(source, census)) {
+    const counts = await this.#count(source);
+    if (isDamaged(source, counts)) {
       throw new BackupError('DATA_REFUSED', `${command.path} is damaged`);
     }
     this.#print([`${command.path} is whole.`]);
@@ -115,9 +121,9 @@ class DataCommandRunner {
     const target = await this.#emptyTarget();
     const source = await this.#open(command);
     requireRealTime(source.clusterId, command.path);
-    const census = await this.#count(source);
-    this.#print(lossLines(source, census));
-    if (isDamaged(source, census) && !command.acceptsDamage) {
+    const counts = await this.#count(source);
+    this.#print(lossLines(source, counts));
+    if (isDamaged(source, counts) && !command.acceptsDamage) {
       throw new BackupError(
         'DATA_REFUSED',
         `${command.path} is damaged, so more may be lost than these numbers say. Nothing was changed. Use another node or backup; if there is none, add --accept-damage.`,
@@ -127,8 +133,8 @@ class DataCommandRunner {
       throw confirmationError('If the old cluster is stopped for good, add --accept-data-loss');
     await this.#prepare(target);
     const watched = this.#withProgress(source, (count) =>
-      count < census.keyCount
-        ? `written ${count} of ${census.keyCount} records`
+      count < counts.keyCount
+        ? `written ${count} of ${counts.keyCount} records`
         : 'checking what was written',
     );
     await bootstrapCluster(this.#deps, watched, target);
@@ -151,7 +157,7 @@ class DataCommandRunner {
     const { migrate } = await import('./migrate.ts');
     const deps = {
       ...this.#deps,
-      say: (lines: readonly string[]) => this.#print(lines),
+      print: (lines: readonly string[]) => this.#print(lines),
       describe: (text: string) => {
         this.#describe = () => text;
       },
@@ -185,13 +191,13 @@ class DataCommandRunner {
   }
 
   /** Opens a backup, or the data directory of a node that survived its cluster. */
-  async #open(command: DataCommand): Promise<Source | Survivor> {
+  async #open(command: DataCommand): Promise<Source | DirectorySource> {
     const { path, identityFile } = command;
     const keys = identityFile === undefined ? [] : await readSecretKeys(identityFile);
     const isDataDirectory = await isDirectory(command);
     if (isDataDirectory) await this.#claim(path);
     const source = await (isDataDirectory
-      ? openSurvivor(this.#deps, path, command.action !== 'info')
+      ? openDirectorySource(this.#deps, path, command.action !== 'info')
       : openBackup(this.#deps.files, path, keys));
     this.#source = source;
     this.#print([...positionLines(source, Date.now()), ...problemsOf(source)]);
@@ -200,11 +206,11 @@ class DataCommandRunner {
 
   /** Counts and checks all records, and prints the result. */
   async #count(source: Source) {
-    const census = await takeCensus(
+    const counts = await countRecords(
       this.#withProgress(source, (count) => `checked ${count} records`),
     );
-    this.#print([...censusLines(census), ...census.problems]);
-    return census;
+    this.#print([...recordCountLines(counts), ...counts.problems]);
+    return counts;
   }
 
   #withProgress<S extends Source>(source: S, describe: (count: number) => string): S {
@@ -226,7 +232,7 @@ class DataCommandRunner {
   }
 
   #print(lines: readonly string[]): void {
-    for (const line of lines) this.#output.say(line);
+    for (const line of lines) this.#output.print(line);
   }
 }
 
@@ -241,12 +247,12 @@ function asDataError(error: unknown, { action, path, morePaths = [] }: DataComma
   return new BackupError('DATA_REFUSED', `data ${action} ${paths}: ${error.message}`);
 }
 
-function problemsOf(source: Source | Survivor): readonly string[] {
+function problemsOf(source: Source | DirectorySource): readonly string[] {
   return 'problems' in source ? source.problems : [];
 }
 
-function isDamaged(source: Source, census: Census): boolean {
-  return problemsOf(source).length + census.problems.length > 0;
+function isDamaged(source: Source, counts: RecordCounts): boolean {
+  return problemsOf(source).length + counts.problems.length > 0;
 }
 
 function confirmationError(advice: string): BackupError {
@@ -260,9 +266,9 @@ async function isDirectory({ action, path }: DataCommand): Promise<boolean> {
   });
   const backup = found.isDirectory() && action !== 'reset' ? await backupIn(path) : undefined;
   if (backup !== undefined) {
-    const fitting = ['info', 'verify'].includes(action) ? action : 'restore';
+    const suggestedAction = ['info', 'verify'].includes(action) ? action : 'restore';
     throw new ConfigError([
-      `${path} is a folder of backups, and no data directory; name one of them, such as: data ${fitting} ${backup}`,
+      `${path} is a folder of backups, and no data directory; name one of them, such as: data ${suggestedAction} ${backup}`,
     ]);
   }
   if (action === 'restore' && found.isDirectory()) {

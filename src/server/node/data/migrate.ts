@@ -15,7 +15,7 @@ import type { DataCommand } from '../command-line.ts';
 import { createdLine, positionLines, possibleLossLines, QUARANTINE_LINE } from './texts.ts';
 
 export interface MigrationDeps extends DataDeps {
-  readonly say: (lines: readonly string[]) => void;
+  readonly print: (lines: readonly string[]) => void;
   /** Sets what the next progress report says. */
   readonly describe: (text: string) => void;
   /** Creates and locks the new data directory. */
@@ -36,20 +36,20 @@ export async function migrate(
     if (meta.index === 0) {
       throw new BackupError('DATA_REFUSED', `${source.directory} has no log entry to migrate`);
     }
-    deps.say([
+    deps.print([
       `source        ${source.directory}`,
       ...positionLines(source, Date.now()),
       `replayed      ${meta.index - storedIndex} log entries`,
     ]);
     const count = await countRecords(deps, source);
-    deps.say([
+    deps.print([
       `transactions  ${count.transactionCount}, of which ${count.unfinishedCount} unfinished`,
       `topics        ${count.topicCount}`,
       ...problems,
     ]);
     const isComplete = source.missingCount === 0 && problems.length === 0;
     if (!isComplete) {
-      deps.say(possibleLossLines(source, count));
+      deps.print(possibleLossLines(source, count));
       requireConfirmation(source, command);
     }
     await deps.prepareTarget();
@@ -59,7 +59,7 @@ export async function migrate(
     );
     const quarantine = isComplete ? undefined : source;
     await importCluster(deps, { position: meta, records, quarantine }, target);
-    deps.say([
+    deps.print([
       '',
       createdLine(target),
       isComplete

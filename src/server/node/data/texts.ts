@@ -3,10 +3,10 @@
 // releases it.
 
 import {
-  type Census,
+  type DirectorySource,
   type NewNode,
+  type RecordCounts,
   type Source,
-  type Survivor,
   UNCERTAIN_NAME,
 } from '../../../engine/backup/index.ts';
 import { CLUSTER_VERSION_MAX, clusterVersionOf } from '../../../raft/index.ts';
@@ -40,19 +40,22 @@ export function positionLines(source: Omit<Source, 'pairs'>, nowMs: number): rea
   ];
 }
 
-export function censusLines({
+export function recordCountLines({
   transactionCount,
   unfinishedCount,
   origin,
-}: Census): readonly string[] {
+}: RecordCounts): readonly string[] {
   const counts = `transactions  ${transactionCount}, of which ${unfinishedCount} unfinished`;
   if (origin === undefined) return [counts];
   const state = origin.isQuarantined ? 'in quarantine' : 'released';
   return [counts, `origin        cluster ${origin.clusterId} at index ${origin.index}; ${state}`];
 }
 
-export function lossLines(source: Source | Survivor, census: Census): readonly string[] {
-  const lines = possibleLossLines(source, census);
+export function lossLines(
+  source: Source | DirectorySource,
+  counts: RecordCounts,
+): readonly string[] {
+  const lines = possibleLossLines(source, counts);
   if (clusterVersionOf(source.meta.configuration) >= CLUSTER_VERSION_MAX) return lines;
   return [
     ...lines,
@@ -65,16 +68,16 @@ export function lossLines(source: Source | Survivor, census: Census): readonly s
  * that entry's time and the rate of transactions before it.
  */
 export function possibleLossLines(
-  source: Omit<Source, 'pairs'> | Omit<Survivor, 'pairs'>,
-  census: Pick<Census, 'lastMinuteCount' | 'unfinishedCount'>,
+  source: Omit<Source, 'pairs'> | Omit<DirectorySource, 'pairs'>,
+  counts: Pick<RecordCounts, 'lastMinuteCount' | 'unfinishedCount'>,
 ): readonly string[] {
   const { index, timeMs } = source.meta;
   const lines = [
     '',
     'What may be lost:',
     `- Everything that the old cluster accepted after index ${index}, which is after ${timeText(timeMs)}.`,
-    `  New transactions in the minute before: ${census.lastMinuteCount}. Expect as many for each minute that it went on.`,
-    `- Unfinished transactions, which may have gone on or ended since then: ${census.unfinishedCount}.`,
+    `  New transactions in the minute before: ${counts.lastMinuteCount}. Expect as many for each minute that it went on.`,
+    `- Unfinished transactions, which may have gone on or ended since then: ${counts.unfinishedCount}.`,
   ];
   if (!('storedIndex' in source)) return lines;
   return [

@@ -12,7 +12,7 @@ interface Timer {
   cancel?: Cancel;
 }
 
-export class LeapingClock implements Clock {
+export class FastForwardClock implements Clock {
   readonly #base: Clock;
   readonly #timers = new Set<Timer>();
   #aheadMs = 0;
@@ -49,7 +49,7 @@ export class LeapingClock implements Clock {
   }
 
   /** Skips ahead. Timers that become due fire in order, before any that is set afterwards. */
-  leap(byMs: number): void {
+  jump(byMs: number): void {
     this.#aheadMs += byMs;
     const nowMs = this.monotonicMs();
     for (const timer of [...this.#timers].sort((a, b) => a.atMs - b.atMs)) {

@@ -16,15 +16,15 @@ import { membersOf } from '../../../raft/index.ts';
 import { ApiError } from '../../admin/call.ts';
 import { YEAR_MS } from '../../config/values.ts';
 import { Activity } from './activity.ts';
-import { LeapingClock } from './clock.ts';
+import { FastForwardClock } from './clock.ts';
 
 /**
  * The limit on all skips together. The scheduler keeps due times this far ahead in memory, which
  * TS2 relies on.
  */
 export const SKIPPED_MS_MAX = 100 * YEAR_MS;
-const FIRST_LEAP_MS_MAX = 1_000;
-const LEAP_GROWTH = 10;
+const FIRST_JUMP_MS_MAX = 1_000;
+const JUMP_GROWTH = 10;
 const POLL_MS = 1;
 
 export interface Skip {
@@ -36,7 +36,7 @@ export interface Skip {
 }
 
 export class TimeSkipper {
-  readonly clock = new LeapingClock(systemClock);
+  readonly clock = new FastForwardClock(systemClock);
   readonly activity = new Activity();
   #queueTail: Promise<unknown> = Promise.resolve();
 
@@ -53,7 +53,7 @@ export class TimeSkipper {
     const { raft, scheduler } = replica;
     this.#checkPossible(replica, skip);
     let skippedMs = 0;
-    let leapMsMax = FIRST_LEAP_MS_MAX;
+    let jumpMsMax = FIRST_JUMP_MS_MAX;
     let { changeCount } = activity;
     for (;;) {
       // Yields, so that the timers that the last jump has made due fire first.
@@ -68,13 +68,13 @@ export class TimeSkipper {
         );
       }
       if (unsettled !== undefined) continue;
-      if (activity.changeCount !== changeCount) leapMsMax = FIRST_LEAP_MS_MAX;
+      if (activity.changeCount !== changeCount) jumpMsMax = FIRST_JUMP_MS_MAX;
       ({ changeCount } = activity);
       const dueInMs = Math.ceil((scheduler.nextWakeMs ?? 0) - raft.logTimeNowMs());
-      const leapMs = Math.max(0, Math.min(skip.skipMs - skippedMs, dueInMs, leapMsMax));
-      clock.leap(leapMs);
-      skippedMs += leapMs;
-      leapMsMax *= LEAP_GROWTH;
+      const jumpMs = Math.max(0, Math.min(skip.skipMs - skippedMs, dueInMs, jumpMsMax));
+      clock.jump(jumpMs);
+      skippedMs += jumpMs;
+      jumpMsMax *= JUMP_GROWTH;
     }
   }
 

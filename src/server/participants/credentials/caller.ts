@@ -54,7 +54,8 @@ export class CredentialCaller implements ParticipantCaller {
   call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
     const choice = this.#choiceFor(call);
     if (choice === undefined) this.#inner.call(call, mayWrite, done);
-    else if ('withheld' in choice) this.#callWithout(choice.withheld, call, mayWrite, done);
+    else if ('withheldReason' in choice)
+      this.#callWithout(choice.withheldReason, call, mayWrite, done);
     else {
       const go = (token?: TokenResult): void =>
         this.#callWith(choice.scope, token, { call, mayWrite, done });
@@ -130,7 +131,7 @@ export class CredentialCaller implements ParticipantCaller {
       identity,
       covers: (url) => {
         const choice = this.#choose(url.origin, url.pathname, call);
-        if (choice === undefined || 'withheld' in choice) return false;
+        if (choice === undefined || 'withheldReason' in choice) return false;
         const { target, pathPrefix } = choice.scope;
         return target === credential.target && pathPrefix === credential.pathPrefix;
       },

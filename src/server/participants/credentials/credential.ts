@@ -62,9 +62,10 @@ export function readCredential(
   for (const [name, header] of Object.entries(entry.headers ?? {})) {
     const { prefix = '', value, ...source }: Source & { prefix?: string; value?: string } = header;
     const text = value ?? readSecret(nameOf(`the header ${name}`), source, sources);
-    const whole = prefixed(prefix, text);
-    headers[name.toLowerCase()] = whole;
-    if (value === undefined) secrets.push(text, ...(/^basic /i.test(whole) ? [whole] : []));
+    const headerValue = prefixed(prefix, text);
+    headers[name.toLowerCase()] = headerValue;
+    if (value === undefined)
+      secrets.push(text, ...(/^basic /i.test(headerValue) ? [headerValue] : []));
   }
   const clientSecret = oauth2 && readSecret(nameOf('clientSecret'), oauth2.clientSecret, sources);
   const certificate = readCertificate(entry, nameOf, sources);
@@ -121,12 +122,12 @@ function readCertificate(
   const files = {
     certificates: named('certificatesFile'),
     privateKey: named('privateKeyFile'),
-    authorities: named('authoritiesFile'),
+    trustedCas: named('authoritiesFile'),
   };
   const cert = sources.files.text(files.certificates, false);
   const key = sources.files.text(files.privateKey, true);
   if (configured.authoritiesFile === undefined) return { files, tls: { cert, key } };
-  return { files, tls: { cert, key, ca: sources.files.text(files.authorities, false) } };
+  return { files, tls: { cert, key, ca: sources.files.text(files.trustedCas, false) } };
 }
 
 /** @throws UnusableFilesError */
@@ -136,7 +137,7 @@ function checked({ files, tls }: Certificate, nowMs: number): readonly X509Certi
   const pem = {
     certificates: bytes(tls.cert),
     privateKey: bytes(tls.key),
-    authorities: bytes(tls.ca),
+    trustedCas: bytes(tls.ca),
   };
   const material = materialOf(files, pem);
   requireValid(files, material, nowMs);

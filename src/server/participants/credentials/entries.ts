@@ -16,7 +16,7 @@ import {
   ORIGIN,
   type TargetCredentials,
 } from '../../../client/credentials/shared/entry.ts';
-import { EVERYBODY } from '../../../client/credentials/shared/scope.ts';
+import { ANY_PRINCIPAL } from '../../../client/credentials/shared/scope.ts';
 import { INVALID_TARGET, targetNameOf } from '../../../engine/transaction/index.ts';
 
 const TOKENS_MAX = 256;
@@ -52,7 +52,7 @@ function entryOf(raw: unknown, path: string): Entry {
       tokens.length <= TOKENS_MAX &&
       tokens.every(isText),
     `${path}.tokens`,
-    `must list the names of up to ${TOKENS_MAX} tokens, or be ["${EVERYBODY}"] for everybody`,
+    `must list the names of up to ${TOKENS_MAX} tokens, or be ["${ANY_PRINCIPAL}"] for everybody`,
   );
   return { ...entry, tokens };
 }
@@ -82,7 +82,7 @@ export function parseEntries(text: string): readonly Entry[] | string {
   try {
     value = document.toJS();
   } catch {
-    return `has a YAML alias that cannot be resolved; write "${EVERYBODY}" in quotes`;
+    return `has a YAML alias that cannot be resolved; write "${ANY_PRINCIPAL}" in quotes`;
   }
   try {
     return entriesIn(value);

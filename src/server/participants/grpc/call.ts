@@ -175,7 +175,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     // A bad connection is given up before `#end`, which may start the next call at once.
     if (this.#exchange === undefined) {
       connections.withdraw(this);
-      if (connections.isConnected || connections.isHeldUp) {
+      if (connections.isConnected || connections.isDelayedLocally) {
         // Not a connect failure: the service allows few concurrent streams, or this node's TLS
         // thread is busy with other services.
         this.#neverWritten('queueFull');
@@ -183,7 +183,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
       }
       connections.giveUpConnecting();
       this.#end('notConnected', this.#unknown(noResponseWithin(this.#waitMsMax, false)));
-    } else if (connections.isHeldUp && this.#extensionCount < EXTENSIONS_MAX) {
+    } else if (connections.isDelayedLocally && this.#extensionCount < EXTENSIONS_MAX) {
       this.#extensionCount += 1;
       this.#endAfter(EXTENSION_MS);
     } else {

@@ -37,7 +37,7 @@ export interface GrpcCallerDeps extends EndpointDeps {
   readonly tlsThreadFile?: URL;
   readonly gate?: WriteGate;
   /** The trusted CA certificates, as PEM text. Undefined: Node's default CAs. */
-  readonly authorities?: string | undefined;
+  readonly trustedCas?: string | undefined;
 }
 
 export class GrpcCaller implements ParticipantCaller {
@@ -76,7 +76,7 @@ export class GrpcCaller implements ParticipantCaller {
       sendDelayMsMax: config.sendDelayMsMax,
       threadFile: deps.tlsThreadFile,
       gate: deps.gate,
-      authorities: deps.authorities,
+      trustedCas: deps.trustedCas,
     });
     const channelDeps = {
       ...deps,
@@ -84,7 +84,7 @@ export class GrpcCaller implements ParticipantCaller {
       budget: new FrameBudget(clock),
       addressRefreshMs: config.addressRefreshMs,
       tls: () => this.#tls,
-      answerBytesMax: config.answerBytesMax,
+      responseBytesMax: config.responseBytesMax,
       connectTimeoutMs: config.connectTimeoutMs,
       abortCalls: (channel: GrpcChannel, why: string) => {
         for (const call of [...this.#inflight.values()]) {
@@ -246,10 +246,10 @@ export class GrpcCaller implements ParticipantCaller {
 
 function tlsOf(grpcTls: ParticipantsConfig['grpcTls']): Credentials | undefined {
   if (grpcTls === undefined) return undefined;
-  const { authorities, certificates, privateKey } = grpcTls;
+  const { trustedCas, certificates, privateKey } = grpcTls;
   const text = (pem: Uint8Array): string => Buffer.from(pem).toString();
   return {
-    ...(authorities === undefined ? {} : { ca: text(authorities) }),
+    ...(trustedCas === undefined ? {} : { ca: text(trustedCas) }),
     ...(certificates === undefined ? {} : { cert: text(certificates) }),
     ...(privateKey === undefined ? {} : { key: text(privateKey) }),
   };

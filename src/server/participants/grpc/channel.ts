@@ -36,7 +36,7 @@ export interface GrpcChannelDeps extends EndpointDeps {
   readonly tls: () => Credentials | undefined;
   readonly secure: ThreadConnections;
   readonly budget: FrameBudget;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   readonly connectTimeoutMs: number;
   readonly addressRefreshMs: number;
   /** Aborts the channel's running calls. */
@@ -94,8 +94,8 @@ export class GrpcChannel implements Connections {
   }
 
   /** The worker thread that runs this service's TLS is busy with another service. */
-  get isHeldUp(): boolean {
-    return this.#deps.secure.isHeldUp(this.#target);
+  get isDelayedLocally(): boolean {
+    return this.#deps.secure.isDelayedLocally(this.#target);
   }
 
   /** Hands the call a connection, or reports that there is none. False: the call is queued. */
@@ -209,7 +209,7 @@ export class GrpcChannel implements Connections {
   }
 
   #dial(endpoint: Endpoint): GrpcConnection {
-    const { clock, answerBytesMax, budget, secure, lookup } = this.#deps;
+    const { clock, responseBytesMax, budget, secure, lookup } = this.#deps;
     const { address, port, name } = endpoint.resolved;
     const http2 = this.#tls;
     // The certificate is verified for the name, but the connection only knows the address.
@@ -229,7 +229,7 @@ export class GrpcChannel implements Connections {
         (() => secure.connect({ ...to, http2: http2 ?? {} }, lookup, () => undefined)),
       isPlain,
       budget,
-      answerBytesMax,
+      responseBytesMax,
       free: () => {
         if (endpoint.health === 'unreachable') endpoint.worked();
         this.#handOut();

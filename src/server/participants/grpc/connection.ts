@@ -37,7 +37,7 @@ export interface GrpcConnectionDeps {
   readonly dialInThread: (() => ThreadStream) | undefined;
   readonly budget: FrameBudget;
   /** The size limit of a response. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** The connection has a free stream. */
   readonly free: (connection: GrpcConnection) => void;
   /** The connection takes no more calls. `why` is the network error or other cause. */
@@ -97,8 +97,8 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
     this.#socket.on('close', () => budget.forget(this));
   }
 
-  get answerBytesMax(): number {
-    return this.#deps.answerBytesMax;
+  get responseBytesMax(): number {
+    return this.#deps.responseBytesMax;
   }
 
   /** The bytes read that belong to no call, for flood protection. */

@@ -23,7 +23,7 @@ export type GrpcResult =
   | { readonly kind: 'brokenOff'; readonly why: string };
 
 export interface ExchangeOwner {
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   headArrived(): void;
   contentArrived(bytes: number): void;
 }
@@ -82,10 +82,10 @@ export class GrpcExchange implements StreamReader {
       if (isLength) this.#messageBytes = this.#messageBytes * 256 + (chunk[at] ?? 0);
     }
     this.#receivedBytes += chunk.length;
-    const { answerBytesMax } = this.#owner;
+    const { responseBytesMax } = this.#owner;
     const bytes = Math.max(this.#receivedBytes - MESSAGE_PREFIX_BYTES, this.#messageBytes);
-    if (bytes <= answerBytesMax) return;
-    this.#abort({ kind: 'unusable', how: `answered more than ${answerBytesMax} bytes` });
+    if (bytes <= responseBytesMax) return;
+    this.#abort({ kind: 'unusable', how: `answered more than ${responseBytesMax} bytes` });
   }
 
   /** Reads the gRPC status, which counts only in the headers or trailers that end the response. */
@@ -111,8 +111,8 @@ export class GrpcExchange implements StreamReader {
     if (text === undefined) return undefined;
     const code = /^\d{1,9}$/.test(text) ? Number(text) : UNKNOWN;
     if (code !== OK) return { kind: 'status', code, message: percentDecoded(message ?? '') };
-    const isWhole = this.#receivedBytes >= MESSAGE_PREFIX_BYTES + this.#messageBytes;
-    return isWhole && this.#httpStatus === HTTP_OK
+    const isComplete = this.#receivedBytes >= MESSAGE_PREFIX_BYTES + this.#messageBytes;
+    return isComplete && this.#httpStatus === HTTP_OK
       ? { kind: 'status', code, message: '' }
       : { kind: 'unusable', how: 'answered OK without a message' };
   }

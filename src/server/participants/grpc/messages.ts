@@ -51,8 +51,8 @@ function fieldsIn(message: Uint8Array): (readonly [number, Uint8Array])[] | unde
   };
   while (at < message.length) {
     const [tag, length] = [varint(), varint()];
-    const isWhole = tag % 8 === LENGTH_DELIMITED && at + length <= message.length;
-    if (!isWhole || fields.length === FIELDS_MAX) return undefined;
+    const isComplete = tag % 8 === LENGTH_DELIMITED && at + length <= message.length;
+    if (!isComplete || fields.length === FIELDS_MAX) return undefined;
     fields.push([Math.floor(tag / 8), message.subarray(at, at + length)]);
     at += length;
   }

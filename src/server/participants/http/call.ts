@@ -89,7 +89,7 @@ export type HttpTarget = Target<Routes, HttpCall>;
 
 export interface HttpCallOwner {
   readonly egress: EgressPolicy;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   readonly detailBytesMax: number;
   readonly responseMemory: ResponseMemory;
   readonly decoder: ResponseDecoder;
@@ -296,9 +296,9 @@ export class HttpCall implements RoutedCall, QueuedCall {
   }
 
   /** Aborts the request at its deadline. `isDelayedLocally`: this node caused the delay. */
-  timedOut(isHeldUp: boolean): void {
+  timedOut(isDelayedLocally: boolean): void {
     const { timeoutMs } = this.call;
-    if (isHeldUp && !this.#anythingWritten) this.refuse(QUEUE_FULL);
+    if (isDelayedLocally && !this.#anythingWritten) this.refuse(QUEUE_FULL);
     else this.settle(this.unknown(noResponseWithin(timeoutMs, this.#anythingWritten)));
     this.#controller?.abort(ABORTED);
   }
@@ -359,10 +359,12 @@ export class HttpCall implements RoutedCall, QueuedCall {
 
   /** The connection may reuse the buffer of `chunk` afterwards. */
   onResponseData(controller: RequestController, chunk: Buffer): void {
-    const { answerBytesMax, responseMemory, detailBytesMax } = this.#owner;
+    const { responseBytesMax, responseMemory, detailBytesMax } = this.#owner;
     this.#responseBytes += chunk.length;
-    if (this.#responseBytes > answerBytesMax) {
-      this.settle(this.#byStatus(`sent an answer too large to read: over ${answerBytesMax} bytes`));
+    if (this.#responseBytes > responseBytesMax) {
+      this.settle(
+        this.#byStatus(`sent an answer too large to read: over ${responseBytesMax} bytes`),
+      );
       controller.abort(ABORTED);
       return;
     }

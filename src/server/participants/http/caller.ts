@@ -17,7 +17,7 @@ import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { EndpointDeps } from '../discovery/endpoints.ts';
-import { FairTurns } from '../fair-turns.ts';
+import { FairScheduler } from '../fair-scheduler.ts';
 import type { ClientIdentity, Grant, GrantedCall, Sign } from '../grant.ts';
 import { markedForRedirect } from '../own-calls.ts';
 import { type Done, OutcomeReporter } from '../report-once.ts';
@@ -58,7 +58,7 @@ export interface HttpCallerDeps extends EndpointDeps {
   /** Lets writes pass only while this node holds the leader's lease to call services. */
   readonly gate?: WriteGate;
   /** PEM text. Undefined: Node's default CAs. */
-  readonly authorities?: string | undefined;
+  readonly trustedCas?: string | undefined;
   readonly ioThreads?: IoThreads | undefined;
   /** Replaces all sockets, for the test kit. */
   readonly connectionsTo?: (origin: string) => HttpConnections;
@@ -105,16 +105,16 @@ export class HttpCaller implements ParticipantCaller {
       sendDelayMsMax,
       threadFile: deps.tlsThreadFile,
       gate: deps.gate,
-      authorities: deps.authorities,
+      trustedCas: deps.trustedCas,
       ioThreads: deps.ioThreads,
     });
-    const turns = new FairTurns(deps.clock);
+    const scheduler = new FairScheduler(deps.clock);
     const budget = new ConnectionBudget(config.inflightTotalMax);
     const connect = (target: string, identity?: ClientIdentity): Routes => {
       const reuse = new ReusePolicy(config.watchMs, (gid) =>
         deps.onDuplicateResponse?.(target, gid),
       );
-      const shared = { clock: deps.clock, turns, reuse, budget, threads: this.#threads };
+      const shared = { clock: deps.clock, scheduler, reuse, budget, threads: this.#threads };
       const pool = (origin: string, pinned: LookupFunction) => {
         const proxy = deps.proxyFor?.(new URL(origin));
         const lookup = proxy === undefined ? pinned : deps.lookup;
@@ -136,10 +136,10 @@ export class HttpCaller implements ParticipantCaller {
     });
     this.#owner = {
       egress: deps.egress,
-      answerBytesMax: config.answerBytesMax,
+      responseBytesMax: config.responseBytesMax,
       detailBytesMax: config.detailBytesMax,
-      responseMemory: new ResponseMemory(config.answersBytesMax),
-      decoder: new ResponseDecoder(config.answerBytesMax),
+      responseMemory: new ResponseMemory(config.responseMemoryBytesMax),
+      decoder: new ResponseDecoder(config.responseBytesMax),
       trustAnyPage: config.trustAnyPage,
       sign: deps.sign,
       nowMs: () => this.#clock.monotonicMs(),
@@ -266,13 +266,13 @@ export class HttpCaller implements ParticipantCaller {
    * limited number of times.
    */
   #timedOut(call: HttpCall, extensionCount = 0): void {
-    const isHeldUp = this.#threads.isHeldUp(call.target.name);
+    const isDelayedLocally = this.#threads.isDelayedLocally(call.target.name);
     if (call.hasUnread) call.deadline = this.#deadlines.add(0, () => this.#timedOut(call));
-    else if (isHeldUp && extensionCount < EXTENSIONS_MAX) {
+    else if (isDelayedLocally && extensionCount < EXTENSIONS_MAX) {
       call.deadline = this.#deadlines.add(EXTENSION_MS, () =>
         this.#timedOut(call, extensionCount + 1),
       );
-    } else call.timedOut(isHeldUp);
+    } else call.timedOut(isDelayedLocally);
   }
 
   #settled(call: HttpCall, outcome: CallOutcome): void {

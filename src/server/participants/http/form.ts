@@ -73,9 +73,9 @@ export function classifyHttpResponse(
   trustAnyPage = false,
 ): OutcomeKind {
   if (status >= 300 && status !== 409 && status !== 425 && !trustAnyPage) {
-    const word = dtmResultInError(status, responseBody.toString());
-    if (word === 'ONGOING') return 'ongoing';
-    if (word !== 'FAILURE') return 'unknown';
+    const keyword = dtmResultInError(status, responseBody.toString());
+    if (keyword === 'ONGOING') return 'ongoing';
+    if (keyword !== 'FAILURE') return 'unknown';
   }
   if (status === 425 || responseBody.includes('ONGOING')) {
     return 'ongoing';
@@ -92,16 +92,17 @@ const STATED_FAILURE = /"dtm_result\\?"\s*:\s*\\?"FAILURE\\?"/;
  * Matches only a real field: in a string, such as an echoed user's text, the quotes are escaped.
  */
 const STATED_IN_OBJECT = /(?<!\\)"dtm_result"\s*:\s*"(FAILURE|ONGOING)"/;
-const LAST_WORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
+const TRAILING_KEYWORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
 
 /**
  * Classifies the response to a typed workflow's compensation; any 2xx is passed in as 200. The
  * client classifies the response to a step by the same rules (src/client/durable/response.ts).
  */
 function readStepResponse(status: number, body: string, trustAnyPage: boolean): OutcomeKind {
-  const word = status === 200 || status === 409 ? statedIn(body) : dtmResultInError(status, body);
-  if (status === 425 || word === 'ONGOING') return 'ongoing';
-  if (status === 409 || word === 'FAILURE') return 'failure';
+  const keyword =
+    status === 200 || status === 409 ? statedIn(body) : dtmResultInError(status, body);
+  if (status === 425 || keyword === 'ONGOING') return 'ongoing';
+  if (status === 409 || keyword === 'FAILURE') return 'failure';
   return status === 200 && (trustAnyPage || !isHtmlPage(body)) ? 'success' : 'unknown';
 }
 
@@ -117,7 +118,7 @@ function statedIn(body: string): string | undefined {
   if (topLevel === 'FAILURE' || topLevel === 'ONGOING') return topLevel;
   if (json !== undefined) return STATED_IN_OBJECT.exec(body)?.[1];
   if (STATED_ONGOING.test(body)) return 'ONGOING';
-  return STATED_FAILURE.test(body) ? 'FAILURE' : LAST_WORD.exec(body)?.[1];
+  return STATED_FAILURE.test(body) ? 'FAILURE' : TRAILING_KEYWORD.exec(body)?.[1];
 }
 
 function objectIn(body: string): Readonly<Record<string, unknown>> | undefined {

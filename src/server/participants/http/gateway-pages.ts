@@ -4,8 +4,8 @@
 
 const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"/s;
 /** dtm's libraries end an error's text with FAILURE or ONGOING. */
-const LAST_WORD = /(?:^|[\s:])(FAILURE|ONGOING)$/;
-const LAST_WORD_OF_MESSAGE =
+const TRAILING_KEYWORD = /(?:^|[\s:])(FAILURE|ONGOING)$/;
+const TRAILING_KEYWORD_OF_MESSAGE =
   /^\{.*?"(?:message|error)"\s*:\s*"(?:(?:[^"\\]|\\.)*[ :])?(FAILURE|ONGOING)"/s;
 const HTML_PAGE = /^(?=<)(?:.*<(?:!doctype html|html)|<(?:head|body|meta|script|form))[\s>]/is;
 /** The searches take quadratic time at worst. */
@@ -18,7 +18,7 @@ export function dtmResultInError(status: number, text: string): string | undefin
   if (stated !== undefined) return stated;
   // Frameworks respond to a handler's errors with these statuses.
   if ((status !== 500 && status !== 400) || isPage(text)) return undefined;
-  return (LAST_WORD_OF_MESSAGE.exec(beginning) ?? LAST_WORD.exec(text))?.[1];
+  return (TRAILING_KEYWORD_OF_MESSAGE.exec(beginning) ?? TRAILING_KEYWORD.exec(text))?.[1];
 }
 
 /** The redirects that led a call to the address that responded. */

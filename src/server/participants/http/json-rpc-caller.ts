@@ -57,7 +57,7 @@ const NOT_JSON = 'the payload of a JSON-RPC call is not JSON';
 /**
  * A longer body is sent as several buffers, so that calls with the same payload share its bytes.
  */
-const WHOLE_BYTES_MAX = 16 * 1024;
+const SINGLE_BUFFER_BYTES_MAX = 16 * 1024;
 
 /** `newId` makes the id of each request. */
 export function jsonRpcForm(newId: () => string): HttpCallFormat {
@@ -78,7 +78,7 @@ export function jsonRpcForm(newId: () => string): HttpCallFormat {
       return {
         path: url.pathname + url.search,
         method: 'POST',
-        body: payload.length <= WHOLE_BYTES_MAX ? Buffer.concat(parts) : parts,
+        body: payload.length <= SINGLE_BUFFER_BYTES_MAX ? Buffer.concat(parts) : parts,
       };
     },
     read: classifyJsonRpcResponse,

@@ -12,7 +12,7 @@ import { isSelfConnect } from '../../../base/ip.ts';
 import type { Cancel, Clock } from '../../../base/ports.ts';
 import type { HttpMethod } from '../../../engine/transaction/index.ts';
 import { type Credentials, TCP_KEEP_ALIVE_MS } from '../../threads/index.ts';
-import type { FairTurns, PacedTask } from '../fair-turns.ts';
+import type { FairScheduler, PacedTask } from '../fair-scheduler.ts';
 import { isConnectionHeader, virtualHostIn } from './call-headers.ts';
 import type { HttpBody } from './form.ts';
 import { type LastHead, ResponseReader } from './plain-response.ts';
@@ -50,7 +50,7 @@ export interface WrittenRequest {
 
 export interface ConnectionDeps {
   readonly clock: Clock;
-  readonly turns: FairTurns;
+  readonly scheduler: FairScheduler;
   readonly lookup: LookupFunction;
   /** The worker threads that run sockets. Undefined: the socket is on this thread. */
   readonly threads: ThreadConnections | undefined;
@@ -277,7 +277,7 @@ export class PlainHttpConnection implements RequestController {
       this.#onUnsolicited(Buffer.from(buffer.buffer, buffer.byteOffset, length));
       return false;
     }
-    if (this.#deps.turns.mayContinue(this.#worker)) {
+    if (this.#deps.scheduler.mayContinue(this.#worker)) {
       this.#consume(buffer as Buffer, length);
       return true;
     }
@@ -302,7 +302,7 @@ export class PlainHttpConnection implements RequestController {
    */
   #fail(error: Error): void {
     if (this.#pendingError !== undefined) return;
-    if (!this.#isBusy || this.#deps.turns.mayContinue(this.#worker)) this.close(error);
+    if (!this.#isBusy || this.#deps.scheduler.mayContinue(this.#worker)) this.close(error);
     else this.#pendingError = error;
   }
 

@@ -33,7 +33,7 @@ const BEFORE_CLOSE_MS = 2000;
  */
 const SCANNED_PER_MS = 50;
 
-interface PoolDeps extends Pick<ConnectionDeps, 'clock' | 'turns' | 'lookup' | 'tls'> {
+interface PoolDeps extends Pick<ConnectionDeps, 'clock' | 'scheduler' | 'lookup' | 'tls'> {
   /** Shared by all addresses of the target. */
   readonly reuse: ReusePolicy;
   /** Shared by all targets. */
@@ -185,7 +185,7 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
       const connection = this.#idle.pop();
       if (connection === undefined) return undefined;
       if (connection.isClosed) continue;
-      if (connection.idleUntilMs > nowMs && !this.#reuse.isDistrusted(nowMs)) return connection;
+      if (connection.idleUntilMs > nowMs && !this.#reuse.isReuseDisabled(nowMs)) return connection;
       connection.close(idleTooLong());
     }
   }
@@ -232,7 +232,7 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
       connection.keepAliveMs - BEFORE_CLOSE_MS,
       this.#reuse.idleMsMax(nowMs),
     );
-    if (idleMs <= 0 || this.#reuse.isDistrusted(nowMs)) connection.close(idleTooLong());
+    if (idleMs <= 0 || this.#reuse.isReuseDisabled(nowMs)) connection.close(idleTooLong());
     if (connection.isClosed) return;
     connection.idleSinceMs = nowMs;
     const { lastPath, status } = connection;

@@ -7,12 +7,12 @@ import { Buffer } from 'node:buffer';
 import { addChunk } from '../../../base/pieces.ts';
 
 /** In dtm's protocol, these keywords anywhere in a body set the outcome (docs/protocol.md §4.4). */
-const WORDS = ['ONGOING', 'FAILURE'] as const;
-type ReservedWord = (typeof WORDS)[number];
+const RESULT_KEYWORDS = ['ONGOING', 'FAILURE'] as const;
+type ResultKeyword = (typeof RESULT_KEYWORDS)[number];
 
 /** A response body, as far as classification needs it. A string satisfies this interface. */
 export interface ResponseBody {
-  includes(word: ReservedWord): boolean;
+  includes(keyword: ResultKeyword): boolean;
   /** Trimmed. Only the prefix of a long response, unless it is needed in full. */
   toString(): string;
 }
@@ -43,19 +43,19 @@ export class ResponseMemory {
 export class ResponseText implements ResponseBody {
   readonly #memory: ResponseMemory;
   readonly #prefixBytesMax: number;
-  readonly #isNeededWhole: boolean;
+  readonly #needsWholeBody: boolean;
   #pieces: Buffer[] = [];
   #keptBytes = 0;
   #text: string | undefined;
   /** Keywords found in a response that is longer than what is kept of it. */
-  #found: Set<ReservedWord> | undefined;
+  #found: Set<ResultKeyword> | undefined;
   /** The last bytes that were searched. */
   #overlap = '';
 
-  constructor(memory: ResponseMemory, prefixBytesMax: number, isNeededWhole: boolean) {
+  constructor(memory: ResponseMemory, prefixBytesMax: number, needsWholeBody: boolean) {
     this.#memory = memory;
     this.#prefixBytesMax = prefixBytesMax;
-    this.#isNeededWhole = isNeededWhole;
+    this.#needsWholeBody = needsWholeBody;
   }
 
   /** Adds a chunk, copying what is kept. False: the memory budget is exhausted. */
@@ -68,7 +68,7 @@ export class ResponseText implements ResponseBody {
     if (!this.#memory.take(this.#countedOf(keptBytes) - this.#counted)) return false;
     this.#keptBytes = keptBytes;
     addChunk(this.#pieces, Buffer.from(bytes));
-    if (!this.#isNeededWhole && this.#keptBytes > this.#prefixBytesMax) this.#keepPrefix();
+    if (!this.#needsWholeBody && this.#keptBytes > this.#prefixBytesMax) this.#keepPrefix();
     return true;
   }
 
@@ -78,8 +78,8 @@ export class ResponseText implements ResponseBody {
     return this.#pieces.length === 1 && only !== undefined ? only : Buffer.concat(this.#pieces);
   }
 
-  includes(word: ReservedWord): boolean {
-    return this.#found?.has(word) ?? this.toString().includes(word);
+  includes(keyword: ResultKeyword): boolean {
+    return this.#found?.has(keyword) ?? this.toString().includes(keyword);
   }
 
   toString(): string {
@@ -112,11 +112,12 @@ export class ResponseText implements ResponseBody {
     this.#pieces = [prefix];
   }
 
-  #search(bytes: Buffer, found: Set<ReservedWord>): void {
+  #search(bytes: Buffer, found: Set<ResultKeyword>): void {
     const { length } = bytes;
     const joined = this.#overlap + bytes.toString('latin1', 0, OVERLAP_BYTES);
-    for (const word of WORDS) {
-      if (!found.has(word) && (joined.includes(word) || bytes.includes(word))) found.add(word);
+    for (const keyword of RESULT_KEYWORDS) {
+      if (!found.has(keyword) && (joined.includes(keyword) || bytes.includes(keyword)))
+        found.add(keyword);
     }
     this.#overlap =
       length < OVERLAP_BYTES

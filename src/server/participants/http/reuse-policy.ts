@@ -21,7 +21,7 @@ const WATCHED_AT_ONCE_MAX = 32;
 const ROUTES_MAX = 256;
 const ROUTE_LENGTH_MAX = 200;
 /** How long reuse stays disabled, or the idle time stays shortened. */
-const DISTRUST_MS = 3_600_000;
+const RESTRICTION_MS = 3_600_000;
 /**
  * A floor for the idle time, because a service's restart also closes connections, and must not end
  * their reuse under load.
@@ -35,7 +35,7 @@ export class ReusePolicy {
   readonly #routes = new Map<string, { count: number; readonly untilMs: number }>();
   /** When each of the present watches ends, in order. */
   readonly #watchEndsMs: number[] = [];
-  #distrustedUntilMs = -Infinity;
+  #disabledUntilMs = -Infinity;
   #idleMsMax = Infinity;
   #shortenedUntilMs = -Infinity;
 
@@ -44,8 +44,8 @@ export class ReusePolicy {
     this.#onDuplicate = onDuplicate;
   }
 
-  isDistrusted(nowMs: number): boolean {
-    return nowMs < this.#distrustedUntilMs;
+  isReuseDisabled(nowMs: number): boolean {
+    return nowMs < this.#disabledUntilMs;
   }
 
   idleMsMax(nowMs: number): number {
@@ -56,7 +56,7 @@ export class ReusePolicy {
     const halfMs = Math.max(IDLE_MS_MIN, idleMs / 2);
     if (halfMs >= this.idleMsMax(nowMs)) return;
     this.#idleMsMax = halfMs;
-    this.#shortenedUntilMs = nowMs + DISTRUST_MS;
+    this.#shortenedUntilMs = nowMs + RESTRICTION_MS;
   }
 
   /** How long to watch the connection after this response before closing it. 0: reusable. */
@@ -80,7 +80,7 @@ export class ReusePolicy {
 
   /** `gid` identifies the last call on the connection. */
   onDuplicateResponse(gid: string | undefined, nowMs: number): void {
-    this.#distrustedUntilMs = nowMs + DISTRUST_MS;
+    this.#disabledUntilMs = nowMs + RESTRICTION_MS;
     this.#routes.clear();
     this.#onDuplicate(gid);
   }

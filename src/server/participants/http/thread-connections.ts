@@ -93,7 +93,7 @@ export class ThreadConnections {
       if (attempt.isOver) return;
       const attempted = `attempted address: ${hostname}:${port}, timeout: ${connectTimeoutMs}ms`;
       stream.destroy(
-        this.isHeldUp(target)
+        this.isDelayedLocally(target)
           ? unsent('its handshake waited for those of other services')
           : new errors.ConnectTimeoutError(`Connect Timeout Error (${attempted})`),
       );
@@ -130,8 +130,8 @@ export class ThreadConnections {
   }
 
   /** Whether a connection of the target is, or just was, delayed by other targets' handshakes. */
-  isHeldUp(target: string): boolean {
-    return this.#threads.isHeldUp(target);
+  isDelayedLocally(target: string): boolean {
+    return this.#threads.isDelayedLocally(target);
   }
 
   /** The I/O threads for an http:// origin. Undefined: it has another scheme, or there are none. */

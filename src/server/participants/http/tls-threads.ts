@@ -22,7 +22,7 @@ export interface ThreadDeps extends ThreadOptions {
  */
 export const EXTENSION_MS = 100;
 export const EXTENSIONS_MAX = 100;
-const TRIAL_THREADS = 3;
+const UNCLASSIFIED_THREADS = 3;
 /** After a stall, the backlog needs this long to clear. */
 const AFTER_STALL_MS = 1_000;
 const VERDICTS_MAX = 4_096;
@@ -32,7 +32,7 @@ type Verdict = 'quick' | 'slow';
 export class TlsThreads {
   readonly #shared: TlsThread;
   readonly #slow: TlsThread;
-  readonly #trials: readonly TlsThread[];
+  readonly #unclassified: readonly TlsThread[];
   readonly #verdicts = new Map<string, Verdict>();
 
   constructor(deps: ThreadDeps) {
@@ -45,8 +45,8 @@ export class TlsThreads {
     };
     this.#shared = new TlsThread(deps, true, classify);
     this.#slow = new TlsThread(deps, false, classify);
-    this.#trials = Array.from(
-      { length: TRIAL_THREADS },
+    this.#unclassified = Array.from(
+      { length: UNCLASSIFIED_THREADS },
       () => new TlsThread(deps, false, classify),
     );
   }
@@ -61,21 +61,21 @@ export class TlsThreads {
   }
 
   get #all(): readonly TlsThread[] {
-    return [this.#shared, this.#slow, ...this.#trials];
+    return [this.#shared, this.#slow, ...this.#unclassified];
   }
 
   #choose(target: string): TlsThread {
     const verdict = this.#verdicts.get(target);
     if (verdict !== undefined) return verdict === 'quick' ? this.#shared : this.#slow;
-    return this.#trials.reduce((best, one) =>
-      one.crowding(target) < best.crowding(target) ? one : best,
+    return this.#unclassified.reduce((best, one) =>
+      one.loadScore(target) < best.loadScore(target) ? one : best,
     );
   }
 
   /** Whether the target's calls may be late because their thread is busy with other work. */
-  isHeldUp(target: string): boolean {
+  isDelayedLocally(target: string): boolean {
     if (this.#verdicts.get(target) === 'slow') return false;
-    return [this.#shared, ...this.#trials].some((thread) => thread.isHeldUp(target));
+    return [this.#shared, ...this.#unclassified].some((thread) => thread.isDelayedLocally(target));
   }
 
   async close(): Promise<void> {
@@ -140,13 +140,13 @@ class TlsThread {
   }
 
   /** The thread with the lowest score gets a new connection. A target stays on one thread. */
-  crowding(target: string): number {
+  loadScore(target: string): number {
     if (this.#opening.has(target)) return -1;
     const others = this.#counts.size - (this.#counts.has(target) ? 1 : 0);
     return (this.#opening.size + (this.#isStalled() ? 1 : 0)) * VERDICTS_MAX + others;
   }
 
-  isHeldUp(target: string): boolean {
+  isDelayedLocally(target: string): boolean {
     if (!this.#counts.has(target)) return false;
     if (this.thread.isBehind) return true;
     if (this.#isStalled() && (this.#hasOtherOpening(target) || !this.#opening.has(target)))
@@ -177,8 +177,8 @@ class TlsThread {
     if (message.kind === 'checked') {
       const { target, wasSlow } = message;
       if (wasSlow) this.#lastStall = { target, atMs: this.#deps.clock.monotonicMs() };
-      const isToBlame = !this.#isShared && tracked?.overlapped !== true;
-      if (wasSlow) this.#classify(target, isToBlame ? 'slow' : undefined);
+      const causedStall = !this.#isShared && tracked?.overlapped !== true;
+      if (wasSlow) this.#classify(target, causedStall ? 'slow' : undefined);
       else this.#classify(target, 'quick');
     }
   }

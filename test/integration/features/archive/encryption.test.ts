@@ -19,8 +19,8 @@ async function data(...words: readonly string[]): Promise<string> {
     'listen.advertisedAddress': '127.0.0.1:1',
   });
   const said: string[] = [];
-  const say = (text: string): void => void said.push(text);
-  await runDataCommand(line.command, config, { say, progress: say });
+  const print = (text: string): void => void said.push(text);
+  await runDataCommand(line.command, config, { print, progress: print });
   return said.join('\n');
 }
 

@@ -85,7 +85,7 @@ describe('a concurrency limit', () => {
     expect(at.spanMs()).toBeLessThan(1.5 * 20 * 100);
   });
 
-  it('keeps the permit of a slow step through a failover (ledger.ts PL1)', async () => {
+  it('keeps the permit of a slow step through a failover (step-limiter.ts PL1)', async () => {
     const at = await measured(60_000);
     await at.limit({ concurrency: 1 });
     await at.startAll(3, (flow) => flow.step('slow', () => at.work(), { service: S }));
@@ -121,7 +121,7 @@ describe('a concurrency limit', () => {
     expect(at.load.peak).toBe(100);
   });
 
-  it('skips cancelled workflows, and those of a program that is down (ledger.ts PL3)', async () => {
+  it('skips cancelled workflows, and those of a program that is down (step-limiter.ts PL3)', async () => {
     const at = await measured(5_000);
     await at.limit({ concurrency: 1 });
     await at.startAll(100, pay);

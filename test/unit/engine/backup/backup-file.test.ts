@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { encodeBackup } from '../../../../src/engine/backup/backup-file.ts';
-import { openBackup, type Source, takeCensus } from '../../../../src/engine/backup/index.ts';
+import { countRecords, openBackup, type Source } from '../../../../src/engine/backup/index.ts';
 import { MemoryFiles } from '../../../helpers/memory-files.ts';
 import { sagaInput } from '../machine/fixtures.ts';
 import { contentOf, sourceOf, withSagas } from './fixture.ts';
@@ -105,7 +105,7 @@ describe('the census of a state', () => {
     replica.operate({ kind: 'forceStop', gid: 'a', by: 'me', reason: '' });
     replica.nowMs += 60_000;
     replica.submit(sagaInput('c', 1));
-    expect(await takeCensus(sourceOf(replica))).toMatchObject({
+    expect(await countRecords(sourceOf(replica))).toMatchObject({
       transactionCount: 3,
       unfinishedCount: 2,
       lastMinuteCount: 1,
@@ -117,6 +117,6 @@ describe('the census of a state', () => {
     const replica = withSagas('a', 'b');
     const { values } = replica.state;
     values.delete([...values.keys()].find((key) => key.charCodeAt(0) === kind)!);
-    expect((await takeCensus(sourceOf(replica))).problems).toHaveLength(1);
+    expect((await countRecords(sourceOf(replica))).problems).toHaveLength(1);
   });
 });

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { encodeBackup } from '../../../../src/engine/backup/backup-file.ts';
-import { bootstrapCluster, takeCensus } from '../../../../src/engine/backup/index.ts';
+import { bootstrapCluster, countRecords } from '../../../../src/engine/backup/index.ts';
 import { identityOf, NodeFiles } from '../../../../src/engine/log/index.ts';
 import { stateKey } from '../../../../src/engine/state/index.ts';
 import {
@@ -44,7 +44,7 @@ function data(...words: readonly string[]): Promise<void> {
     'listen.advertisedAddress': '127.0.0.1:1',
   });
   const log = { ...config.log, segmentBytes: TARGET.segmentBytes };
-  return runDataCommand(line.command, { ...config, log }, { say: ignore, progress: ignore });
+  return runDataCommand(line.command, { ...config, log }, { print: ignore, progress: ignore });
 }
 
 /** Returns the folder of the state, which has a table, and a record in its own log. */
@@ -135,7 +135,7 @@ describe('making a new cluster', HANGS, () => {
   it('names the first uncertain gids, and says that the way back to an older release ends', async () => {
     const uncertainGids = Array.from({ length: 23 }, (_, at) => `g${at}`);
     const survivor = { ...SOURCE, storedIndex: 1, uncertainGids, problems: [] };
-    const text = lossLines(survivor, await takeCensus(SOURCE)).join('\n');
+    const text = lossLines(survivor, await countRecords(SOURCE)).join('\n');
     expect(text).toMatch(/"g19"\s+and 3 more/);
     expect(text).toContain('The way back');
   });

@@ -3,7 +3,7 @@
 import { buffer } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import { encodeIncremental } from '../../../../src/engine/backup/incremental.ts';
-import { bootstrapCluster, openBackup, takeCensus } from '../../../../src/engine/backup/index.ts';
+import { bootstrapCluster, countRecords, openBackup } from '../../../../src/engine/backup/index.ts';
 import { HISTORY_INDEXES } from '../../../../src/engine/state/index.ts';
 import type { Store } from '../../../../src/engine/store/index.ts';
 import { hex, recordOf, TINY } from '../history/fixtures.ts';
@@ -48,10 +48,10 @@ async function twoBackups() {
 it('the second backup writes only the new file, and restores all', async () => {
   const { store, disk, first, second } = await twoBackups();
   expect([first.length, second.length]).toEqual([2, 1]);
-  const censusOf = async (name: string) =>
-    takeCensus(await openBackup(disk.files, `/backups/${name}`));
-  expect(await censusOf('first')).toMatchObject({ transactionCount: 63, problems: [] });
-  expect(await censusOf('second')).toMatchObject({ transactionCount: 93, problems: [] });
+  const countsOf = async (name: string) =>
+    countRecords(await openBackup(disk.files, `/backups/${name}`));
+  expect(await countsOf('first')).toMatchObject({ transactionCount: 63, problems: [] });
+  expect(await countsOf('second')).toMatchObject({ transactionCount: 93, problems: [] });
   await bootstrapCluster(disk, await openBackup(disk.files, '/backups/second'), TARGET);
   const restored = await disk.asNode((node) => node.store.reader.range(ALL));
   expect(hex(restored)).toEqual(hex(await store.reader.range(ALL)));
@@ -65,9 +65,9 @@ it.each([
   const path = first[0]!;
   if (fault === 'another part') await disk.files.rename(second[0]!, path);
   if (fault === 'damaged') disk.files.flipBit(path, 900, 1);
-  const census = takeCensus(await openBackup(disk.files, '/backups/second'));
-  await expect(census).rejects.toThrow(message);
-  await expect(census).rejects.toThrow(path.slice('/backups/'.length));
+  const counts = countRecords(await openBackup(disk.files, '/backups/second'));
+  await expect(counts).rejects.toThrow(message);
+  await expect(counts).rejects.toThrow(path.slice('/backups/'.length));
 });
 
 it('a missing part is a problem that names it, and the rest can be restored', async () => {
@@ -76,7 +76,7 @@ it('a missing part is a problem that names it, and the rest can be restored', as
   disk.files.lose(first[0]!);
   const backup = await openBackup(disk.files, '/backups/second');
   expect(backup.problems).toEqual([expect.stringContaining(first[0]!.slice('/backups/'.length))]);
-  expect(await takeCensus(backup)).toMatchObject({ transactionCount: 63 });
+  expect(await countRecords(backup)).toMatchObject({ transactionCount: 63 });
 });
 
 it('a part is not taken for a backup', async () => {

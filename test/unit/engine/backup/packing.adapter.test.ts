@@ -10,11 +10,11 @@ import { compressAndEncrypt as packedByCommand } from '../../../../src/cli/backu
 import { encodeBackup } from '../../../../src/engine/backup/backup-file.ts';
 import {
   type BackupKey,
+  countRecords,
   openBackup,
   type Packing,
   packed,
   readBackup,
-  takeCensus,
 } from '../../../../src/engine/backup/index.ts';
 import { NodeFiles } from '../../../../src/engine/log/index.ts';
 import { contentOf, sourceOf, withSagas } from './fixture.ts';
@@ -137,7 +137,7 @@ it.each(['', '.gz', '.age', '.gz.age'])(
     const backup = await openBackup(new NodeFiles(), `${RECORDED}/shop.backup${suffix}`, [
       SECRET_KEY,
     ]);
-    expect(await takeCensus(backup)).toMatchObject({ transactionCount: 3, problems: [] });
+    expect(await countRecords(backup)).toMatchObject({ transactionCount: 3, problems: [] });
     await backup.close();
   },
 );

@@ -89,7 +89,7 @@ describe('results', () => {
     replica.advance('g', 'submitted', [], { ...ABORT, compensate: [0] });
     replica.advance('g', 'submitted', [result(3, 'success')]);
     expect(replica.rows('g')).toBe('prepared prepared prepared succeed');
-    expect(replica.get('g').state.branches.map(({ wanted }) => wanted)).toEqual([
+    expect(replica.get('g').state.branches.map(({ isUndoRequired }) => isUndoRequired)).toEqual([
       true,
       false,
       true,
@@ -130,7 +130,9 @@ describe('decisions', () => {
     replica.advance('g', 'submitted', [result(3, 'failure')], decision);
     const { state } = replica.get('g');
     expect(state).toMatchObject({ status: 'aborting', rollbackReason: 'r' });
-    expect(state.branches.flatMap(({ wanted }, row) => (wanted ? [row] : []))).toEqual([0, 2, 4]);
+    expect(
+      state.branches.flatMap(({ isUndoRequired }, row) => (isUndoRequired ? [row] : [])),
+    ).toEqual([0, 2, 4]);
   });
 
   test('failed needs every wanted compensation, and keeps the reason', () => {

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { assertValidChange } from '../../../../src/engine/execution/assertions.ts';
-import { PermitLedger, Sessions, shift } from '../../../../src/engine/execution/index.ts';
+import { Sessions, StepLimiter, shift } from '../../../../src/engine/execution/index.ts';
 import { createPatterns, type Pattern } from '../../../../src/engine/patterns/index.ts';
 import {
   isFinal,
@@ -150,7 +150,7 @@ it('a session takes no result of an operation that it would not admit', () => {
 
 it('neither permits nor the length of a queue become negative', () => {
   const state = new MemoryState();
-  const ledger = new PermitLedger(state, 'http://a:80', { timeMs: START_MS, term: 1 });
-  expect(() => ledger.start('g', [''], -1, START_MS)).toThrow(InvariantViolation);
-  expect(() => shift(state, ledger.queueOf('worker', ['']))).toThrow(InvariantViolation);
+  const limiter = new StepLimiter(state, 'http://a:80', { timeMs: START_MS, term: 1 });
+  expect(() => limiter.start('g', [''], -1, START_MS)).toThrow(InvariantViolation);
+  expect(() => shift(state, limiter.queueOf('worker', ['']))).toThrow(InvariantViolation);
 });

@@ -103,7 +103,9 @@ it('a timeout compensates a step that was recorded after the leader proposed it'
   node.nowMs += 5_000;
   send('a', 2, done('a'), step('b'));
   node.advance('g', 'prepared', [], decision);
-  expect(state().branches.flatMap(({ wanted }, row) => (wanted ? [row] : []))).toEqual([1, 4]);
+  expect(
+    state().branches.flatMap(({ isUndoRequired }, row) => (isUndoRequired ? [row] : [])),
+  ).toEqual([1, 4]);
 });
 
 it('a timeout spares a step that was committed, even twice, after the leader proposed it', () => {
@@ -111,7 +113,9 @@ it('a timeout spares a step that was committed, even twice, after the leader pro
   node.nowMs += 5_000;
   expect(send('a', 2, done('a'), commit('a', 'a'), step('b'), commit('a')).kind).toBe('success');
   node.advance('g', 'prepared', [], { to: 'aborting', reason: 'x', compensate: [1] });
-  expect(state().branches.flatMap(({ wanted }, row) => (wanted ? [row] : []))).toEqual([4]);
+  expect(
+    state().branches.flatMap(({ isUndoRequired }, row) => (isUndoRequired ? [row] : [])),
+  ).toEqual([4]);
 });
 
 it('a compensation that is added to a committed step in a rollback is not due', () => {
@@ -120,7 +124,9 @@ it('a compensation that is added to a committed step in a rollback is not due', 
   node.operate({ kind: 'abort', gid: 'g', type: 'workflow', rollbackReason: '' });
   const compensation = { url: 'http://s/undo', payload: '{}' };
   expect(send('a', 2, { type: 'compensation', name: 'a', compensation }).kind).toBe('success');
-  expect(state().branches.flatMap(({ wanted }, row) => (wanted ? [row] : []))).toEqual([3]);
+  expect(
+    state().branches.flatMap(({ isUndoRequired }, row) => (isUndoRequired ? [row] : [])),
+  ).toEqual([3]);
 });
 
 it('the explanation of a rollback says that the committed steps stand', () => {
@@ -293,10 +299,10 @@ it('an operator’s abort awaits a replay, which a run that has not checked does
   admin('repairTransaction', { gid: 'g', action: 'abort' });
   send('b', 0);
   send('b', 1, { type: 'suspend', retries: [], force: true, unchecked: true });
-  expect(state().branches[0]?.wanted).toBe(true);
+  expect(state().branches[0]?.isUndoRequired).toBe(true);
   send('c', 0);
   send('c', 1, SUSPEND);
-  expect([state().status, state().branches[0]?.wanted]).toEqual(['aborting', false]);
+  expect([state().status, state().branches[0]?.isUndoRequired]).toEqual(['aborting', false]);
 });
 
 /** A rollback that awaits a replay. Row 3 is the compensation of step b. */
@@ -312,16 +318,16 @@ it('progress that forgets the program’s errors does not forget that a replay i
   const { send, state } = awaitingReplay();
   send('b', 0);
   send('b', 1, { type: 'error', detail: 'bug' });
-  expect(state().branches[0]).toMatchObject({ wanted: true, unknownCount: 1 });
+  expect(state().branches[0]).toMatchObject({ isUndoRequired: true, unknownCount: 1 });
   send('c', 0);
   send('c', 1, { type: 'suspend', retries: [], force: true, unchecked: true });
-  expect(state().branches[0]?.wanted).toBe(true);
+  expect(state().branches[0]?.isUndoRequired).toBe(true);
 });
 
 it('a lost replay is no attempt of a compensation that the cluster calls', () => {
   const { node, send, state } = awaitingReplay();
   const before = state().branches[3];
-  expect(before).toMatchObject({ wanted: true, attemptCount: 0 });
+  expect(before).toMatchObject({ isUndoRequired: true, attemptCount: 0 });
   send('b', 0);
   node.nowMs = state().lease!.untilMs;
   send('c', 0);

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { migrationCursorOf } from '../../../../src/engine/admin/index.ts';
-import { takeCensus } from '../../../../src/engine/backup/index.ts';
+import { countRecords } from '../../../../src/engine/backup/index.ts';
 import { byKey } from '../../../../src/engine/history/index.ts';
 import { type Change, encodeEffects } from '../../../../src/engine/replica/effects.ts';
 import { changesOf } from '../../../../src/engine/replica/index.ts';
@@ -100,7 +100,7 @@ it('a census counts a transaction once, and not after its expiry', async () => {
   }
   const image = { meta: { timeMs: replica.nowMs }, pairs } as unknown as StateImage;
   const counts = { transactionCount: 2, lastMinuteCount: 2, problems: [] };
-  expect(await takeCensus(image)).toMatchObject(counts);
+  expect(await countRecords(image)).toMatchObject(counts);
 });
 
 it('the trace of a transaction is still found when it has ended', () => {

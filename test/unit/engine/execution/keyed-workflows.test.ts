@@ -278,7 +278,7 @@ describe('past the lifetime', () => {
     (version, terms, isStuck) => {
       const flow = new Workflow(keyedStep('a'));
       flow.clusterVersion = version;
-      flow.clocks = { aheadUntilMs: flow.nowMs };
+      flow.clocks = { aheadOfWallUntilMs: flow.nowMs };
       flow.send(attempt(), { type: 'suspend', retries: ['a'] });
       flow.clocks = {};
       flow.term += terms;
@@ -289,7 +289,7 @@ describe('past the lifetime', () => {
   it('a restored cluster has not measured the age, although its term has the same number', () => {
     const flow = new Workflow(keyedStep('a'));
     flow.clusterVersion = PROVIDERS_VERSION;
-    flow.clocks = { aheadUntilMs: flow.nowMs };
+    flow.clocks = { aheadOfWallUntilMs: flow.nowMs };
     flow.send(attempt(), { type: 'suspend', retries: ['a'] });
     flow.clocks = {};
     flow.releaseAfter(HOUR_MS).resume();
@@ -306,7 +306,7 @@ describe('past the lifetime', () => {
   it('the response to a repeated checkpoint has no key of unknown age', () => {
     const flow = new Workflow(keyedStep('a')).send(attempt());
     flow.clusterVersion = PROVIDERS_VERSION;
-    flow.clocks = { aheadUntilMs: flow.nowMs };
+    flow.clocks = { aheadOfWallUntilMs: flow.nowMs };
     flow.term += 1;
     flow.repair({ action: 'retry' });
     expect([flow.repeat().keyOf('a'), flow.errorKind]).toEqual([undefined, 'outcome_unknown']);

@@ -4,7 +4,7 @@
 import { describe, expect, test } from 'vitest';
 import { blockersOf, describeTransaction } from '../../../../src/engine/descriptions/index.ts';
 import { validateInput } from '../../../../src/engine/execution/index.ts';
-import { isOwnCall } from '../../../../src/engine/patterns/index.ts';
+import { isCallbackRow } from '../../../../src/engine/patterns/index.ts';
 import type {
   OperationResult,
   Transaction,
@@ -60,7 +60,7 @@ function subscribe(replica: Replica, topic: string, ...urls: readonly string[]):
 /** What clients see of the rows. */
 function shown({ definition }: Transaction): readonly string[] {
   return definition.branches
-    .filter((branch) => !isOwnCall(branch))
+    .filter((branch) => !isCallbackRow(branch))
     .map(({ branchId, op, url, payload }) => `${branchId} ${op} ${url} ${payload ?? '-'}`);
 }
 

@@ -130,7 +130,12 @@ describe.each(['tcc', 'xa'] as const)('%s', (type) => {
     const { state } = replica.get('g');
     expect(state.status).toBe('aborting');
     expect(state.rollbackReason).toBe('stock gone. FAILURE ');
-    expect(state.branches.map(({ wanted }) => wanted)).toEqual([true, false, true, false]);
+    expect(state.branches.map(({ isUndoRequired }) => isUndoRequired)).toEqual([
+      true,
+      false,
+      true,
+      false,
+    ]);
   });
 
   test('12.24: an abort of one that rolls back is a success, and hurries its attempts', () => {
@@ -231,7 +236,12 @@ describe.each(['tcc', 'xa'] as const)('%s', (type) => {
     replica.advance('g', 'prepared', [], { to: 'aborting', reason, compensate: [] });
     const { state } = replica.get('g');
     expect(state).toMatchObject({ status: 'aborting', rollbackReason: reason });
-    expect(state.branches.map(({ wanted }) => wanted)).toEqual([true, false, true, false]);
+    expect(state.branches.map(({ isUndoRequired }) => isUndoRequired)).toEqual([
+      true,
+      false,
+      true,
+      false,
+    ]);
   });
 
   test('P3: it ends only when every row of its direction has succeeded', () => {

@@ -135,7 +135,7 @@ describe('at a limited target', () => {
     expect(isDue('two')).toBe(true);
   });
 
-  it('a permit outlives a failover by one lease (ledger.ts PL1)', () => {
+  it('a permit outlives a failover by one lease (step-limiter.ts PL1)', () => {
     const { node, send, isDue } = full();
     node.term += 1;
     node.nowMs += 60_000;
@@ -158,7 +158,7 @@ describe('at a limited target', () => {
     expect([attemptsOf('one'), attemptsOf('two')]).toEqual([1, 0]);
   });
 
-  it('a workflow that misses its invitation waits, at the front (ledger.ts PL2)', () => {
+  it('a workflow that misses its invitation waits, at the front (step-limiter.ts PL2)', () => {
     const { node, start, send, invite, isDue } = full();
     send('two', 'r', 2, SUSPEND);
     send('one', 'r', 2, THREW, SUSPEND);

@@ -109,7 +109,9 @@ it('P8: a huge record costs its neighbours nothing, is not inflated, and is read
   const isHuge = (block: number): boolean => file.index.bytesOf(block) > 20_000;
   expect(sizes.map((_, block) => isHuge(block))).toEqual([false, true, false, true, false]);
   expect(file.index.bytesOf(4)).toBeLessThan(200);
-  expect([0, 1, 2].map((block) => file.index.runEnd(block, TINY.runBytes))).toEqual([1, 2, 3]);
+  expect([0, 1, 2].map((block) => file.index.chunkEnd(block, TINY.ioChunkBytes))).toEqual([
+    1, 2, 3,
+  ]);
   const read = file.read.bind(file);
   const huge = { count: 0, countMax: 0 };
   file.read = (from, to) => {

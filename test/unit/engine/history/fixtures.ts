@@ -7,7 +7,7 @@ import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 /** A handful of records already needs several blocks, files and merges. */
 export const TINY: HistoryConfig = {
   blockBytes: 200,
-  runBytes: 300,
+  ioChunkBytes: 300,
   fileTransactionsMax: 40,
   fileBytesMax: 100_000,
   mergeCount: 3,

@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest';
 import {
   type ImportRecord,
   importCluster,
-  openSurvivor,
+  openDirectorySource,
 } from '../../../../src/engine/backup/index.ts';
 import { openLegacyCluster } from '../../../../src/engine/legacy/index.ts';
 import { type Files, identityOf, NodeFiles } from '../../../../src/engine/log/index.ts';
@@ -31,7 +31,7 @@ async function migrate(words: readonly string[], target = join(temporaryDirector
   const config = configWith({ 'node.dataDir': target, 'listen.advertisedAddress': '127.0.0.1:1' });
   const log = { ...config.log, segmentBytes: TARGET.segmentBytes };
   const lines: string[] = [];
-  const output = { say: (text: string) => void lines.push(text), progress: () => undefined };
+  const output = { print: (text: string) => void lines.push(text), progress: () => undefined };
   const error = await runDataCommand(line.command, { ...config, log }, output).then(
     () => undefined,
     (thrown: unknown) => thrown as Error & { readonly code?: string },
@@ -40,7 +40,7 @@ async function migrate(words: readonly string[], target = join(temporaryDirector
 }
 
 async function stateOf(directory: string): Promise<ReadonlyMap<string, string>> {
-  const node = await openSurvivor(PORTS, directory);
+  const node = await openDirectorySource(PORTS, directory);
   const pairs = new Map<string, string>();
   for await (const [key, value] of node.pairs()) pairs.set(key, Buffer.from(value).toString('hex'));
   await node.close();

@@ -6,8 +6,8 @@ import { identitySeed, SLOTS_NAME } from '../../../../src/engine/log/index.ts';
 import { LogWriter } from '../../../../src/engine/log/log-writer.ts';
 import { readLog } from '../../../../src/engine/log/reading.ts';
 import { entryRecord } from '../../../../src/engine/log/records.ts';
+import { scanSegments } from '../../../../src/engine/log/segment-scan.ts';
 import { SlotFile } from '../../../../src/engine/log/slots.ts';
-import { survey } from '../../../../src/engine/log/survey.ts';
 import { InvariantViolation } from '../../../../src/raft/index.ts';
 import { SILENT } from '../../../helpers/raft-memory.ts';
 import {
@@ -33,7 +33,7 @@ async function filledWriter() {
   const seed = identitySeed(IDENTITY);
   const slots = await SlotFile.open(await files.open(`${DIRECTORY}/${SLOTS_NAME}`, 'write'), seed);
   const context = { files, directory: DIRECTORY, identity: IDENTITY, logger: SILENT };
-  const found = await survey({ ...context, slotFields: slots.fields });
+  const found = await scanSegments({ ...context, slotFields: slots.fields });
   const { replay } = await readLog(found, { ...slots.fields, seed, tailBytesMax: 0 });
   const { state, segments, chain } = replay!;
   const writer = new LogWriter(

@@ -22,7 +22,13 @@ function choiceAfter(...looks: readonly (readonly Partial<Voter>[])[]) {
   return looks
     .map((changes, at) => {
       const voters = changes.map((change) => ({ ...FIT, ...change }));
-      const poll = { zone: 'east', voters, earlierIndex: 100, nowMs: 5_000 * at, steadyMs: 10_000 };
+      const poll = {
+        zone: 'east',
+        voters,
+        earlierIndex: 100,
+        nowMs: 5_000 * at,
+        eligibleMsMin: 10_000,
+      };
       candidates = candidatesOf(poll, candidates);
       return choose(poll, candidates);
     })

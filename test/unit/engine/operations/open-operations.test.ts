@@ -74,7 +74,7 @@ class Harness {
       propose: (command, priority, done) =>
         offer(command, priority, 1, (r) => typeof r !== 'string' && done(r)),
       readIndex: () => Promise.resolve(0),
-      commitInterest: () => undefined,
+      notifyOnCommit: () => undefined,
       leadership: () => this.leadershipNow,
     };
     const forward: ForwardTransport = {

@@ -170,7 +170,8 @@ export class SagaDriver {
       return;
     }
     if (state.status !== 'aborting') throw new Error(`P2: compensation while ${state.status}`);
-    if (state.branches[row]?.wanted !== true) throw new Error(`compensation ${step} is not wanted`);
+    if (state.branches[row]?.isUndoRequired !== true)
+      throw new Error(`compensation ${step} is not wanted`);
     if (this.#inflight.has(row + 1)) throw new Error(`compensation ${step} overtakes its action`);
     for (const [later, before] of this.#before.entries()) {
       const ran = (this.calls[2 * later + 1] ?? 0) > 0;

@@ -7,7 +7,7 @@ import {
   searchTransactions,
 } from '../../../../src/engine/queries/index.ts';
 import { OpenWorkflows } from '../../../../src/engine/queries/open-workflows.ts';
-import { Survey } from '../../../../src/engine/queries/survey.ts';
+import { UnfinishedCounter } from '../../../../src/engine/queries/unfinished-counter.ts';
 import type { StateReader } from '../../../../src/engine/state/index.ts';
 import { Replica, result, START_MS, sagaInput } from '../machine/fixtures.ts';
 
@@ -75,12 +75,12 @@ class Stored extends Replica {
     );
   }
 
-  survey(weightMax?: number): Survey {
+  counter(weightMax?: number): UnfinishedCounter {
     const get = (key: string) => {
       this.readCount += 1;
       return this.state.get(key);
     };
-    return new Survey(
+    return new UnfinishedCounter(
       {
         workflows: new OpenWorkflows(() => this.reader),
         store: { apply: { get }, reader: this.reader, appliedIndex: 0 },
@@ -153,53 +153,53 @@ describe('a search', () => {
 describe('a survey', () => {
   it('reads each transaction once, and then only those that have changed', async () => {
     const stored = many();
-    const survey = stored.survey();
-    const [one, other] = await Promise.all([survey.count(), survey.count()]);
+    const counter = stored.counter();
+    const [one, other] = await Promise.all([counter.count(), counter.count()]);
     expect(one).toBe(other);
     expect(one).toMatchObject({ byStatus: { submitted: 1_010 }, stuckCount: 0, isComplete: true });
     stored.readCount = 0;
     stored.advance('g7', 'submitted', [result(1, 'unknown', DOWN)]);
-    survey.changed('g7');
-    expect((await survey.count()).groups).toMatchObject([{ errorKind: 'http_503', count: 1 }]);
+    counter.changed('g7');
+    expect((await counter.count()).groups).toMatchObject([{ errorKind: 'http_503', count: 1 }]);
     expect(stored.readCount).toBe(2);
   });
 
   it('finds what was never called: at once if its target is held back, and otherwise when it is overdue', async () => {
     const stored = new Stored().add('g', 'f', 'e', 'd', 'c', 'b');
-    const survey = stored.survey();
+    const counter = stored.counter();
     const samples = ['g', 'f', 'e', 'd', 'c'].map((gid) => ({ gid }));
     const groups = [{ target: 'http://s0:80', errorKind: 'not_called', count: 6, samples }];
     stored.held = 'http://s0:80';
-    expect(await survey.count()).toMatchObject({ groups, oldestStuckMs: START_MS });
+    expect(await counter.count()).toMatchObject({ groups, oldestStuckMs: START_MS });
     stored.held = '';
-    expect((await survey.count()).groups).toEqual([]);
+    expect((await counter.count()).groups).toEqual([]);
     stored.nowMs += 4_000;
-    expect(await survey.count()).toMatchObject({ groups });
+    expect(await counter.count()).toMatchObject({ groups });
   });
 
   it('SU3: sees a stuck one among more sleeping ones than it can count', async () => {
     const stored = new Stored();
-    const survey = stored.survey(2);
+    const counter = stored.counter(2);
     const delayed = { type: 'msg', customData: '{"delay":3600}' } as const;
     for (let at = 0; at < 12; at++) {
       stored.submit({ ...sagaInput(`m${at}`, 1), ...delayed });
-      survey.changed(`m${at}`);
-      expect((await survey.count()).isComplete).toBe(at < 10);
+      counter.changed(`m${at}`);
+      expect((await counter.count()).isComplete).toBe(at < 10);
     }
     stored.add('g').advance('g', 'submitted', [result(1, 'unknown', DOWN)]);
-    survey.changed('g');
-    expect(await survey.count()).toMatchObject({ stuckCount: 1, isComplete: false });
+    counter.changed('g');
+    expect(await counter.count()).toMatchObject({ stuckCount: 1, isComplete: false });
   });
 
   it('SU1, SU2: says that it is incomplete while there are too many, and becomes exact again', async () => {
     const stored = new Stored().add('a', 'b', 'c', 'd');
-    const survey = stored.survey(3);
-    expect(await survey.count()).toMatchObject({ byStatus: { submitted: 3 }, isComplete: false });
+    const counter = stored.counter(3);
+    expect(await counter.count()).toMatchObject({ byStatus: { submitted: 3 }, isComplete: false });
     for (const gid of ['a', 'b']) {
       stored.end(gid);
-      survey.ended(gid);
+      counter.ended(gid);
     }
-    expect(await survey.count()).toMatchObject({ byStatus: { submitted: 2 }, isComplete: true });
+    expect(await counter.count()).toMatchObject({ byStatus: { submitted: 2 }, isComplete: true });
   });
 });
 
@@ -223,7 +223,7 @@ describe('a sample of the stuck count', () => {
     const both = async () => [
       (await stored.sample()).count,
       (await stored.sample(bounds)).count,
-      (await stored.survey().count()).stuckCount,
+      (await stored.counter().count()).stuckCount,
     ];
     expect(await both()).toEqual([2, 2, 2]);
     stored.held = 'http://s0:80';

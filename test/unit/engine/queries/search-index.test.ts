@@ -1,8 +1,8 @@
 // The search by name and label: state/terms.ts TI1, state/terms.ts TI2, and queries/candidates.ts.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { takeCensus } from '../../../../src/engine/backup/census.ts';
 import { bootstrapCluster, Recovery } from '../../../../src/engine/backup/index.ts';
+import { countRecords } from '../../../../src/engine/backup/record-counts.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { matches, type TransactionFilter } from '../../../../src/engine/descriptions/index.ts';
 import { byKey, indexPairsOf, type Pair } from '../../../../src/engine/history/index.ts';
@@ -11,10 +11,10 @@ import { findLeftoverKeys } from '../../../../src/engine/queries/remains.ts';
 import { getUnexpired } from '../../../../src/engine/state/history.ts';
 import {
   expiryOfValue,
+  HISTORY_KEYS_FROM,
   hasSearchIndex,
   historyKey,
   isHistoryKey,
-  LIVE_END,
   readNow,
   type StateReader,
   stateKey,
@@ -38,7 +38,7 @@ class Indexed extends WithHistory {
   readonly reader: StateReader = {
     get: async (key) => getUnexpired(this.state, key),
     range: async (range) => {
-      const pairs = range.gte < LIVE_END ? this.#live(range) : this.#history(range);
+      const pairs = range.gte < HISTORY_KEYS_FROM ? this.#live(range) : this.#history(range);
       this.keyCount += Math.min(pairs.length, range.limit);
       return pairs.slice(0, range.limit);
     },
@@ -239,7 +239,7 @@ it('is restored from a backup, which counts no term as a transaction', async () 
     scanned: 2,
   });
   const image = await settled(clock, replica.store.snapshot());
-  expect(await settled(clock, takeCensus(image))).toMatchObject({
+  expect(await settled(clock, countRecords(image))).toMatchObject({
     transactionCount: 3,
     problems: [],
   });

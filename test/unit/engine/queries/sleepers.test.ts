@@ -1,4 +1,4 @@
-// Sleeping workflows are counted, and not read: open-workflows.ts OW1 and survey.ts SU4.
+// Sleeping workflows are counted, and not read: open-workflows.ts OW1 and unfinished-counter.ts SU4.
 
 import { expect, it, vi } from 'vitest';
 import {
@@ -6,7 +6,7 @@ import {
   countUnfinished,
   Monitor,
 } from '../../../../src/engine/queries/index.ts';
-import { Survey } from '../../../../src/engine/queries/survey.ts';
+import { UnfinishedCounter } from '../../../../src/engine/queries/unfinished-counter.ts';
 import type { StateReader } from '../../../../src/engine/state/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import {
@@ -175,7 +175,7 @@ it('SU4: the overview counts sleepers unread, finds the stuck among them, and re
 });
 
 it('MO1: the monitor reads and keeps no transaction until a count is requested', () => {
-  const changed = vi.spyOn(Survey.prototype, 'changed');
+  const changed = vi.spyOn(UnfinishedCounter.prototype, 'changed');
   const watched = new Watched(3);
   watched.stop('s0');
   expect(watched.reads).toEqual({ keys: 0, values: 0 });

@@ -211,10 +211,10 @@ describe('a leader', () => {
     const submits = Array.from({ length: 20 }, (_, at) => log.submit(`g${at}`));
     const at = { index: 2, term: 1, timeMs: START_MS };
     const built = leader.execution.build(submits, at);
-    expect(built.takenCount).toBeGreaterThan(1);
-    expect(built.takenCount).toBeLessThan(20);
+    expect(built.includedCount).toBeGreaterThan(1);
+    expect(built.includedCount).toBeLessThan(20);
     expect(leader.execution.isReady()).toBe(true);
-    leader.execution.build(submits.slice(built.takenCount), { ...at, index: 3 });
+    leader.execution.build(submits.slice(built.includedCount), { ...at, index: 3 });
     expect(leader.execution.isReady()).toBe(false);
     await leader.apply(first, { kind: 'commands', ...at, commands: built.content });
     expect(leader.execution.isReady()).toBe(true);

@@ -64,8 +64,8 @@ it('what ends after the jump is not kept longer for it', async () => {
 
 it('an outage counts after its probation, less what the clocks were set back', async () => {
   const outage = { ...JUMP, outage: { sinceMs: 1_000, countsFromMs: 10_200 } };
-  const horizonAt = async (timeMs: number, aheadMs: number) =>
-    historyHorizonMs(await storeAt(timeMs, [[500, 2_500]], outage), aheadMs);
+  const horizonAt = async (timeMs: number, aheadOfWallMs: number) =>
+    historyHorizonMs(await storeAt(timeMs, [[500, 2_500]], outage), aheadOfWallMs);
   expect([
     await horizonAt(10_100, 0),
     await horizonAt(10_200, 0),

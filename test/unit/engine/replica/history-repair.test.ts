@@ -234,7 +234,7 @@ describe.each(LOSSES)('a file that %s', (_name, harm) => {
     const { a } = await cluster(1);
     await a.restartAfter(harm);
     await a.expireUntil(10_115);
-    expect(await firstExpiredMs(a.store, { timeMs: 10_240, aheadMs: 0 })).toBe(10_115);
+    expect(await firstExpiredMs(a.store, { timeMs: 10_240, aheadOfWallMs: 0 })).toBe(10_115);
     await a.expireUntil(10_235);
     expect(a.store.apply.get(historyKey('g12'))).toBeUndefined();
     await a.expectRepaired(await a.store.reader.range(ALL));

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { changeTarget, discardTransaction } from '../../../../src/engine/admin/index.ts';
-import { takeCensus } from '../../../../src/engine/backup/index.ts';
+import { countRecords } from '../../../../src/engine/backup/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { findLeftoverKeys } from '../../../../src/engine/queries/index.ts';
 import { definitionKey, payloadKey, stateKey } from '../../../../src/engine/state/index.ts';
@@ -73,7 +73,7 @@ describe.each([
     const { store, admin } = cluster.replica(0);
     const problems = async () => {
       const image = await cluster.settled(store.snapshot());
-      return (await cluster.settled(takeCensus(image).finally(() => image.close()))).problems;
+      return (await cluster.settled(countRecords(image).finally(() => image.close()))).problems;
     };
     expect(await problems()).not.toEqual([]);
     const discard = async (gid: string) => {

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import {
-  isFromRivalLeader,
+  isFromOtherLeaderOfSameTerm,
   type LeaderLog,
 } from '../../../../src/engine/replica/log-comparison.ts';
 
@@ -30,13 +30,15 @@ it.each([
   ['a compacted entry', 9, 3, 0, false],
   ['another time at the same index and term', 12, 3, 0, true],
   ["an entry of the leader's term that it lacks", 21, 5, 21, true],
-])('%s', async (_what, index, term, timeMs, isRival) => {
-  expect(await isFromRivalLeader({ index, term, timeMs }, SOUND)).toBe(isRival);
+])('%s', async (_what, index, term, timeMs, isOtherLeader) => {
+  expect(await isFromOtherLeaderOfSameTerm({ index, term, timeMs }, SOUND)).toBe(isOtherLeader);
 });
 
 it.each([
   ['fails', () => Promise.reject(new Error('EIO'))],
   ["finds a later leader's entry", async () => [{ index: 16, term: 6, timeMs: 0 }]],
 ])('a read that %s proves nothing', async (_what, read) => {
-  expect(await isFromRivalLeader({ index: 16, term: 5, timeMs: 16 }, leader(read))).toBe(false);
+  expect(await isFromOtherLeaderOfSameTerm({ index: 16, term: 5, timeMs: 16 }, leader(read))).toBe(
+    false,
+  );
 });

@@ -101,7 +101,7 @@ describe('a single node that started once with its clock five days ahead', () =>
     await all.end('paid');
     await all.restartWith(5 * DAY_MS);
     await all.restartWith(0);
-    expect(all.cluster.replica(0).raft.timeAheadMs()).toBeGreaterThan(4 * DAY_MS);
+    expect(all.cluster.replica(0).raft.aheadOfWallMs()).toBeGreaterThan(4 * DAY_MS);
     return all;
   }
 

@@ -206,14 +206,14 @@ describe('a new leader', () => {
 
   it.each([
     ['the wall clocks say that it has expired', { behindMs: DAY_MS }],
-    ['its age is unknown', { aheadUntilMs: Number.MAX_SAFE_INTEGER }],
+    ['its age is unknown', { aheadOfWallUntilMs: Number.MAX_SAFE_INTEGER }],
   ])('a lookup by the key proves nothing if %s', async (_, evidence) => {
     const node = await new KeyedLeader().start(BY_KEY, {
       'action 01': UNKNOWN,
       'lookup 01': REFUSAL,
     });
     await node.abort();
-    node.clockEvidence = { behindMs: 0, aheadUntilMs: 0, steadySinceMs: 0, ...evidence };
+    node.clockEvidence = { behindMs: 0, aheadOfWallUntilMs: 0, continuousSinceMs: 0, ...evidence };
     await node.outage(HOUR_MS);
     expect([await node.status(), node.errorKind]).toEqual(['aborting', 'outcome_unknown']);
   });
@@ -225,7 +225,11 @@ describe('a new leader', () => {
     });
     await node.abort();
     await node.outage(HOUR_MS, () => {
-      node.clockEvidence = { behindMs: 0, aheadUntilMs: 0, steadySinceMs: node.clock.nowMs };
+      node.clockEvidence = {
+        behindMs: 0,
+        aheadOfWallUntilMs: 0,
+        continuousSinceMs: node.clock.nowMs,
+      };
     });
     expect(await node.status()).toBe('aborting');
     await node.clock.advance(HOUR_MS);

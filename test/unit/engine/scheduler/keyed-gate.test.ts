@@ -15,7 +15,7 @@ import { KeyedLeader, REFUSAL, UNKNOWN } from './keyed-leader.ts';
 const ACTION = 1;
 
 /** The key is announced, and the call has no result. */
-async function announced() {
+async function afterSendIntent() {
   const node = await new KeyedLeader().start(keyedInput([KEYED]), {
     'action 01': { kind: 'hang' },
   });
@@ -24,12 +24,12 @@ async function announced() {
   return {
     transaction,
     key,
-    at: { term: node.term, nowMs: key.sinceMs!, wallMs: key.sinceMs!, aheadUntilMs: 0 },
+    at: { term: node.term, nowMs: key.sinceMs!, wallMs: key.sinceMs!, aheadOfWallUntilMs: 0 },
   };
 }
 
 it('a key never changes its derivation, and depends on the seed', async () => {
-  const { transaction } = await announced();
+  const { transaction } = await afterSendIntent();
   const { definition, state } = transaction;
   const options = { ...definition.options, extensions: { keySeed: 'another' } };
   const other = { definition: { ...definition, options }, state };
@@ -38,7 +38,7 @@ it('a key never changes its derivation, and depends on the seed', async () => {
 });
 
 it('after an outage, a key expires by the wall clock before cluster time has caught up', async () => {
-  const { transaction, key, at } = await announced();
+  const { transaction, key, at } = await afterSendIntent();
   const verdictAt = (term: number, wallMs: number) =>
     verdictOf(transaction, ACTION, { ...at, term, wallMs });
   // The clocks may have taken a step back that no leader notes.
@@ -49,10 +49,10 @@ it('after an outage, a key expires by the wall clock before cluster time has cau
 });
 
 it('does not call while its proposal says that nothing was sent', async () => {
-  const { transaction, at } = await announced();
+  const { transaction, at } = await afterSendIntent();
   const callsWith = (unsent: number[]) => {
     const advance = { kind: 'advance', results: [] } as never;
-    const command = withKeyChanges(advance, { announced: [], unsent });
+    const command = withKeyChanges(advance, { sendIntents: [], unsent });
     const run = { transaction, inflight: new Set(), outstanding: { command } } as unknown as Run;
     return gateKeyedCalls(run, [ACTION], at, 8).call;
   };

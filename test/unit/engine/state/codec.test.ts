@@ -209,7 +209,7 @@ describe('records', () => {
     createTimeMs: timeMs,
     updateTimeMs: timeMs,
     finishTimeMs: maybe(timeMs),
-    wanted: fc.boolean(),
+    isUndoRequired: fc.boolean(),
     retryAtMs: maybe(timeMs),
     intervalMs: whole,
     attemptCount: whole,

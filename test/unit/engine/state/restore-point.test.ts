@@ -14,7 +14,9 @@ it('a restored cluster compensates all steps of an old saga, and only what may h
   replica.submit(sagaInput('new', 4));
   const compensated = (gid: string) => {
     replica.advance(gid, 'submitted', [], { to: 'aborting', reason: 'timeout', compensate: [0] });
-    return replica.get(gid).state.branches.flatMap(({ wanted }, row) => (wanted ? [row] : []));
+    return replica
+      .get(gid)
+      .state.branches.flatMap(({ isUndoRequired }, row) => (isUndoRequired ? [row] : []));
   };
   expect(compensated('old')).toEqual([0, 2, 4, 6]);
   expect(compensated('new')).toEqual([0]);

@@ -99,7 +99,7 @@ export const SMALL_CONFIG: StoreConfig = {
   scrubKeysMax: 4,
   scrubBytesMax: 50,
   readCacheBytesMax: 2_000,
-  ledgerKeepMin: 5,
+  flushLogEntriesMin: 5,
   writeBufferBytes: 2_000,
 };
 

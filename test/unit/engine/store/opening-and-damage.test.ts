@@ -120,11 +120,11 @@ describe('opening', () => {
       await applyEntry(store, index, [['k', `${index}`]]);
       await store.flush();
     }
-    const ledger = [...fixture.disk.contents(fixture.path).keys()].filter((name) =>
+    const flushLog = [...fixture.disk.contents(fixture.path).keys()].filter((name) =>
       name.startsWith('\x00ledger/'),
     );
-    expect(ledger.length).toBeLessThan(120);
-    expect(ledger.length).toBeGreaterThanOrEqual(SMALL_CONFIG.ledgerKeepMin);
+    expect(flushLog.length).toBeLessThan(120);
+    expect(flushLog.length).toBeGreaterThanOrEqual(SMALL_CONFIG.flushLogEntriesMin);
     fixture.kill();
     expect((await fixture.open()).appliedIndex).toBe(300);
   });
@@ -235,7 +235,7 @@ describe('scrub', () => {
     expect(again.metrics().scrub.position).toBe(position);
     await fixture.clock.advance(SMALL_CONFIG.scrubIntervalMs * 3);
     expect(again.metrics().scrub).toMatchObject({ passCount: 1, lastPassKeyCount: 6 });
-    await fixture.clock.advance(SMALL_CONFIG.scrubRestMs - 1);
+    await fixture.clock.advance(SMALL_CONFIG.scrubPauseMs - 1);
     expect(again.metrics().scrub).toMatchObject({ passCount: 1, passKeyCount: 0 });
     await fixture.clock.advance(SMALL_CONFIG.scrubIntervalMs * 4);
     expect(again.metrics().scrub).toMatchObject({ passCount: 2, lastPassKeyCount: 10 });

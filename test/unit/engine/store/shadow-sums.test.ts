@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import type { Store } from '../../../../src/engine/store/index.ts';
-import { seal } from '../../../../src/engine/store/layout.ts';
+import { appendChecksum } from '../../../../src/engine/store/layout.ts';
 import { applyEntry, bytes, StoreFixture, text } from './harness.ts';
 
 const KEY = '\x09topic';
@@ -88,7 +88,7 @@ test('SH2: what a version without shadows has written is not taken for stale', a
   await store.close();
   // Such a version flushes without the stamp, and changes values without their shadows.
   const kv = await fixture.disk.opener.open(fixture.path);
-  const change = { key: bytes(KEY), value: seal(bytes(KEY), bytes('3')) };
+  const change = { key: bytes(KEY), value: appendChecksum(bytes(KEY), bytes('3')) };
   await kv.batch(
     [stamp, change].map((pair) => ({ type: 'put', ...pair })),
     { sync: true },

@@ -109,7 +109,7 @@ function written(layers: StateLayers, key: string, value: Uint8Array): void {
 
 function flush(layers: StateLayers): void {
   for (const [key, entry] of layers.freeze().entries()) layers.written(key, entry);
-  layers.thaw();
+  layers.dropFrozen();
 }
 
 it('a value in the cache does not keep the entry that it came with', () => {

@@ -21,9 +21,9 @@ const ADVANCE = {
   decision: undefined,
   retries: 0,
 } as const satisfies Command;
-const ANNOUNCE = { ...ADVANCE, keys: { announced: [1], unsent: [] } };
+const SEND_INTENT = { ...ADVANCE, keys: { sendIntents: [1], unsent: [] } };
 
-it.each([ADVANCE, ANNOUNCE, { ...ADVANCE, keys: { announced: [], unsent: [3, 70_001] } }])(
+it.each([ADVANCE, SEND_INTENT, { ...ADVANCE, keys: { sendIntents: [], unsent: [3, 70_001] } }])(
   'an advance keeps its keys, or has none: %j',
   (command) => {
     expect(decodeCommand(encodeCommand(command))).toStrictEqual(command);
@@ -71,7 +71,7 @@ it('a state has the same bytes whatever the order of its JSON fields', () => {
 it.each([1, 300])('a saga of %i steps keeps its keys, also in the history', (count) => {
   const node = Object.assign(new WithHistory(), { clusterVersion: 12 }).expire(0);
   node.submit(keyedInput(Array.from({ length: count }, () => KEYED)));
-  node.apply(ANNOUNCE);
+  node.apply(SEND_INTENT);
   const keys = () => node.get('g').state.branches.map(({ key }) => key);
   expect(keys()[1]).toEqual({
     call: KEYED.provider,
@@ -92,6 +92,6 @@ it('a fault puts the keys of a transaction in doubt, also if it is parked alread
   const node = new Replica();
   node.submit(keyedInput([KEYED]));
   const park = { kind: 'park', gid: 'g', reason: 'fault', untilMs: START_MS + 60_000 } as const;
-  node.apply(park, ANNOUNCE, park);
-  expect(node.get('g').state.branches[1]?.key?.sender).toBe(SENDER.anybody);
+  node.apply(park, SEND_INTENT, park);
+  expect(node.get('g').state.branches[1]?.key?.sender).toBe(SENDER.unknown);
 });

@@ -8,8 +8,8 @@ import { recordTimeJump } from '../../../../src/engine/execution/time-jumps.ts';
 import { byKey, indexPairsOf, type Pair } from '../../../../src/engine/history/index.ts';
 import { getUnexpired } from '../../../../src/engine/state/history.ts';
 import {
+  HISTORY_KEYS_FROM,
   isHistoryKey,
-  LIVE_END,
   type StateReader,
   watermarkOf,
 } from '../../../../src/engine/state/index.ts';
@@ -60,7 +60,7 @@ class Archiving extends Replica {
     const reader: StateReader = {
       get: async (key) => this.state.get(key),
       range: async (range) =>
-        range.gte < LIVE_END
+        range.gte < HISTORY_KEYS_FROM
           ? this.state.keys(range).map((key) => [key, this.state.get(key)!])
           : this.#history(range),
     };
@@ -69,7 +69,7 @@ class Archiving extends Replica {
         reader,
         apply: { get: (key: string) => this.state.get(key), appliedTimeMs: this.nowMs },
       },
-      raft: { logTimeNowMs: () => this.nowMs, timeAheadMs: () => 0 },
+      raft: { logTimeNowMs: () => this.nowMs, aheadOfWallMs: () => 0 },
       expiryHorizonMs: async () => this.nowMs,
     };
     const context = {

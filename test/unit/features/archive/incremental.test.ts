@@ -3,7 +3,7 @@
 import { buffer } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import { encodeIncremental } from '../../../../src/engine/backup/incremental.ts';
-import { openBackup, takeCensus } from '../../../../src/engine/backup/index.ts';
+import { countRecords, openBackup } from '../../../../src/engine/backup/index.ts';
 import { encodeWatermark, WATERMARK_KEY } from '../../../../src/engine/state/index.ts';
 import type { Store } from '../../../../src/engine/store/index.ts';
 import { backUpIfDue } from '../../../../src/features/archive/backups.ts';
@@ -63,7 +63,7 @@ class Scheduled {
     const count = async (path: string) => {
       const backup = await openBackup(this.files, path, [SECRET_KEY]);
       expect(backup.problems).toEqual([]);
-      return (await takeCensus(backup)).transactionCount;
+      return (await countRecords(backup)).transactionCount;
     };
     return Promise.all([...this.paths('.backup'), ...this.paths('.age')].toSorted().map(count));
   }

@@ -82,7 +82,8 @@ function world() {
       NO_UNCOMMITTED_RESULTS,
     );
   };
-  const wanted = () => replica.get('g').state.branches.flatMap((one, at) => (one.isUndoRequired ? at : []));
+  const wanted = () =>
+    replica.get('g').state.branches.flatMap((one, at) => (one.isUndoRequired ? at : []));
   return { replica, give, bring, next, wanted };
 }
 

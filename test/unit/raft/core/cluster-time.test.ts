@@ -37,25 +37,29 @@ describe('evidence', () => {
   test('a step ends the lag, and begins a steady period', () => {
     const clock = new ClusterClock(EPOCH - 60_000, at(0));
     clock.evaluate(ALONE, 1, at(0));
-    expect(clock.evidence(at(0))).toEqual({ behindMs: 0, aheadUntilMs: 0, steadySinceMs: EPOCH });
+    expect(clock.evidence(at(0))).toEqual({
+      behindMs: 0,
+      aheadOfWallUntilMs: 0,
+      continuousSinceMs: EPOCH,
+    });
   });
 
   test.each([
     [2_000, 0],
     [2_001, EPOCH],
-  ])('clocks that are %i ms behind are noted until %i', (behindMs, aheadUntilMs) => {
+  ])('clocks that are %i ms behind are noted until %i', (behindMs, aheadOfWallUntilMs) => {
     const clock = new ClusterClock(EPOCH, at(0));
     clock.evaluate(ALONE, 1, at(0, -behindMs));
     clock.evaluate(ALONE, 1, at(0, -behindMs));
-    expect(clock.evidence(at(0)).aheadUntilMs).toBe(aheadUntilMs);
+    expect(clock.evidence(at(0)).aheadOfWallUntilMs).toBe(aheadOfWallUntilMs);
   });
 
   test('clocks that were set back are remembered after they are right again', () => {
     const clock = new ClusterClock(EPOCH, at(0));
     clock.evaluate(ALONE, 1, at(0, -5_000));
-    expect(clock.evidence(at(100)).aheadUntilMs).toBe(EPOCH + 90);
+    expect(clock.evidence(at(100)).aheadOfWallUntilMs).toBe(EPOCH + 90);
     clock.evaluate(ALONE, 1, at(1_000));
-    expect(clock.evidence(at(9_000)).aheadUntilMs).toBe(EPOCH + 900);
+    expect(clock.evidence(at(9_000)).aheadOfWallUntilMs).toBe(EPOCH + 900);
   });
 });
 
@@ -186,13 +190,13 @@ describe('when a majority of the clocks is far ahead', () => {
     'a leader whose time is %s follows %i ms only after a quarter of an hour',
     (continuity, byMs) => {
       const clock = new ClusterClock(EPOCH, at(0), continuity);
-      expect([look(clock, 0, byMs), look(clock, 14 * MINUTE, byMs), clock.isAdrift]).toEqual([
-        0,
-        0,
-        true,
-      ]);
+      expect([
+        look(clock, 0, byMs),
+        look(clock, 14 * MINUTE, byMs),
+        clock.isUnsynchronized,
+      ]).toEqual([0, 0, true]);
       expect(look(clock, 15 * MINUTE, byMs)).toBe(byMs);
-      expect([clock.takeJump(), clock.isAdrift]).toEqual([
+      expect([clock.takeJump(), clock.isUnsynchronized]).toEqual([
         { byMs, outageSinceMs: undefined },
         false,
       ]);

@@ -55,7 +55,7 @@ describe('the message codec', () => {
       fc.property(anyMessage(), fc.nat(), (message, cut) => {
         const bytes = encodeMessage(message);
         // The flags are an optional last byte. The length and checksum of the frame protect them.
-        const hasFlags = 'lacksRoom' in message || 'recovering' in message;
+        const hasFlags = 'isSpaceLow' in message || 'recovering' in message;
         const required = bytes.length - (message.kind === 'heartbeatResponse' && hasFlags ? 1 : 0);
         expect(() => decodeMessage(bytes.subarray(0, cut % required))).toThrow(CodecError);
         expect(() => decodeMessage(new Uint8Array([...bytes, 0]))).toThrow(CodecError);

@@ -42,10 +42,10 @@ describe('the persister', () => {
   it('writes in one batch everything that queued while a write was in flight', async () => {
     const { clock, log, persister, trace } = setUp();
     persister.enqueue(effect(1, [1]));
-    persister.kick();
+    persister.startWriting();
     persister.enqueue(effect(2, [2]));
     persister.enqueue(effect(3, [3, 4]));
-    persister.kick();
+    persister.startWriting();
     await clock.advance(10);
     expect(log.batches.map((batch) => batch.entries.map((entry) => entry.index))).toEqual([
       [1],
@@ -57,7 +57,7 @@ describe('the persister', () => {
   it('releases no message before the write that carries it is durable', async () => {
     const { clock, persister, trace } = setUp();
     persister.enqueue(effect(1, [1]));
-    persister.kick();
+    persister.startWriting();
     await clock.advance(0.5);
     expect(trace).toEqual([]);
     await clock.advance(1);
@@ -67,7 +67,7 @@ describe('the persister', () => {
   it('runs a barrier alone, between the writes before it and those after it', async () => {
     const { clock, log, persister, trace } = setUp();
     persister.enqueue(effect(1, [1]));
-    persister.kick();
+    persister.startWriting();
     persister.barrier(
       async () => {
         trace.push(`barrier at ${log.lastIndex}`);
@@ -89,7 +89,7 @@ describe('the persister', () => {
   it('stops after the write in flight and starts no other', async () => {
     const { clock, log, persister } = setUp();
     persister.enqueue(effect(1, [1]));
-    persister.kick();
+    persister.startWriting();
     persister.enqueue(effect(2, [2]));
     let idle = false;
     persister.stop(() => {
@@ -107,7 +107,7 @@ describe('the persister', () => {
       () => Promise.reject(new Error('disk gone')),
       () => trace.push('done'),
     );
-    persister.kick();
+    persister.startWriting();
     await clock.advance(1);
     expect(trace).toEqual(['fatal disk gone']);
   });

@@ -67,7 +67,7 @@ describe('a Raft node', () => {
     const followers = others(cluster, leader);
     for (const { nodeId } of followers) {
       leader.node.propose(bytesOf('a'), 1, 'admission', (result) => {
-        if (result.accepted) leader.node.commitInterest(nodeId, result.index);
+        if (result.accepted) leader.node.notifyOnCommit(nodeId, result.index);
       });
     }
     await cluster.clock.advance(20);

@@ -117,12 +117,12 @@ describe('a table of sockets', () => {
 it('a loopback client is not local before its owner has been looked up', async () => {
   const locals = new LocalAdmins(configWith({}), async () => undefined);
   const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: '127.0.0.1' });
-  const arrival = { socket, headers: { host: 'localhost' } };
-  expect(locals.denialOf(arrival)).toContain('not known');
-  const looking = locals.lookUp(arrival);
-  expect(locals.denialOf(arrival)).toContain('not known');
+  const head = { socket, headers: { host: 'localhost' } };
+  expect(locals.denialOf(head)).toContain('not known');
+  const looking = locals.lookUp(head);
+  expect(locals.denialOf(head)).toContain('not known');
   await looking;
-  expect(locals.denialOf(arrival)).toBeUndefined();
+  expect(locals.denialOf(head)).toBeUndefined();
 });
 
 describe('a loopback client whose owner is not trusted', () => {
@@ -154,11 +154,8 @@ describe('a request through a proxy of a trusted user', () => {
     'is no admin with %o',
     async (more) => {
       const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: '127.0.0.1' });
-      const arrival = { socket, headers: { host: 'localhost' }, ...more };
-      const verdict = await authorizerWith().authorizer.decide(
-        ruleOf('POST', '/v1/tokens'),
-        arrival,
-      );
+      const head = { socket, headers: { host: 'localhost' }, ...more };
+      const verdict = await authorizerWith().authorizer.decide(ruleOf('POST', '/v1/tokens'), head);
       expect(verdict).toMatchObject({ code: 'UNAUTHENTICATED' });
     },
   );

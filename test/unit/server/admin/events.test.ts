@@ -17,7 +17,7 @@ async function open(appliedIndex: number) {
   const call = {
     actor: { name: 'ada' },
     isStillAllowed: () => true,
-    request: { arrival: { headers: {} }, isGone: () => client.isGone },
+    request: { head: { headers: {} }, isGone: () => client.isGone },
     deps: { health: { draining: false, drainSignal } },
     replica: {
       log: { read },

@@ -154,7 +154,7 @@ describe('the relatives of a workflow', () => {
 
 describe('the lines of the console', () => {
   const aborting = { status: 'aborting' } as const;
-  const wanted = { wanted: true };
+  const wanted = { isUndoRequired: true };
 
   it('have one for each step, under its name in any run', () => {
     const rows: Given[] = [

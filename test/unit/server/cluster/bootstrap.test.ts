@@ -3,7 +3,7 @@ import { BootstrapRounds } from '../../../../src/server/cluster/bootstrap.ts';
 import type { Probe } from '../../../../src/server/peer/index.ts';
 
 function waiting(birthId: string, more: object = {}): Probe {
-  return { kind: 'waiting', newcomer: { birthId, clusterVersionMax: 2, expect: 3, ...more } };
+  return { kind: 'waiting', node: { birthId, clusterVersionMax: 2, expect: 3, ...more } };
 }
 
 function world(birthId: string, seeds = ['nodes']) {

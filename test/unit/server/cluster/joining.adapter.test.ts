@@ -8,7 +8,7 @@ import type { Identity } from '../../../../src/engine/log/index.ts';
 import { probeForEmptyNode } from '../../../../src/server/cluster/finding.ts';
 import { Joining } from '../../../../src/server/cluster/joining.ts';
 import {
-  deleteAside,
+  deleteRemovedFolders,
   isMarkedRemoved,
   markMetCluster,
   markRemoved,
@@ -119,7 +119,7 @@ describe('a removed node', () => {
       'slots',
       'state-1',
     ]);
-    await deleteAside(directory);
+    await deleteRemovedFolders(directory);
     expect(readdirSync(directory).filter((name) => !name.startsWith('segment-'))).toEqual([
       'archive',
       'identity',

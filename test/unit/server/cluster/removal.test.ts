@@ -5,7 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { birthIdOf } from '../../../../src/server/cluster/joining.ts';
-import { deleteAside, isMarkedRemoved, moveAside } from '../../../../src/server/cluster/removal.ts';
+import {
+  deleteRemovedFolders,
+  isMarkedRemoved,
+  moveToRemovedFolder,
+} from '../../../../src/server/cluster/removal.ts';
 
 const BIRTH = 'b'.repeat(32);
 const FORMER = { clusterId: 'c', nodeId: 4, birthId: 'old', voters: [] };
@@ -20,17 +24,17 @@ it.each(DATA)('never runs as the old member after a crash at the move of %s', as
   // A file cannot replace a directory, so the moves end there.
   const obstacle = join(directory, 'removed-node-4', crashAt);
   await fs.mkdir(obstacle, { recursive: true });
-  await expect(moveAside(directory, FORMER)).rejects.toThrow('EISDIR');
+  await expect(moveToRemovedFolder(directory, FORMER)).rejects.toThrow('EISDIR');
   await fs.rmdir(obstacle);
   expect(await fs.readdir(directory)).toContain('identity');
   expect(await isMarkedRemoved(directory)).toBe(true);
 
-  await moveAside(directory, FORMER);
+  await moveToRemovedFolder(directory, FORMER);
   expect(await fs.readdir(directory)).toEqual(['birth', 'mine', 'removed', 'removed-node-4']);
   expect(await fs.readdir(join(directory, 'removed-node-4'))).toEqual(DATA);
   await fs.rm(join(directory, 'mine'));
   // After a crash here, it waits as the node that the cluster has added.
   expect(await birthIdOf(directory)).toBe(BIRTH);
-  await deleteAside(directory);
+  await deleteRemovedFolders(directory);
   expect(await fs.readdir(directory)).toEqual(['birth', 'removed']);
 });

@@ -43,7 +43,7 @@ function stuck(
         {
           ...row,
           status: 'prepared',
-          wanted: true,
+          isUndoRequired: true,
           attemptCount: called.length,
           firstAttempts: called,
           finishTimeMs: undefined,

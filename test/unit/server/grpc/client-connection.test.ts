@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { expect, it } from 'vitest';
-import { CallTurns } from '../../../../src/server/grpc/call-turns.ts';
+import { CallPacer } from '../../../../src/server/grpc/call-pacer.ts';
 import {
   ClientConnection,
   openBuiltInSession,
@@ -27,7 +27,7 @@ async function connected(grpcConnectionAgeMs: number) {
     admission: new Admission(limits),
     connections: new Connections(limits),
     emptyFrames: new EmptyFrames(limits.headerBytesMax),
-    callTurns: new CallTurns(clock),
+    callPacer: new CallPacer(clock),
     unfinished: new UnfinishedCalls(clock),
     openSession: openBuiltInSession,
     oversized: () => undefined,

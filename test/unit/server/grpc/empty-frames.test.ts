@@ -151,7 +151,7 @@ describe('which connections are closed', () => {
     for (let looks = 0; looks < 100; looks += 1) {
       for (let calls = 0; calls < 20; calls += 1) {
         frames.callBegan(honest);
-        frames.callCutShort(honest);
+        frames.callAborted(honest);
         honest.bytesRead += 64 * KIB;
       }
       frames.check();

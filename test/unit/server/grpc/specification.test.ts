@@ -124,20 +124,24 @@ async function rawClientOf(port: number) {
   return { socket, framesOf };
 }
 
-it.each(['drainConnections', 'drain'] as const)('%s serves a call that crosses its GOAWAY', async (how) => {
-  const { port, server, coordinator } = await startGrpcPort();
-  const { socket, framesOf } = await rawClientOf(port);
-  const stopping = how === 'drainConnections' ? server.dismiss(600_000, 0) : server.drain(600_000);
-  await expect.poll(() => framesOf(FRAME.ping)).toHaveLength(1);
-  const headers = literalHeaders({ ':scheme': 'http', ':authority': 'localhost', ...HEAD });
-  socket.write(frame(FRAME.headers, FLAG.endHeaders, 1, headers));
-  socket.write(frame(FRAME.data, FLAG.endStream, 1, prefixed(MESSAGE)));
-  socket.write(frame(FRAME.ping, FLAG.ack, 0, framesOf(FRAME.ping)[0]!.payload));
-  await Promise.all([once(socket, 'close'), stopping]);
-  const lastIds = framesOf(FRAME.goaway).map(({ payload }) => payload.readUInt32BE(0));
-  expect([...new Set(lastIds)]).toEqual([2 ** 31 - 1, 1]);
-  expect([framesOf(FRAME.data).length, coordinator.requests.length]).toEqual([1, 1]);
-});
+it.each(['drainConnections', 'drain'] as const)(
+  '%s serves a call that crosses its GOAWAY',
+  async (how) => {
+    const { port, server, coordinator } = await startGrpcPort();
+    const { socket, framesOf } = await rawClientOf(port);
+    const stopping =
+      how === 'drainConnections' ? server.drainConnections(600_000, 0) : server.drain(600_000);
+    await expect.poll(() => framesOf(FRAME.ping)).toHaveLength(1);
+    const headers = literalHeaders({ ':scheme': 'http', ':authority': 'localhost', ...HEAD });
+    socket.write(frame(FRAME.headers, FLAG.endHeaders, 1, headers));
+    socket.write(frame(FRAME.data, FLAG.endStream, 1, prefixed(MESSAGE)));
+    socket.write(frame(FRAME.ping, FLAG.ack, 0, framesOf(FRAME.ping)[0]!.payload));
+    await Promise.all([once(socket, 'close'), stopping]);
+    const lastIds = framesOf(FRAME.goaway).map(({ payload }) => payload.readUInt32BE(0));
+    expect([...new Set(lastIds)]).toEqual([2 ** 31 - 1, 1]);
+    expect([framesOf(FRAME.data).length, coordinator.requests.length]).toEqual([1, 1]);
+  },
+);
 
 it('a call is served after its connection has had 1,600 others cancelled', async () => {
   const { port, coordinator } = await startGrpcPort();

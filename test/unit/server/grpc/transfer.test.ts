@@ -263,7 +263,7 @@ function answeredCall(priority: Priority | undefined) {
       return () => void places.delete(place);
     },
     contentArrived: vi.fn(),
-    cutShort: vi.fn(),
+    requestAborted: vi.fn(),
   };
   const transfer = new Transfer(stream, host, priority, priority === undefined);
   transfer.arrived();

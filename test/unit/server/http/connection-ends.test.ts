@@ -1,13 +1,13 @@
 import { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { TurnQueue } from '../../../../src/base/turn-queue.ts';
-import { endInTurn } from '../../../../src/server/http/connection-ends.ts';
+import { TimeSlicedQueue } from '../../../../src/base/time-sliced-queue.ts';
+import { paceDisconnect } from '../../../../src/server/http/connection-ends.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 
 /** Connections each of whose ends takes three milliseconds. */
 function setUp(names: readonly string[]) {
   const clock = new ManualClock();
-  const turns = new TurnQueue(clock);
+  const queue = new TimeSlicedQueue(clock);
   const seen: string[] = [];
   const sockets = names.map((name) => {
     const socket = new Socket({ allowHalfOpen: true });
@@ -15,7 +15,7 @@ function setUp(names: readonly string[]) {
       seen.push(name);
       clock.stall(3);
     });
-    endInTurn(socket, turns);
+    paceDisconnect(socket, queue);
     return socket;
   });
   return { clock, seen, sockets };

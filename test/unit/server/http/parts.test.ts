@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { base57, newGid } from '../../../../src/base/gid.ts';
 import { scanJson, topLevelMembers } from '../../../../src/engine/transaction/index.ts';
 import { timeFormatOf } from '../../../../src/server/dtm/http/transaction-view.ts';
-import { jsonText, jsonTextWithoutReservedWords } from '../../../../src/server/http/json-text.ts';
+import { jsonText, jsonTextWithEscapedKeywords } from '../../../../src/server/http/json-text.ts';
 import { ERROR_CODES } from '../../../../src/server/listener/errors.ts';
 
 describe('error codes', () => {
@@ -69,7 +69,7 @@ describe('JSON', () => {
   });
 
   it('P7: reserved words are hidden from substring searches and still read the same', () => {
-    const text = jsonTextWithoutReservedWords({ gid: 'FAILURE', message: 'no ONGOING, FAILURE' });
+    const text = jsonTextWithEscapedKeywords({ gid: 'FAILURE', message: 'no ONGOING, FAILURE' });
     expect(text).not.toMatch(/FAILURE|ONGOING/);
     expect(JSON.parse(text)).toEqual({ gid: 'FAILURE', message: 'no ONGOING, FAILURE' });
   });

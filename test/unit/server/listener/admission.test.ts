@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { ConcurrencyLimit } from '../../../../src/server/http/pacing.ts';
-import { Admission, CrowdedError } from '../../../../src/server/listener/admission.ts';
+import { Admission, OverloadedError } from '../../../../src/server/listener/admission.ts';
 
 function admission(): Admission {
   return new Admission({ inflightRequestsMax: 10, inflightBytesMax: 1000 });
@@ -12,21 +12,21 @@ describe('admission', () => {
   it('P8: requests: progress is taken where new work is refused, and is bounded too', () => {
     const door = admission();
     for (let count = 0; count < 10; count += 1) expect(door.enter('admission')).toBe(true);
-    expect([door.isCrowded, door.enter('admission')]).toEqual([false, false]);
-    expect([door.enter('progress'), door.isCrowded]).toEqual([true, true]);
+    expect([door.isOverloaded, door.enter('admission')]).toEqual([false, false]);
+    expect([door.enter('progress'), door.isOverloaded]).toEqual([true, true]);
     expect(door.enter('progress')).toBe(false);
     door.leave();
-    expect([door.isCrowded, door.enter('admission'), door.requests]).toEqual([false, false, 10]);
+    expect([door.isOverloaded, door.enter('admission'), door.requests]).toEqual([false, false, 10]);
   });
 
   it('P8: bytes: likewise', () => {
     const door = admission();
     expect(door.takeBytes(1000, 'admission')).toBe(true);
-    expect([door.isCrowded, door.takeBytes(1, 'admission')]).toEqual([false, false]);
-    expect([door.takeBytes(100, 'progress'), door.isCrowded]).toEqual([true, true]);
+    expect([door.isOverloaded, door.takeBytes(1, 'admission')]).toEqual([false, false]);
+    expect([door.takeBytes(100, 'progress'), door.isOverloaded]).toEqual([true, true]);
     expect(door.takeBytes(1, 'progress')).toBe(false);
     door.giveBytes(600);
-    expect([door.isCrowded, door.takeBytes(500, 'admission'), door.bytes]).toEqual([
+    expect([door.isOverloaded, door.takeBytes(500, 'admission'), door.bytes]).toEqual([
       false,
       true,
       1000,
@@ -65,7 +65,7 @@ describe('requests that are much work', () => {
         return number;
       }),
     );
-    await expect(lists.serve(here, () => Promise.resolve())).rejects.toThrow(CrowdedError);
+    await expect(lists.serve(here, () => Promise.resolve())).rejects.toThrow(OverloadedError);
     expect(begun).toEqual([0, 1]);
     for (const number of [0, 1, 2, 3, 4]) {
       ends[number]?.();
@@ -86,7 +86,7 @@ describe('requests that are much work', () => {
     });
     const next = lists.serve(here, () => Promise.resolve('next'));
     await expect(failing).rejects.toThrow('failed');
-    await expect(gone).rejects.toThrow(CrowdedError);
+    await expect(gone).rejects.toThrow(OverloadedError);
     expect([await next, isServed]).toEqual(['next', false]);
   });
 });

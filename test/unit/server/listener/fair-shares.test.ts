@@ -3,7 +3,7 @@
 import { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { Connections } from '../../../../src/server/listener/listening.ts';
-import { HandshakeTurns } from '../../../../src/server/tls/handshake-turns.ts';
+import { HandshakePacer } from '../../../../src/server/tls/handshake-pacer.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 
 describe('a full port', () => {
@@ -57,16 +57,16 @@ describe('a full port', () => {
 describe('TLS handshakes', () => {
   function port() {
     const clock = new ManualClock();
-    const [begun, displaced] = [[] as string[], [] as string[]];
-    const turns = new HandshakeTurns<string>({
+    const [begun, evicted] = [[] as string[], [] as string[]];
+    const pacer = new HandshakePacer<string>({
       clock,
       begin: (one) => begun.push(one),
-      displace: (one) => displaced.push(one),
+      evict: (one) => evicted.push(one),
     });
     const add = (client: string, count: number) => {
-      for (let at = 0; at < count; at += 1) turns.add(client, `${client}${at}`);
+      for (let at = 0; at < count; at += 1) pacer.add(client, `${client}${at}`);
     };
-    return { clock, turns, add, begun, displaced };
+    return { clock, pacer, add, begun, evicted };
   }
 
   it('of a new address do not wait behind a flood, and other work runs between them', async () => {
@@ -82,17 +82,17 @@ describe('TLS handshakes', () => {
   });
 
   it('are bounded for each address and in total, and go on as others end or stall', async () => {
-    const { clock, turns, add, begun, displaced } = port();
+    const { clock, pacer, add, begun, evicted } = port();
     add('a', 100);
     await clock.advance(1);
     expect(begun).toHaveLength(64);
-    turns.delete('a0');
+    pacer.delete('a0');
     await clock.advance(1);
     expect(begun).toHaveLength(65);
     for (const client of 'bcde') add(client, 50);
     await clock.advance(500);
-    expect([begun.length, displaced]).toEqual([1 + 256, []]);
+    expect([begun.length, evicted]).toEqual([1 + 256, []]);
     await clock.advance(1_000);
-    expect([begun.length, begun.length - displaced.length - 1]).toEqual([300, 256]);
+    expect([begun.length, begun.length - evicted.length - 1]).toEqual([300, 256]);
   });
 });

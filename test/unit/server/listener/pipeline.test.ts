@@ -21,7 +21,7 @@ it.each([
   [true, 0],
 ])('a request that is abandoned (%s) during authorization is served %i times', async (gone, n) => {
   const verdict = Promise.resolve({ roles: [] });
-  const protocol = { arrivalOf: () => ({}), isAbandoned: () => gone };
+  const protocol = { headOf: () => ({}), isAbandoned: () => gone };
   const serve = vi.fn();
   pipelineOf({ decide: () => verdict }, protocol).authorize({} as never, 'head', serve);
   await verdict;

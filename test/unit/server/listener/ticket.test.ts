@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { Admission, CrowdedError } from '../../../../src/server/listener/admission.ts';
-import { EngineTurns } from '../../../../src/server/listener/engine-turns.ts';
+import { Admission, OverloadedError } from '../../../../src/server/listener/admission.ts';
+import { EngineSemaphore } from '../../../../src/server/listener/engine-semaphore.ts';
 import { AdmissionTicket } from '../../../../src/server/listener/ticket.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 
@@ -25,7 +25,7 @@ it('in any order of requests, the bounds hold and nothing leaks (P8)', () => {
           else if (admission.enterOverflow(0))
             tickets.push(new AdmissionTicket(admission, { bodyBytes: 0 }, observer));
         } catch (error) {
-          expect(error).toBeInstanceOf(CrowdedError);
+          expect(error).toBeInstanceOf(OverloadedError);
         }
         expect(admission.requests + admission.waiting).toBe(tickets.length);
         expect([admission.waiting <= 3, admission.requests <= 5]).toEqual([true, true]);
@@ -64,22 +64,27 @@ it('by default, four requests may wait for each slot', () => {
 it('a turn is given back if the engine throws', async () => {
   const admission = new Admission(LIMITS);
   const ticket = new AdmissionTicket(admission, 'slot');
-  await expect(ticket.inTurn(1, () => Promise.reject(new Error('bug')))).rejects.toThrow('bug');
-  expect([admission.turns.takeFree(), admission.turns.takeFree()]).toEqual([true, false]);
+  await expect(ticket.withSemaphore(1, () => Promise.reject(new Error('bug')))).rejects.toThrow(
+    'bug',
+  );
+  expect([admission.semaphore.tryAcquire(), admission.semaphore.tryAcquire()]).toEqual([
+    true,
+    false,
+  ]);
 });
 
 it('turns go in order, with the time that is left, and not to a request that has timed out', async () => {
   const clock = new ManualClock();
-  const turns = new EngineTurns(clock, 1);
-  turns.takeFree();
-  const queued = [1_000, 5_000, 6_000].map((timeoutMs) => turns.take(timeoutMs));
+  const semaphore = new EngineSemaphore(clock, 1);
+  semaphore.tryAcquire();
+  const queued = [1_000, 5_000, 6_000].map((timeoutMs) => semaphore.acquire(timeoutMs));
   await clock.advance(800);
-  turns.give();
-  expect(turns.takeFree()).toBe(false);
-  turns.give();
+  semaphore.release();
+  expect(semaphore.tryAcquire()).toBe(false);
+  semaphore.release();
   expect(await Promise.all(queued)).toEqual([undefined, 4_200, 5_200]);
-  turns.give();
-  expect([turns.takeFree(), turns.takeFree()]).toEqual([true, false]);
+  semaphore.release();
+  expect([semaphore.tryAcquire(), semaphore.tryAcquire()]).toEqual([true, false]);
 });
 
 it('a request that leaves the overflow for a slot gives its share of the bytes back', () => {

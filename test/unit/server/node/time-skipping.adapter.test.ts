@@ -198,7 +198,7 @@ describe('time is never skipped', () => {
         'node.dataDir': join(folder, 'new'),
         'listen.advertisedAddress': '127.0.0.1:36791',
       }),
-      { say: () => undefined, progress: () => undefined },
+      { print: () => undefined, progress: () => undefined },
     );
     await expect(recovered).rejects.toThrow('whose times are not real');
   });

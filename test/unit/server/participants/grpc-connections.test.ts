@@ -277,7 +277,7 @@ describe('the connections of a gRPC target', () => {
       tls: () => undefined,
       secure: new ThreadConnections({ clock, connectTimeoutMs: 3_000, sendDelayMsMax: 150 }),
       budget: new FrameBudget(clock),
-      answerBytesMax: 1_000,
+      responseBytesMax: 1_000,
       connectTimeoutMs: 3_000,
       abortCalls: () => undefined,
     });

@@ -49,7 +49,7 @@ describe.each(['https', 'grpc'] as const)('while a certificate is checked, over 
   async function scene(config: Partial<ParticipantsConfig> = {}) {
     const cells = new Int32Array(new SharedArrayBuffer(8));
     setEnvironmentData('slow check', cells);
-    const grpcTls = { authorities: undefined, certificates: undefined, privateKey: undefined };
+    const grpcTls = { trustedCas: undefined, certificates: undefined, privateKey: undefined };
     const callers = await secureCallers(
       { grpcTls, watchMs: 0, keepAliveMs: 60_000, ...config },
       SLOW_CHECK,

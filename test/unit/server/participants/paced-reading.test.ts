@@ -3,12 +3,12 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { PacedReading } from '../../../../src/server/participants/fair-turns.ts';
+import { PacedReading } from '../../../../src/server/participants/fair-scheduler.ts';
 import { realClock } from '../../../helpers/scheduler-clock.ts';
 import { until } from '../../../helpers/scheduler-http.ts';
 
 const MB = 1024 * 1024;
-const TURN_MS_MAX = 2;
+const SLICE_MS_MAX = 2;
 
 const servers: Server[] = [];
 const sockets: Socket[] = [];
@@ -97,9 +97,9 @@ it('reads for a bounded time in one turn, however many services send', async () 
   await until(() => seen.every(({ socket }) => socket.readableLength > 0));
   // The first piece of each waits for nobody.
   const before = pieces();
-  expect(before).toBeLessThanOrEqual(seen.length + TURN_MS_MAX);
+  expect(before).toBeLessThanOrEqual(seen.length + SLICE_MS_MAX);
   end();
-  expect(pieces()).toBe(before + TURN_MS_MAX);
+  expect(pieces()).toBe(before + SLICE_MS_MAX);
 });
 
 it('reads a short answer at once, however many connections have much to say', async () => {
@@ -127,7 +127,7 @@ it('reads an answer of some pieces soon, however many connections to another tar
 it('reads nothing more of a connection that was given up', async () => {
   const { clock, work } = turns();
   const seen = await reading(new PacedReading(clock), { bytes: MB, work });
-  await until(() => seen.pieces > TURN_MS_MAX && seen.socket.readableLength > 0);
+  await until(() => seen.pieces > SLICE_MS_MAX && seen.socket.readableLength > 0);
   seen.socket.destroy();
   expect(seen.socket.read()).toBeNull();
 });

@@ -79,5 +79,8 @@ it('each status of a path is watched by itself, and distrust ends after an hour'
   );
   expect(watches).toEqual([1, 1, 1, 0, 1]);
   policy.onDuplicateResponse('g', 0);
-  expect([policy.isDistrusted(3_599_999), policy.isDistrusted(3_600_000)]).toEqual([true, false]);
+  expect([policy.isReuseDisabled(3_599_999), policy.isReuseDisabled(3_600_000)]).toEqual([
+    true,
+    false,
+  ]);
 });

@@ -50,7 +50,7 @@ describe('the peer network', () => {
   });
 
   it.each([
-    ['tells a peer that knows of it', { clusterVersionMax: 2 }, { lacksRoom: true }],
+    ['tells a peer that knows of it', { clusterVersionMax: 2 }, { isSpaceLow: true }],
     ['does not tell an older peer', {}, {}],
   ] as const)('%s that this node lacks room', async (_, self, told) => {
     const { a, b } = await pair({ self });
@@ -63,7 +63,7 @@ describe('the peer network', () => {
       round: 1,
       wallMs: 5,
     } as const;
-    a.network.send([{ ...answer, lacksRoom: true }]);
+    a.network.send([{ ...answer, isSpaceLow: true }]);
     await eventually(() => b.messages.length === 1);
     expect(b.messages).toEqual([{ ...answer, ...told }]);
   });

@@ -121,7 +121,7 @@ it('sends no gRPC call by TLS unless the thread finds the lease', async () => {
   });
   const { port } = new URL((await served(service)).url);
   const gate = new WriteGate();
-  const grpcTls = { authorities: undefined, certificates: undefined, privateKey: undefined };
+  const grpcTls = { trustedCas: undefined, certificates: undefined, privateKey: undefined };
   const grpc = new GrpcCaller(
     { ...PORTS, gate, tlsThreadFile: await trustingThread() },
     { ...LONG_TIMEOUTS, grpcTls },

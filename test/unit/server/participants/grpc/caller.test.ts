@@ -171,7 +171,7 @@ describe('the answer (docs/protocol.md §4.4)', () => {
 
   it('an answer that is too large is unknown', async () => {
     const s = await service((_call, answer) => answer(null, Buffer.alloc(5000)));
-    expect(await callOnce(caller({ answerBytesMax: 1024 }), grpcCall(s.address))).toMatchObject({
+    expect(await callOnce(caller({ responseBytesMax: 1024 }), grpcCall(s.address))).toMatchObject({
       kind: 'unknown',
       detail: 'busi.Busi/TransIn answered more than 1024 bytes',
     });

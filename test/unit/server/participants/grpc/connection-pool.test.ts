@@ -64,7 +64,7 @@ describe.each(['plaintext', 'TLS'])('a server of grpc-js, over %s,', (transport)
   ])(
     'that allows $streamsMax streams gets $callCount calls at once, each once',
     async ({ streamsMax, callCount, connectionCount }) => {
-      const authorities = pem('authority.pem');
+      const trustedCas = pem('authority.pem');
       const pair = { cert_chain: pem('server.pem'), private_key: pem('server-key.pem') };
       const isTls = transport === 'TLS';
       const answers: (() => void)[] = [];
@@ -73,7 +73,7 @@ describe.each(['plaintext', 'TLS'])('a server of grpc-js, over %s,', (transport)
         { streamsMax, ...(isTls && { credentials: ServerCredentials.createSsl(null, [pair]) }) },
       );
       closing.push(() => server.close());
-      const grpcTls = { authorities, certificates: undefined, privateKey: undefined };
+      const grpcTls = { trustedCas, certificates: undefined, privateKey: undefined };
       const { caller, start } = poolCaller(isTls ? { grpcTls } : {});
       const calls = start(Number(server.address.split(':')[1]), callCount);
       await until(() => answers.length === callCount);

@@ -267,7 +267,7 @@ describe('names', () => {
 describe('TLS', () => {
   const pem = (name: string): Buffer =>
     readFileSync(fileURLToPath(new URL(`../../../../fixtures/tls/${name}`, import.meta.url)));
-  const authorities = pem('authority.pem');
+  const trustedCas = pem('authority.pem');
   const certificates = pem('client.pem');
   const privateKey = pem('client-key.pem');
   // By name: an address is none in TLS.
@@ -275,25 +275,25 @@ describe('TLS', () => {
     grpcCall(address.replace('127.0.0.1', 'localhost'));
   const secured = (asksClients: boolean): Promise<GrpcTestService> => {
     const pair = { cert_chain: pem('server.pem'), private_key: pem('server-key.pem') };
-    const credentials = ServerCredentials.createSsl(authorities, [pair], asksClients);
+    const credentials = ServerCredentials.createSsl(trustedCas, [pair], asksClients);
     return service(answerOk, { credentials });
   };
 
   it('calls services whose authority it knows, and shows a certificate to those that ask', async () => {
     const plain = await secured(false);
-    const c = caller({ grpcTls: { authorities, certificates: undefined, privateKey: undefined } });
+    const c = caller({ grpcTls: { trustedCas, certificates: undefined, privateKey: undefined } });
     expect((await callOnce(c, named(plain))).kind).toBe('success');
     const asking = await secured(true);
     // Node does not always tell of this refusal, and the call then waits until its time is over.
     expect((await callOnce(c, { ...named(asking), timeoutMs: 300 })).kind).toBe('unknown');
-    const known = caller({ grpcTls: { authorities, certificates, privateKey } });
+    const known = caller({ grpcTls: { trustedCas, certificates, privateKey } });
     expect((await callOnce(known, named(asking))).kind).toBe('success');
     expect(asking.seen).toHaveLength(1);
   });
 
   it('sends nothing to a service whose certificate is for another name than that of the URL', async () => {
     const s = await secured(false);
-    const grpcTls = { authorities, certificates: undefined, privateKey: undefined };
+    const grpcTls = { trustedCas, certificates: undefined, privateKey: undefined };
     const c = caller({ grpcTls }, OPEN_EGRESS, namesAt('127.0.0.1').lookup);
     const other = grpcCall(s.address.replace('127.0.0.1', 'orders.test'));
     expect(await callOnce(c, other)).toMatchObject({
@@ -306,10 +306,10 @@ describe('TLS', () => {
 
   it('leaves a connection when the authority on which it rests is dropped', async () => {
     const s = await secured(false);
-    const grpcTls = { authorities, certificates, privateKey };
+    const grpcTls = { trustedCas, certificates, privateKey };
     const c = caller({ grpcTls });
     expect((await callOnce(c, named(s))).kind).toBe('success');
-    c.replaceTls({ ...grpcTls, authorities: certificates });
+    c.replaceTls({ ...grpcTls, trustedCas: certificates });
     expect((await callOnce(c, named(s))).kind).toBe('unknown');
     c.replaceTls(grpcTls);
     expect((await callOnce(c, named(s))).kind).toBe('success');
@@ -318,7 +318,7 @@ describe('TLS', () => {
 
   it('sends nothing to a service that it cannot trust', async () => {
     const s = await secured(false);
-    const none = { authorities: undefined, certificates: undefined, privateKey: undefined };
+    const none = { trustedCas: undefined, certificates: undefined, privateKey: undefined };
     expect((await callOnce(caller({ grpcTls: none }), named(s))).kind).toBe('unknown');
     expect((await callOnce(caller(), named(s))).kind).toBe('unknown');
     expect(s.seen).toEqual([]);

@@ -11,7 +11,7 @@ import fc from 'fast-check';
 import { Pool } from 'undici';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DEFAULT_PARTICIPANTS_CONFIG } from '../../../../../src/server/participants/config.ts';
-import { FairTurns } from '../../../../../src/server/participants/fair-turns.ts';
+import { FairScheduler } from '../../../../../src/server/participants/fair-scheduler.ts';
 import type { HttpConnections } from '../../../../../src/server/participants/http/call.ts';
 import { PlainHttpPool } from '../../../../../src/server/participants/http/plain-pool.ts';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
@@ -194,10 +194,10 @@ it('reads a long answer piece by piece, and lets others go on in between', async
   let nowMs = 0;
   // Each look at the clock takes a millisecond, and turns end when the test says so.
   const slow = { ...realClock, monotonicMs: () => nowMs++ };
-  const turns = new FairTurns({ ...slow, defer: (run) => void deferred.push(run) });
+  const scheduler = new FairScheduler({ ...slow, defer: (run) => void deferred.push(run) });
   const p = new PlainHttpPool(
     s.origin,
-    { clock: realClock, turns, lookup, reuse: trusting() },
+    { clock: realClock, scheduler, lookup, reuse: trusting() },
     DEFAULT_PARTICIPANTS_CONFIG,
   );
   pools.push(p);
@@ -216,16 +216,16 @@ it('reads a long answer piece by piece, and lets others go on in between', async
 });
 
 /** Turns that have no time left; `pass` ends the present one. */
-function shortTurns() {
+function shortSlices() {
   const deferred: (() => void)[] = [];
   let nowMs = 0;
   const clock = { ...realClock, monotonicMs: () => (nowMs += 5) };
-  const turns = new FairTurns({ ...clock, defer: (run) => void deferred.push(run) });
-  turns.mayContinue({ target: 'another', proceed: () => undefined, isWaiting: false });
+  const scheduler = new FairScheduler({ ...clock, defer: (run) => void deferred.push(run) });
+  scheduler.mayContinue({ target: 'another', proceed: () => undefined, isWaiting: false });
   const pass = (): void => {
     for (const run of deferred.splice(0)) run();
   };
-  return { turns, pass };
+  return { scheduler, pass };
 }
 
 it('a refusal that waits for its turn counts, although the connection breaks meanwhile', async () => {
@@ -233,8 +233,8 @@ it('a refusal that waits for its turn counts, although the connection breaks mea
     socket.pause();
     socket.write('HTTP/1.1 409 Conflict\r\nContent-Length: 7\r\n\r\nFAILURE');
   });
-  const { turns, pass } = shortTurns();
-  const ports = { clock: realClock, turns, lookup, reuse: trusting() };
+  const { scheduler, pass } = shortSlices();
+  const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
   const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   pools.push(p);
   const call = new Call({ body: Buffer.alloc(20_000_000) });
@@ -253,8 +253,8 @@ it('a refusal that waits for its turn counts, although the connection breaks mea
 
 it('a pool that closes tells also the calls that waited to hear that their connection is broken', async () => {
   const s = await service(() => undefined);
-  const { turns } = shortTurns();
-  const ports = { clock: realClock, turns, lookup, reuse: trusting() };
+  const { scheduler } = shortSlices();
+  const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
   const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   const calls = Array.from({ length: 20 }, () => new Call());
   for (const call of calls) p.dispatch(call);
@@ -273,8 +273,8 @@ it('tells the calls of a service that dies one by one, and lets others go on in 
   let nowMs = 0;
   // Each look at the clock takes a millisecond, and turns end when the test says so.
   const slow = { ...realClock, monotonicMs: () => nowMs++ };
-  const turns = new FairTurns({ ...slow, defer: (run) => void deferred.push(run) });
-  const ports = { clock: realClock, turns, lookup, reuse: trusting() };
+  const scheduler = new FairScheduler({ ...slow, defer: (run) => void deferred.push(run) });
+  const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
   const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   pools.push(p);
   const calls = Array.from({ length: 50 }, () => new Call());
@@ -313,13 +313,13 @@ it('sends the same to services with TLS', async () => {
   const threads = new ThreadConnections({
     clock: realClock,
     ...longTimeouts,
-    authorities: pem('authority.pem').toString(),
+    trustedCas: pem('authority.pem').toString(),
     threadFile: SOCKET_THREAD,
   });
   onTestFinished(() => threads.close());
   const ports = {
     clock: realClock,
-    turns: new FairTurns(realClock),
+    scheduler: new FairScheduler(realClock),
     lookup,
     reuse: trusting(),
     threads,

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { DEFAULT_PARTICIPANTS_CONFIG } from '../../../../../src/server/participants/config.ts';
-import { FairTurns } from '../../../../../src/server/participants/fair-turns.ts';
+import { FairScheduler } from '../../../../../src/server/participants/fair-scheduler.ts';
 import { ConnectionBudget } from '../../../../../src/server/participants/http/connection-budget.ts';
 import { PlainHttpPool } from '../../../../../src/server/participants/http/plain-pool.ts';
 import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
@@ -91,7 +91,7 @@ describe('a connection', () => {
     // The turns of a busy node: the test says when the next one begins.
     let nowMs = 0;
     const deferred: (() => void)[] = [];
-    const turns = new FairTurns({
+    const scheduler = new FairScheduler({
       ...realClock,
       monotonicMs: () => nowMs,
       defer: (run) => void deferred.push(run),
@@ -100,14 +100,14 @@ describe('a connection', () => {
       nowMs += 1;
       for (const run of deferred.splice(0)) run();
     };
-    const ports = { clock: realClock, turns, lookup, reuse: trusting() };
+    const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
     // The connection does not expire during the test.
     const config = { ...DEFAULT_PARTICIPANTS_CONFIG, keepAliveMs: 600_000 };
     const p = new PlainHttpPool(s.origin, ports, config);
     pools.push(p);
     await called(p);
     nextTurn();
-    turns.mayContinue({ target: 'another', proceed: () => undefined, isWaiting: false });
+    scheduler.mayContinue({ target: 'another', proceed: () => undefined, isWaiting: false });
     nowMs += 5;
     s.sockets[0]?.write(OK);
     await until(() => s.sockets[0]?.destroyed === true);
@@ -157,7 +157,7 @@ describe('a connection', () => {
 
 it('P8: idle connections make room for those to other services, and busy ones stay', async () => {
   const budget = new ConnectionBudget(10);
-  const ports = { clock: realClock, turns: new FairTurns(realClock), lookup, budget };
+  const ports = { clock: realClock, scheduler: new FairScheduler(realClock), lookup, budget };
   const config = { ...DEFAULT_PARTICIPANTS_CONFIG, keepAliveMs: 600_000 };
   const callAll = (s: Service, count: number) => {
     const p = new PlainHttpPool(s.origin, { ...ports, reuse: trusting() }, config);

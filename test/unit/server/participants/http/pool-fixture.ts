@@ -8,7 +8,7 @@ import {
   DEFAULT_PARTICIPANTS_CONFIG,
   type ParticipantsConfig,
 } from '../../../../../src/server/participants/config.ts';
-import { FairTurns } from '../../../../../src/server/participants/fair-turns.ts';
+import { FairScheduler } from '../../../../../src/server/participants/fair-scheduler.ts';
 import type {
   DispatchedCall,
   HttpConnections,
@@ -79,7 +79,7 @@ export function pool(
   const threads = new ThreadConnections({ ...config, clock, ioThreads: THREADS_OF_CALLERS });
   const ports = {
     clock,
-    turns: new FairTurns(realClock),
+    scheduler: new FairScheduler(realClock),
     lookup: find,
     reuse: trusting(),
     threads,

@@ -33,7 +33,7 @@ export function closeAfterEach(): void {
 }
 
 export function connections(
-  authorities?: string,
+  trustedCas?: string,
   connectTimeoutMs = 10_000,
   threadFile = SOCKET_THREAD,
 ): ThreadConnections {
@@ -42,7 +42,7 @@ export function connections(
     connectTimeoutMs,
     sendDelayMsMax: SEND_DELAY_MS_MAX,
     threadFile,
-    ...(authorities === undefined ? {} : { authorities }),
+    ...(trustedCas === undefined ? {} : { trustedCas }),
   });
   ends.push(() => tls.close());
   return tls;

@@ -29,7 +29,7 @@ closeAfterEach();
 /** The thread alone, with a connection whose number is 1. */
 function threadTo(origin: string, program = SOCKET_THREAD) {
   const options = {
-    authorities: fixture('authority.pem'),
+    trustedCas: fixture('authority.pem'),
     sendDelayMsMax: SEND_DELAY_MS_MAX,
     threadFile: program,
   };

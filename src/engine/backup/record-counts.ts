@@ -19,9 +19,9 @@ import {
   recordKeysOf,
 } from '../state/index.ts';
 import type { StateImage } from '../store/index.ts';
-import { HistoryCensus } from './history-census.ts';
+import { HistoryCounter } from './history-counter.ts';
 
-export interface Census {
+export interface RecordCounts {
   readonly keyCount: number;
   readonly transactionCount: number;
   readonly unfinishedCount: number;
@@ -40,7 +40,7 @@ export function isWithin(key: Key, { gte, lt }: KeyRange): boolean {
   return key >= gte && key < lt;
 }
 
-export async function takeCensus(image: StateImage): Promise<Census> {
+export async function countRecords(image: StateImage): Promise<RecordCounts> {
   const count = {
     keys: 0,
     definitions: 0,
@@ -53,7 +53,7 @@ export async function takeCensus(image: StateImage): Promise<Census> {
     partsNamed: 0,
   };
   let restorePoint: RestorePoint | undefined;
-  const history = new HistoryCensus(image.meta.timeMs - MINUTE_MS);
+  const history = new HistoryCounter(image.meta.timeMs - MINUTE_MS);
   for await (const [key, value] of image.pairs()) {
     count.keys += 1;
     history.add(key, value);

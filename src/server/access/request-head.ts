@@ -9,7 +9,7 @@
 import { isIP } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { isLoopback } from '../config/checks.ts';
-import type { Arrival } from '../listener/access-control.ts';
+import type { RequestHead } from '../listener/access-control.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
 
 /** The server ignores headers beyond this count, so a client could push a proxy's headers out. */
@@ -25,17 +25,17 @@ const PROXY_HEADERS = [
 
 const CALL_PARAMETERS = ['gid', 'trans_type', 'branch_id', 'op'] as const;
 
-export function peerOf({ socket }: Arrival): string {
+export function peerOf({ socket }: RequestHead): string {
   const address = socket.remoteAddress ?? '';
   return address.startsWith('::ffff:') ? address.slice('::ffff:'.length) : address;
 }
 
-export function mayHideHeaders({ rawHeaders = [] }: Arrival): boolean {
+export function mayHideHeaders({ rawHeaders = [] }: RequestHead): boolean {
   return rawHeaders.length >= 2 * HEADERS_MAX;
 }
 
 /** With two Host headers, a proxy could use one and this node the other. */
-export function hasTwoHosts({ rawHeaders = [] }: Arrival): boolean {
+export function hasTwoHosts({ rawHeaders = [] }: RequestHead): boolean {
   let count = 0;
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const name = rawHeaders[at];
@@ -44,7 +44,7 @@ export function hasTwoHosts({ rawHeaders = [] }: Arrival): boolean {
   return count > 1;
 }
 
-function hostOf({ headers: { host = '' } }: Arrival): string {
+function hostOf({ headers: { host = '' } }: RequestHead): string {
   return host
     .replace(/:\d+$/, '')
     .replace(/^\[(.*)\]$/, '$1')
@@ -52,17 +52,17 @@ function hostOf({ headers: { host = '' } }: Arrival): string {
 }
 
 /** An IP address or localhost is immune to DNS rebinding. */
-export function isKnownHost(arrival: Arrival, names: readonly string[]): boolean {
-  const host = hostOf(arrival);
+export function isKnownHost(head: RequestHead, names: readonly string[]): boolean {
+  const host = hostOf(head);
   return host === '' || host === 'localhost' || isIP(host) !== 0 || names.includes(host);
 }
 
 /** Whether the client uses TLS. A client that lies about it only breaks its own cookie. */
-export function isSecure({ socket, headers }: Arrival): boolean {
+export function isSecure({ socket, headers }: RequestHead): boolean {
   return socket instanceof TLSSocket || headers['x-forwarded-proto'] === 'https';
 }
 
-export function isFromBrowser({ headers }: Arrival): boolean {
+export function isFromBrowser({ headers }: RequestHead): boolean {
   // No page can call gRPC, but a service may pass on the headers of its own client as metadata.
   if (headers[':path'] !== undefined) return false;
   if (headers.origin !== undefined || headers['sec-fetch-site'] !== undefined) return true;
@@ -77,7 +77,7 @@ export function isFromBrowser({ headers }: Arrival): boolean {
  * GETs change state. For those, `requiresReferer` treats a request as cross-site unless its
  * `Referer` shows otherwise.
  */
-export function isCrossSite({ headers }: Arrival, requiresReferer: boolean): boolean {
+export function isCrossSite({ headers }: RequestHead, requiresReferer: boolean): boolean {
   const { host, origin, referer = '', 'sec-fetch-site': site } = headers;
   // This also holds behind a proxy that changes the host.
   if (site === 'same-origin') return false;
@@ -87,20 +87,20 @@ export function isCrossSite({ headers }: Arrival, requiresReferer: boolean): boo
 }
 
 /** Why a request is not from a local process. Undefined does not prove that it is (local-admins.ts). */
-export function nonLocalReasonOf(arrival: Arrival): string | undefined {
-  const { headers } = arrival;
-  if (!isLoopback(peerOf(arrival))) return `it came from ${peerOf(arrival)}`;
-  if (mayHideHeaders(arrival)) return 'it has too many headers to check them';
-  if (!isLoopback(hostOf(arrival))) return 'its header Host is not localhost or a loopback address';
+export function nonLocalReasonOf(head: RequestHead): string | undefined {
+  const { headers } = head;
+  if (!isLoopback(peerOf(head))) return `it came from ${peerOf(head)}`;
+  if (mayHideHeaders(head)) return 'it has too many headers to check them';
+  if (!isLoopback(hostOf(head))) return 'its header Host is not localhost or a loopback address';
   const proxyHeader = PROXY_HEADERS.find((name) => headers[name] !== undefined);
   if (proxyHeader !== undefined)
     return `its header ${proxyHeader} shows that a proxy has passed it on`;
-  if (arrival.httpVersion === '1.0')
+  if (head.httpVersion === '1.0')
     return 'it uses HTTP/1.0, as nginx does when it passes a request on';
   if (headers.origin !== undefined && headers.origin.replace(/^https?:\/\//, '') !== headers.host) {
     return 'it came from a page on another host';
   }
-  const isCall = isCallOfNode(headers) || hasQueryOfCall(arrival.url ?? '');
+  const isCall = isCallOfNode(headers) || hasQueryOfCall(head.url ?? '');
   return isCall ? 'it is a step of a transaction' : undefined;
 }
 

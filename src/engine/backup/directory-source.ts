@@ -17,10 +17,10 @@ import { applyEffects, hasMarker, REBUILD_MARKER } from '../replica/index.ts';
 import { gidOfChangedKey, watermarkOf } from '../state/index.ts';
 import { openImage, type StoredImage } from '../store/index.ts';
 import { ChangedPairs } from './changed-pairs.ts';
-import { setAsideView } from './set-aside.ts';
+import { damagedFilesView } from './damaged-view.ts';
 import { BackupError, type DataDeps, type Source } from './types.ts';
 
-export interface Survivor extends Source {
+export interface DirectorySource extends Source {
   /** The applied index of the stored state. Entries up to it were certainly committed. */
   readonly storedIndex: number;
   /** The transactions that the entries after `storedIndex` change. */
@@ -33,7 +33,7 @@ export interface Survivor extends Source {
 const TAIL_BYTES_MAX = 2 * 1024 ** 3;
 const TAIL_KEYS_MAX = 4_000_000;
 
-const SET_ASIDE_PROBLEM =
+const MARKED_DAMAGED_PROBLEM =
   'The node has set this state and its log aside, because it took the state for damaged.';
 
 /**
@@ -45,17 +45,22 @@ const SET_ASIDE_PROBLEM =
  *
  * @throws {DATA_REFUSED} if there is no state; what `inspectLog` and `openImage` throw.
  */
-export async function openSurvivor(
+export async function openDirectorySource(
   deps: DataDeps,
   directory: string,
   readsHistory = true,
-): Promise<Survivor> {
-  const aside = await setAsideView(deps, directory);
-  const open = async (from: DataDeps, generation?: number): Promise<Survivor> =>
-    survivorOf(from, directory, await inspectLog(from.files, directory, generation), readsHistory);
-  if (aside === undefined) return open(deps);
+): Promise<DirectorySource> {
+  const damaged = await damagedFilesView(deps, directory);
+  const open = async (from: DataDeps, generation?: number): Promise<DirectorySource> =>
+    directorySourceOf(
+      from,
+      directory,
+      await inspectLog(from.files, directory, generation),
+      readsHistory,
+    );
+  if (damaged === undefined) return open(deps);
   const current = await open(deps).catch(ignoreBackupError);
-  const former = await open(aside.deps, aside.generation).catch(async (error: unknown) => {
+  const former = await open(damaged.deps, damaged.generation).catch(async (error: unknown) => {
     if (error instanceof BackupError && current !== undefined) return undefined;
     await current?.close();
     throw error;
@@ -66,7 +71,7 @@ export async function openSurvivor(
   }
   await current?.close();
   if (former === undefined) throw new Error('one of the two has opened');
-  return { ...former, problems: [SET_ASIDE_PROBLEM, ...former.problems] };
+  return { ...former, problems: [MARKED_DAMAGED_PROBLEM, ...former.problems] };
 }
 
 function ignoreBackupError(error: unknown): undefined {
@@ -75,12 +80,12 @@ function ignoreBackupError(error: unknown): undefined {
 }
 
 /** Closes `log`. */
-async function survivorOf(
+async function directorySourceOf(
   deps: DataDeps,
   directory: string,
   log: InspectedLog,
   readsHistory: boolean,
-): Promise<Survivor> {
+): Promise<DirectorySource> {
   let stored: StoredImage | undefined;
   try {
     const { image, problems } = await openStoredState(deps, directory, log);

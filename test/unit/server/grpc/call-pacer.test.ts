@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { CallTurns, type Connection } from '../../../../src/server/grpc/call-turns.ts';
+import { CallPacer, type Connection } from '../../../../src/server/grpc/call-pacer.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 
 /** Connections named by letters; which calls have begun, and which connections are read. */
 function setUp(names: string) {
   const clock = new ManualClock();
-  const turns = new CallTurns(clock);
+  const pacer = new CallPacer(clock);
   const read = new Set<string>();
   const begun: string[] = [];
   const ends = new Map<string, () => void>();
@@ -13,19 +13,19 @@ function setUp(names: string) {
   for (const name of names) {
     read.add(name);
     const connection = { resume: () => read.add(name), pause: () => read.delete(name) };
-    ends.set(name, () => turns.forget(connection));
+    ends.set(name, () => pacer.forget(connection));
     connections.set(name, connection);
-    turns.watch(connection);
+    pacer.watch(connection);
   }
   const call = (name: string, ms: number): void => {
     const connection = connections.get(name);
     if (connection === undefined) throw new Error(`no connection ${name}`);
-    turns.take(connection, () => {
+    pacer.schedule(connection, () => {
       begun.push(name);
       clock.stall(ms);
     });
   };
-  return { begun, call, clock, ends, read: () => [...read].join(''), turns };
+  return { begun, call, clock, ends, read: () => [...read].join(''), pacer };
 }
 
 describe('gRPC calls that arrive at once', () => {

@@ -8,14 +8,14 @@
 
 import type { Clock } from '../../base/ports.ts';
 
-const TURN_MS_MAX = 5;
+const SLICE_MS_MAX = 5;
 
 export interface Connection {
   pause(): void;
   resume(): void;
 }
 
-export class CallTurns {
+export class CallPacer {
   readonly #clock: Clock;
   readonly #reading = new Set<Connection>();
   /** The paused connections, the longest waiting first. */
@@ -41,7 +41,7 @@ export class CallTurns {
   }
 
   /** Runs `begin` now or in a later event loop iteration, in order per connection. */
-  take(connection: Connection, begin: () => void): void {
+  schedule(connection: Connection, begin: () => void): void {
     if (this.#waiting.size === 0 && !this.#isBudgetSpent()) {
       this.#begin(begin);
       return;
@@ -62,12 +62,12 @@ export class CallTurns {
   #isBudgetSpent(): boolean {
     if (this.#spentMs === undefined) {
       this.#spentMs = 0;
-      this.#clock.defer(() => this.#nextTurn());
+      this.#clock.defer(() => this.#runNextSlice());
     }
-    return this.#spentMs >= TURN_MS_MAX;
+    return this.#spentMs >= SLICE_MS_MAX;
   }
 
-  #nextTurn(): void {
+  #runNextSlice(): void {
     this.#spentMs = undefined;
     while (this.#waiting.size > 0 && !this.#isBudgetSpent()) this.#beginNext();
     if (this.#paused.size === 0) return;

@@ -12,7 +12,7 @@ export interface InvalidatedSegment {
   readonly handle: FileHandle;
 }
 
-async function filesAside({ files, directory }: WriterContext): Promise<readonly string[]> {
+async function listDamagedFiles({ files, directory }: WriterContext): Promise<readonly string[]> {
   return (await files.list(directory)).filter(
     (name) =>
       name.endsWith(DAMAGED_SUFFIX) &&
@@ -21,7 +21,7 @@ async function filesAside({ files, directory }: WriterContext): Promise<readonly
 }
 
 /** Renames the files of invalidated segments to `*.damaged`, if they are still in place. */
-export async function putAside(
+export async function renameToDamaged(
   { files, directory }: WriterContext,
   invalidated: readonly InvalidatedSegment[],
 ): Promise<void> {
@@ -37,25 +37,25 @@ export async function putAside(
 }
 
 /** Deletes all but the newest few `*.damaged` files. Only for a node that is not recovering. */
-export async function dropOldAside(context: WriterContext): Promise<void> {
-  const aside = await filesAside(context);
-  const excess = Math.max(0, aside.length - context.config.damagedFilesMax);
-  await remove(context, aside.slice(0, excess));
+export async function pruneOldDamagedFiles(context: WriterContext): Promise<void> {
+  const damaged = await listDamagedFiles(context);
+  const excess = Math.max(0, damaged.length - context.config.damagedFilesMax);
+  await remove(context, damaged.slice(0, excess));
 }
 
 /**
  * After further corruption during a recovery: keeps the earlier files, and new ones up to the
  * limit.
  */
-export async function dropLaterAside(
+export async function pruneNewDamagedFiles(
   context: WriterContext,
   invalidated: readonly InvalidatedSegment[],
 ): Promise<void> {
-  const aside = await filesAside(context);
+  const damaged = await listDamagedFiles(context);
   const later = invalidated
     .map(({ sequence }) => segmentName(sequence) + DAMAGED_SUFFIX)
-    .filter((name) => aside.includes(name));
-  const freeCount = context.config.damagedFilesMax - (aside.length - later.length);
+    .filter((name) => damaged.includes(name));
+  const freeCount = context.config.damagedFilesMax - (damaged.length - later.length);
   await remove(context, later.slice(Math.max(0, freeCount)));
 }
 

@@ -11,10 +11,10 @@
 import type { StoreConfig } from './config.ts';
 import {
   type AppliedPosition,
-  encodeLedger,
-  ledgerKey,
+  checksummedPut,
+  encodeFlushLogEntry,
+  flushLogKey,
   type StateMeta,
-  sealedPut,
 } from './layout.ts';
 import type { KvOperation } from './ports.ts';
 
@@ -26,8 +26,8 @@ const BOOKKEEPING_BYTES = 115;
 /** The most flush log entries that one batch deletes. */
 const DELETES_MAX = 1_000;
 
-export class Ledger {
-  readonly #config: Pick<StoreConfig, 'ledgerKeepMin' | 'writeBufferBytes'>;
+export class FlushLog {
+  readonly #config: Pick<StoreConfig, 'flushLogEntriesMin' | 'writeBufferBytes'>;
   /** Number of the last batch before this open. */
   readonly #lastAtOpen: number;
   /** `bytesTotal` after each batch since the open. */
@@ -40,13 +40,13 @@ export class Ledger {
   #bytesTotal: number;
 
   constructor(
-    meta: Pick<StateMeta, 'ledger' | 'ledgerFirst' | 'bytesTotal'>,
-    config: Pick<StoreConfig, 'ledgerKeepMin' | 'writeBufferBytes'>,
+    meta: Pick<StateMeta, 'flushSeq' | 'firstFlushSeq' | 'bytesTotal'>,
+    config: Pick<StoreConfig, 'flushLogEntriesMin' | 'writeBufferBytes'>,
   ) {
     this.#config = config;
-    this.#lastAtOpen = meta.ledger;
-    this.#last = meta.ledger;
-    this.#first = meta.ledgerFirst;
+    this.#lastAtOpen = meta.flushSeq;
+    this.#last = meta.flushSeq;
+    this.#first = meta.firstFlushSeq;
     this.#bytesTotal = meta.bytesTotal;
   }
 
@@ -65,10 +65,10 @@ export class Ledger {
     this.#largestBatchBytes = Math.max(this.#largestBatchBytes, bytes);
     this.#totals.push(this.#bytesTotal);
     const operations: KvOperation[] = [
-      sealedPut(
-        ledgerKey(this.#last),
-        encodeLedger({
-          ledger: this.#last,
+      checksummedPut(
+        flushLogKey(this.#last),
+        encodeFlushLogEntry({
+          flushSeq: this.#last,
           appliedIndex: applied.index,
           digest: applied.digest,
           bytesTotal: this.#bytesTotal,
@@ -76,7 +76,7 @@ export class Ledger {
       ),
     ];
     while (operations.length <= DELETES_MAX && this.#mayDelete(this.#first)) {
-      operations.push({ type: 'del', key: ledgerKey(this.#first) });
+      operations.push({ type: 'del', key: flushLogKey(this.#first) });
       this.#first += 1;
     }
     this.#trim();
@@ -84,17 +84,17 @@ export class Ledger {
       operations,
       meta: {
         ...applied,
-        ledger: this.#last,
-        ledgerFirst: this.#first,
+        flushSeq: this.#last,
+        firstFlushSeq: this.#first,
         bytesTotal: this.#bytesTotal,
       },
     };
   }
 
-  #mayDelete(ledger: number): boolean {
-    if (this.#last - ledger < this.#config.ledgerKeepMin) return false;
-    if (ledger <= this.#lastAtOpen) return true;
-    const total = this.#totals[ledger - this.#lastAtOpen - 1 - this.#trimmedCount] ?? 0;
+  #mayDelete(flushSeq: number): boolean {
+    if (this.#last - flushSeq < this.#config.flushLogEntriesMin) return false;
+    if (flushSeq <= this.#lastAtOpen) return true;
+    const total = this.#totals[flushSeq - this.#lastAtOpen - 1 - this.#trimmedCount] ?? 0;
     const windowBytes = 2 * (this.#config.writeBufferBytes + this.#largestBatchBytes);
     return this.#bytesTotal - total > windowBytes;
   }

@@ -22,7 +22,7 @@ import {
  */
 const LIVE_GIDS_MAX = 1_000_000;
 
-export class HistoryCensus {
+export class HistoryCounter {
   transactionCount = 0;
   recentCount = 0;
   readonly #recentAfterMs: number;

@@ -15,23 +15,23 @@ import { isVoter, wasRemoved } from '../membership.ts';
 import type { CoreState } from '../state.ts';
 
 /** Advances this node's demotion or removal, if there is one. Called after every Raft event. */
-export function continueDeparture(state: CoreState): void {
+export function handleDemotionOrRemoval(state: CoreState): void {
   if (isVoter(state.configuration, state.nodeId)) return;
-  if (state.leader !== undefined) resign(state, state.leader);
+  if (state.leader !== undefined) stepDown(state, state.leader);
   if (state.leader !== undefined || state.isRemoved) return;
   if (!wasRemoved(state.configurations.at(state.commitIndex), state.nodeId)) return;
   state.isRemoved = true;
   state.outbox.emit({ kind: 'removed' });
 }
 
-function resign(state: CoreState, leader: LeaderState): void {
+function stepDown(state: CoreState, leader: LeaderState): void {
   if (state.commitIndex < state.configurations.currentIndex) return;
-  if (leader.resignsAtMs === undefined) {
-    leader.resignsAtMs = state.nowMs + state.config.electionTimeoutMs;
+  if (leader.stepsDownAtMs === undefined) {
+    leader.stepsDownAtMs = state.nowMs + state.config.electionTimeoutMs;
     // Sends heartbeats now, so that followers learn of the commit while there is still a leader.
     broadcastRound(state, leader);
     if (state.transfer === undefined) startTransfer(state, leader, undefined);
-  } else if (state.nowMs >= leader.resignsAtMs) {
+  } else if (state.nowMs >= leader.stepsDownAtMs) {
     becomeFollower(state, state.term, undefined);
   }
 }

@@ -8,7 +8,7 @@
 import type { Logger } from '../../base/ports.ts';
 import { parseBatchHeader } from './batch.ts';
 import { type Identity, identitySeed } from './identity.ts';
-import { isThinSector, SECTOR_BYTES, segmentName, segmentSequence } from './layout.ts';
+import { isNearZeroSector, SECTOR_BYTES, segmentName, segmentSequence } from './layout.ts';
 import type { FileHandle, Files } from './ports.ts';
 import { Segment } from './segment.ts';
 import {
@@ -19,17 +19,17 @@ import {
 import type { BlankSegment } from './segment-supply.ts';
 import type { SlotFields } from './slots.ts';
 
-export interface SurveyedFile {
+export interface SegmentFile {
   readonly sequence: number;
   readonly handle: FileHandle;
   readonly parsed: ParsedSegmentHeader | undefined;
 }
 
-export interface Survey {
+export interface SegmentScan {
   /** The chain of segments that form the log, oldest first. Empty if the first cannot be read. */
   readonly path: readonly Segment[];
   /** Non-empty files outside the log: invalidated by a later segment, or cut off by corruption. */
-  readonly unlinked: readonly SurveyedFile[];
+  readonly unlinked: readonly SegmentFile[];
   /** Preallocated segments that were never used. */
   readonly blanks: readonly BlankSegment[];
   /** The segment that should come next in `path`, but is missing or unreadable. */
@@ -37,7 +37,7 @@ export interface Survey {
   readonly highestSequence: number;
 }
 
-export interface SurveyInput {
+export interface SegmentScanInput {
   readonly files: Files;
   readonly directory: string;
   readonly identity: Identity;
@@ -45,7 +45,7 @@ export interface SurveyInput {
   readonly logger: Logger;
 }
 
-interface FoundFile extends SurveyedFile {
+interface FoundFile extends SegmentFile {
   readonly isBlank: boolean;
 }
 
@@ -62,7 +62,7 @@ function hasBatch(head: Uint8Array, segment: number, identity: Identity): boolea
   return false;
 }
 
-async function readFile(input: SurveyInput, sequence: number): Promise<FoundFile> {
+async function readFile(input: SegmentScanInput, sequence: number): Promise<FoundFile> {
   const path = `${input.directory}/${segmentName(sequence)}`;
   const handle = await input.files.open(path, 'write');
   const head = await handle.readAt(0, SEGMENT_HEADER_BYTES_MAX);
@@ -82,7 +82,7 @@ async function eraseTornHeader(
 ): Promise<void> {
   let hasData = false;
   for (let at = 0; at < head.length; at += SECTOR_BYTES)
-    if (!isThinSector(head, at)) hasData = true;
+    if (!isNearZeroSector(head, at)) hasData = true;
   if (!hasData) return;
   logger.warn(
     { file: handle.path },
@@ -93,13 +93,13 @@ async function eraseTornHeader(
 }
 
 /** The newest segment that continues `sequence`: a later one invalidates the earlier ones. */
-function successorOf(sequence: number, found: readonly SurveyedFile[]): SurveyedFile | undefined {
+function successorOf(sequence: number, found: readonly SegmentFile[]): SegmentFile | undefined {
   return found.findLast(
     (file) => file.sequence > sequence && file.parsed?.header.previous?.sequence === sequence,
   );
 }
 
-function linkPath(found: readonly SurveyedFile[], first: number): readonly Segment[] {
+function linkPath(found: readonly SegmentFile[], first: number): readonly Segment[] {
   const path: Segment[] = [];
   let file = found.find((candidate) => candidate.sequence === first);
   while (file?.parsed !== undefined) {
@@ -111,7 +111,7 @@ function linkPath(found: readonly SurveyedFile[], first: number): readonly Segme
 
 function findBreak(
   last: number | undefined,
-  beyond: readonly SurveyedFile[],
+  beyond: readonly SegmentFile[],
   slotFields: SlotFields,
 ): number | undefined {
   if (last === undefined) return slotFields.firstSegment;
@@ -122,7 +122,7 @@ function findBreak(
   return suspects.length === 0 ? undefined : Math.min(...suspects);
 }
 
-export async function survey(input: SurveyInput): Promise<Survey> {
+export async function scanSegments(input: SegmentScanInput): Promise<SegmentScan> {
   const { files, directory, slotFields } = input;
   const sequences: number[] = [];
   for (const name of await files.list(directory)) {

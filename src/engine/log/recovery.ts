@@ -7,7 +7,7 @@
 // log. `generation` numbers the directory that holds the state machine's data.
 
 import type { RecoveringInfo } from '../../raft/index.ts';
-import { putAside } from './aside.ts';
+import { renameToDamaged } from './damaged-files.ts';
 import { errorCode, LogError } from './errors.ts';
 import { initialConfiguration } from './identity.ts';
 import { segmentName } from './layout.ts';
@@ -16,12 +16,12 @@ import { LogWriter, type WriterContext } from './log-writer.ts';
 import type { FileHandle } from './ports.ts';
 import type { Replay } from './replay.ts';
 import { Salvage } from './salvage.ts';
+import type { SegmentFile, SegmentScan } from './segment-scan.ts';
 import { type BlankSegment, createZeroed, type SupplyOptions } from './segment-supply.ts';
 import type { SpaceWatch } from './space.ts';
-import type { Survey, SurveyedFile } from './survey.ts';
 import type { Damage } from './tail.ts';
 
-export interface HealingContext {
+export interface RecoveryContext {
   readonly writer: WriterContext;
   readonly supply: SupplyOptions;
   readonly space: SpaceWatch;
@@ -29,18 +29,18 @@ export interface HealingContext {
 }
 
 /** The files after the one in which reading stopped. */
-function filesAfterStop(found: Survey, replay: Replay | undefined): readonly SurveyedFile[] {
+function filesAfterStop(scan: SegmentScan, replay: Replay | undefined): readonly SegmentFile[] {
   const stopped = replay?.stop.segment.sequence ?? 0;
-  const last = found.path.at(-1)?.sequence ?? 0;
-  const cutOff = found.path.filter((segment) => segment.sequence > stopped);
-  return [...cutOff, ...found.unlinked.filter((file) => file.sequence > last)];
+  const last = scan.path.at(-1)?.sequence ?? 0;
+  const cutOff = scan.path.filter((segment) => segment.sequence > stopped);
+  return [...cutOff, ...scan.unlinked.filter((file) => file.sequence > last)];
 }
 
 /** Salvages what it can from after the corruption into `state`, and returns what may be lost. */
 async function assess(
   damage: Damage,
   state: LogState,
-  found: Survey,
+  scan: SegmentScan,
   replay: Replay | undefined,
   seed: number,
 ): Promise<RecoveringInfo> {
@@ -51,7 +51,7 @@ async function assess(
     const file = { sequence: segment.sequence, handle: segment.handle, parsed: undefined };
     await salvage.collect(file, offset);
   }
-  for (const file of filesAfterStop(found, replay)) await salvage.collect(file, 0);
+  for (const file of filesAfterStop(scan, replay)) await salvage.collect(file, 0);
   let lostFromIndex = Math.min(state.lastIndex + 1, salvage.touchesFrom ?? state.lastIndex + 1);
   state.adoptHardState(salvage.hardState);
   const { installed, flushMark } = salvage;
@@ -82,7 +82,7 @@ function emptyState({ identity, slots }: WriterContext): LogState {
 }
 
 /** Preallocates a segment. On a full disk, first deletes the ballast file (reserved space). */
-async function createBlank(context: HealingContext, sequence: number): Promise<BlankSegment> {
+async function createBlank(context: RecoveryContext, sequence: number): Promise<BlankSegment> {
   const { directory, segmentBytes } = context.supply;
   const path = `${directory}/${segmentName(sequence)}`;
   const create = (): Promise<FileHandle> => createZeroed(context.supply, path, segmentBytes);
@@ -99,10 +99,10 @@ async function createBlank(context: HealingContext, sequence: number): Promise<B
  * Continues the log in a new segment, as `recovering`.
  * @throws {IDENTITY_LOST} if the slot file is damaged too: the newest vote may be lost.
  */
-export async function heal(
-  context: HealingContext,
+export async function recoverFromDamage(
+  context: RecoveryContext,
   damage: Damage,
-  found: Survey,
+  scan: SegmentScan,
   replay: Replay | undefined,
 ): Promise<LogWriter> {
   const { slots, logger } = context.writer;
@@ -111,24 +111,24 @@ export async function heal(
     throw new LogError('IDENTITY_LOST', `${location} and a slot are damaged: votes unknown`);
   }
   const state = replay?.state ?? emptyState(context.writer);
-  const info = await assess(damage, state, found, replay, context.seed);
+  const info = await assess(damage, state, scan, replay, context.seed);
   logger.error(
     { ...info },
     'the log is damaged: this node does not vote until the other nodes have repaired it',
   );
-  return continueInNewSegment(context, state, info, found, replay);
+  return continueInNewSegment(context, state, info, scan, replay);
 }
 
 /** Restarts the log at 0 as `recovering`, keeping HardState, identity and generation. */
 export async function startOver(
-  context: HealingContext,
-  found: Survey,
+  context: RecoveryContext,
+  scan: SegmentScan,
   replay: Replay | undefined,
 ): Promise<LogWriter> {
   const state = emptyState(context.writer);
   const { logger } = context.writer;
   const salvage = new Salvage(context.seed);
-  for (const file of filesAfterStop(found, undefined)) await salvage.collect(file, 0);
+  for (const file of filesAfterStop(scan, undefined)) await salvage.collect(file, 0);
   state.adoptHardState(salvage.hardState);
   state.generation = Math.max(state.generation, replay?.state.generation ?? 0);
   const info = { reason: 'damaged', file: 'state', offset: 0, lostFromIndex: 1 } as const;
@@ -136,15 +136,15 @@ export async function startOver(
     { ...info },
     'the log starts over: this node does not vote until the other nodes have repaired it',
   );
-  return continueInNewSegment(context, state, info, found, undefined);
+  return continueInNewSegment(context, state, info, scan, undefined);
 }
 
 /** Opens the segment that continues the readable part, or starts the log. */
 async function continueInNewSegment(
-  context: HealingContext,
+  context: RecoveryContext,
   state: LogState,
   info: RecoveringInfo,
-  found: Survey,
+  scan: SegmentScan,
   replay: Replay | undefined,
 ): Promise<LogWriter> {
   state.recovering = info;
@@ -154,9 +154,9 @@ async function continueInNewSegment(
   const last = segments.at(-1);
   // Rename the old segments before the slot file names a new first segment, because opening the
   // log deletes all segments before that one.
-  if (last === undefined) await putAside(context.writer, [...found.path, ...found.unlinked]);
+  if (last === undefined) await renameToDamaged(context.writer, [...scan.path, ...scan.unlinked]);
   const writer = new LogWriter(context.writer, state, segments, chain);
-  const blank = await createBlank(context, found.highestSequence + 1);
+  const blank = await createBlank(context, scan.highestSequence + 1);
   if (last === undefined) {
     await writer.startSegment(blank, undefined, { firstSegment: blank.sequence });
   } else {

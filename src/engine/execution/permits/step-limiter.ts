@@ -91,7 +91,7 @@ export function limitedPrefixesOf(record: TargetRecord, path?: string): readonly
   return allRulesOf(record, path).flatMap((rules) => (isLimiting(rules) ? [rules.path ?? ''] : []));
 }
 
-export class PermitLedger {
+export class StepLimiter {
   readonly record: TargetRecord;
   /** Whether `save` is needed even if nothing else changes, to extend the permits (PL1). */
   readonly isOfEarlierTerm: boolean;
@@ -133,12 +133,12 @@ export class PermitLedger {
 
   /** How many more calls the rate and concurrency limits of these prefixes allow now. */
   capacity(prefixes: readonly string[], claimant: Claimant): number {
-    const aheadMs = BURST_MS + (claimant === 'inviter' ? WAKE_AHEAD_MS : 0);
+    const lookaheadMs = BURST_MS + (claimant === 'inviter' ? WAKE_AHEAD_MS : 0);
     let capacity = this.slots(prefixes, claimant);
     for (const prefix of prefixes) {
       const intervalMs = this.#intervalMs(prefix);
       if (intervalMs === 0) continue;
-      const tokens = Math.floor((aheadMs - this.#rateDebtMs(prefix)) / intervalMs) + 1;
+      const tokens = Math.floor((lookaheadMs - this.#rateDebtMs(prefix)) / intervalMs) + 1;
       capacity = Math.min(capacity, tokens - this.#reservedCount(prefix, claimant));
     }
     return Math.max(0, capacity);
@@ -153,8 +153,8 @@ export class PermitLedger {
       const holders =
         this.#permits.length + (claimant === 'invited' ? 0 : this.#reservations.length);
       if (holders >= PERMIT_HOLDERS_MAX) return 0;
-      const taken = countAt(this.#permits, prefix) + this.#reservedCount(prefix, claimant);
-      slots = Math.min(slots, concurrency - taken);
+      const used = countAt(this.#permits, prefix) + this.#reservedCount(prefix, claimant);
+      slots = Math.min(slots, concurrency - used);
     }
     return Math.max(0, slots);
   }

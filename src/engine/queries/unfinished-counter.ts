@@ -35,7 +35,7 @@ import type { QueryContext } from './explanation.ts';
 import { MANY_WORKFLOWS, type OpenWorkflows } from './open-workflows.ts';
 import { type Summary, summaryOf, type Tally, tallyOf } from './tally.ts';
 
-export interface SurveyDeps {
+export interface UnfinishedCounterDeps {
   readonly store: {
     readonly apply: ReadableState;
     readonly reader: Pick<StateReader, 'range'>;
@@ -66,10 +66,10 @@ const ASLEEP_MS_MIN = 60_000;
 const HORIZON_MS = 25 * 3_600_000;
 const COUNT_MS_MAX = 4_000;
 const KEYS_PER_PAGE = 1_000;
-const PACE = { workMs: 4, restMs: 2 };
+const PACE = { workMs: 4, pauseMs: 2 };
 
-export class Survey {
-  readonly #deps: SurveyDeps;
+export class UnfinishedCounter {
+  readonly #deps: UnfinishedCounterDeps;
   readonly #weightMax: number;
   readonly #summaries = new Map<string, Summary>();
   readonly #unread = new Set<string>();
@@ -87,7 +87,7 @@ export class Survey {
   #hasDropped = false;
   #counting: Promise<Count> | undefined;
 
-  constructor(deps: SurveyDeps, weightMax = WEIGHT_MAX) {
+  constructor(deps: UnfinishedCounterDeps, weightMax = WEIGHT_MAX) {
     this.#deps = deps;
     this.#weightMax = weightMax;
   }

@@ -16,7 +16,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DirectoryCopyDetector } from '../../../../src/server/cluster/directory-home.ts';
+import { DirectoryCopyDetector } from '../../../../src/server/cluster/copy-detector.ts';
 import { findBinary } from '../../../databases/server-process.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 

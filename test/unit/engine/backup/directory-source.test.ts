@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { bootstrapCluster, openSurvivor } from '../../../../src/engine/backup/index.ts';
+import { bootstrapCluster, openDirectorySource } from '../../../../src/engine/backup/index.ts';
 import { formatDirectory } from '../../../../src/engine/log/index.ts';
 import {
   applyEffects,
@@ -68,7 +68,7 @@ function damage({ files }: Disk, { commands }: CommandsEntry): void {
 
 async function read(disk: Disk) {
   const { operations } = disk.files;
-  const survivor = await openSurvivor(disk, directory);
+  const survivor = await openDirectorySource(disk, directory);
   const content = await contentOf(survivor);
   await survivor.close();
   expect(disk.files.operations, 'writes').toBe(operations);

@@ -19,7 +19,7 @@ interface QueuedRequest {
   readonly resolve: (leftMs: number) => void;
 }
 
-export class EngineTurns {
+export class EngineSemaphore {
   readonly #clock: Clock;
   readonly #queue = new Set<QueuedRequest>();
   #freeCount: number;
@@ -30,7 +30,7 @@ export class EngineTurns {
   }
 
   /** Takes a permit if one is free. The caller must then call `release`. */
-  takeFree(): boolean {
+  tryAcquire(): boolean {
     if (this.#freeCount === 0) return false;
     this.#freeCount -= 1;
     return true;
@@ -40,7 +40,7 @@ export class EngineTurns {
    * Queues for a permit, which the caller must `release`. Resolves to the time left, or to
    * undefined, without a permit, on timeout.
    */
-  take(timeoutMs: number): Promise<number | undefined> {
+  acquire(timeoutMs: number): Promise<number | undefined> {
     return new Promise((resolve) => {
       const cancelTimer = this.#clock.after(QUEUED_SHARE * timeoutMs, () => {
         this.#queue.delete(queued);
@@ -51,7 +51,7 @@ export class EngineTurns {
     });
   }
 
-  give(): void {
+  release(): void {
     const [next] = this.#queue.size === 0 ? [] : this.#queue;
     if (next === undefined) {
       this.#freeCount += 1;

@@ -4,9 +4,9 @@
 
 import type { Clock } from './ports.ts';
 
-const TURN_MS_MAX = 5;
+const SLICE_MS_MAX = 5;
 
-export class TurnQueue {
+export class TimeSlicedQueue {
   readonly #clock: Clock;
   /** When the first request of this event loop iteration began. */
   #startedAtMs: number | undefined;
@@ -18,7 +18,7 @@ export class TurnQueue {
   }
 
   /** Runs `begin` now, or in a later event loop iteration. Requests start in FIFO order. */
-  take(begin: () => void): void {
+  schedule(begin: () => void): void {
     if (this.#waiting.length > 0 || this.#isSliceUsedUp()) this.#waiting.push(begin);
     else begin();
   }
@@ -27,12 +27,12 @@ export class TurnQueue {
     const nowMs = this.#clock.monotonicMs();
     if (this.#startedAtMs === undefined) {
       this.#startedAtMs = nowMs;
-      this.#clock.defer(() => this.#nextTurn());
+      this.#clock.defer(() => this.#runNextSlice());
     }
-    return nowMs - this.#startedAtMs >= TURN_MS_MAX;
+    return nowMs - this.#startedAtMs >= SLICE_MS_MAX;
   }
 
-  #nextTurn(): void {
+  #runNextSlice(): void {
     this.#startedAtMs = undefined;
     let count = 0;
     while (count < this.#waiting.length && !this.#isSliceUsedUp()) {

@@ -7,7 +7,7 @@ import { copyIfSmallView } from '../../base/bytes.ts';
 import { HistoryDamage } from '../history/index.ts';
 import type { Key } from '../state/index.ts';
 import { kvErrorCode, StoreError, unreadable } from './errors.ts';
-import { KEYS_TO, toBytes, toKey, unseal } from './layout.ts';
+import { KEYS_TO, toBytes, toKey, verifiedValue } from './layout.ts';
 import type { KvPair, KvRange, KvSnapshot, OrderedKv } from './ports.ts';
 import type { ShadowSums } from './shadow-sums.ts';
 
@@ -21,7 +21,7 @@ export const IGNORE_FAILURES: ReadFailures = {
   onUnreadable: () => undefined,
 };
 
-export class SealedReader {
+export class VerifyingReader {
   readonly #failures: ReadFailures;
   readonly #sums: ShadowSums;
   #damagedCount = 0;
@@ -36,8 +36,8 @@ export class SealedReader {
   }
 
   /** Verifies a pair, and returns its value without the checksum. @throws {STATE_DAMAGED} */
-  open([key, sealed]: KvPair): Uint8Array {
-    const value = unseal(key, sealed);
+  open([key, checksummed]: KvPair): Uint8Array {
+    const value = verifiedValue(key, checksummed);
     if (value === undefined) throw this.#damaged(toKey(key));
     return value;
   }
@@ -47,14 +47,14 @@ export class SealedReader {
    */
   read(kv: OrderedKv, key: Key): Uint8Array | undefined {
     const name = toBytes(key);
-    const sealed = kv.getSync(name);
-    const value = sealed && this.open([name, sealed]);
-    if (!this.isCurrent(kv, key, sealed)) throw this.#damaged(key);
+    const checksummed = kv.getSync(name);
+    const value = checksummed && this.open([name, checksummed]);
+    if (!this.isCurrent(kv, key, checksummed)) throw this.#damaged(key);
     return value;
   }
 
-  isCurrent(kv: OrderedKv, key: Key, sealed: Uint8Array | undefined): boolean {
-    return this.#sums.isCurrent(kv, key, sealed);
+  isCurrent(kv: OrderedKv, key: Key, checksummed: Uint8Array | undefined): boolean {
+    return this.#sums.isCurrent(kv, key, checksummed);
   }
 
   /** The next pairs from `gte` on, none of them stale, and none missing. @throws {STATE_DAMAGED} */
@@ -100,45 +100,45 @@ const ENTRY_OVERHEAD_BYTES = 224;
 
 export class ReadCache {
   readonly #halfBytesMax: number;
-  #young = new Map<Key, Uint8Array>();
-  #old = new Map<Key, Uint8Array>();
-  #youngBytes = 0;
-  #oldBytes = 0;
+  #current = new Map<Key, Uint8Array>();
+  #previous = new Map<Key, Uint8Array>();
+  #currentBytes = 0;
+  #previousBytes = 0;
 
   constructor(bytesMax: number) {
     this.#halfBytesMax = bytesMax / 2;
   }
 
   get bytes(): number {
-    return this.#youngBytes + this.#oldBytes;
+    return this.#currentBytes + this.#previousBytes;
   }
 
   get(key: Key): Uint8Array | undefined {
-    const young = this.#young.get(key);
-    if (young !== undefined) return young;
-    const old = this.#old.get(key);
-    if (old !== undefined) this.set(key, old);
-    return old;
+    const current = this.#current.get(key);
+    if (current !== undefined) return current;
+    const previous = this.#previous.get(key);
+    if (previous !== undefined) this.set(key, previous);
+    return previous;
   }
 
   set(key: Key, value: Uint8Array): void {
-    const before = this.#young.get(key);
-    this.#young.set(key, copyIfSmallView(value));
-    this.#youngBytes += before === undefined ? sizeOf(key, value) : value.length - before.length;
-    if (this.#youngBytes <= this.#halfBytesMax) return;
-    this.#old = this.#young;
-    this.#oldBytes = this.#youngBytes;
-    this.#young = new Map();
-    this.#youngBytes = 0;
+    const before = this.#current.get(key);
+    this.#current.set(key, copyIfSmallView(value));
+    this.#currentBytes += before === undefined ? sizeOf(key, value) : value.length - before.length;
+    if (this.#currentBytes <= this.#halfBytesMax) return;
+    this.#previous = this.#current;
+    this.#previousBytes = this.#currentBytes;
+    this.#current = new Map();
+    this.#currentBytes = 0;
   }
 
   delete(key: Key): void {
-    const young = this.#young.get(key);
-    const old = this.#old.get(key);
-    if (young !== undefined) this.#youngBytes -= sizeOf(key, young);
-    if (old !== undefined) this.#oldBytes -= sizeOf(key, old);
-    this.#young.delete(key);
-    this.#old.delete(key);
+    const current = this.#current.get(key);
+    const previous = this.#previous.get(key);
+    if (current !== undefined) this.#currentBytes -= sizeOf(key, current);
+    if (previous !== undefined) this.#previousBytes -= sizeOf(key, previous);
+    this.#current.delete(key);
+    this.#previous.delete(key);
   }
 }
 

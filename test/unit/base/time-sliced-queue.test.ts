@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { TurnQueue } from '../../../src/base/turn-queue.ts';
+import { TimeSlicedQueue } from '../../../src/base/time-sliced-queue.ts';
 import { ManualClock } from '../../helpers/manual-clock.ts';
 
 function setUp() {
   const clock = new ManualClock();
-  const turns = new TurnQueue(clock);
+  const queue = new TimeSlicedQueue(clock);
   const begun: string[] = [];
   const request = (name: string, ms: number) => {
-    turns.take(() => {
+    queue.schedule(() => {
       begun.push(name);
       clock.stall(ms);
     });

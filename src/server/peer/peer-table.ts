@@ -22,9 +22,9 @@ import {
 import type { Listeners, MemberAddresses } from '../network/members.ts';
 import type { InitialConfig, Refusal, SelfIdentity } from './handshake.ts';
 
-export interface RosterSettings {
+export interface PeerTableSettings {
   /** The configuration with which the cluster was bootstrapped. */
-  readonly founding: InitialConfig;
+  readonly initialConfig: InitialConfig;
   /** The addresses from `cluster.peers`. They are tried last. Cluster version 1 has no others. */
   readonly fallbacks: ReadonlyMap<NodeId, string>;
   /** Used instead of any other address. */
@@ -40,26 +40,28 @@ export interface Contact {
    * The initial configuration, with which an empty peer formats its data directory. Undefined: it
    * must not do so.
    */
-  readonly founding: InitialConfig | undefined;
+  readonly initialConfig: InitialConfig | undefined;
 }
 
 /** Twice as many as a cluster can have members. */
 const ANNOUNCED_MAX = 32;
 
-export class Roster {
+export class PeerTable {
   /** A checksum of the initial members. It distinguishes clusters that have the same name. */
   readonly origin: number;
   readonly #nodeId: NodeId;
-  readonly #settings: RosterSettings;
+  readonly #settings: PeerTableSettings;
   /** The identities and addresses that peers have announced in their handshakes. */
   readonly #announced = new Map<NodeId, Member>();
   readonly #listeners = new Map<NodeId, Listeners | undefined>();
   #view: MembersView | undefined;
 
-  constructor(nodeId: NodeId, settings: RosterSettings) {
+  constructor(nodeId: NodeId, settings: PeerTableSettings) {
     this.#nodeId = nodeId;
     this.#settings = settings;
-    const voterIdentities = settings.founding.voters.map((one) => `${one.nodeId}=${one.birthId}`);
+    const voterIdentities = settings.initialConfig.voters.map(
+      (one) => `${one.nodeId}=${one.birthId}`,
+    );
     this.origin = crc32(voterIdentities.sort().join());
   }
 
@@ -69,7 +71,7 @@ export class Roster {
 
   get clusterVersion(): number {
     const committed = this.#view === undefined ? 1 : clusterVersionOf(this.#view.committed);
-    return Math.max(committed, this.#settings.founding.version ?? 1);
+    return Math.max(committed, this.#settings.initialConfig.version ?? 1);
   }
 
   /** A node's known hosts. Its announced address counts only while it is not a known member. */
@@ -141,7 +143,7 @@ export class Roster {
   }
 
   contacts(): readonly Contact[] {
-    const { founding, fallbacks, overrides } = this.#settings;
+    const { initialConfig, fallbacks, overrides } = this.#settings;
     const members = this.#members();
     const contacts: Contact[] = [];
     // A peer's announcement overrides a log entry, which may still be truncated.
@@ -156,7 +158,7 @@ export class Roster {
         nodeId,
         birthId,
         addresses: [first, ...others],
-        founding: this.#mayBeEmpty(nodeId) ? founding : undefined,
+        initialConfig: this.#mayBeEmpty(nodeId) ? initialConfig : undefined,
       });
     }
     return contacts;
@@ -169,7 +171,7 @@ export class Roster {
    */
   #mayBeEmpty(id: NodeId): boolean {
     if (this.#view === undefined || !isMember(this.#view.committed, id)) return false;
-    const isInitialVoter = this.#settings.founding.voters.some(({ nodeId }) => nodeId === id);
+    const isInitialVoter = this.#settings.initialConfig.voters.some(({ nodeId }) => nodeId === id);
     return isInitialVoter || this.#view.committed.learners.includes(id);
   }
 

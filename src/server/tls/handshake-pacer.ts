@@ -8,21 +8,21 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { FairShare } from '../listener/fair-share.ts';
 
-const STARTS_PER_TURN = 4;
+const STARTS_PER_ITERATION = 4;
 const RUNNING_PER_ADDRESS_MAX = 64;
 const RUNNING_MAX = 256;
 /** A handshake that has run this long is evicted if another is waiting for capacity. */
 const STALLED_MS = 1_000;
 const RETRY_MS = 100;
 
-interface TurnsDeps<T> {
+interface PacerDeps<T> {
   readonly clock: Clock;
   readonly begin: (handshake: T) => void;
-  readonly displace: (handshake: T) => void;
+  readonly evict: (handshake: T) => void;
 }
 
-export class HandshakeTurns<T> {
-  readonly #deps: TurnsDeps<T>;
+export class HandshakePacer<T> {
+  readonly #deps: PacerDeps<T>;
   readonly #waiting = new FairShare<T>();
   /** The addresses with waiting handshakes, the next one first. */
   readonly #clients = new Set<string>();
@@ -33,7 +33,7 @@ export class HandshakeTurns<T> {
   #isScheduled = false;
   #cancelRetry: Cancel | undefined;
 
-  constructor(deps: TurnsDeps<T>) {
+  constructor(deps: PacerDeps<T>) {
     this.#deps = deps;
   }
 
@@ -65,7 +65,7 @@ export class HandshakeTurns<T> {
   #startWaiting(): void {
     // Round robin: an address that has had its turn is re-added, so this loop visits it again.
     for (const client of this.#clients) {
-      if (this.#starts === STARTS_PER_TURN) break;
+      if (this.#starts === STARTS_PER_ITERATION) break;
       const [next] = this.#waiting.of(client);
       if (next !== undefined && !this.#ensureCapacity(client)) {
         if (this.#running.of(client).size < RUNNING_PER_ADDRESS_MAX) break;
@@ -96,7 +96,7 @@ export class HandshakeTurns<T> {
     const ageMs = this.#deps.clock.monotonicMs() - (this.#beganAtMs.get(oldest) ?? 0);
     if (ageMs < STALLED_MS) return false;
     this.delete(oldest);
-    this.#deps.displace(oldest);
+    this.#deps.evict(oldest);
     return true;
   }
 }

@@ -77,7 +77,7 @@ export async function lacksCurrent(directory: string): Promise<boolean> {
 }
 
 /** Whether another release may have used the directory. Call before it is opened. */
-export async function needsRepair(directory: string): Promise<boolean> {
+export async function needsFullCompaction(directory: string): Promise<boolean> {
   const read = (name: string): Promise<string> =>
     readFile(join(directory, name), 'latin1').catch(ifAbsent(''));
   const current = await read('CURRENT');
@@ -101,7 +101,7 @@ export async function markOpen(directory: string): Promise<void> {
 }
 
 /** Afterwards `Get` returns the newest version of every key. Safe to interrupt. */
-export async function repair(db: Db): Promise<void> {
+export async function compactFully(db: Db): Promise<void> {
   const native = db as unknown as NativeMethods;
   // The compaction could itself separate two versions at the end of a table, so these keys are
   // rewritten first. Iterators merge by sequence number, so they read the right one.

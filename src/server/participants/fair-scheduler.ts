@@ -4,7 +4,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
 
-const TURN_MS_MAX = 2;
+const SLICE_MS_MAX = 2;
 
 /** A task that does its work piece by piece. */
 export interface PacedTask {
@@ -14,7 +14,7 @@ export interface PacedTask {
   isWaiting: boolean;
 }
 
-export class FairTurns {
+export class FairScheduler {
   readonly #clock: Clock;
   /** When work began in this event loop iteration. */
   #startedAtMs: number | undefined;
@@ -55,12 +55,12 @@ export class FairTurns {
     const nowMs = this.#clock.monotonicMs();
     if (this.#startedAtMs === undefined) {
       this.#startedAtMs = nowMs;
-      this.#clock.defer(() => this.#nextTurn());
+      this.#clock.defer(() => this.#runNextSlice());
     }
-    return nowMs - this.#startedAtMs >= TURN_MS_MAX;
+    return nowMs - this.#startedAtMs >= SLICE_MS_MAX;
   }
 
-  #nextTurn(): void {
+  #runNextSlice(): void {
     this.#startedAtMs = undefined;
     while (this.#waiting.size > 0 && !this.#isBudgetSpent()) {
       const task = this.#takeFirst();
@@ -98,10 +98,10 @@ const HEADERS_BYTES_MAX = 64 * 1024;
 const PIECE_BYTES = 16 * 1024;
 
 export class PacedReading {
-  readonly #turns: FairTurns;
+  readonly #scheduler: FairScheduler;
 
   constructor(clock: Clock) {
-    this.#turns = new FairTurns(clock);
+    this.#scheduler = new FairScheduler(clock);
   }
 
   /** Patches `socket.read`: without a size, it returns one piece, when the scheduler allows. */
@@ -127,7 +127,7 @@ export class PacedReading {
         return null;
       }
       // Nearly all responses fit into the first chunk, and never wait.
-      if (bytes > 0 && !this.#turns.mayContinue(reader)) {
+      if (bytes > 0 && !this.#scheduler.mayContinue(reader)) {
         return null;
       }
       const pieceBytes = bytes < HEADERS_BYTES_MAX ? FIRST_PIECES_BYTES : PIECE_BYTES;

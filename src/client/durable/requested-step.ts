@@ -10,7 +10,7 @@ export interface Deferred<Value> {
   readonly reject: (error: unknown) => void;
 }
 
-export interface TakenStep extends Deferred<unknown> {
+export interface RequestedStep extends Deferred<unknown> {
   readonly step: Step;
   /** The step's start is recorded, or is queued to be sent to the cluster. */
   isBegun: boolean;

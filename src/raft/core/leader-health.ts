@@ -13,27 +13,28 @@ import type { LeaderState } from './leader-state.ts';
 import type { Progress } from './replication/progress.ts';
 import type { CoreState } from './state.ts';
 import { mostCaughtUp } from './transfer.ts';
-import type { MonotonicMs, Unfitness } from './types.ts';
+import type { HandOverReason, MonotonicMs } from './types.ts';
 
 /**
  * In election timeouts: how long a problem must last, and the pause between two transfer attempts.
  * A log may briefly lack space while its next segment is created, and a wrong clock is not urgent.
  */
-const TIMING: Readonly<Record<Unfitness, { readonly lasts: number; readonly pause: number }>> = {
-  diskHangs: { lasts: 1, pause: 3 },
-  diskFull: { lasts: 2, pause: 5 },
-  wrongClock: { lasts: 1, pause: 30 },
-};
+const TIMING: Readonly<Record<HandOverReason, { readonly lasts: number; readonly pause: number }>> =
+  {
+    diskHangs: { lasts: 1, pause: 3 },
+    diskFull: { lasts: 2, pause: 5 },
+    wrongClock: { lasts: 1, pause: 30 },
+  };
 
 /** Called with every round of heartbeats. */
-export function handOverIfUnfit(state: CoreState, leader: LeaderState): void {
+export function handOverIfUnhealthy(state: CoreState, leader: LeaderState): void {
   watchOwnDisk(state, leader);
   const earlierCommitIndex = leader.commitIndexAtHeartbeat;
   leader.commitIndexAtHeartbeat = state.commitIndex;
   if (state.transfer !== undefined) return;
   // The transfer's target must keep up with the log, because nothing is appended while the transfer
   // waits for it.
-  const isFit = (peer: Progress): boolean =>
+  const canTakeOver = (peer: Progress): boolean =>
     hasDiskSpace(peer) && peer.matchIndex >= earlierCommitIndex;
   const { configuration, nodeId, now, writes } = state;
   const problems: readonly Problem[] = [
@@ -42,12 +43,12 @@ export function handOverIfUnfit(state: CoreState, leader: LeaderState): void {
       sinceMs: leader.diskStall?.sinceMs,
       isUnaffected: (peer) => peer.matchIndex > writes.durableIndex,
     },
-    { reason: 'diskFull', sinceMs: state.lowSpaceSinceMs, isUnaffected: isFit },
+    { reason: 'diskFull', sinceMs: state.lowSpaceSinceMs, isUnaffected: canTakeOver },
     {
       reason: 'wrongClock',
       sinceMs: leader.suspectSinceMs,
       isUnaffected: (peer) =>
-        isFit(peer) && leader.clock.agrees(peer.nodeId, now, configuration, nodeId),
+        canTakeOver(peer) && leader.clock.agrees(peer.nodeId, now, configuration, nodeId),
     },
   ];
   for (const problem of problems) {
@@ -62,7 +63,7 @@ export function handOverIfUnfit(state: CoreState, leader: LeaderState): void {
 }
 
 interface Problem {
-  readonly reason: Unfitness;
+  readonly reason: HandOverReason;
   /** When the problem began; undefined if this node does not have it. */
   readonly sinceMs: MonotonicMs | undefined;
   readonly isUnaffected: (peer: Progress) => boolean;

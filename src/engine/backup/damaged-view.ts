@@ -4,27 +4,30 @@
 import { DAMAGED_SUFFIX, type Files } from '../log/index.ts';
 import type { DataDeps } from './types.ts';
 
-const SET_ASIDE_PREFIX = /^(segment-\d+[.]log|state-\d+)(?=$|[/.])/;
+const LOG_OR_STATE_PREFIX = /^(segment-\d+[.]log|state-\d+)(?=$|[/.])/;
 
 /**
  * Undefined if no state was renamed. The view is read-only. `generation` is the number of the
  * renamed state directory.
  */
-export async function setAsideView(
+export async function damagedFilesView(
   deps: DataDeps,
   directory: string,
 ): Promise<{ readonly deps: DataDeps; readonly generation: number } | undefined> {
   const { files, opener } = deps;
   const names = await files.list(directory);
-  const aside = names
-    .filter((name) => SET_ASIDE_PREFIX.test(name) && name.endsWith(DAMAGED_SUFFIX))
+  const damaged = names
+    .filter((name) => LOG_OR_STATE_PREFIX.test(name) && name.endsWith(DAMAGED_SUFFIX))
     .map((name) => name.slice(0, -DAMAGED_SUFFIX.length));
-  const state = aside.find((name) => name.startsWith('state-'));
+  const state = damaged.find((name) => name.startsWith('state-'));
   if (state === undefined) return undefined;
-  const visibleNames = [...names.filter((name) => !SET_ASIDE_PREFIX.test(name)), ...aside].sort();
+  const visibleNames = [
+    ...names.filter((name) => !LOG_OR_STATE_PREFIX.test(name)),
+    ...damaged,
+  ].sort();
   const prefix = `${directory}/`;
   const realPath = (path: string): string =>
-    prefix + path.slice(prefix.length).replace(SET_ASIDE_PREFIX, `$1${DAMAGED_SUFFIX}`);
+    prefix + path.slice(prefix.length).replace(LOG_OR_STATE_PREFIX, `$1${DAMAGED_SUFFIX}`);
   const refuse = (): Promise<never> => Promise.reject(new Error('set-aside files are read-only'));
   const view: Files = {
     open: (path) => files.open(realPath(path), 'read'),

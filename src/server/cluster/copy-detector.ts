@@ -21,7 +21,7 @@ import type { Cancel, Clock } from '../../base/ports.ts';
 import { IDENTITY_NAME, type Identity, NodeFiles, SLOTS_NAME } from '../../engine/log/index.ts';
 import { COPY_MARKER, clearMarker, setMarker } from '../../engine/replica/index.ts';
 
-const HOME_NAME = 'identity.home';
+const FINGERPRINT_NAME = 'identity.home';
 /**
  * Reuses a name that is free after formatting, because older releases delete that file when they
  * reset the directory. They would leave a file with a new name behind.
@@ -35,15 +35,15 @@ const STAMP_SIZES = 64;
 export class DirectoryCopyDetector {
   readonly #directory: string;
   /** The content of `identity.home`, which identifies this copy of the directory. */
-  readonly #home: string;
+  readonly #fingerprint: string;
   readonly #hasBirthTimes: boolean;
   #renewing: Promise<void> = Promise.resolve();
   #cancel: Cancel | undefined;
   #isStopped = false;
 
-  private constructor(directory: string, home: string, hasBirthTimes: boolean) {
+  private constructor(directory: string, fingerprint: string, hasBirthTimes: boolean) {
     this.#directory = directory;
-    this.#home = home;
+    this.#fingerprint = fingerprint;
     this.#hasBirthTimes = hasBirthTimes;
   }
 
@@ -61,17 +61,22 @@ export class DirectoryCopyDetector {
     // Without birth times, Node reports the ctime instead, which `chown` changes.
     const folders = [await statAt(directory, '.'), await statAt('/', '.')];
     const hasBirthTimes = folders.some((one) => one.birthtimeNs !== one.ctimeNs);
-    const before = await textOf(directory, HOME_NAME);
+    const before = await textOf(directory, FINGERPRINT_NAME);
     const isSameInode = before.startsWith(`${birthId} ${ino} `);
-    const home = isSameInode && !hasBirthTimes ? before : `${birthId} ${ino} ${birthtimeNs}\n`;
-    const self = new DirectoryCopyDetector(directory, home, hasBirthTimes);
-    const isCopy = before === home ? await self.#wasRestored() : before.startsWith(`${birthId} `);
+    const fingerprint =
+      isSameInode && !hasBirthTimes ? before : `${birthId} ${ino} ${birthtimeNs}\n`;
+    const self = new DirectoryCopyDetector(directory, fingerprint, hasBirthTimes);
+    const isCopy =
+      before === fingerprint ? await self.#wasRestored() : before.startsWith(`${birthId} `);
     if (isCopy) await setMarker(files, directory, COPY_MARKER);
     // The directory was reformatted, so the earlier node's copy marker no longer applies.
-    else if (before !== home && before !== '') await clearMarker(files, directory, COPY_MARKER);
+    else if (before !== fingerprint && before !== '')
+      await clearMarker(files, directory, COPY_MARKER);
     // A full disk must not stop the start. The next one tries again.
-    if (before !== home)
-      await writeFile(join(directory, HOME_NAME), home, { flush: true }).catch(() => undefined);
+    if (before !== fingerprint)
+      await writeFile(join(directory, FINGERPRINT_NAME), fingerprint, { flush: true }).catch(
+        () => undefined,
+      );
     await self.#renew();
     return self;
   }
@@ -99,7 +104,7 @@ export class DirectoryCopyDetector {
   async #wasRestored(): Promise<boolean> {
     const stamp = parseStamp(await textOf(this.#directory, STAMP_NAME));
     // A stamp for another `identity.home` predates a copy or reset that an older release handled.
-    if (stamp?.home === crc32(this.#home)) {
+    if (stamp?.fingerprintCrc === crc32(this.#fingerprint)) {
       const { ino, birthtimeNs } = await statOf(this.#directory, STAMP_NAME);
       const isComparable = this.#hasBirthTimes && stamp.birthtimeNs !== 0n;
       if (ino !== stamp.ino || (isComparable && birthtimeNs !== stamp.birthtimeNs)) return true;
@@ -114,9 +119,9 @@ export class DirectoryCopyDetector {
    */
   async #wereSlotsReplaced(): Promise<boolean> {
     const slots = await statOf(this.#directory, SLOTS_NAME).catch(() => undefined);
-    const home = await statOf(this.#directory, HOME_NAME);
+    const fingerprint = await statOf(this.#directory, FINGERPRINT_NAME);
     if (slots === undefined) return false;
-    return slots.mtimeNs < slots.birthtimeNs && home.mtimeNs < slots.birthtimeNs;
+    return slots.mtimeNs < slots.birthtimeNs && fingerprint.mtimeNs < slots.birthtimeNs;
   }
 
   /** If it fails, as on a full disk, the old stamp stays valid. */
@@ -127,7 +132,7 @@ export class DirectoryCopyDetector {
       const handle = await open(next, 'wx');
       try {
         const { ino, birthtimeNs } = await handle.stat({ bigint: true });
-        const fields = `${crc32(this.#home)} ${ino} ${this.#hasBirthTimes ? birthtimeNs : 0}`;
+        const fields = `${crc32(this.#fingerprint)} ${ino} ${this.#hasBirthTimes ? birthtimeNs : 0}`;
         // Varies the size, because rsync skips a file with the same size and mtime in seconds.
         const oldBytes = (await textOf(this.#directory, STAMP_NAME)).length;
         const bytes = STAMP_BYTES_MIN + ((oldBytes + 1) % STAMP_SIZES);
@@ -145,7 +150,7 @@ export class DirectoryCopyDetector {
 
 interface Stamp {
   /** The checksum of `identity.home`. */
-  readonly home: number;
+  readonly fingerprintCrc: number;
   readonly ino: bigint;
   /** Also compared, because file systems reuse inodes at once. 0: unknown. */
   readonly birthtimeNs: bigint;
@@ -156,7 +161,7 @@ function parseStamp(text: string): Stamp | undefined {
   const [, fields = '', crc, ino = '', birthtimeNs = '', checksum] =
     /^((\d+) (\d+) (\d+)) (\d+)\n *$/.exec(text) ?? [];
   if (checksum !== String(crc32(fields))) return undefined;
-  return { home: Number(crc), ino: BigInt(ino), birthtimeNs: BigInt(birthtimeNs) };
+  return { fingerprintCrc: Number(crc), ino: BigInt(ino), birthtimeNs: BigInt(birthtimeNs) };
 }
 
 function statOf(directory: string, name: string): Promise<BigIntStats> {
