@@ -20,9 +20,9 @@ export function hasOpenJoins({ definition, state }: Transaction): boolean {
 }
 
 /**
- * Returns the joins whose children must now be notified: to roll back if the join is `isUndoRequired`
- * `isUndoRequired`, or else that their steps are final. `compensationRow` is the
- * compensation that may run now.
+ * Returns the joins whose children must now be notified: to roll back if the join has
+ * `isUndoRequired`, or else that their steps are final. `nextUndo` is the compensation that
+ * may run now.
  */
 export function joinsToNotify(
   transaction: Transaction,

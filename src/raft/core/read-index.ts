@@ -1,4 +1,4 @@
-// Linearizable reads (ReadIndex, §6.4 of Ongaro's Raft thesis). A round is a numbered broadcast of
+// Linearizable reads (ReadIndex, Ongaro's Raft thesis §6.4). A round is a numbered broadcast of
 // heartbeats, with which the leader confirms that it still leads.
 //
 // Invariants

@@ -34,8 +34,8 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('forgetCommit', 1, 'a commit point is not stored', [
     'engine/state/record-codec.ts',
-    'fields[14] === true ? { ...keyed, isCommitted: true } : keyed',
-    'keyed',
+    'fields[14] === true ? { ...withKey, isCommitted: true } : withKey',
+    'withKey',
   ]),
   mutant('sleepEndsEarly', 1, 'any checkpoint ends a sleep', [
     TIMERS,

@@ -93,12 +93,12 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('nextRunLosesSignals', 2, 'continueAsNew drops the signals that no wait has taken', [
     CONTINUATION,
-    ', ...openSignals(ended)]',
+    ', ...unconsumedSignals(ended)]',
     ']',
   ]),
   mutant('nextRunRepeatsSignal', 2, 'a repeated request gives the next run a signal again', [
     CONTINUATION,
-    'takenSignals: takenSignalsOf(ended)',
+    'takenSignals: consumedSignalsOf(ended)',
     'takenSignals: []',
   ]),
   mutant('sameBranchIdInNextRun', 2, "a barrier takes a later run's step for a repeat", [
@@ -194,7 +194,7 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'an inserted step whose result the function checks stops the workflow',
     ['renames', 'must have a certain value'],
     ['client/durable/lookahead.ts', 'placeholdersOf(workflow, likelyResults)', '[{ risk: {} }]'],
-    ['client/durable/lookahead.ts', 'ahead.isComplete && !isEarlyExit', 'true'],
+    ['client/durable/lookahead.ts', 'replay.isComplete && !isEarlyExit', 'true'],
   ),
   guard(
     'lostWaitSwallowsSignal',
@@ -206,7 +206,7 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'onceOnlySignalTwice',
     'a signal that arrives once is delivered to two runs',
     ['continue-as-new', 'is not taken again by the next run'],
-    [SLOTS, 'if (identity !== undefined) taken.push(', 'if (isRepeatable && identity) taken.push('],
+    [SLOTS, 'if (identity !== undefined)', 'if (isRepeatable && identity)'],
   ),
   guard(
     'giveUpSentKey',

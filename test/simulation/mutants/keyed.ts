@@ -117,7 +117,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'engine/execution/durable/checkpoint.ts',
-        replace: "if (status === 'succeed' || !mayFollowRollbackRetry(draft, row)) draft.end(",
+        replace: "if (status === 'succeed' || !mayFollowRollbackRetry(draft, row))\n    draft.end(",
         by: 'draft.end(',
       },
     ],

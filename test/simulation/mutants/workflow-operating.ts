@@ -61,6 +61,6 @@ export const WORKFLOW_OPERATING_MUTANTS: readonly GuardMutant[] = [
     'expiredRunFollowsOutcome',
     "a run with an expired lease records results behind an operator's",
     [MACHINE_TEST, 'expired lease records nothing'],
-    ['engine/repairs/keyed.ts', '{ ...lease, run: NO_RUN }', 'lease'],
+    ['engine/repairs/keyed.ts', '{ ...lease, run: REVOKED_RUN_ID }', 'lease'],
   ),
 ];

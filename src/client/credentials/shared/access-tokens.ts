@@ -1,5 +1,5 @@
-// Fetches and caches the access token of one OAuth 2 client, with the client credentials grant (RFC
-// 6749 §4.4).
+// Fetches and caches the access token of one OAuth 2 client, with the client credentials grant
+// (RFC 6749 §4.4).
 //
 // Invariants: one request at a time, and at most one a second. A token is renewed in the background
 // before it expires, and is used until then even if that fails. An error text (`problem`) never

@@ -8,7 +8,9 @@ export const WEBHOOK_MUTANTS: readonly Mutant[] = [
     level: 'webhook',
     what: 'the recorded progress of a webhook passes an event that is still on its way',
     knownSeed: 2,
-    edits: [{ file: 'features/webhooks/queue-reader.ts', replace: ', ...this.#open)', by: ')' }],
+    edits: [
+      { file: 'features/webhooks/queue-reader.ts', replace: ', ...this.#inFlight)', by: ')' },
+    ],
   },
   {
     name: 'goneReceiverLosesEvent',
