@@ -19,10 +19,10 @@ interface ConnectionOptions {
 
 export interface CallOptions {
   /**
-   * Whether the request may be resent: `none` is read-only, `repeatable` is idempotent, and `once`
-   * is neither. If unset, the method and `dryRun` decide.
+   * Whether the request may be resent: `none` is read-only, and `once` must not be repeated. If
+   * unset, the method and `dryRun` decide.
    */
-  readonly effect?: 'none' | 'repeatable' | 'once';
+  readonly effect?: 'none' | 'idempotent' | 'once';
   /** Extra time for the node to work, beyond the usual timeout. */
   readonly workMs?: number;
   /** Reuses connections. Only for frequent requests without an effect. */

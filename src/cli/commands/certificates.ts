@@ -65,7 +65,7 @@ export const CERTIFICATE_COMMANDS = [
     run: async ({ reason }, { cluster }) =>
       reportsOf(
         await cluster.each((node) =>
-          node.call('POST /v1/certificates/reload', { reason }, { effect: 'repeatable' }),
+          node.call('POST /v1/certificates/reload', { reason }, { effect: 'idempotent' }),
         ),
       ),
     show,

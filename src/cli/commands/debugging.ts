@@ -43,7 +43,7 @@ const NODE = optional(list(integer('Limit to the members with these ids.')));
  * `workMs` extends the timeout, because a node waits for the audit log and for unresponsive
  * members.
  */
-const CALL_OPTIONS = { effect: 'repeatable', workMs: 15_000 } as const;
+const CALL_OPTIONS = { effect: 'idempotent', workMs: 15_000 } as const;
 
 const OVERRIDE = parsed(
   'level',

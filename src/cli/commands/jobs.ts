@@ -141,7 +141,7 @@ export const JOB_COMMANDS = [
     options: CHANGE_OPTIONS,
     prints: ['POST /v1/jobs/{id}/stop'],
     run: ({ id, reason, dryRun }, { cluster }) =>
-      cluster.call('POST /v1/jobs/{id}/stop', { id, reason, dryRun }, { effect: 'repeatable' }),
+      cluster.call('POST /v1/jobs/{id}/stop', { id, reason, dryRun }, { effect: 'idempotent' }),
     show: ({ job }, view) => showOutcome(job, view),
   }),
   command({

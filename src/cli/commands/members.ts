@@ -105,7 +105,7 @@ export function awaitChange(
         }
       }
     };
-    const sent = send({ timeoutMs: wait, reason }, { effect: 'repeatable', workMs: wait });
+    const sent = send({ timeoutMs: wait, reason }, { effect: 'idempotent', workMs: wait });
     const [changed] = await Promise.all([sent.finally(() => ended.abort()), watch()]);
     return changed;
   });

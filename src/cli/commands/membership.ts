@@ -162,7 +162,7 @@ const apply = command({
     const declared = await session.cluster.call(
       'POST /v1/membership',
       { addresses, generation: before?.generation, reason },
-      { effect: 'repeatable' },
+      { effect: 'idempotent' },
     );
     if (until === 'declared') return declared;
     const missingOf = ({ generation, pending }: Membership): readonly string[] => {
@@ -198,7 +198,7 @@ const unmanage = command({
   plan: () => 'The leader will no longer add, replace or remove nodes by itself.',
   needsConfirmation: true,
   run: ({ reason }, { cluster }) =>
-    cluster.call('DELETE /v1/membership', { reason }, { effect: 'repeatable' }),
+    cluster.call('DELETE /v1/membership', { reason }, { effect: 'idempotent' }),
   show: showMembership,
 });
 

@@ -261,7 +261,7 @@ export const MIGRATION_COMMANDS = [
     plan: () =>
       'The cluster will refuse the store that it has migrated so far, and a router will send all requests to dtm.',
     run: ({ reason }, { cluster }) =>
-      cluster.call('POST /v1/migration/id', { id: null, reason }, { effect: 'repeatable' }),
+      cluster.call('POST /v1/migration/id', { id: null, reason }, { effect: 'idempotent' }),
     show: showMigration,
   }),
 ];

@@ -172,7 +172,7 @@ function decisionCommand(verb: 'submit' | 'abort', summary: string, consequence:
     needsConfirmation: true,
     plan: ({ gid }) => `${gid} will be ${consequence} after the release. This cannot be undone.`,
     run: ({ gid, reason }, { cluster }) =>
-      cluster.call(endpoint, { gid, reason }, { effect: 'repeatable' }),
+      cluster.call(endpoint, { gid, reason }, { effect: 'idempotent' }),
     show: (settled) => `${settled.gid} is ${settled.status}.`,
   });
 }
@@ -196,7 +196,7 @@ const release = command({
   },
   run: ({ reason, moved }, { cluster }) =>
     cluster.call('POST /v1/quarantine/release', moved ? { reason, moved } : { reason }, {
-      effect: 'repeatable',
+      effect: 'idempotent',
       workMs: RELEASE_TIMEOUT_MS,
     }),
   show: () =>

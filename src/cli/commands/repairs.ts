@@ -147,7 +147,7 @@ async function runBulkRepair(
         notUndoneMax: preview.notUndoneCount,
         planHash: preview.planHash,
       },
-      { effect: 'repeatable', workMs: COUNT_TIMEOUT_MS },
+      { effect: 'idempotent', workMs: COUNT_TIMEOUT_MS },
     )
     .catch((error: unknown) => {
       if (!(error instanceof Failure) || !['outcomeUnknown', 'interrupted'].includes(error.exit))

@@ -158,7 +158,7 @@ const edit = command({
       reason,
       dryRun,
     };
-    return cluster.call('POST /v1/webhooks/{name}', input, { effect: 'repeatable' });
+    return cluster.call('POST /v1/webhooks/{name}', input, { effect: 'idempotent' });
   },
   show: ({ webhook, index }) => [
     `The webhook ${webhook.name} ${index === null ? 'would send' : 'now sends'} its events (${filterText(webhook)}) to ${webhook.url}.`,
@@ -176,7 +176,7 @@ function toggleCommand(action: 'pause' | 'resume', summary: string) {
     options: CHANGE_OPTIONS,
     prints: [endpoint],
     run: ({ name, reason, dryRun }, { cluster }) =>
-      cluster.call(endpoint, { name, reason, dryRun }, { effect: 'repeatable' }),
+      cluster.call(endpoint, { name, reason, dryRun }, { effect: 'idempotent' }),
     show: ({ webhook, index }) =>
       `The webhook ${webhook.name} ${index === null ? 'would be' : 'is'} ${action}d, with ${counted(webhook.waiting, 'pending event')}.`,
   });

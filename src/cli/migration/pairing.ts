@@ -138,7 +138,7 @@ export async function pair(
   if (marker === undefined || pairingByMarker(migration, marker) !== 'fits')
     throw mismatch('otherCluster', marker);
   if (marker.isConfirmed || migration.canRecordId !== true) return marker;
-  await cluster.call('POST /v1/migration/id', { id: marker.id }, { effect: 'repeatable' });
+  await cluster.call('POST /v1/migration/id', { id: marker.id }, { effect: 'idempotent' });
   await store.putMark({ ...marker, isConfirmed: true }, 'replace');
   return marker;
 }

@@ -25,7 +25,7 @@ export async function setPhase(
   waitMs = 60_000,
 ): Promise<Migration> {
   const untilMs = performance.now() + waitMs;
-  let migration = await cluster.call('POST /v1/migration/phase', input, { effect: 'repeatable' });
+  let migration = await cluster.call('POST /v1/migration/phase', input, { effect: 'idempotent' });
   while (waitMs > 0 && migration.router?.phase !== input.phase) {
     const { router } = migration;
     // A router that starts later begins in this phase.

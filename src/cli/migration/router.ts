@@ -198,7 +198,7 @@ export class Router {
       ...this.#routing.stats,
     };
     const migration = await this.#cluster.call('POST /v1/migration/router', report, {
-      effect: 'repeatable',
+      effect: 'idempotent',
     });
     this.#reported = phase;
     this.#reportedMs = performance.now();

@@ -65,7 +65,7 @@ export class Transfer {
     const input = { records, settings: this.#settings, dryRun };
     try {
       return (
-        await this.#cluster.call('POST /v1/migration/transactions', input, { effect: 'repeatable' })
+        await this.#cluster.call('POST /v1/migration/transactions', input, { effect: 'idempotent' })
       ).problems;
     } catch (error) {
       // If a batch of one record is refused, that record is larger than api.bodyBytesMax.
@@ -85,7 +85,7 @@ export class Transfer {
         await this.#cluster.call(
           'POST /v1/migration/topics',
           { ...topic, ...how },
-          { effect: 'repeatable' },
+          { effect: 'idempotent' },
         );
       } catch (error) {
         if (!(error instanceof Failure) || error.exit !== 'usage') throw error;

@@ -68,6 +68,7 @@ export const SEGMENT_HEADER_BYTES_MAX = 64 * 1024;
 interface Body {
   readonly clusterId: string;
   readonly nodeId: number;
+  /** The random id that the data directory got when it was formatted. */
   readonly birthId: string;
   readonly term: number;
   readonly vote: number | null;

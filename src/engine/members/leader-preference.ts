@@ -26,7 +26,7 @@ export class LeaderPreference {
   }
 
   /** This node is about to stop, so leadership must not move to it. */
-  withdraw(): void {
+  markIneligible(): void {
     this.#isStopping = true;
   }
 

@@ -89,6 +89,7 @@ export class Members {
     const configuration =
       (await this.configuration(electionTimeoutMs)) ?? raft.members.view().current;
     const members = await this.pollStatus(memberIds(configuration));
+    // In the API, `well` means healthy, and `older` connected but too old to report a status.
     const isHealthy = (id: NodeId): boolean =>
       members.some(
         (member) => member.id === id && (member.state === 'well' || member.state === 'older'),
@@ -210,6 +211,7 @@ function stateOf(report: SelfReport | undefined, ownIndex: number): MemberDescri
   return hasNothing || ownIndex - report.appliedIndex > LAG_ENTRIES_MAX ? 'behind' : 'well';
 }
 
+/** `birthId` is the random id that a data directory gets when it is formatted. */
 const FIELD_TYPES: Readonly<Record<MembershipRequest['kind'], Readonly<Record<string, string>>>> = {
   add: { address: 'string', birthId: 'string' },
   promote: { id: 'number' },

@@ -44,10 +44,11 @@ export type OperationOutcome =
 /** The state of a transaction when the wait for its result ended (docs/protocol.md §5.4). */
 export type WaitOutcome =
   | { readonly kind: 'final'; readonly transaction: Transaction }
-  /** The transaction is unfinished: a call has ended without a result, and nothing is due yet. */
+  /** Unfinished: a call has ended with neither success nor failure, and will be retried later. */
   | { readonly kind: 'notFinished'; readonly transaction: Transaction }
   /**
-   * The wait has lasted the request timeout plus 4 s, and a call is still running or was held back.
+   * The wait has lasted the request timeout plus 4 s. A call is still in flight, or was deferred
+   * because its service is paused, down or at its limit.
    */
   | { readonly kind: 'timedOut'; readonly transaction: Transaction }
   /** There was no leader or no quorum at some time during the wait. */

@@ -44,6 +44,7 @@ export function requiredCompensations(view: SagaView): readonly number[] {
   const rows: number[] = [];
   for (let step = 0; step < view.stepCount; step += 1) {
     const row = actionRow(step);
+    // `held` has the results that have arrived, but are not committed yet.
     const { started, inflight, held } = view.pending;
     const ran = mayHaveRun(progressOf(view, row)) || held.has(row);
     if (ran || started.has(row) || inflight.has(row) || inherited.has(step)) {
@@ -72,8 +73,8 @@ function startedByEarlierLeader(view: SagaView): ReadonlySet<number> {
     for (let step = 0; step < view.stepCount; step += 1) {
       // A failed step counts too. An earlier leader may have seen it succeed and started the next
       // step, without committing that result, and the service may then reject the repeated call.
-      // While the saga is parked (suspended), that failure is recorded before the decision to
-      // abort.
+      // That failure can already be committed here: a parked saga (suspended until an operator
+      // acts) records results without deciding to abort.
       const open = progressOf(view, actionRow(step)).status !== 'succeed';
       if (open && isRunnable(view, step, succeeded)) reached.add(step);
     }

@@ -59,6 +59,7 @@ export class HistoryReader {
   getSync(key: Key): Uint8Array | undefined {
     const record = this.#layers.record(key);
     if (record !== undefined) return this.#unlessExpired(record);
+    // Throws if the store is closed.
     this.#lease.peek();
     try {
       return this.#history.getSync(key, this.#layers.watermarkMs);

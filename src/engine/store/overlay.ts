@@ -165,7 +165,7 @@ export class Overlay {
   }
 
   /** Turns all pending moves into index keys. */
-  settle(): void {
+  applyPendingMoves(): void {
     if (this.#moves.size === 0) return;
     const moves = this.#moves;
     this.#moves = new Map();

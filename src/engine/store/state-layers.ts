@@ -106,7 +106,10 @@ export class StateLayers {
     else if (before !== undefined) this.#active.remove(key, before);
   }
 
-  /** Moves the index keys of `name` from the prefixes `before` to the prefixes `after`. */
+  /**
+   * Updates the secondary indexes. An index key is a prefix followed by `name`, such as a gid.
+   * Replaces the keys with the prefixes `before` by keys with the prefixes `after`.
+   */
   move(name: string, before: readonly string[], after: readonly string[]): void {
     this.#active.move(name, before, after);
   }
@@ -115,7 +118,7 @@ export class StateLayers {
   freeze(): Overlay {
     assertThat(this.#frozen === undefined, 'one flush runs at a time');
     const frozen = this.#active;
-    frozen.settle();
+    frozen.applyPendingMoves();
     this.#frozen = frozen;
     this.#active = new Overlay();
     this.#entryBytes = 0;

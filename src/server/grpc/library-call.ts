@@ -124,6 +124,6 @@ export class LibraryCall extends ServerInterceptingCall {
     this.#hasEnded = true;
     const { stream } = this.head;
     // The rest of the request is of no interest (RFC 9113 §8.1). Node first sends the trailers.
-    if (!stream.hasArrived) setImmediate(() => stream.reset(ERROR.NO_ERROR));
+    if (!stream.hasReceivedEnd) setImmediate(() => stream.reset(ERROR.NO_ERROR));
   }
 }

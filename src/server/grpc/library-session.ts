@@ -99,7 +99,7 @@ export class LibrarySession implements CallSession {
     raw.once('close', () => {
       streamClosed(stream);
       // Newer versions of nghttp2 also limit the content that arrives after its call was refused.
-      const isReset = raw.aborted || raw.rstCode !== ERROR.NO_ERROR || !stream.hasArrived;
+      const isReset = raw.aborted || raw.rstCode !== ERROR.NO_ERROR || !stream.hasReceivedEnd;
       if (isReset && this.#resets.spend() > RESETS_MAX && this.#timers.length === 0) {
         this.closeGracefully(RESETS_WAIT_MS_MAX);
       }
@@ -123,14 +123,14 @@ export class LibrarySession implements CallSession {
 
 export class NodeStream implements CallStream {
   readonly raw: ServerHttp2Stream;
-  hasArrived: boolean;
+  hasReceivedEnd: boolean;
 
   constructor(raw: ServerHttp2Stream) {
     this.raw = raw;
-    this.hasArrived = raw.endAfterHeaders;
+    this.hasReceivedEnd = raw.endAfterHeaders;
     // Node also emits 'end' for a stream that was reset, whose request is incomplete.
     raw.once('end', () => {
-      this.hasArrived ||= !this.isClosed;
+      this.hasReceivedEnd ||= !this.isClosed;
     });
     // A stream that is reset with NO_ERROR would stay until its unread data has been read.
     raw.once('aborted', () => setImmediate(() => raw.destroy()));

@@ -77,7 +77,7 @@ export class Transfer {
     this.#bytesMax = priority === undefined && !isStreaming ? UNPRIORITIZED_BYTES_MAX : Infinity;
     this.#requestFinished = host.messageBegan();
     this.#receiveTimer =
-      isStreaming || stream.hasArrived
+      isStreaming || stream.hasReceivedEnd
         ? undefined
         : setTimeout(() => stream.reset(ERROR.CANCEL), host.limits.receiveTimeoutMs);
   }
@@ -154,6 +154,6 @@ export class Transfer {
     this.arrived();
     this.#stopSending();
     this.#host.admission.giveBytes(this.#responseBytes);
-    if (!this.#stream.hasArrived) this.#host.requestAborted();
+    if (!this.#stream.hasReceivedEnd) this.#host.requestAborted();
   }
 }

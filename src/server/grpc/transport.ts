@@ -9,7 +9,7 @@ import type { Headers } from '../http2/index.ts';
 export interface CallStream {
   readonly isClosed: boolean;
   /** The client has sent everything. */
-  readonly hasArrived: boolean;
+  readonly hasReceivedEnd: boolean;
   /** A part of the response waits for the client's flow control. */
   readonly hasData: boolean;
   /** Ends with `trailers`, which may be the whole response. Does nothing if it has ended. */

@@ -259,7 +259,7 @@ export abstract class Http2Session {
       this.#receivedBytes = 0;
     }
     if (stream === undefined) return;
-    if (stream.hasArrived) this.fail(stream, ERROR.STREAM_CLOSED, 'data behind the end');
+    if (stream.hasReceivedEnd) this.fail(stream, ERROR.STREAM_CLOSED, 'data behind the end');
     else if (!stream.hasHead) this.fail(stream, ERROR.PROTOCOL_ERROR, 'data before the headers');
     else if (!stream.fitsLength(bytes.length, isEnd)) {
       this.fail(stream, ERROR.PROTOCOL_ERROR, 'a wrong content-length');
@@ -278,7 +278,8 @@ export abstract class Http2Session {
     const stream = this.#streamOf(id);
     if (stream === undefined) return;
     if (!stream.hasHead) this.headArrived(id, fields, isEnd);
-    else if (stream.hasArrived) this.fail(stream, ERROR.STREAM_CLOSED, 'headers behind the end');
+    else if (stream.hasReceivedEnd)
+      this.fail(stream, ERROR.STREAM_CLOSED, 'headers behind the end');
     else if (!isEnd) this.fail(stream, ERROR.PROTOCOL_ERROR, 'trailers before the end');
     else if (!stream.fitsLength(0, true)) {
       this.fail(stream, ERROR.PROTOCOL_ERROR, 'a wrong content-length');

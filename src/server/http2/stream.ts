@@ -32,7 +32,7 @@ export class Http2Stream implements Sender {
   /** The first headers of the peer have arrived. */
   hasHead = false;
   /** The peer has ended its side of the stream (END_STREAM). */
-  hasArrived = false;
+  hasReceivedEnd = false;
   isClosed = false;
   /** The peer guarantees that it has not processed the request. */
   isRefused = false;
@@ -137,7 +137,7 @@ export class Http2Stream implements Sender {
     if (this.#trailers !== undefined) writer.headers(this.id, [this.#trailers], true);
     else if (!this.#hasSentEnd) writer.frame(FRAME.data, FLAG.endStream, this.id);
     this.#hasSentEnd = true;
-    if (this.hasArrived) this.close(undefined);
+    if (this.hasReceivedEnd) this.close(undefined);
     // The response is complete, so the server stops the rest of the request (RFC 9113 §8.1).
     else if (isServer) this.reset(ERROR.NO_ERROR);
   }
@@ -175,7 +175,7 @@ export class Http2Stream implements Sender {
   }
 
   receiveEnd(last: Headers | undefined): void {
-    this.hasArrived = true;
+    this.hasReceivedEnd = true;
     this.#last = last;
     this.#afterRead();
     if (this.#hasSentEnd) this.close(undefined);
@@ -202,7 +202,7 @@ export class Http2Stream implements Sender {
   /** After the reader has consumed all data: reports the end, or renews the window. */
   #afterRead(): void {
     if (this.#isPaused || this.isClosed || this.#isEndReported) return;
-    if (this.hasArrived) {
+    if (this.hasReceivedEnd) {
       this.#isEndReported = true;
       this.#reader?.end(this.#last);
     } else if (2 * this.#receivedBytes >= DEFAULT_WINDOW_BYTES) {

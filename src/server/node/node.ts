@@ -274,7 +274,8 @@ export class Node {
     const { drainDelayMs, handOverTimeoutMs, drainTimeoutMs } = this.#deps.config.shutdown;
     this.certificates.stop();
     this.#health.drain();
-    this.#replica.engine?.preference.withdraw();
+    // A node that is stopping must not be chosen as the preferred leader.
+    this.#replica.engine?.preference.markIneligible();
     logger.info({}, 'stopping');
     for (const feature of this.#features) await feature.drain?.();
     // A removed node skips the drain delay. It soon stops receiving the log, so it could not

@@ -153,7 +153,13 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     level: 'replica',
     what: 'a flush writes records, and none of the index keys that moved since the last one',
     knownSeed: 1,
-    edits: [{ file: 'engine/store/state-layers.ts', replace: '    frozen.settle();\n', by: '' }],
+    edits: [
+      {
+        file: 'engine/store/state-layers.ts',
+        replace: '    frozen.applyPendingMoves();\n',
+        by: '',
+      },
+    ],
   },
   {
     name: 'loseEffectBetweenFlushes',

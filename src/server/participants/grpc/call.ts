@@ -221,7 +221,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
       case 'unsent':
         this.#neverWritten('queueFull');
         return;
-      case 'brokenOff':
+      case 'interrupted':
         // Does not count against the circuit breaker: the service may just be restarting.
         this.#end('nothing', this.#unknown(networkFailure(result.why), result.why));
         return;

@@ -138,7 +138,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
     this.wasUsed = true;
     const origin = headers[':authority'] === undefined ? this.#origin : this.#scheme;
     const onResult = (result: GrpcResult): void =>
-      ended(result.kind === 'brokenOff' && isUnsent?.() === true ? { kind: 'unsent' } : result);
+      ended(result.kind === 'interrupted' && isUnsent?.() === true ? { kind: 'unsent' } : result);
     const exchange = new GrpcExchange(this.#session, [origin, headers], message, this, onResult);
     const isUnsent = this.#socket instanceof ThreadStream ? this.#socket.beginRequest() : undefined;
     return exchange;

@@ -20,7 +20,7 @@ export type GrpcResult =
   | { readonly kind: 'refused' }
   /** The request was delayed in this node, and never left it. */
   | { readonly kind: 'unsent' }
-  | { readonly kind: 'brokenOff'; readonly why: string };
+  | { readonly kind: 'interrupted'; readonly why: string };
 
 export interface ExchangeOwner {
   readonly responseBytesMax: number;
@@ -119,10 +119,10 @@ export class GrpcExchange implements StreamReader {
 
   #withoutStatus(): GrpcResult {
     if (this.#httpStatus !== 0 && this.#httpStatus !== HTTP_OK) return this.#noGrpc();
-    const { isRefused, hasArrived, problem } = this.#stream;
+    const { isRefused, hasReceivedEnd, problem } = this.#stream;
     if (isRefused) return { kind: 'refused' };
-    const why = hasArrived ? undefined : problem;
-    return { kind: 'brokenOff', why: why ?? 'the service ended the call without a status' };
+    const why = hasReceivedEnd ? undefined : problem;
+    return { kind: 'interrupted', why: why ?? 'the service ended the call without a status' };
   }
 
   #noGrpc(): GrpcResult {

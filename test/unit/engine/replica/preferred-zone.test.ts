@@ -74,14 +74,14 @@ it('returns ever more rarely to a node that dies whenever it leads (leader-moves
 
 it('does not move to a node that is stopping', async () => {
   const { cluster, elections, status, idOf } = await preferring('zone1');
-  cluster.replica(1).preference.withdraw();
+  cluster.replica(1).preference.markIneligible();
   await cluster.run(20_000);
   expect([elections(), (await status())?.reason]).toEqual([0, `node ${idOf(1)} is stopping`]);
 });
 
 it.each([
   ['dies', (cluster: Cluster) => cluster.hosts[1]?.kill(true)],
-  ['begins to stop', (cluster: Cluster) => cluster.replica(1).preference.withdraw()],
+  ['begins to stop', (cluster: Cluster) => cluster.replica(1).preference.markIneligible()],
 ])('calls the transfer off if the node %s while the calls settle', async (_what, happen) => {
   const { cluster, elections } = await preferring('zone1');
   const { scheduler, raft } = cluster.replica(0);

@@ -252,7 +252,13 @@ describe('a short gRPC answer', () => {
 function answeredCall(priority: Priority | undefined) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const stream = { hasArrived: true, isClosed: false, hasData: true, end: vi.fn(), reset: vi.fn() };
+  const stream = {
+    hasReceivedEnd: true,
+    isClosed: false,
+    hasData: true,
+    end: vi.fn(),
+    reset: vi.fn(),
+  };
   const places = new Set<object>();
   const host = {
     limits: { receiveTimeoutMs: 5_000, sendTimeoutMs: 5_000 },
