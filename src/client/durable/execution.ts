@@ -38,7 +38,7 @@ import { Journal, type JournalView, type Result } from './journal.ts';
 import { type Lookahead, nextForPlaceholder } from './lookahead.ts';
 import { isAtEnd, isMarker, PATCH_ID } from './patches.ts';
 import { ReplayClock } from './replay-clock.ts';
-import { deferred, type RequestedStep } from './requested-step.ts';
+import { deferred, type RequestedStep, withStepName } from './requested-step.ts';
 import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
 import { REJECTED, REJECTED_DATA, settlementOf } from './settlement.ts';
 import { hasEffect, PATCH, patchStep, type Step } from './steps.ts';
@@ -660,12 +660,6 @@ export class Execution {
       isGuessed,
     };
   }
-}
-
-function withStepName(name: string, error: unknown): unknown {
-  return error instanceof UsageError
-    ? new UsageError(`step ${name}: ${error.message}`, error)
-    : error;
 }
 
 function ignore(): void {

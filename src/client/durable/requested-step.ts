@@ -1,7 +1,7 @@
 // A step that a workflow's function has requested, and the promise of its result.
 
 import { WatchedPromise } from '../calls.ts';
-import type { FailureError } from '../errors.ts';
+import { type FailureError, UsageError } from '../errors.ts';
 import type { Step } from './steps.ts';
 
 export interface Deferred<Value> {
@@ -26,4 +26,11 @@ export function deferred<Value>(): Deferred<Value> {
     settle = { resolve, reject };
   });
   return { promise, ...settle };
+}
+
+/** Adds the step's name to the message of a usage error. */
+export function withStepName(name: string, error: unknown): unknown {
+  return error instanceof UsageError
+    ? new UsageError(`step ${name}: ${error.message}`, error)
+    : error;
 }

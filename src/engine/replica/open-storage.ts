@@ -105,17 +105,9 @@ export async function openStorage(
   const { files, clock, fatal, logger } = deps;
   const { directory } = config;
   const isCopy = await hasMarker(files, directory, COPY_MARKER);
+  const logDeps = { files, directory, config: config.log, clock, fatal, logger };
   const open = (startOver: boolean): Promise<OpenedSegmentedLog> =>
-    openLog({
-      files,
-      directory,
-      config: config.log,
-      clock,
-      fatal,
-      logger,
-      startOver,
-      bootStep: isCopy ? copyBootIdIncrement(clock) : 1,
-    });
+    openLog({ ...logDeps, startOver, bootStep: isCopy ? copyBootIdIncrement(clock) : 1 });
   let opened = await open(false);
   const names = await files.list(directory);
   const hasRebuildMarker = names.includes(REBUILD_MARKER);

@@ -482,15 +482,8 @@ export class LocalReplica {
     const { clock, alerts: sender } = this.#deps;
     const { admin, rpc } = this;
     const nowMs = (): number => this.raft.logTimeNowMs();
-    const deps = {
-      clock,
-      nowMs,
-      logger: this.#loggerOf('alerts'),
-      sender,
-      admin,
-      rpc,
-      scheduler: () => this.scheduler,
-    };
+    const logger = this.#loggerOf('alerts');
+    const deps = { clock, nowMs, logger, sender, admin, rpc, scheduler: () => this.scheduler };
     const { alerts } = this.#config;
     return alerts === undefined ? undefined : new AlertManager(deps, alerts);
   }
