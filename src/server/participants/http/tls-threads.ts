@@ -26,6 +26,8 @@ const UNCLASSIFIED_THREADS = 3;
 /** After a stall, the backlog needs this long to clear. */
 const AFTER_STALL_MS = 1_000;
 const VERDICTS_MAX = 4_096;
+/** A thread takes about 6 MiB, so all but the shared one exit when idle for this long. */
+export const IDLE_EXIT_MS = 60_000;
 
 type Verdict = 'quick' | 'slow';
 
@@ -79,7 +81,7 @@ export class TlsThreads {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#all.map(({ thread }) => thread.close()));
+    await Promise.all(this.#all.map((thread) => thread.close()));
   }
 }
 
@@ -99,6 +101,8 @@ class TlsThread {
   readonly #counts = new Map<string, number>();
   readonly #opening = new Map<string, Set<TrackedConnection>>();
   #lastStall: { readonly target: string; readonly atMs: number } | undefined;
+  #cancelIdleExit: (() => void) | undefined;
+  #isClosed = false;
 
   constructor(
     deps: ThreadDeps,
@@ -119,6 +123,7 @@ class TlsThread {
   }
 
   watch(id: number, target: string, stream: ThreadEnd): void {
+    this.#cancelIdleExit?.();
     const tracked = { target, overlapped: this.#hasOtherOpening(target) };
     if (tracked.overlapped && !this.#opening.has(target)) {
       for (const others of this.#opening.values())
@@ -136,7 +141,16 @@ class TlsThread {
       const count = (this.#counts.get(target) ?? 0) - 1;
       if (count > 0) this.#counts.set(target, count);
       else this.#counts.delete(target);
+      if (this.#tracked.size > 0 || this.#isShared || this.#isClosed) return;
+      // The next connection starts the thread again.
+      this.#cancelIdleExit = this.#deps.clock.after(IDLE_EXIT_MS, () => void this.thread.close());
     });
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    this.#cancelIdleExit?.();
+    return this.thread.close();
   }
 
   /** The thread with the lowest score gets a new connection. A target stays on one thread. */
