@@ -345,6 +345,8 @@ export const SUITES: readonly Suite[] = [
     vitest: projects('lab'),
     files: ['test/lab/'],
     needs: ['build', 'lab'],
+    // Its clusters take both cores, and a suite beside it times out.
+    load: 'alone',
   },
 ];
 

@@ -102,8 +102,8 @@ it('two suites run at a time, but one that measures time runs alone', async () =
 it('a full run begins with the suites that run alone, and ends with the shortest', () => {
   const suites = SUITES.filter(({ name }) => ['static', 'runtime', 'abuse', 'lab'].includes(name));
   expect(longestFirst(suites).map(({ name }) => name)).toEqual([
-    'runtime',
     'lab',
+    'runtime',
     'static',
     'abuse',
   ]);
