@@ -32,11 +32,11 @@ const SHORT_MS_MAX = 20;
 const IDLE_MS_MAX = 3_600_000;
 
 /** The error for a goal that skipping time cannot reach. */
-export class StandstillError extends Error {
-  override readonly name = 'StandstillError';
+export class StalledError extends Error {
+  override readonly name = 'StalledError';
   readonly reason: 'working' | 'idle' | 'limit';
 
-  constructor(reason: StandstillError['reason'], message: string) {
+  constructor(reason: StalledError['reason'], message: string) {
     super(message);
     this.reason = reason;
   }
@@ -167,7 +167,7 @@ export class VirtualTime {
     this.#lastEventAtMs = this.#nowMs;
   }
 
-  /** Lets time pass until the goal is reached, or `early` settles. @throws StandstillError */
+  /** Lets time pass until the goal is reached, or `early` settles. @throws StalledError */
   drive(goal: Goal, early?: PromiseLike<unknown>): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     return new Promise((resolve, reject) => {
@@ -238,9 +238,7 @@ export class VirtualTime {
     const late = drivers.find(({ untilMs }) => untilMs <= this.#nowMs);
     if (reached !== undefined) reached.end();
     else if (late !== undefined) {
-      late.end(
-        new StandstillError('limit', `${late.missing()} in the time that \`within\` allows`),
-      );
+      late.end(new StalledError('limit', `${late.missing()} in the time that \`within\` allows`));
     } else return this.#jump(drivers, nextMs);
     return true;
   }
@@ -256,7 +254,7 @@ export class VirtualTime {
       const newest = drivers.at(-1);
       if (isOver && !isKnown) return this.#giveUpLater('idle', `${newest?.missing()}, ${why}`);
       if (isOver) {
-        newest?.end(new StandstillError('idle', `${newest.missing()}, ${why}`));
+        newest?.end(new StalledError('idle', `${newest.missing()}, ${why}`));
         return true;
       }
     }
@@ -280,10 +278,10 @@ export class VirtualTime {
     return false;
   }
 
-  #giveUpLater(reason: StandstillError['reason'], message: string): boolean {
+  #giveUpLater(reason: StalledError['reason'], message: string): boolean {
     if (this.#drivers.size === 0) return false;
     this.#realTimer = setTimeout(() => {
-      for (const driver of this.#drivers) driver.end(new StandstillError(reason, message));
+      for (const driver of this.#drivers) driver.end(new StalledError(reason, message));
     }, this.#deps.stallTimeoutMs);
     return false;
   }

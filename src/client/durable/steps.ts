@@ -68,7 +68,7 @@ export interface Step {
   readonly isOptional?: boolean;
 }
 
-type Undo = NonNullable<CallStep['compensate']>;
+type CompensationOptions = NonNullable<CallStep['compensate']>;
 
 const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
   url: true,
@@ -94,7 +94,7 @@ const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
   service: true,
   timeout: true,
 };
-const UNDO_FIELDS: FieldsOf<Undo> = {
+const COMPENSATION_FIELDS: FieldsOf<CompensationOptions> = {
   url: true,
   payload: true,
   method: true,
@@ -138,7 +138,8 @@ export function callStep(
     keyed ? `call${IDEMPOTENCY_KEY_SUFFIX}` : 'call',
     content,
   );
-  const compensation = compensate === undefined ? undefined : undoOf(compensate, body, keyed);
+  const compensation =
+    compensate === undefined ? undefined : compensationOf(compensate, body, keyed);
   const all = (workflow.headers ?? headers) && { ...workflow.headers, ...headers };
   return {
     name,
@@ -217,7 +218,8 @@ export function codeStep(
   checkFields(checkObject(options, 'its options'), 'its options', STEP_FIELDS);
   const { compensate, retry, timeout = CODE_TIMEOUT_MS } = options;
   const isCode = typeof compensate === 'function';
-  const call = isCode || compensate === undefined ? undefined : undoOf(compensate, '{}', undefined);
+  const call =
+    isCode || compensate === undefined ? undefined : compensationOf(compensate, '{}', undefined);
   const { idempotency } = options;
   const keyed =
     idempotency === undefined ? undefined : { idempotency: idempotencyOnWire(idempotency, 'code') };
@@ -272,7 +274,7 @@ export function cleanupStep(name: string, cleanup: Cleanup): Step {
     checkFields(checkObject(cleanup, 'its cleanup'), 'its cleanup', { url: true, payload: true });
     return {
       name,
-      begin: { type: 'cleanup', name, compensation: undoOf(cleanup, '{}', undefined) },
+      begin: { type: 'cleanup', name, compensation: compensationOf(cleanup, '{}', undefined) },
     };
   }
   return {
@@ -333,18 +335,23 @@ function pathOf(url: unknown): string {
 }
 
 /** Rejects an explicit `payload: undefined`, which is a mistake such as a misspelt variable. */
-function bodyOf(holder: { readonly payload?: unknown }, absent = '{}'): string {
-  if (!('payload' in holder)) return absent;
-  if (holder.payload === undefined) throw invalidOption('payload', 'a JSON value', undefined);
-  return toJson(holder.payload);
+function bodyOf(options: { readonly payload?: unknown }, absent = '{}'): string {
+  if (!('payload' in options)) return absent;
+  if (options.payload === undefined) throw invalidOption('payload', 'a JSON value', undefined);
+  return toJson(options.payload);
 }
 
-function undoOf(undo: Undo, stepBody: string, keyed: IdempotencyFields): Compensation {
-  if (typeof undo !== 'object') throw invalidOption('compensate', '{ url, payload }', undo);
-  checkFields(checkObject(undo, 'compensate'), 'compensate', UNDO_FIELDS);
-  const { url, method, encoding = keyed?.encoding, inputs, outcome } = undo;
+function compensationOf(
+  compensate: CompensationOptions,
+  stepBody: string,
+  keyed: IdempotencyFields,
+): Compensation {
+  if (typeof compensate !== 'object')
+    throw invalidOption('compensate', '{ url, payload }', compensate);
+  checkFields(checkObject(compensate, 'compensate'), 'compensate', COMPENSATION_FIELDS);
+  const { url, method, encoding = keyed?.encoding, inputs, outcome } = compensate;
   if (typeof url !== 'string' || url === '') throw invalidOption('compensate.url', 'a URL', url);
-  const payload = bodyOf(undo, stepBody);
+  const payload = bodyOf(compensate, stepBody);
   if (keyed === undefined) {
     if ((method ?? encoding ?? inputs ?? outcome) === undefined) return { url, payload };
     throw new UsageError(

@@ -1,6 +1,6 @@
 // Deletes the leftover keys of a transaction whose stored records are incomplete, as after
 // restoring corrupt data. Its index keys cannot be derived without the records, so the node that
-// received the request has scanned for them (queries/remains.ts).
+// received the request has scanned for them (queries/leftover-keys.ts).
 
 import { type AdminOutcome, refuse } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';

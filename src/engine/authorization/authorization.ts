@@ -196,8 +196,8 @@ function topicProbe(
 ): AuditProbe {
   const snapshot = (): unknown => {
     const all = topics.subscribersOf(topic);
-    const concerned = all?.filter((one) => url === undefined || one === url);
-    return all && { subscribers: all.length, urls: concerned?.map((one) => redactedUrl(one)) };
+    const matching = all?.filter((one) => url === undefined || one === url);
+    return all && { subscribers: all.length, urls: matching?.map((one) => redactedUrl(one)) };
   };
   return { action, subject: topic, snapshot };
 }

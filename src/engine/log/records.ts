@@ -25,7 +25,7 @@ export interface FlushMark {
    * The sequence number of the newest flush. No earlier one is missing (store/flush-log.ts). Segment
    * headers store it as JSON under this name.
    */
-  readonly ledger: number;
+  readonly flushSeq: number;
   /** 64-bit digest of the state at `appliedIndex`. */
   readonly digest: bigint;
 }
@@ -102,7 +102,7 @@ export function entryRecord(entry: Entry): EntryRecord {
 function encodeFlushMark(mark: FlushMark): Uint8Array {
   const bytes = Buffer.alloc(24);
   writeUint(bytes, mark.appliedIndex, 0);
-  writeUint(bytes, mark.ledger, 8);
+  writeUint(bytes, mark.flushSeq, 8);
   bytes.writeBigUInt64BE(mark.digest, 16);
   return bytes;
 }
@@ -167,7 +167,7 @@ export function recordOf(fields: RecordFields): LogRecord {
     case KIND_CODES.flushMark: {
       const bytes = asBuffer(payload);
       const digest = bytes.readBigUInt64BE(16);
-      const mark = { appliedIndex: readUint(bytes, 0), ledger: readUint(bytes, 8), digest };
+      const mark = { appliedIndex: readUint(bytes, 0), flushSeq: readUint(bytes, 8), digest };
       return { kind: 'flushMark', mark };
     }
     case KIND_CODES.installed:

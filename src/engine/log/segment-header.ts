@@ -65,6 +65,13 @@ const MAGIC = 0x41534547;
 const PREAMBLE_BYTES = 32;
 export const SEGMENT_HEADER_BYTES_MAX = 64 * 1024;
 
+interface StoredMark {
+  readonly appliedIndex: number;
+  /** The stored name of `flushSeq`. */
+  readonly ledger: number;
+  readonly digest: string;
+}
+
 interface Body {
   readonly clusterId: string;
   readonly nodeId: number;
@@ -74,8 +81,7 @@ interface Body {
   readonly vote: number | null;
   readonly base: string;
   readonly generation: number;
-  /** `ledger` is the flush's sequence number. */
-  readonly flushMark: { appliedIndex: number; ledger: number; digest: string } | null;
+  readonly flushMark: StoredMark | null;
   readonly installed: string | null;
   readonly recovering: RecoveringInfo | null;
   readonly previous: PreviousSegment | null;
@@ -83,6 +89,14 @@ interface Body {
 
 function base64(bytes: Uint8Array): string {
   return asBuffer(bytes).toString('base64');
+}
+
+function storedMarkOf({ appliedIndex, flushSeq, digest }: FlushMark): StoredMark {
+  return { appliedIndex, ledger: flushSeq, digest: digest.toString() };
+}
+
+function flushMarkOf({ appliedIndex, ledger, digest }: StoredMark): FlushMark {
+  return { appliedIndex, flushSeq: ledger, digest: BigInt(digest) };
 }
 
 function bodyOf(header: SegmentHeader, identity: Identity): Body {
@@ -95,8 +109,7 @@ function bodyOf(header: SegmentHeader, identity: Identity): Body {
     vote: header.hardState.vote ?? null,
     base: base64(encodeSnapshotMeta(header.base)),
     generation: header.generation,
-    flushMark:
-      flushMark === undefined ? null : { ...flushMark, digest: flushMark.digest.toString() },
+    flushMark: flushMark === undefined ? null : storedMarkOf(flushMark),
     installed: installed === undefined ? null : base64(encodeInstalled(installed)),
     recovering: header.recovering ?? null,
     previous: header.previous ?? null,
@@ -165,7 +178,7 @@ function headerOf(body: Body, sequence: number): SegmentHeader {
     hardState: { term: body.term, vote: body.vote ?? undefined },
     base: decodeSnapshotMeta(Buffer.from(body.base, 'base64')),
     generation: body.generation,
-    flushMark: flushMark === null ? undefined : { ...flushMark, digest: BigInt(flushMark.digest) },
+    flushMark: flushMark === null ? undefined : flushMarkOf(flushMark),
     installed: installed === null ? undefined : decodeInstalled(Buffer.from(installed, 'base64')),
     recovering: body.recovering ?? undefined,
     previous: body.previous ?? undefined,

@@ -336,10 +336,10 @@ export function withReplayPlanned(
   if (!hasBegun || !isDurable(after) || callbackProgress === undefined) return after;
   if ((at.clusterVersion ?? 0) < ADDED_COMPENSATION_VERSION) return after;
   const compensated = new Set(compensatedRows(definition).map(([, step]) => step));
-  const mayLackOne = definition.branches.some(
+  const mayLackCompensation = definition.branches.some(
     ({ op }, row) => op === 'action' && !compensated.has(row) && !state.branches[row]?.isCommitted,
   );
-  if (!mayLackOne) return after;
+  if (!mayLackCompensation) return after;
   const draft = draftOf(state);
   draft.branches = state.branches.with(CALLBACK_ROW, {
     ...freshProgress(callbackProgress.createTimeMs, definition.baseIntervalMs),

@@ -55,7 +55,7 @@ export function nextTwoPhase(view: TwoPhaseView, nowMs: number): NextActions {
 function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number): NextActions {
   const { pending, transaction } = view;
   const { state } = transaction;
-  const { nextRow, uncommitted, free: withoutUrl } = findNextRow(view);
+  const { nextRow, uncommitted, withoutUrl } = findNextRow(view);
   if (nextRow === undefined) {
     const forward = state.status === 'submitted';
     return decide(held, forward ? { to: 'succeed' } : { to: 'failed', reason: '' });
@@ -64,11 +64,11 @@ function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number)
   // leader has already ended its row.
   const [running] = pending.inflight;
   const blocked = uncommitted > (pending.commitEachResult ? 0 : 1);
-  const free = running === undefined && !blocked && !pending.held.has(nextRow);
+  const canCall = running === undefined && !blocked && !pending.held.has(nextRow);
   const retryAtMs = state.branches[nextRow]?.retryAtMs;
   const isDue = retryAtMs === undefined || retryAtMs <= nowMs;
-  const call = free && isDue ? [nextRow, ...withoutUrl] : [];
-  const times: (number | undefined)[] = free && !isDue ? [retryAtMs] : [];
+  const call = canCall && isDue ? [nextRow, ...withoutUrl] : [];
+  const times: (number | undefined)[] = canCall && !isDue ? [retryAtMs] : [];
   let record: NextActions['record'];
   if (held.length > 0) {
     const proposeMs = blocked ? nowMs : heldResultsDeadlineMs(held, pending);
@@ -93,19 +93,19 @@ function describeWait(
 
 /**
  * `nextRow`: the first row without a success. `uncommitted`: how many rows before it have a success
- * that is not committed (TN3). `free`: rows after it that need no call because they have no URL, as
- * long as `nextRow` has none either.
+ * that is not committed (TN3). `withoutUrl`: the rows after it that need no call, as long as
+ * `nextRow` has no URL either.
  */
 function findNextRow({ phases, transaction, pending }: TwoPhaseView): {
   readonly nextRow: number | undefined;
   readonly uncommitted: number;
-  readonly free: readonly number[];
+  readonly withoutUrl: readonly number[];
 } {
   const { definition, state } = transaction;
   const op = state.status === 'submitted' ? phases.forward : phases.backward;
   let uncommitted = 0;
   const rows = rowsInOrder(phases, definition, op);
-  const free: number[] = [];
+  const withoutUrl: number[] = [];
   let nextRow: number | undefined;
   for (const row of rows) {
     const hasUrl = definition.branches[row]?.url !== '';
@@ -114,11 +114,11 @@ function findNextRow({ phases, transaction, pending }: TwoPhaseView): {
       if (nextRow === undefined && hasUrl) uncommitted += 1;
       continue;
     }
-    if (nextRow !== undefined && !hasUrl) free.push(row);
+    if (nextRow !== undefined && !hasUrl) withoutUrl.push(row);
     nextRow ??= row;
     if (hasUrl) break;
   }
-  return { nextRow, uncommitted, free };
+  return { nextRow, uncommitted, withoutUrl };
 }
 
 function decide(held: readonly BranchResult[], decision: Decision): NextActions {

@@ -29,7 +29,7 @@ import {
   stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
-import { errorTexts, rollbackText, rowName, spanText, TYPE_NAMES } from './words.ts';
+import { errorTexts, rollbackText, rowName, spanText, TYPE_NAMES } from './phrases.ts';
 
 /** Why calls are held back. In the post-restore quarantine, the cluster calls no service. */
 export type Hold =

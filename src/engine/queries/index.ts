@@ -6,10 +6,10 @@ export {
   type UnfinishedSource,
 } from './backlog.ts';
 export { explain, holdOn, type QueryContext } from './explanation.ts';
+export { findLeftoverKeys } from './leftover-keys.ts';
 export { StateQueries } from './lists.ts';
 export { Monitor } from './monitor.ts';
-export { findLeftoverKeys } from './remains.ts';
+export { rollbackText, spanText } from './phrases.ts';
 export { countTransactions, searchTransactions } from './search.ts';
 export { sampleStuck } from './stuck-sample.ts';
 export type { Count } from './unfinished-counter.ts';
-export { rollbackText, spanText } from './words.ts';

@@ -10,10 +10,10 @@ import type { AppliedEntry } from '../commands/index.ts';
 import { allRulesOf, pauseOf, type TargetRecord } from '../execution/index.ts';
 import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
 import { isFinal } from '../transaction/index.ts';
+import { DayStatistics } from './day-statistics.ts';
 import type { Hold, QueryContext } from './explanation.ts';
-import { ThroughputCounter } from './flow.ts';
-import { DayStatistics } from './history.ts';
 import { OpenWorkflows } from './open-workflows.ts';
+import { ThroughputCounter } from './throughput.ts';
 import { type Count, UnfinishedCounter, type UnfinishedCounterDeps } from './unfinished-counter.ts';
 
 interface MonitorDeps {
@@ -35,7 +35,7 @@ const IDLE_MS = 120_000;
 
 export class Monitor {
   /** The statistics of the last 24 hours. Empty unless the node records them. */
-  readonly longHistory = new DayStatistics();
+  readonly dayStatistics = new DayStatistics();
   readonly #deps: MonitorDeps;
   #flow: ThroughputCounter;
   #workflows: OpenWorkflows;
@@ -79,8 +79,8 @@ export class Monitor {
     };
   }
 
-  history(untilMs: number): ReturnType<ThroughputCounter['history']> {
-    return this.#flow.history(untilMs);
+  perSecond(untilMs: number): ReturnType<ThroughputCounter['perSecond']> {
+    return this.#flow.perSecond(untilMs);
   }
 
   count(): Promise<Count> {

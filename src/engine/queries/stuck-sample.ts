@@ -1,4 +1,4 @@
-// Counts the stuck transactions for the last day's statistics (queries/history.ts). It runs even if
+// Counts the stuck transactions for the last day's statistics (day-statistics.ts). It runs even if
 // nobody views them, so it must be cheap: unlike unfinished-counter.ts it tracks no changes, and unlike
 // backlog.ts it does not read all unfinished transactions.
 //

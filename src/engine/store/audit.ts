@@ -157,7 +157,7 @@ async function auditFlushLog(
 function contradicts(entry: FlushLogEntry, mark: FlushMark | undefined): boolean {
   return (
     mark !== undefined &&
-    entry.flushSeq === mark.ledger &&
+    entry.flushSeq === mark.flushSeq &&
     entry.appliedIndex === mark.appliedIndex &&
     entry.digest !== mark.digest
   );

@@ -241,7 +241,7 @@ export class Flusher {
     if (!this.#isOpen()) return;
     const mark: FlushMark = {
       appliedIndex: applied.index,
-      ledger: this.#components.flushLog.last,
+      flushSeq: this.#components.flushLog.last,
       digest: applied.digest,
     };
     await this.#deps.recordFlushMark(mark);

@@ -91,7 +91,7 @@ export interface Directories {
 export interface FlushMark {
   readonly appliedIndex: number;
   /** The flush's sequence number within the current state directory (flush-log.ts). */
-  readonly ledger: number;
+  readonly flushSeq: number;
   /** State digest at `appliedIndex`. */
   readonly digest: bigint;
 }

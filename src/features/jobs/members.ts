@@ -39,14 +39,14 @@ export function membershipOf(
   { sorted }: JobMembers,
   gid: string,
 ): 'stranger' | 'member' | 'warned' {
-  const sought = memberEntryOf(gid, false).slice(0, DIGITS);
+  const prefix = memberEntryOf(gid, false).slice(0, DIGITS);
   let low = 0;
   let high = sorted.length / WIDTH;
   while (low < high) {
     const middle = (low + high) >> 1;
     const found = sorted.slice(middle * WIDTH, middle * WIDTH + DIGITS);
-    if (found === sought) return sorted[middle * WIDTH + DIGITS] === '!' ? 'warned' : 'member';
-    if (found < sought) low = middle + 1;
+    if (found === prefix) return sorted[middle * WIDTH + DIGITS] === '!' ? 'warned' : 'member';
+    if (found < prefix) low = middle + 1;
     else high = middle;
   }
   return 'stranger';

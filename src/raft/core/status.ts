@@ -26,7 +26,7 @@ export function statusOf(state: CoreState): RaftStatus {
     leaseUntilMs: leaseUntilMs(state),
     uncommittedBytes: leader?.uncommitted.bytes ?? 0,
     clockSuspect: leader?.clock.suspect ?? false,
-    timeAdrift: leader?.clock.isUnsynchronized ?? false,
+    isClockUnsynchronized: leader?.clock.isUnsynchronized ?? false,
     transferTo: state.transfer?.to,
     leaderContactMs: leaderContactMs(state),
     peers: peersOf(state),

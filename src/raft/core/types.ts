@@ -543,7 +543,7 @@ export interface RaftStatus {
   /** This leader's wall clock differs from those of a majority by more than is allowed. */
   readonly clockSuspect: boolean;
   /** Leader only: cluster time is unsynchronized, as no quorum of wall clocks agrees with it. */
-  readonly timeAdrift: boolean;
+  readonly isClockUnsynchronized: boolean;
   readonly transferTo: NodeId | undefined;
   /** Last time anything of the current leader arrived; undefined when there is no leader. */
   readonly leaderContactMs: MonotonicMs | undefined;

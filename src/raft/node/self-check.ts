@@ -33,13 +33,13 @@ export class SelfCheck {
     this.#dispatch({ kind: 'diskSpace', hasSpace });
   }
 
-  checkTime({ timeAdrift, term }: RaftStatus): void {
-    if (timeAdrift && !this.#wasUnsynchronized) {
+  checkTime({ isClockUnsynchronized, term }: RaftStatus): void {
+    if (isClockUnsynchronized && !this.#wasUnsynchronized) {
       this.#deps.logger.warn(
         { term },
         'no majority of the nodes agrees on the time, or their clocks have jumped, so timeouts follow the last time in the log: check the clocks',
       );
     }
-    this.#wasUnsynchronized = timeAdrift;
+    this.#wasUnsynchronized = isClockUnsynchronized;
   }
 }

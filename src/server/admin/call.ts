@@ -31,7 +31,7 @@ import type { Certificates } from '../tls/index.ts';
 
 /** Probes the peer ports of other nodes. */
 export interface Cluster {
-  readonly probe: (address: HostPort, soughtId?: NodeId) => Promise<Probe>;
+  readonly probe: (address: HostPort, expectedId?: NodeId) => Promise<Probe>;
   /** Whether a node without data has responded at the address of this member. */
   readonly isEmpty: (id: NodeId) => boolean;
 }

@@ -202,7 +202,7 @@ async function confirmedConfiguration({ replica, deps }: Call): Promise<Configur
  */
 async function checkMove({ replica, deps }: Call, id: NodeId, at: HostPort): Promise<void> {
   const found = await opened(deps.cluster()).probe(at, id);
-  if (found.kind === 'formatted' && found.isSought === true) return;
+  if (found.kind === 'formatted' && found.isExpectedNode === true) return;
   const { members } = await replica.members.describe();
   if (!members.some((member) => member.id === id && member.state !== 'unreachable')) return;
   const message = `node ${id} runs, but does not answer at ${addressText(at)}; stop it first, or say acceptUnreachable if it is about to move there`;

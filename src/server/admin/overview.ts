@@ -42,7 +42,7 @@ export function overviewHandlers() {
 
     'GET /v1/history': ({ spanMs }, { replica: { monitor, raft, identity } }) => {
       const nowMs = raft.logTimeNowMs();
-      return { nodeId: identity.nodeId, nowMs, ...monitor.longHistory.read(nowMs, spanMs) };
+      return { nodeId: identity.nodeId, nowMs, ...monitor.dayStatistics.read(nowMs, spanMs) };
     },
 
     'GET /v1/overview': (_input, { replica, deps }) => {
@@ -67,7 +67,7 @@ async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overv
   const now = monitor.queryContext();
   const { nowMs } = now;
   const { prepared, submitted, aborting } = count.byStatus;
-  const history = monitor.history(nowMs);
+  const history = monitor.perSecond(nowMs);
   const recent = history.slice(-MEAN_SECONDS);
   const mean = (name: keyof Overview['perSecond']): number =>
     recent.reduce((sum, second) => sum + second[name], 0) / Math.max(1, recent.length);

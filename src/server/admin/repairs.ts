@@ -176,11 +176,11 @@ async function discard(
   call: Call,
 ): Promise<ResponseOf<'POST /v1/transactions/{gid}/discard'>> {
   const { store, admin } = call.replica;
-  const remains = { gid, keys: await call.read(() => findLeftoverKeys(store.reader, gid)) };
-  const refusal = refusalOfDiscard(admin.state, remains);
+  const leftovers = { gid, keys: await call.read(() => findLeftoverKeys(store.reader, gid)) };
+  const refusal = refusalOfDiscard(admin.state, leftovers);
   if (refusal?.kind === 'refused') throw new ApiError(refusal.code, refusal.message);
-  const index = dryRun ? null : (await call.propose(discardTransaction, remains, reason)).index;
-  return { gid, keyCount: remains.keys.length, index };
+  const index = dryRun ? null : (await call.propose(discardTransaction, leftovers, reason)).index;
+  return { gid, keyCount: leftovers.keys.length, index };
 }
 
 async function find(gid: string, call: Call): Promise<Transaction> {

@@ -43,11 +43,11 @@ const IPV4_EMBEDDINGS: readonly (readonly [Range, readonly number[]])[] = [
 /** The address, and every IPv4 address to which a gateway could take a connection to it. */
 export function equivalentAddresses(address: Address): readonly Address[] {
   const bytes = address.toByteArray();
-  const carried = IPV4_EMBEDDINGS.filter(([range]) => isIn(address, range))
+  const embedded = IPV4_EMBEDDINGS.filter(([range]) => isIn(address, range))
     .map(([, offsets]) => offsets.map((offset) => bytes[offset] ?? 0))
     // A leading zero byte is only prefix padding, as in ::1. No gateway routes to such an address.
     .filter(([first]) => first !== 0);
-  return [address, ...carried.map((octets) => new ipaddr.IPv4(octets))];
+  return [address, ...embedded.map((octets) => new ipaddr.IPv4(octets))];
 }
 
 const METADATA = 'the metadata service of a cloud';

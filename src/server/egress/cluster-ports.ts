@@ -59,12 +59,12 @@ export function clusterPorts(
     const known = addresses
       .flatMap(({ host }) => [host, ...(found.get(host) ?? [])])
       .map(plainHost);
-    const isHere = known.some((host) => isLoopbackHost(host) || machine.includes(host));
+    const isLocal = known.some((host) => isLoopbackHost(host) || machine.includes(host));
     const { httpPort, grpcPort, peerPort } = listeners ?? listen;
     const announced = (listeners?.hosts ?? []).map(plainHost);
     return {
-      hosts: new Set([...known, ...announced, ...(isHere ? machine : [])]),
-      isHere,
+      hosts: new Set([...known, ...announced, ...(isLocal ? machine : [])]),
+      isLocal,
       httpPort,
       otherPorts: [grpcPort, peerPort, ...monitoring, ...addresses.map(({ port }) => port)],
     };

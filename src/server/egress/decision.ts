@@ -19,7 +19,7 @@ export interface MemberPorts {
   /** The member's names and addresses, normalized by `plainHost`. */
   readonly hosts: ReadonlySet<string>;
   /** The member runs on this machine, so loopback leads to it. */
-  readonly isHere: boolean;
+  readonly isLocal: boolean;
   readonly httpPort: number;
   readonly otherPorts: readonly number[];
 }
@@ -65,8 +65,8 @@ const cluster: Check = ({ members }, destination, equivalents) => {
   const matchingMembers = members
     .filter(({ httpPort, otherPorts }) => httpPort === port || otherPorts.includes(port))
     .filter(
-      ({ hosts, isHere }) =>
-        (isHere && isLoopback(destination, equivalents)) ||
+      ({ hosts, isLocal }) =>
+        (isLocal && isLoopback(destination, equivalents)) ||
         [host, ...equivalents].some((one) => hosts.has(one.toString())),
     );
   const isHttp = matchingMembers.some(({ httpPort }) => httpPort === port);

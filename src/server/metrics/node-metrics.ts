@@ -73,7 +73,7 @@ const RAFT: readonly Metric<RaftStatus>[] = [
   metric(
     'raft_time_adrift',
     '1 on a leader that finds no majority of clocks that agree with cluster time.',
-    (raft) => +raft.timeAdrift,
+    (raft) => +raft.isClockUnsynchronized,
   ),
 ];
 const LOG: readonly Metric<LogStatus>[] = [

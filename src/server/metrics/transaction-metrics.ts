@@ -81,7 +81,8 @@ export class TransactionMetrics {
 
   #rates(): readonly Sample[] {
     const recent =
-      this.#monitor?.history(this.#monitor.queryContext().nowMs).slice(-RATE_WINDOW_SECONDS) ?? [];
+      this.#monitor?.perSecond(this.#monitor.queryContext().nowMs).slice(-RATE_WINDOW_SECONDS) ??
+      [];
     if (recent.length === 0) return [];
     return (['begun', 'succeeded', 'failed'] as const).map((event) => [
       { event },

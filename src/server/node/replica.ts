@@ -62,9 +62,9 @@ import {
   trustOf,
 } from '../peer/index.ts';
 import { loggedObserver } from '../peer/logged-observer.ts';
+import { recordDayStatistics } from './day-statistics.ts';
 import { liveReplicaConfig, participantsConfig } from './engine-config.ts';
 import { withFlushDelay } from './flush-delay.ts';
-import { recordChartHistory } from './history.ts';
 import type { ProcessReplicaDeps, Replica, ReplicaFactory } from './replica-port.ts';
 import { ReplicaStatus } from './status.ts';
 import { requireRealTime } from './time-skipping/data.ts';
@@ -86,7 +86,7 @@ class ProcessReplica implements Replica {
   #joining: Joining | undefined;
   #copyDetector: DirectoryCopyDetector | undefined;
   #cancelRemovalCheck: Cancel | undefined;
-  #stopChartHistory: Cancel | undefined;
+  #stopDayStatistics: Cancel | undefined;
 
   constructor(deps: ProcessReplicaDeps) {
     this.#deps = deps;
@@ -188,7 +188,7 @@ class ProcessReplica implements Replica {
     });
     replica.start();
     this.#copyDetector.follow(systemClock, () => replica.raft.durableIndex);
-    this.#stopChartHistory = recordChartHistory(replica, systemClock, logger);
+    this.#stopDayStatistics = recordDayStatistics(replica, systemClock, logger);
     this.#started(replica);
     this.status.phase('running');
     return transactionLog.wrapCoordinator(replica.coordinator);
@@ -202,7 +202,7 @@ class ProcessReplica implements Replica {
 
   async stop(timeoutMs: number): Promise<void> {
     this.#joining?.stop();
-    this.#stopChartHistory?.();
+    this.#stopDayStatistics?.();
     await waitAtMost(
       timeoutMs,
       (async () => {

@@ -132,7 +132,7 @@ export class JoinListener {
 export type Probe =
   | { readonly kind: 'waiting'; readonly node: JoiningNode }
   /** A node that already belongs to a cluster, and whether it is the one that was sought. */
-  | { readonly kind: 'formatted'; readonly isSought?: boolean }
+  | { readonly kind: 'formatted'; readonly isExpectedNode?: boolean }
   | { readonly kind: 'unreachable'; readonly reason: string };
 
 const ANONYMOUS = {
@@ -154,14 +154,14 @@ export function probe(
   deps: DialDeps,
   address: HostPort,
   secrets = probeSecrets(DEFAULT_TRUST),
-  sought: Partial<Pick<Hello, 'clusterId' | 'toNodeId'>> = {},
+  expected: Partial<Pick<Hello, 'clusterId' | 'toNodeId'>> = {},
 ): Promise<Probe> {
   return new Promise((resolve) => {
     dial(
       deps,
       {
         ...address,
-        hello: () => encodeHello({ ...ANONYMOUS, ...sought, lane: 'control' }),
+        hello: () => encodeHello({ ...ANONYMOUS, ...expected, lane: 'control' }),
         secrets: () => secrets,
         validate: () => ({
           ok: false,
@@ -176,10 +176,10 @@ export function probe(
           } else if (failure.kind === 'handshake') {
             const { code, newcomer: joiningNode } = failure.refusal;
             // The sought node rejects only the anonymous sender, unless it is starting or stopping.
-            const isSought = code === 'unknownPeer' || code === 'notReady';
+            const isExpectedNode = code === 'unknownPeer' || code === 'notReady';
             resolve(
               joiningNode === undefined
-                ? { kind: 'formatted', isSought }
+                ? { kind: 'formatted', isExpectedNode }
                 : { kind: 'waiting', node: joiningNode },
             );
           } else {

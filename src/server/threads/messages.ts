@@ -150,7 +150,7 @@ export interface ThreadData {
    * A heartbeat for stall detection: when the thread last ran, in nanoseconds, or 0 while it has no
    * TLS handshake in progress.
    */
-  readonly pulse: BigInt64Array;
+  readonly heartbeat: BigInt64Array;
   /** Whether this is the thread shared by all target services whose TLS handshakes are quick. */
   readonly isShared: boolean;
 }

@@ -70,7 +70,7 @@ const dials = new DialQueue<Message<'open'>>({
 const sessions = new Map<string, Buffer>();
 /** TLS contexts by their credentials. */
 const contexts = new Map<string, SecureContext>();
-const { toThread, fromThread, trustedCas, sendDelayMsMax, pulse, isShared, ...data } =
+const { toThread, fromThread, trustedCas, sendDelayMsMax, heartbeat, isShared, ...data } =
   workerData as ThreadData;
 const gate = data.gate && new WriteGate(data.gate);
 if (parentPort === null) throw new Error('this is the program of a worker thread');
@@ -103,18 +103,18 @@ function localDelayError(): Error {
 
 /** The TLS handshakes in progress, each with its target service. */
 const handshakes = new Map<TLSSocket, string>();
-let pulseTimer: NodeJS.Timeout | undefined;
+let heartbeatTimer: NodeJS.Timeout | undefined;
 let stallCount = 0;
 
-/** Updates `pulse`, this thread's heartbeat during TLS handshakes, and counts its stalls. */
+/** Updates this thread's heartbeat during TLS handshakes, and counts its stalls. */
 function beat(): void {
   const now = process.hrtime.bigint();
-  const before = Atomics.exchange(pulse, 0, handshakes.size === 0 ? 0n : now);
+  const before = Atomics.exchange(heartbeat, 0, handshakes.size === 0 ? 0n : now);
   if (before !== 0n && Number(now - before) / 1e6 > STALL_MS) stallCount += 1;
-  if (handshakes.size > 0) pulseTimer ??= setInterval(beat, STALL_MS / 10);
+  if (handshakes.size > 0) heartbeatTimer ??= setInterval(beat, STALL_MS / 10);
   else {
-    clearInterval(pulseTimer);
-    pulseTimer = undefined;
+    clearInterval(heartbeatTimer);
+    heartbeatTimer = undefined;
   }
 }
 

@@ -72,7 +72,7 @@ export class SocketThread {
   /**
    * The thread's heartbeat during TLS handshakes: when it last ran, in nanoseconds. Otherwise 0.
    */
-  readonly pulse = new BigInt64Array(new SharedArrayBuffer(8));
+  readonly heartbeat = new BigInt64Array(new SharedArrayBuffer(8));
   readonly #options: ThreadOptions;
   readonly #owner: ThreadOwner;
   readonly #ends = new Map<number, ThreadEnd>();
@@ -149,7 +149,7 @@ export class SocketThread {
       gate: gate?.memory,
       trustedCas,
       sendDelayMsMax,
-      pulse: this.pulse,
+      heartbeat: this.heartbeat,
       isShared,
     };
     const worker = new Worker(threadFile, { workerData, name });
@@ -203,7 +203,7 @@ export class SocketThread {
   #forget(running: RunningThread, cause: Error): void {
     clearInterval(running.checks);
     this.#running = undefined;
-    Atomics.store(this.pulse, 0, 0n);
+    Atomics.store(this.heartbeat, 0, 0n);
     this.#breakAll(cause);
   }
 

@@ -71,7 +71,7 @@ export async function search(scenario: Scenario<unknown>): Promise<Exploration> 
   });
   const runs = outcomes.succeeded + outcomes.rolledBack + outcomes.other;
   const left = `; ${leftToOperatorCount} left to an operator after a key has expired, and not checked`;
-  const tally = tallyText(runs, outcomes) + (leftToOperatorCount === 0 ? '' : left);
+  const tally = summaryText(runs, outcomes) + (leftToOperatorCount === 0 ? '' : left);
   if (mustSucceed && outcomes.succeeded === 0) {
     throw new TypeError(
       `no transaction has succeeded (${tally}), so the search proves little. If you expect only rollbacks, set \`mustSucceed: false\`.\n\nWhat happened without any failure:\n${timelineText(first?.timeline ?? [])}`,
@@ -122,7 +122,7 @@ async function tryAll(
   return gap;
 }
 
-function tallyText(runs: number, { succeeded, rolledBack, other }: OutcomeCounts): string {
+function summaryText(runs: number, { succeeded, rolledBack, other }: OutcomeCounts): string {
   const counts = { succeeded, 'rolled back': rolledBack, ...(other > 0 && { neither: other }) };
   const parts = Object.entries(counts).map(
     ([how, count]) => `${count.toLocaleString('en')} ${how}`,

@@ -7,7 +7,7 @@ import { isError } from '../../client/realms.ts';
 import { DEFAULT_TIME_LIMIT, MemoryCluster } from '../cluster.ts';
 import { durationText } from '../durations.ts';
 import type { TrackedTransaction } from '../records.ts';
-import { StandstillError } from '../time.ts';
+import { StalledError } from '../time.ts';
 import type { Failure, Finding, Outcome, OutcomeCounts, Scenario } from '../types.ts';
 import { Application } from './application.ts';
 import { Injector } from './injector.ts';
@@ -150,7 +150,7 @@ class Run {
     return { planStatus, problem, ...ending, failures, timeline: [...timeline, ...ends], further };
   }
 
-  async #runToEnd(): Promise<StandstillError | undefined> {
+  async #runToEnd(): Promise<StalledError | undefined> {
     const { scenario, cluster, injector, state, untilMs } = this.#deps;
     const { time } = cluster;
     time.work
@@ -175,11 +175,11 @@ class Run {
       do await time.drive(goal);
       while (isOver() && injector.deliverLate());
     } catch (error) {
-      if (!(error instanceof StandstillError)) throw error;
+      if (!(error instanceof StalledError)) throw error;
       return error;
     }
     const error = this.#thrown?.error;
-    return error instanceof StandstillError ? error : undefined;
+    return error instanceof StalledError ? error : undefined;
   }
 
   /**
@@ -218,7 +218,7 @@ class Run {
 
   async #problem(
     records: readonly TransactionRecord[],
-    stalled: StandstillError | undefined,
+    stalled: StalledError | undefined,
   ): Promise<Problem | undefined> {
     if (stalled !== undefined || this.#deps.injector.stopped !== undefined) {
       return this.#neverEnds(records, stalled);
@@ -232,7 +232,7 @@ class Run {
     };
   }
 
-  #neverEnds(records: readonly TransactionRecord[], stalled?: StandstillError): Problem {
+  #neverEnds(records: readonly TransactionRecord[], stalled?: StalledError): Problem {
     const { cluster, injector, program: application, attemptsMax } = this.#deps;
     const unfinished = records.filter(isOpen);
     const open = unfinished.find((one) => !waitsForRelative(one)) ?? unfinished[0];

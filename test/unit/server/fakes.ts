@@ -120,7 +120,7 @@ export function raftStatus(changes: Partial<RaftStatus> = {}): RaftStatus {
     leaseUntilMs: 0,
     uncommittedBytes: 0,
     clockSuspect: false,
-    timeAdrift: false,
+    isClockUnsynchronized: false,
     transferTo: undefined,
     leaderContactMs: undefined,
     peers: [

@@ -171,7 +171,7 @@ class TlsThread {
   }
 
   #isStalled(): boolean {
-    const beat = Atomics.load(this.thread.pulse, 0);
+    const beat = Atomics.load(this.thread.heartbeat, 0);
     return beat !== 0n && Number(process.hrtime.bigint() - beat) / 1e6 > STALL_MS;
   }
 

@@ -35,7 +35,7 @@ describe('compaction', () => {
   it('drops whole segments behind a flush mark and keeps what is above', async () => {
     const files = await formatted();
     const { log } = await filled(files);
-    const mark = { appliedIndex: 50, ledger: 7, digest: 0xfedc_ba98_7654_3210n };
+    const mark = { appliedIndex: 50, flushSeq: 7, digest: 0xfedc_ba98_7654_3210n };
     await append(log, { hardState: hard(1, 3) });
     await log.flushMark(mark);
     const base = await log.compact(40);
@@ -58,7 +58,7 @@ describe('compaction', () => {
   it('does not disturb a read that has begun, over however many files', async () => {
     const files = await formatted();
     const { log } = await filled(files);
-    await log.flushMark({ appliedIndex: 60, ledger: 1, digest: 1n });
+    await log.flushMark({ appliedIndex: 60, flushSeq: 1, digest: 1n });
     let continueInNewSegment = (): void => undefined;
     files.slowReads = new Promise((resolve) => (continueInNewSegment = resolve));
     const reading = log.read(1, 51, 1_000_000);
@@ -70,7 +70,7 @@ describe('compaction', () => {
 
   it('LG3: above the flush mark is a broken invariant', async () => {
     const { log, fatal } = await filled(await formatted());
-    await log.flushMark({ appliedIndex: 30, ledger: 1, digest: 1n });
+    await log.flushMark({ appliedIndex: 30, flushSeq: 1, digest: 1n });
     void log.compact(31);
     await settle();
     expect(fatal[0]?.error.message).toContain('compaction to 31');
@@ -80,7 +80,7 @@ describe('compaction', () => {
     const files = await formatted();
     const { log } = await filled(files);
     await append(log, { truncateFrom: 5, entries: entries(5, 60, 2, 'w'.repeat(20)) });
-    await log.flushMark({ appliedIndex: 60, ledger: 1, digest: 1n });
+    await log.flushMark({ appliedIndex: 60, flushSeq: 1, digest: 1n });
     const base = await log.compact(60);
     expect(base.index).toBeLessThan(5);
     const { opened, log: again } = await reopened(files);
@@ -90,7 +90,7 @@ describe('compaction', () => {
 
   it('of a flush beyond the durable log is a broken invariant', async () => {
     const { log, fatal } = await open(await formatted());
-    void log.flushMark({ appliedIndex: 1, ledger: 1, digest: 1n });
+    void log.flushMark({ appliedIndex: 1, flushSeq: 1, digest: 1n });
     await settle();
     expect(fatal).toHaveLength(1);
   });

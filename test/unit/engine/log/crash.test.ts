@@ -194,7 +194,7 @@ async function workload(log: Awaited<ReturnType<typeof open>>['log'], acked: Ack
     await write({ entries: [entry(index, 1, filler)] });
   }
   await write({ hardState: hard(2, 3), truncateFrom: 19, entries: entries(19, 22, 2) });
-  await log.flushMark({ appliedIndex: 12, ledger: 1, digest: 5n });
+  await log.flushMark({ appliedIndex: 12, flushSeq: 1, digest: 5n });
   const base = await log.compact(12);
   acked.entries = acked.entries.filter((one) => one.index > base.index);
   for (let index = 23; index <= 30; index += 1) {

@@ -179,7 +179,7 @@ describe('damage', () => {
     for (let index = 3; index <= 40; index += 1) {
       await append(log, { entries: [entry(index, 5, 'x'.repeat(500))] });
     }
-    await log.flushMark({ appliedIndex: 40, ledger: 1, digest: 1n });
+    await log.flushMark({ appliedIndex: 40, flushSeq: 1, digest: 1n });
     expect((await log.compact(35)).index).toBeGreaterThan(20);
     files.crash();
     expect((await open(files, SMALL)).opened.recovering).toEqual(opened.recovering);
@@ -331,7 +331,7 @@ describe('damage', () => {
     await append(log, { entries: entries(1, 5, 1, 'v'.repeat(200)) });
     await log.installed(meta, 4);
     await append(log, { entries: entries(51, 60, 3) });
-    await log.flushMark({ appliedIndex: 55, ledger: 9, digest: 8n });
+    await log.flushMark({ appliedIndex: 55, flushSeq: 9, digest: 8n });
     clock.advance(100);
     await settle();
     files.crash();
@@ -343,7 +343,7 @@ describe('damage', () => {
     expect(marks).toEqual({
       generation: 4,
       installed: { meta, generation: 4 },
-      flushMark: { appliedIndex: 55, ledger: 9, digest: 8n },
+      flushMark: { appliedIndex: 55, flushSeq: 9, digest: 8n },
     });
     files.crash();
     expect((await open(files)).opened.recovered).toMatchObject({ base: meta, lastIndex: 50 });

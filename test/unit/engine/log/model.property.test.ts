@@ -159,7 +159,7 @@ class Run {
       }
       case 'flush': {
         const appliedIndex = Math.min(model.appliedIndex + action.ahead, lastIndex(model));
-        await log.flushMark({ appliedIndex, ledger: appliedIndex, digest: BigInt(appliedIndex) });
+        await log.flushMark({ appliedIndex, flushSeq: appliedIndex, digest: BigInt(appliedIndex) });
         this.model = { ...model, appliedIndex };
         return;
       }

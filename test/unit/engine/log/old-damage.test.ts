@@ -20,7 +20,7 @@ const path = (sequence: number): string => `${DIRECTORY}/${segmentName(sequence)
 const flip = (files: MemoryFiles, sequence: number): void =>
   files.flipBit(path(sequence), 3_000, 0);
 const flushed = (appliedIndex: number) => (log: SegmentedLog) =>
-  log.flushMark({ appliedIndex, ledger: 1, digest: 1n });
+  log.flushMark({ appliedIndex, flushSeq: 1, digest: 1n });
 
 /** Entry n lies in segment n. */
 async function fiveSegments(finish: (log: SegmentedLog) => Promise<void>): Promise<MemoryFiles> {

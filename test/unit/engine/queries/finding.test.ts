@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { TransactionFilter } from '../../../../src/engine/descriptions/index.ts';
-import { ThroughputCounter } from '../../../../src/engine/queries/flow.ts';
 import {
   countTransactions,
   sampleStuck,
   searchTransactions,
 } from '../../../../src/engine/queries/index.ts';
 import { OpenWorkflows } from '../../../../src/engine/queries/open-workflows.ts';
+import { ThroughputCounter } from '../../../../src/engine/queries/throughput.ts';
 import { UnfinishedCounter } from '../../../../src/engine/queries/unfinished-counter.ts';
 import type { StateReader } from '../../../../src/engine/state/index.ts';
 import { Replica, result, START_MS, sagaInput } from '../machine/fixtures.ts';
@@ -252,9 +252,9 @@ it('the flow shows only the whole seconds that its node has seen', () => {
   flow.count('succeed', 'succeed', 2_999);
   flow.count('succeed', undefined, 2_999);
   flow.count('prepared', 'failed', 4_000);
-  expect(flow.history(4_500)).toEqual([
+  expect(flow.perSecond(4_500)).toEqual([
     { timeMs: 2_000, begun: 1, succeeded: 1, failed: 0 },
     { timeMs: 3_000, begun: 0, succeeded: 0, failed: 0 },
   ]);
-  expect(flow.history(1e9)).toHaveLength(120);
+  expect(flow.perSecond(1e9)).toHaveLength(120);
 });

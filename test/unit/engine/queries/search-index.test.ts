@@ -7,7 +7,7 @@ import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { matches, type TransactionFilter } from '../../../../src/engine/descriptions/index.ts';
 import { byKey, indexPairsOf, type Pair } from '../../../../src/engine/history/index.ts';
 import { searchTransactions } from '../../../../src/engine/queries/index.ts';
-import { findLeftoverKeys } from '../../../../src/engine/queries/remains.ts';
+import { findLeftoverKeys } from '../../../../src/engine/queries/leftover-keys.ts';
 import { getUnexpired } from '../../../../src/engine/state/history.ts';
 import {
   expiryOfValue,

@@ -64,9 +64,9 @@ describe('opening', () => {
     const fixture = new StoreFixture(1);
     await history(fixture);
     fixture.kill();
-    const lastMark = { appliedIndex: 20, ledger: 20, digest: 1n };
+    const lastMark = { appliedIndex: 20, flushSeq: 20, digest: 1n };
     expect(await fixture.tryOpen({ lastMark })).toMatchObject({ reason: 'digestMismatch' });
-    const earlier = { appliedIndex: 18, ledger: 18, digest: 1n };
+    const earlier = { appliedIndex: 18, flushSeq: 18, digest: 1n };
     expect(await fixture.tryOpen({ lastMark: earlier })).toMatchObject({
       reason: 'digestMismatch',
     });

@@ -129,7 +129,7 @@ describe('flush', () => {
     expect(store.flushedIndex).toBe(0);
     await fixture.clock.advance(1);
     expect(store.flushedIndex).toBe(2);
-    expect(fixture.marks).toEqual([{ appliedIndex: 2, ledger: 1, digest: store.apply.digest() }]);
+    expect(fixture.marks).toEqual([{ appliedIndex: 2, flushSeq: 1, digest: store.apply.digest() }]);
   });
 
   test('FL1, FL3, SH1: writes a change, its shadow and the index in one batch, and then the mark', async () => {

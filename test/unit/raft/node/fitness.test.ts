@@ -118,10 +118,10 @@ describe('cluster time', () => {
     expect(cluster.warnings).toEqual([]);
     for (const nodeId of [1, 2, 3]) cluster.wallErrorMs.set(nodeId, nodeId * HOUR_MS);
     await cluster.clock.advance(10_000);
-    expect(leader.node.status().timeAdrift).toBe(true);
+    expect(leader.node.status().isClockUnsynchronized).toBe(true);
     expect(cluster.warnings).toEqual([expect.stringContaining('check the clocks')]);
     cluster.wallErrorMs.clear();
     await cluster.clock.advance(500);
-    expect(leader.node.status().timeAdrift).toBe(false);
+    expect(leader.node.status().isClockUnsynchronized).toBe(false);
   });
 });

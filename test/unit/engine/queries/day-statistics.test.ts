@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { ThroughputCounter } from '../../../../src/engine/queries/flow.ts';
-import { DayStatistics } from '../../../../src/engine/queries/history.ts';
+import { DayStatistics } from '../../../../src/engine/queries/day-statistics.ts';
+import { ThroughputCounter } from '../../../../src/engine/queries/throughput.ts';
 
 const START_MS = 1_000 * 86_400_000;
 
@@ -22,7 +22,7 @@ function recording() {
     },
     // As at a real node, which has not heard of a leader yet.
     nowMs: () => (node.nowMs === START_MS ? 0 : node.nowMs),
-    seconds: (nowMs) => flow.history(nowMs),
+    seconds: (nowMs) => flow.perSecond(nowMs),
     isCurrent: async () => node.isCurrent,
     async sampleStuck() {
       spentMs += node.sampleMs;

@@ -8,14 +8,14 @@
 //        time.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
-import type { ThroughputCounter } from './flow.ts';
 import type { StuckSample } from './stuck-sample.ts';
+import type { ThroughputCounter } from './throughput.ts';
 
 export interface DayStatisticsDeps {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly nowMs: () => number;
   /** The transactions begun, succeeded and failed in each recent second. */
-  readonly seconds: ThroughputCounter['history'];
+  readonly seconds: ThroughputCounter['perSecond'];
   /** Whether this node has applied all earlier commits. Neither this nor `sampleStuck` rejects. */
   readonly isCurrent: () => Promise<boolean>;
   readonly sampleStuck: () => Promise<StuckSample | undefined>;
@@ -92,7 +92,7 @@ export class DayStatistics {
     return { sinceMs: Math.round(nowMs - this.#uptimeMs()), stepMs, points };
   }
 
-  #addSeconds(seconds: ReturnType<ThroughputCounter['history']>): void {
+  #addSeconds(seconds: ReturnType<ThroughputCounter['perSecond']>): void {
     for (const { timeMs, begun, succeeded, failed } of seconds) {
       if (timeMs <= this.#countedMs) continue;
       this.#countedMs = timeMs;

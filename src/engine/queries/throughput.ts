@@ -45,7 +45,7 @@ export class ThroughputCounter {
   }
 
   /** The whole seconds before `nowMs`, without gaps. */
-  history(nowMs: number): readonly Readonly<SecondCounts>[] {
+  perSecond(nowMs: number): readonly Readonly<SecondCounts>[] {
     const endMs = secondOf(nowMs).timeMs;
     const fromMs = Math.max(this.#knownFromMs, endMs - SECONDS_MAX * SECOND_MS);
     const counted = new Map(this.#seconds.map((second) => [second.timeMs, second]));

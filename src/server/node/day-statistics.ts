@@ -5,17 +5,17 @@ import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { sampleStuck } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 
-export function recordChartHistory(replica: LocalReplica, clock: Clock, logger: Logger): Cancel {
+export function recordDayStatistics(replica: LocalReplica, clock: Clock, logger: Logger): Cancel {
   const { store, monitor, coordinator, raft } = replica;
   const source = {
     reader: () => store.reader,
     clock,
     queryContext: () => monitor.queryContext(),
   };
-  return monitor.longHistory.record({
+  return monitor.dayStatistics.record({
     clock,
     nowMs: () => raft.logTimeNowMs(),
-    seconds: (nowMs) => monitor.history(nowMs),
+    seconds: (nowMs) => monitor.perSecond(nowMs),
     isCurrent: async () => (await coordinator.readNewest(() => Promise.resolve())).kind === 'value',
     async sampleStuck() {
       try {
