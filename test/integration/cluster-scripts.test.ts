@@ -8,6 +8,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePortRange } from '../helpers/free-ports.ts';
 
 interface Ran {
   readonly code: number;
@@ -18,8 +19,8 @@ interface Ran {
 const SCRIPTS = join(import.meta.dirname, '../../cluster');
 const folder = mkdtempSync(join(tmpdir(), 'assent-scripts-'));
 const data = join(folder, 'cluster');
-// Below the ports that systems give to whoever asks for any.
-const basePort = 20_000 + 50 * Math.floor(Math.random() * 200);
+// One test also uses the port before it.
+const basePort = (await freePortRange(50)) + 1;
 
 function run(file: string, words: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<Ran> {
   const options = {

@@ -168,6 +168,8 @@ export class SoakRun {
     this.#lastSample = { atMs: Math.round(this.#elapsedMs), nodes, ...latencies };
     saveSample(site.directory, this.#lastSample);
     ledger.audit();
+    for (const node of cluster.nodes.filter((one) => one.hasSeenDivergence()))
+      this.fail(`${node.name} has logged that the replicas diverged`);
     await this.#checkDeleted(
       ledger.forget(performance.now() - retentionMsOf(this.#options) - PURGE_MS),
     );

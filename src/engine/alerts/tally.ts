@@ -13,6 +13,7 @@ import {
   lastAttempt,
   type Transaction,
   truncateText,
+  withoutUserInfo,
 } from '../transaction/index.ts';
 import type { AlertsConfig } from './types.ts';
 
@@ -151,7 +152,7 @@ function causesOf(transaction: Transaction, rule: Rule): readonly Cause[] {
       errorKind: parked === undefined ? errorKind : 'parked',
       example: {
         gid,
-        url: truncateText(url, URL_BYTES_MAX),
+        url: truncateText(withoutUserInfo(url), URL_BYTES_MAX),
         status,
         detail: last.detail,
         retryCount,

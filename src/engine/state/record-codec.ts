@@ -462,7 +462,8 @@ function unpackAttempt(fields: readonly unknown[], baseMs: number): Attempt {
 
 /**
  * Sorts the keys, so that a cached object and a decoded one give the same bytes. Their key order
- * can differ: only the cached one keeps the position of a field that is undefined.
+ * can differ: only the cached one keeps the position of a field that is undefined. Replicas agree
+ * in any case, because they store the leader's bytes.
  */
 function sortedJson(value: object): string {
   if (Object.keys(value).length < 2) return JSON.stringify(value);

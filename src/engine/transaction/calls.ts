@@ -84,3 +84,8 @@ export function isMetadataText(text: string): boolean {
 export function redactedUrl(url: string): string {
   return url.replace(/[?#].*/s, '').replace(/^([a-z][\w+.-]*:[/\\]+)?[^/]*@/i, '$1');
 }
+
+/** The URL with its query, but without the user and the password. */
+export function withoutUserInfo(url: string): string {
+  return url.replace(/^([a-z][\w+.-]*:[/\\]+)[^/?#]*@/i, '$1');
+}

@@ -64,7 +64,10 @@ function summaryOf({ definition, state }: Transaction, keepsHeader: (header: str
     createdMs: state.createTimeMs,
     updatedMs: state.updateTimeMs,
     finishedMs: state.finishTimeMs ?? state.rollbackTimeMs,
-    rollbackReason: redactUrlsIn(state.rollbackReason),
+    rollbackReason: redactText(state.rollbackReason, [
+      definition.queryPrepared,
+      ...definition.branches.map(({ url }) => url),
+    ]),
     result: state.result,
     customData: definition.customData,
     queryPrepared: redactUrl(definition.queryPrepared),
@@ -118,7 +121,7 @@ function rowOf({ definition, state }: Transaction, row: number) {
       atMs: one.atMs,
       durationMs: one.durationMs,
       outcome: one.outcome,
-      answer: redactUrlsIn(one.detail),
+      answer: redactText(one.detail, [branch.url]),
       status: one.status,
       values: one.values,
     })),
@@ -134,6 +137,15 @@ function payloadOf(bytes: Uint8Array) {
 /** Redacts a text that is a single URL. There, a password can also contain spaces and quotes. */
 function redactUrl(url: string): string {
   return redactUrlsIn(url.replace(/^([a-z][\w+.-]*:[/\\]+)(?![/\\])[^/?#]*@/i, `$1${HIDDEN}@`));
+}
+
+/** Also finds `knownUrls` whose passwords have spaces or quotes, where `redactUrlsIn` stops. */
+function redactText(text: string, knownUrls: readonly string[]): string {
+  let redacted = text;
+  for (const url of text.includes('@') ? knownUrls : []) {
+    if (url.includes('@')) redacted = redacted.replaceAll(url, () => redactUrl(url));
+  }
+  return redactUrlsIn(redacted);
 }
 
 /** Redacts the credentials of URLs in free text, such as rollback reasons and responses. */

@@ -2,6 +2,7 @@
 
 import type { Alert } from '../../engine/admin/index.ts';
 import type { AlertOutcome, AlertSender } from '../../engine/alerts/index.ts';
+import { withoutUserInfo } from '../../engine/transaction/index.ts';
 import type { Config } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
 import { type PosterOptions, SignedPoster } from '../egress/signed-poster.ts';
@@ -12,7 +13,8 @@ import { RESULT_HINT } from './index.ts';
 export function alertBody(alert: Alert): string {
   const { example, message } = alert;
   return jsonText({
-    branch: example.url,
+    // An alert that an older release has stored can have a password.
+    branch: withoutUserInfo(example.url),
     // When the alert ends, send its summary here, so that a receiver that reads only dtm's fields
     // does not show the old error again.
     error: message.event === 'end' ? alert.summary : RESULT_HINT + example.detail,

@@ -15,6 +15,7 @@ export type Leak = (typeof LEAKS)[number];
 
 const MIB = 1024 * 1024;
 export const SEGMENT_BYTES = MIB;
+const DIVERGENCE_MESSAGES = ['differs from that of the majority', 'the states of the nodes differ'];
 
 export class SoakNode {
   readonly id: number;
@@ -118,6 +119,12 @@ export class SoakNode {
         });
       },
     );
+  }
+
+  /** From the log, because a restart resets the metric. */
+  hasSeenDivergence(): boolean {
+    const log = readFileSync(join(this.directory, 'node.log'));
+    return DIVERGENCE_MESSAGES.some((message) => log.includes(message));
   }
 
   /** `withHeap` costs a full garbage collection. */

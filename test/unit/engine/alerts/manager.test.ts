@@ -122,6 +122,11 @@ const CASES: readonly (readonly [string, readonly OperationRequest[], string])[]
   ],
   ['a message', [submit(MSG)], '3 submitted http://a/send'],
   [
+    'a URL with a password',
+    [prepare({ ...MSG, queryPrepared: 'http://u:canary@a/query?to=b@c' })],
+    '3 prepared http://a/query?to=b@c',
+  ],
+  [
     '12.36: the check-back of a message',
     [prepare({ ...MSG, queryPrepared: 'http://a/query' })],
     '3 prepared http://a/query',

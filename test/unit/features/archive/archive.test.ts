@@ -139,6 +139,24 @@ it("a password is taken out of the URL of a step's lookup", async () => {
   expect(line).not.toContain('canary');
 });
 
+it.each(['can ary', 'can"ary'])(
+  'the password %s is taken out of a rollback reason',
+  async (password) => {
+    const replica = new Replica();
+    replica.submit(sagaInput('g', 1));
+    const { definition, state } = replica.get('g');
+    const url = `http://u:${password}@bank/do`;
+    const transaction = {
+      definition: { ...definition, branches: definition.branches.map((row) => ({ ...row, url })) },
+      state: { ...state, rollbackReason: `url:${url} return failed: FAILURE` },
+    };
+    const line = await text(
+      archiveLine({ transaction, payload: () => Promise.reject(new Error()) }, () => false),
+    );
+    expect(line).toContain('"url:http://[redacted]@bank/do return failed: FAILURE"');
+  },
+);
+
 it('the history is archived before its watermark rises, a changed transaction in its newest version', async () => {
   const replica = new Archiving();
   replica.give('expireHistory', { untilMs: 0 });

@@ -59,6 +59,11 @@ describe('the alert webhook (docs/protocol.md §9)', () => {
     );
   });
 
+  it('leaves out the password of a stored alert', () => {
+    const example = { ...ALERT.example, url: 'https://u:can@ary@b/in?a=1' };
+    expect(alertBody({ ...ALERT, example })).toContain('{"branch":"https://b/in?a=1",');
+  });
+
   it('posts JSON to the URL, its query included', async () => {
     const { seen, port } = await serve(answering(200));
     expect(await send(`http://127.0.0.1:${port}/a/b?token=x`)).toEqual({ delivered: true });
