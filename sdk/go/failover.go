@@ -53,13 +53,15 @@ func (c *Client) send(ctx context.Context, method string, request core.Request, 
 	count := len(c.endpoints)
 	misses := make([]miss, count)
 	unknown := false
+	route := request.Route
 	for tried := 1; ctx.Err() == nil; tried++ {
 		at, asked := int(c.current.Load()), time.Now()
 		timeout := min(c.options.AttemptTimeout, cmp.Or(request.AttemptTimeout, c.options.AttemptTimeout), time.Until(giveUp))
-		err := c.attempt(ctx, timeout, method, c.endpoints[at]+"/"+request.Route, body, reply)
+		err := c.attempt(ctx, timeout, method, c.endpoints[at]+"/"+route, body, reply)
 		if err == nil {
 			return nil
 		}
+		route = cmp.Or(request.RetryRoute, route)
 		unknown = unknown || err.unknown
 		if err.kind != ErrUnavailable {
 			err.unknown = unknown

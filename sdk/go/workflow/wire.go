@@ -269,11 +269,15 @@ func (w wire) signal(ctx context.Context, r signalRequest) (*view, error) {
 
 // query adds the parameter flag=true, unless flag is empty.
 func (w wire) query(ctx context.Context, gid, flag string) (*view, error) {
-	query := url.Values{"gid": {gid}}
-	if flag != "" {
-		query.Set(flag, "true")
+	request := core.Request{Route: "queryWorkflow?gid=" + url.QueryEscape(gid)}
+	if flag == "wait" {
+		// A retry does not wait: a healthy node could hold it until TotalTimeout is over.
+		request.RetryRoute = request.Route
 	}
-	return w.send(ctx, core.Request{Route: "queryWorkflow?" + query.Encode()})
+	if flag != "" {
+		request.Route += "&" + flag + "=true"
+	}
+	return w.send(ctx, request)
 }
 
 func (w wire) send(ctx context.Context, r core.Request) (*view, error) {

@@ -40,7 +40,12 @@ const IDLE_MS = 4_000;
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
-interface RouteCall extends AttemptOptions {
+export interface SendOptions extends AttemptOptions {
+  /** Replaces the route in every attempt after the first. */
+  readonly retryRoute?: string | undefined;
+}
+
+interface RouteCall extends SendOptions {
   readonly method: 'GET' | 'POST' | 'DELETE';
   /** Relative to the API prefix, including the query string. */
   readonly route: string;
@@ -160,12 +165,13 @@ export class HttpCoordinator implements Coordinator {
   }
 
   /** For the routes that only Assent has. With a body it is a POST. */
-  send(route: string, body: JsonObject | undefined, options: AttemptOptions): Promise<JsonObject> {
-    const { signal, attemptTimeoutMs = Number.POSITIVE_INFINITY } = options;
+  send(route: string, body: JsonObject | undefined, options: SendOptions): Promise<JsonObject> {
+    const { signal, retryRoute, attemptTimeoutMs = Number.POSITIVE_INFINITY } = options;
     const method = body === undefined ? 'GET' : 'POST';
     return this.#json({
       method,
       route,
+      retryRoute,
       body,
       hasStoredTexts: true,
       avoidsFetch: true,
@@ -238,11 +244,13 @@ export class HttpCoordinator implements Coordinator {
   }
 
   #text(call: RouteCall): Promise<string> {
-    const { method, route, body, hasStoredTexts = false } = call;
+    const { method, body, hasStoredTexts = false } = call;
+    let { route } = call;
     const headers = withToken(this.#headers, this.#token);
     return this.#failover.run(
       async ({ endpoint, signal, earlierOutcome }) => {
         const url = `${endpoint}/${route}`;
+        route = call.retryRoute ?? route;
         const response = await sendHttp(
           {
             method,

@@ -5,7 +5,7 @@
 
 import type { AttemptOptions, Coordinator } from '../coordinator/coordinator.ts';
 import { transactionBody } from '../coordinator/http-body.ts';
-import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
+import { HttpCoordinator, type SendOptions } from '../coordinator/http-coordinator.ts';
 import {
   CoordinatorError,
   GidTakenError,
@@ -302,11 +302,9 @@ export class WorkflowWire {
   }
 
   query(gid: string, waits: boolean, options: AttemptOptions): Promise<WorkflowView> {
-    return this.#send(
-      `queryWorkflow?gid=${encodeURIComponent(gid)}&wait=${waits}`,
-      undefined,
-      options,
-    );
+    const route = `queryWorkflow?gid=${encodeURIComponent(gid)}&wait=`;
+    // A retry does not wait: a healthy node could hold it until `totalTimeoutMs` is over.
+    return this.#send(`${route}${waits}`, undefined, { ...options, retryRoute: `${route}false` });
   }
 
   async history(gid: string, options: AttemptOptions): Promise<WorkflowView> {
@@ -336,7 +334,7 @@ export class WorkflowWire {
   async #send(
     route: string,
     body: Readonly<Record<string, unknown>> | undefined,
-    options: AttemptOptions,
+    options: SendOptions,
   ): Promise<WorkflowView> {
     const reply = await this.#coordinator.send(route, body, options).catch((error: unknown) => {
       const gid =

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { DtmClient } from '../../../src/client/index.ts';
+import { DtmClient, defineWorkflow } from '../../../src/client/index.ts';
 import { deadUrl, refusal, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
 import { LONG_TIMEOUTS, ONE_ROUND } from './lib/timeouts.ts';
 
@@ -39,6 +39,18 @@ describe('failover', () => {
     await submit([silent.url, dropping.url, third.url], { attemptTimeoutMs: 200 });
     // On a busy machine the third one can be too late as well, and is asked again in the next round.
     expect(new Set(third.routes)).toEqual(new Set(['submit']));
+  });
+
+  it('retries a long poll without waiting, and then waits again', async () => {
+    const dropping = await startServer(() => ({ drop: true }));
+    const alive = await startServer(({ query }) => {
+      const status = query.get('wait') === 'true' ? 'succeed' : 'prepared';
+      return { body: { workflow: 'w', status, result: '7' } };
+    });
+    const client = new DtmClient({ endpoints: [dropping.url, alive.url], ...LONG_TIMEOUTS });
+    const workflow = defineWorkflow({ name: 'w', run: async () => 7 });
+    expect(await client.workflow(workflow, 'g').result()).toBe(7);
+    expect(alive.received.map(({ query }) => query.get('wait'))).toEqual(['false', 'true']);
   });
 
   it('stays with the endpoint that answered last', async () => {

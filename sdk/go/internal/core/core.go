@@ -29,6 +29,8 @@ type Conn interface {
 type Request struct {
 	// Route is relative to /api/dtmsvr/, and may have a query.
 	Route string
+	// RetryRoute replaces Route in every attempt after the first, unless it is empty.
+	RetryRoute string
 	// Body is sent as JSON. Nil makes the request a GET.
 	Body any
 	// AttemptTimeout shortens the client's, unless it is 0.

@@ -1,0 +1,35 @@
+package workflow_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"assent.example/assent"
+	"assent.example/assent/workflow"
+)
+
+func TestALongPollIsRetriedWithoutWaiting(t *testing.T) {
+	waits := make(chan string, 10)
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		waits <- r.URL.Query().Get("wait")
+		switch len(waits) {
+		case 1:
+			w.WriteHeader(http.StatusBadGateway)
+		case 2:
+			fmt.Fprint(w, `{"workflow":"w","status":"prepared"}`)
+		default:
+			fmt.Fprint(w, `{"workflow":"w","status":"succeed","result":"7"}`)
+		}
+	}))
+	defer node.Close()
+	client, err := assent.NewClient(assent.Options{Endpoints: []string{node.URL}})
+	must(t, err)
+	result, err := workflow.Declare[int, int]("w").Handle(workflow.Remote(client), "g").Result(context.Background())
+	must(t, err)
+	if got := fmt.Sprintf("%d %q %q %q", result, <-waits, <-waits, <-waits); got != `7 "true" "" "true"` {
+		t.Fatalf("the result and the polls were %s", got)
+	}
+}
