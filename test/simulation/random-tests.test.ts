@@ -74,9 +74,10 @@ describe('random sagas', () => {
   });
 });
 
+// The state machine's assertions stop these before the driver's own checks can see them.
 test.each([
-  ['resubmitReruns', 2, /an accepted branch is missing|without row|no row/],
-  ['timeoutAfterSubmit', 0, /called both ways|not confirmed|is told/],
+  ['resubmitReruns', 2, /^TA2: the identity of a transaction was changed/],
+  ['timeoutAfterSubmit', 0, /^TA1: a decision or a final status was changed/],
 ] as const)('random TCC transactions find %s', async (name, repeats, message) => {
   const shape: TwoPhaseShape = {
     type: 'tcc',
