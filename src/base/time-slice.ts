@@ -9,6 +9,7 @@ import type { Clock } from './ports.ts';
 
 type SliceClock = Pick<Clock, 'monotonicMs' | 'after'>;
 
+/** A scan's duty cycle: it works for `workMs`, then yields for `pauseMs`. */
 export interface Pace {
   readonly workMs: number;
   readonly pauseMs: number;

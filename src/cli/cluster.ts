@@ -37,6 +37,7 @@ export type NodeResult<T> = { readonly endpoint: string } & (
 
 const RETRY_DELAY_MS = 250;
 
+/** The CLI's client for the /v1 API, which fails over between the given nodes. */
 export class Cluster {
   readonly endpoints: readonly string[];
   readonly #options: ConnectionOptions;

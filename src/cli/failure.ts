@@ -18,6 +18,7 @@ export const EXIT = {
 
 export type Exit = keyof typeof EXIT;
 
+/** An error that the CLI reports to the user, and that decides its exit code. */
 export class Failure extends Error {
   override readonly name = 'Failure';
   readonly exit: Exit;

@@ -14,6 +14,7 @@ import { jsonLine, sanitize } from './text.ts';
 import { type Lines, textOf, View } from './view.ts';
 import { credentialsOf } from './wire.ts';
 
+/** A CLI command: its help, its parameters, and how it runs and prints its result. */
 export interface Definition<Input = object, Result = unknown> {
   /** The words of the command, such as `txn show`. */
   readonly name: string;
@@ -47,6 +48,7 @@ interface ConfirmationFlags {
 
 const NOTHING_CHANGED = 'This was a dry run. Nothing was changed.';
 
+/** One invocation of a command: its cluster connection, output and prompts. */
 export class Session {
   readonly cluster: Cluster;
   readonly terminal: Terminal;

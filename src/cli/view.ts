@@ -60,6 +60,7 @@ function cellText(cell: Cell): string {
   return cell === '' ? '-' : (cell ?? '-');
 }
 
+/** Formats tables, colours and hints for the width of one output stream. */
 export class View {
   readonly colors: ReturnType<typeof picocolors.createColors>;
 

@@ -81,6 +81,7 @@ interface CallSecrets {
   readonly targets?: Targets | undefined;
 }
 
+/** Calls participant services from this process, rather than through the coordinator. */
 export class BranchCaller {
   readonly #channels: GrpcChannels;
   readonly timeoutMs: number;

@@ -36,6 +36,7 @@ interface FailedCall extends Call {
   readonly error: unknown;
 }
 
+/** Tracks the calls that one user function starts, to detect a missing `await`. */
 export class Calls {
   #state: 'unwatched' | 'running' | 'ended' = 'unwatched';
   /**

@@ -13,6 +13,7 @@ import type { TransactionType } from './transaction-record.ts';
 /** dtm cannot store more than 1024 characters in an SQL database (docs/protocol.md §12.23). */
 const REASON_CHARS_MAX = 1_023;
 
+/** The dependencies that a client passes to every transaction pattern. */
 export interface Context {
   readonly coordinator: Coordinator;
   readonly caller: BranchCaller;

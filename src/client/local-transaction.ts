@@ -13,6 +13,7 @@ import { isPromise } from './realms.ts';
  */
 export type LocalState = 'unseen' | 'open' | 'committed' | 'refused' | 'unknown';
 
+/** Tracks whether the local database transaction of a two-phase message's sender has committed. */
 export class LocalTransaction {
   #state: LocalState = 'unseen';
   #hasOtherCalls = false;

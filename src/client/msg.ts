@@ -47,6 +47,7 @@ export interface MsgOptions extends StartOptions {
   readonly deliverAt?: Date;
 }
 
+/** A two-phase message: calls that are made if, and only if, a local transaction commits. */
 export class Msg {
   readonly #context: Context;
   readonly #transaction: TransactionSpec;

@@ -59,6 +59,7 @@ export function unscoped<T>(code: () => T): T {
   }
 }
 
+/** Tracks the promises that a workflow creates, so that their rejections cannot crash Node. */
 export class PromiseScope {
   /** For each error, the last promise that it has propagated to. */
   readonly #rejections = new Map<unknown, object>();

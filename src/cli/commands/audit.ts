@@ -50,6 +50,7 @@ const list = command({
   ],
 });
 
+/** A copy's state is `whole` (its hash chain is intact), `broken`, or `unread` (unavailable). */
 function showCopies({ copies }: OutputOf<'auditCopies'>, view: View): Lines {
   const isIntact = copies.every(({ state }) => state === 'whole');
   const [{ head } = { head: null }] = copies.toSorted((a, b) => (a.last ?? 0) - (b.last ?? 0));

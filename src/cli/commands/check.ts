@@ -56,6 +56,7 @@ function checkEndpoints(nodes: readonly NodeCertificates[]): Finding {
   );
 }
 
+/** The API's health value `well` means healthy. */
 function checkCluster({ cluster: { health, problems, leaderId, tolerance } }: Overview): Finding {
   const message = [
     ...problems.map(sentenceOf),

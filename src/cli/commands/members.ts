@@ -72,6 +72,7 @@ export async function confirmationText(
   ].join(' ');
 }
 
+/** Describes the learners, and the members that are not `well` (healthy). */
 function progressText({ members }: Members): string {
   const newest = Math.max(...members.map(({ appliedIndex = 0 }) => appliedIndex));
   const states = members

@@ -18,6 +18,7 @@ function withoutFolders(frame: string): string {
   return frame.replace(/[^(]*[\\/]/, '');
 }
 
+/** A group's `hold` is why its calls are not being sent, such as a paused target service. */
 export function stuckTable(
   groups: ResponseOf<'GET /v1/stuck'>['groups'],
   nowMs: number,

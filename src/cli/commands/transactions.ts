@@ -23,6 +23,7 @@ import {
   rowStatus,
 } from './workflow-text.ts';
 
+/** A row of the list. Its `obstacle` is the call that blocks the transaction, if any. */
 type Summary = ResponseOf<'GET /v1/transactions'>['transactions'][number];
 type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 
@@ -173,6 +174,7 @@ function repairSuggestions(
   };
 }
 
+/** Suggests the next commands. `hold` is why the blocking call is not being sent, or null. */
 function remedies(stuck: Stuck, url: string | null | undefined) {
   const { gid, obstacle: blocker } = stuck;
   const target = blocker?.target ? operand(blocker.target) : undefined;

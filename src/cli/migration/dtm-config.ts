@@ -9,6 +9,7 @@ import { contentOf } from '../wire.ts';
 const DRIVERS = ['boltdb', 'mysql', 'postgres', 'redis'] as const;
 const PORTS = { boltdb: 0, mysql: 3_306, postgres: 5_432, redis: 6_379 };
 
+/** The connection settings of dtm's database. */
 export interface StoreSettings {
   readonly driver: (typeof DRIVERS)[number];
   readonly host: string;

@@ -49,6 +49,7 @@ function noCounts(): Counts {
   return { inStore: 0, inAssent: 0, invalid: 0, leftOut: 0 };
 }
 
+/** Fences dtm's store, copies its transactions and topics into the cluster, and verifies them. */
 export class Importer {
   readonly #cluster: Cluster;
   readonly #store: DtmStore;

@@ -38,6 +38,7 @@ const REPORT_MS = 1_000;
 const COUNT_MS = 5_000;
 const COUNTED_MAX = 10_000;
 
+/** The proxy at dtm's address that sends each request to dtm or to Assent during a migration. */
 export class Router {
   readonly #cluster: Cluster;
   readonly #config: DtmConfig;

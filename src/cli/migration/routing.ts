@@ -25,6 +25,7 @@ export interface RoutingDeps {
   readonly nowMs: () => number;
 }
 
+/** Keeps a gid's requests on one coordinator while an earlier one may still take effect (RT1). */
 interface Pin {
   readonly side: Side;
   inFlight: number;
@@ -41,6 +42,7 @@ export function sideOfNewGids(phase: Phase): Side {
   return phase === 'dtm' || phase === 'back' ? 'dtm' : 'assent';
 }
 
+/** Decides for each request whether it goes to dtm, goes to Assent, or waits for the next phase. */
 export class Routing {
   readonly stats = { toDtm: 0, toAssent: 0, failed: 0, held: 0, longestHoldMs: 0 };
   readonly #deps: RoutingDeps;

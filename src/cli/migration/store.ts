@@ -37,7 +37,9 @@ export interface StoreMarker {
 
 export type MarkerWriteMode = 'ifAbsent' | 'replace';
 
+/** dtm's database, as a migration reads and fences it. */
 export interface DtmStore {
+  /** Reads the marker, if the store has one. */
   mark(): Promise<StoreMarker | undefined>;
   /** Writes the marker atomically and durably. */
   putMark(mark: StoreMarker, how: MarkerWriteMode): Promise<void>;
@@ -54,6 +56,7 @@ export interface DtmStore {
   close(): Promise<void>;
 }
 
+/** The number of transactions that are read from the store at a time. */
 export const PAGE = 200;
 
 /** Abbreviated, because dtm's status column in MySQL holds only 12 characters. */
@@ -66,6 +69,10 @@ export const FENCE_STATUSES = Object.entries(STATUS_ABBREVIATIONS).map(([open, s
   moved: `moved-${short}`,
 }));
 
+/**
+ * `open`: unfinished, and not fenced. `moving`: fenced for an import. `moved`: fenced, and the
+ * import is verified.
+ */
 export type Stage = 'finished' | 'open' | 'moving' | 'moved' | 'unknown';
 
 export function stageOf(status: string): Stage {

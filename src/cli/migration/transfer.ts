@@ -20,6 +20,7 @@ const AHEAD_MS_MAX = 10 * 60_000;
 
 export const NOT_FENCED = 'dtm has changed it after the fence, so dtm is still running';
 
+/** Sends transactions and topics from dtm's database to the cluster. */
 export class Transfer {
   readonly #cluster: Cluster;
   readonly #store: DtmStore;

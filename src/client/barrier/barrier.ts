@@ -12,6 +12,7 @@ import {
 } from './rules.ts';
 import { runInSequence } from './sequence.ts';
 
+/** A branch barrier: a deduplication table that makes a service's handlers idempotent. */
 export interface Barrier<Connection> {
   /** Runs `business` at most once for this branch and op, in one transaction with the barrier. */
   call<T>(

@@ -10,9 +10,12 @@
 import type { Branch } from '../branch.ts';
 import { CommitUnknownError, DuplicateError, FailureError, UsageError } from '../errors.ts';
 
+/** With `MSG_OP`, identifies the barrier row of a two-phase message's local transaction. */
 export const MSG_BRANCH = '00';
 export const MSG_OP = 'msg';
+/** The barrier id of a request's first barrier call. */
 export const FIRST_BARRIER = '01';
+/** The `reason` in a row that was inserted to keep a local transaction from committing later. */
 export const ROLLBACK = 'rollback';
 /** The `reason` in the row of a call that the handler refused by throwing a FailureError. */
 export const REFUSED = 'refused';

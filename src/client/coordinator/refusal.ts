@@ -15,6 +15,7 @@ import {
 } from '../transaction-record.ts';
 import type { Comparison } from './same-transaction.ts';
 
+/** A request that changes a transaction's status. */
 export type Change = 'prepare' | 'submit' | 'abort';
 
 const HAS_STEPS: ReadonlySet<TransactionType> = new Set(['saga', 'msg']);

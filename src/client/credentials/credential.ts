@@ -28,6 +28,7 @@ export interface CallCredentials {
 
 interface Header {
   readonly value: string;
+  /** The encodings in which a response may echo the secret. */
   readonly spellings: readonly string[];
 }
 

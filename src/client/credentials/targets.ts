@@ -20,6 +20,7 @@ type Headers = Readonly<Record<string, string>>;
 const UNAUTHORIZED = 401;
 const UNAUTHENTICATED = 16;
 
+/** Adds each target service's configured credentials to the calls that the client sends to it. */
 export class Targets {
   /** The configured credentials, with the longest path prefix first. */
   readonly #credentials: readonly Credential[];

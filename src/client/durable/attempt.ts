@@ -16,11 +16,13 @@ import { type TraceFields, traceOf } from './stack-trace.ts';
 import type { Code, HttpCall, Retries, Work } from './steps.ts';
 import { type AttemptEvent, type IssuedIdempotencyKey, type ResultEvent, toJson } from './wire.ts';
 
+/** The event that reports the outcome of one attempt to the cluster. */
 export type AttemptEnd =
   | ResultEvent
   | AttemptEvent
   | { readonly type: 'compensated'; readonly name: string };
 
+/** One attempt to run: of a step's action, or of its compensation. */
 export interface Task {
   readonly gid: string;
   readonly name: string;

@@ -15,6 +15,7 @@ const CHARS_MAX = 256 * 1024;
  */
 const LAST_EVENTS_MAX = 3;
 
+/** Collects the workflow events of one checkpoint request, up to its size limits. */
 export class Batch {
   readonly events: WorkflowEvent[] = [];
   readonly #eventsMax: number;

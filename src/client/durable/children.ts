@@ -21,6 +21,7 @@ import { checkCallback, startRequest } from './start-request.ts';
 import { fingerprintOf, type Step } from './steps.ts';
 import { toJson } from './wire.ts';
 
+/** The name of the built-in workflow that runs one slice of a fan-out. */
 export const FAN_OUT = 'assent.fanOut';
 
 const OPTIONS: FieldsOf<ChildOptions> = { gid: true, labels: true, callback: true, optional: true };
@@ -47,6 +48,7 @@ export interface Parent {
   readonly generation: number;
 }
 
+/** A batch of consecutive items of a fan-out, each of which gets a child workflow. */
 export interface Slice {
   readonly workflow: string;
   /** The position of the slice's first item. */

@@ -53,6 +53,7 @@ export function abandonedBranchError(name: string): UsageError {
   );
 }
 
+/** Tracks the pending `flow.commit()` calls, and the steps that they exclude from any rollback. */
 export class CommitPoints {
   readonly #waiting: Commit[] = [];
   /**

@@ -16,6 +16,7 @@ import type { JournalRow } from './wire.ts';
  */
 type LookAhead = (placeholder: unknown, endsAtInsertion: boolean) => Promise<Lookahead>;
 
+/** Decides whether steps that a deploy has added may run before a workflow's recorded steps. */
 export class DeployCheck {
   readonly #workflow: Workflow;
   readonly #journal: Journal;

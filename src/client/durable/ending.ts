@@ -5,6 +5,7 @@ import type { PromiseScope } from '../promise-scope.ts';
 import { reasonOf } from './errors.ts';
 import type { RequestedStep } from './requested-step.ts';
 
+/** How a workflow's function has ended. */
 export type Ending =
   /**
    * `nextInput` is set for a continue-as-new. With `allBranches`, the function's parallel branches

@@ -51,6 +51,7 @@ import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from 
  */
 const SKIPPED_MAX = 1_000;
 
+/** Runs a workflow's function against its recorded steps, and collects new events. Does no I/O. */
 export class Execution {
   readonly #workflow: Workflow;
   readonly #gid: string;

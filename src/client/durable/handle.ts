@@ -68,6 +68,9 @@ const PAUSE_AFTER_MS = 60_000;
 const PAUSE_SHARE = 0.02;
 const PAUSE_MS_MIN = 10;
 const PAUSE_MS_MAX = 5 * 60_000;
+/** An overloaded node does not hold a poll. After each that returns sooner, the pause doubles. */
+const HELD_MS_MIN = 1_000;
+const BACKOFF_MS_MAX = 2_000;
 
 export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals> {
   readonly gid: string;
@@ -145,18 +148,21 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
     const { clock } = this.#deps;
     const startedMs = clock.nowMs();
     let view = await unlessCancelled(this.#run, options.signal);
+    let backoffMs = PAUSE_MS_MIN;
     for (let polls = 0; view?.status !== 'succeed'; polls += 1) {
       if (view?.status === 'failed') throw workflowFailure(this.gid, view);
       const ageMs = clock.nowMs() - startedMs;
-      const pauseMs =
-        ageMs < PAUSE_AFTER_MS ? PAUSE_MS_MIN : Math.min(PAUSE_MS_MAX, ageMs * PAUSE_SHARE);
-      if (polls > 0) await pause(clock, pauseMs, options.signal, 'poll');
+      const pauseMs = ageMs < PAUSE_AFTER_MS ? 0 : Math.min(PAUSE_MS_MAX, ageMs * PAUSE_SHARE);
+      if (polls > 0) await pause(clock, Math.max(pauseMs, backoffMs), options.signal, 'poll');
+      const sentMs = clock.nowMs();
       view = await this.#query(true, options).catch((error: unknown) => {
         // A failed query has no effect, but the caller asks about the workflow, which goes on. So
         // the error's outcome is `unknown`, unless the workflow was never found.
         const isAbsent = error instanceof GidTakenError || error instanceof WorkflowNotFoundError;
         throw isAbsent && view === undefined ? error : afterEffect(error);
       });
+      const wasHeld = clock.nowMs() - sentMs >= HELD_MS_MIN;
+      backoffMs = wasHeld ? PAUSE_MS_MIN : Math.min(BACKOFF_MS_MAX, 2 * backoffMs);
     }
     return fromJson(view.result) as Result;
   }

@@ -10,6 +10,7 @@ export type JournalView = Pick<WorkflowView, 'status' | 'generation'> & {
   readonly run?: Pick<RunView, 'journal' | 'late_signals' | 'start_ms' | 'now_ms' | 'cleanups'>;
 };
 
+/** A worker's copy of a workflow's recorded steps, signals and results (its event history). */
 export class Journal {
   /** Steps, children and timers, in the order of their rows. */
   readonly recorded = new Map<string, JournalRow>();

@@ -10,6 +10,7 @@ import type { JournalRow } from './wire.ts';
 
 export const PATCH_ID = /^[\w.:-]{1,94}$/;
 
+/** Whether the row is the no-op step that records a `flow.patched()` call. */
 export function isMarker({ data }: JournalRow): boolean {
   return data === PATCH;
 }

@@ -11,6 +11,7 @@ const RANDOM_BYTES = 6;
 const NO_TIME =
   'the time is not on record. flow.now() needs Assent 0.18 or later, and a function that awaits nothing but its steps';
 
+/** Provides `flow.now()` and `flow.random()`, with the same values in every replay. */
 export class ReplayClock {
   readonly #journal: Journal;
   readonly #wallMs: () => number;

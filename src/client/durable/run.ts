@@ -60,6 +60,7 @@ const DETAIL_CHARS_MAX = 100;
 /** The longest backoff that the protocol allows. */
 const UNTIL_RETRIED_MS = 3_650 * 86_400_000;
 
+/** Drives a workflow under one lease: executes its steps, and checkpoints them to the cluster. */
 export class Run {
   readonly #deps: RunDeps;
   #execution: Execution;

@@ -13,6 +13,7 @@
 
 import { invalidOption } from '../arguments.ts';
 
+/** The time slice of a serverless run: how long it keeps starting step attempts (SL2). */
 export const SLICE_MS = 2_000;
 /**
  * Covers `SLICE_MS`, and then a step with the default timeout of five minutes. Child workflows

@@ -43,6 +43,7 @@ export interface HttpCall extends ResponseRule {
   readonly headers: Readonly<Record<string, string>> | undefined;
 }
 
+/** A step's action that is a function in the worker, rather than an HTTP call. */
 export type Code = (branch: Branch, context: StepContext) => unknown;
 
 /** What the worker runs for a step. */

@@ -41,6 +41,7 @@ interface IdempotentCallFields {
   readonly outcome?: ProviderOutcome | undefined;
 }
 
+/** Records the start of a step, sleep, wait or child workflow, or registers a cleanup. */
 export type BeginEvent =
   | {
       readonly type: 'step';
@@ -113,6 +114,7 @@ export type WorkflowEvent =
       readonly unchecked?: true;
     };
 
+/** One entry of a workflow's journal, the event history that the cluster stores. */
 export interface JournalRow {
   readonly op: 'action' | 'child' | 'sleep' | 'wait' | 'signal' | 'result';
   readonly name: string;
@@ -126,6 +128,7 @@ export interface JournalRow {
   readonly now_ms?: number;
 }
 
+/** A recorded step or compensation that has no result yet, with its retry state. */
 export interface OpenStep {
   readonly name: string;
   readonly attempts: number;
@@ -183,6 +186,7 @@ export interface RunView {
   readonly compensation?: OpenStep;
 }
 
+/** A workflow's state, as the cluster reports it in a response. */
 export interface WorkflowView extends FailedView {
   /** The workflow's name. It is left out of responses to a run, which knows it. */
   readonly workflow?: string;
@@ -255,6 +259,7 @@ function eventOnWire(event: WorkflowEvent): object {
   return { ...step, ...keyed, type: 'keyed_step' };
 }
 
+/** The client of the cluster's HTTP routes for typed workflows. */
 export class WorkflowWire {
   readonly #coordinator: HttpCoordinator;
 
