@@ -2,6 +2,7 @@
 
 import type { TransactionRecord } from './transaction-record.ts';
 
+/** A service's business failure (409 or FAILURE) that made a saga roll back. */
 export interface StepRefusal {
   /**
    * The step's name, if any. Like `branchId` and `status`, it is set only if the client uses HTTP.

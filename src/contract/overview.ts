@@ -73,6 +73,7 @@ export const OVERVIEW_ENDPOINTS = {
       index: z.int(),
       stale: z.boolean().describe('True if no quorum has confirmed this data.'),
       cluster: z.object({
+        /** `well` means healthy. */
         health: z.enum(['well', 'degraded', 'unavailable']),
         problems: z.array(z.string()),
         leaderId: z.int().nullable(),

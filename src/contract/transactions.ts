@@ -29,6 +29,7 @@ const nameFields = {
   labels: texts,
 };
 
+/** The call that blocks a transaction. */
 const obstacle = z
   .object({
     row: rowNumber.nullable(),

@@ -209,6 +209,7 @@ const journal = z.array(
   ),
 );
 
+/** A step or compensation that has no result yet. */
 const openStep = named(
   'OpenStep',
   object({
@@ -262,6 +263,7 @@ const failure = named(
   }),
 );
 
+/** A workflow's state, as every workflow route returns it. */
 export const WORKFLOW_VIEW = named(
   'Workflow',
   object({

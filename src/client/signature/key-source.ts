@@ -27,6 +27,7 @@ export interface KeysUrl {
 
 export type KeySource = Jwks | SecretSource | KeysUrl;
 
+/** Supplies the current verification keys of one `KeySource`. */
 export interface KeyRing {
   /** `isMissing` is true if a call names a key that the last result did not have. Never rejects. */
   keys(isMissing: boolean): readonly Key[] | Promise<readonly Key[]>;

@@ -7,7 +7,7 @@ import type { WorkflowProgress } from '../coordinator/coordinator.ts';
 import { type FailureError, ServiceFailure } from '../errors.ts';
 import { parseIdentity, type StepIdentity } from './step-identity.ts';
 
-/** A `business` record is no call. It marks a branch as started, or as in doubt. */
+/** A `business` record is not a call. It marks a branch as started, or as in doubt. */
 export type StepOp = 'action' | 'commit' | 'rollback' | 'business';
 
 export type StepResult =
@@ -30,6 +30,7 @@ function replayedFailure(data: Uint8Array): FailureError {
   return new ServiceFailure(reason, data);
 }
 
+/** The steps that earlier executions of a workflow have recorded, indexed for replay. */
 export class Progress {
   readonly #steps = new Map<string, StepResult>();
   /** The branches whose step has started, with its identity if the client recorded one. */

@@ -9,6 +9,7 @@
 import type { Progress } from './progress.ts';
 import { describeStep, isSameStep, type StepIdentity } from './step-identity.ts';
 
+/** Detects nondeterminism, by comparing this execution's steps with the recorded ones. */
 export class Replay {
   readonly #progress: Progress;
   /** The branches on record that this run has reached, and whether each had its recorded hash. */

@@ -84,6 +84,7 @@ function failureBytes(error: FailureError): Uint8Array {
   return error instanceof ServiceFailure ? error.recorded : Buffer.from(error.message);
 }
 
+/** One execution of a dtm-style workflow's function, which replays the recorded steps. */
 export class WorkflowRun {
   readonly context: RunContext;
   /**

@@ -7,6 +7,7 @@ import type { Context } from '../context.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import type { TransactionRequest } from '../transaction.ts';
 
+/** The no-op workflow that tests whether the coordinator can reach the callback URL. */
 export const PROBE = {
   name: 'assent.verify-engine',
   /**

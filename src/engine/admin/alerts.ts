@@ -48,6 +48,7 @@ export interface Alert {
 /** The capacity exceeds the number of alerts that can be open. */
 export const ALERTS = new Catalog<Alert>('alerts', 500);
 
+/** Replicates the leader's changes to alerts. When full, it evicts a resolved alert. */
 export const recordAlerts = adminCommand({
   name: 'recordAlerts',
   needs: 'cluster:admin',

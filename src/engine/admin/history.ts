@@ -30,6 +30,7 @@ interface Migration {
   readonly version?: number | undefined;
 }
 
+/** The progress of moving finished transactions from the live state into the history files. */
 export const HISTORY_MIGRATION = new Catalog<Migration>('history', 1);
 
 export function migrationCursorOf(state: ReadableState): string | null {

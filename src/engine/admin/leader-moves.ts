@@ -75,6 +75,7 @@ export const recordLeaderMove = adminCommand({
   },
 });
 
+/** Exempts a leader that an operator has chosen from automatic transfers for a while (LM2). */
 export const holdLeader = adminCommand({
   name: 'holdLeader',
   needs: 'cluster:operate',

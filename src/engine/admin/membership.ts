@@ -20,6 +20,7 @@ export interface Replacement {
   readonly timeMs: number;
 }
 
+/** The desired membership, with which the leader reconciles the Raft configuration. */
 export interface Declaration {
   readonly clusterId: string;
   /** A counter of the changes to the declaration. 0: nothing was ever declared. */
@@ -30,6 +31,7 @@ export interface Declaration {
   readonly replacements: readonly Replacement[];
 }
 
+/** The desired membership, in the replicated state. */
 export const DECLARATION = new Catalog<Declaration>('membership', 1);
 const NAME = 'declared';
 

@@ -19,6 +19,7 @@ import type { AlertsConfig } from './types.ts';
 
 /** Beyond this many groups, all further targets and error kinds share one overflow group. */
 const GROUPS_MAX = 250;
+/** The error kind of the overflow group. */
 export const OVERFLOW_KIND = 'many';
 /**
  * Once this many transactions are tracked, a group grows only to `MEMBERS_MIN`, which is enough for
@@ -31,6 +32,7 @@ const ROWS_MAX = 32;
 const GROUPS_PER_TRANSACTION_MAX = 4;
 const URL_BYTES_MAX = 2_048;
 
+/** The transactions that are stuck on one target service with one kind of error. */
 export interface Group {
   readonly target: string;
   readonly errorKind: string;
@@ -51,6 +53,7 @@ export interface Group {
 type Cause = Pick<Group, 'target' | 'errorKind' | 'example'>;
 type Rule = Pick<AlertsConfig, 'retryLimit' | 'intervalMsMax'>;
 
+/** Counts stuck transactions by target service and error kind. */
 export class Tally {
   readonly #rule: Rule;
   readonly #groups = new Map<string, Group>();

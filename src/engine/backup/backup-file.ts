@@ -40,7 +40,7 @@ const HEADER_NUMBER_MAX = 2 ** 47;
 
 export interface Header extends Pick<Source, 'clusterId' | 'nodeId' | 'meta'> {
   /**
-   * Present in an incremental backup (incremental.ts). Its `buffers` are separate files, each with
+   * Present in an incremental backup (incremental.ts). Its `parts` are separate files, each with
    * one history file (immutable finished transactions). The history has expired up to
    * `watermarkMs`.
    */

@@ -6,6 +6,7 @@ import type { StatePair } from '../store/index.ts';
 
 const NO_VALUE = new Uint8Array();
 
+/** An in-memory overlay of writes and deletes on a state's sorted key-value pairs. */
 export class ChangedPairs implements MutableState {
   /** The changed values by key. An undefined value marks a deleted key. */
   readonly #values = new Map<Key, Uint8Array | undefined>();
@@ -31,6 +32,7 @@ export class ChangedPairs implements MutableState {
     for (const prefix of prefixesToWrite(after)) this.put(prefix + name, NO_VALUE);
   }
 
+  /** Yields `pairs`, which must be sorted by key, with the changes applied. */
   async *over(
     pairs: AsyncIterable<StatePair> | readonly StatePair[],
   ): AsyncGenerator<StatePair, void> {

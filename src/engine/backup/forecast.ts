@@ -7,6 +7,7 @@ import { isParked } from '../execution/index.ts';
 import { createPatterns, type NextActions, NO_UNCOMMITTED_RESULTS } from '../patterns/index.ts';
 import type { Transaction, TransactionStatus, TransactionType } from '../transaction/index.ts';
 
+/** What a restored cluster will first do with an unfinished transaction once it is released. */
 export interface Forecast {
   readonly gid: string;
   readonly type: TransactionType;

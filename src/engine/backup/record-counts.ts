@@ -27,6 +27,7 @@ export interface RecordCounts {
   readonly unfinishedCount: number;
   /** Transactions created in the state's last minute: an estimate of the arrival rate. */
   readonly lastMinuteCount: number;
+  /** The restore point, if the cluster was itself restored. */
   readonly origin: RestorePoint | undefined;
   readonly problems: readonly string[];
 }

@@ -50,7 +50,9 @@ export interface Backup {
   close(): Promise<void>;
 }
 
+/** An unfinished transaction that came with the restored data. */
 export interface InheritedTransaction extends Forecast {
+  /** The old cluster may have advanced it, and no operator has released it yet. */
   readonly uncertain: boolean;
   /** The old cluster may not have committed the transaction's last change. */
   readonly uncommitted: boolean;

@@ -1,4 +1,4 @@
-// The types that admin commands share (command.ts), and the cluster versions that features need.
+// The types that admin commands share, and the cluster versions that features need.
 //
 // The cluster version is a replicated number that selects which formats may be stored and
 // replicated. Finalizing an upgrade raises it. docs/formats.md lists what each version enables.
@@ -56,6 +56,7 @@ export interface Requester {
   readonly isRescue?: true;
 }
 
+/** The actor of the work that a leader does by itself. It has every permission. */
 export const CLUSTER_ACTOR: Actor = { method: 'cluster', name: 'cluster', roles: [], address: '' };
 
 /** Must be short, and contain no payload or secret. */

@@ -12,6 +12,7 @@ export interface BranchRowRef {
   readonly op: string;
 }
 
+/** An operator's edit of a call's URL or payload. */
 export interface Correction extends BranchRowRef {
   readonly url?: string | undefined;
   readonly payloadBase64?: string | undefined;
@@ -34,6 +35,7 @@ export interface Resolution extends BranchRowRef {
   readonly hasCallSecrets?: boolean | undefined;
 }
 
+/** An operator's edit of the headers of a transaction or a step. */
 export interface HeaderCorrection {
   /** Absent: the headers of the transaction. */
   readonly branchId?: string | undefined;
@@ -52,7 +54,7 @@ export interface LostBranch {
   readonly payloadBase64?: string | undefined;
 }
 
-/** The repairs that a bulk job can apply. `release` ends the post-restore quarantine. */
+/** The repairs that a bulk job can apply. `release` lets a restored transaction continue. */
 export type JobAction = 'retry' | 'abort' | 'force-stop' | 'release';
 
 export type RepairRequest =

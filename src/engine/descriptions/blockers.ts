@@ -16,6 +16,7 @@ import {
 import { blocksTransaction, plannedActions } from './describe.ts';
 import { errorKindOf } from './error-kind.ts';
 
+/** A call on which a transaction is stuck. */
 export interface Blocker {
   /**
    * Undefined, with an empty `target`: the transaction was parked (suspended) although no call had

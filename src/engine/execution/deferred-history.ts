@@ -19,6 +19,7 @@ const ROW_BYTES = 256;
 const DEFERRED = new Catalog<number | true>('deferredHistory', 1);
 const NAME = 'any';
 
+/** Whether the transaction is too large to enter the history in the command that ends it. */
 export function isDeferred({ definition, state }: Transaction): boolean {
   const rowBytes = ROW_BYTES * definition.branches.length;
   return variableBytesOf(definition) + rowBytes + state.result.length >= DEFERRED_BYTES_MIN;

@@ -71,6 +71,7 @@ export function unparkedOnStatusChange(
 // throws, it is rolled back, and its transaction is parked or its request fails. If the state is
 // unreadable, the node stops.
 
+/** An exception in the code of a transaction pattern (saga, TCC and so on). */
 export class PatternFault extends Error {
   /** The reason is stored, so it omits the cause's text, which differs between Node versions. */
   readonly reason: string;

@@ -6,6 +6,7 @@ const COMMAND_BYTES_MAX = 2 * 1024 * 1024;
 /** What a key costs besides its value: 2,000 of them use up the budget. */
 const KEY_BYTES = 1024;
 
+/** Limits the bytes that one command reads from the state. */
 export class ReadBudget {
   #bytes = 0;
 

@@ -49,6 +49,10 @@ interface Chunk {
   readonly added: { readonly position: number; readonly encoded: Uint8Array }[];
 }
 
+/**
+ * The result of deduplication. `repeat`: the operation has run before. `closed`: its node no longer
+ * waits for it (SN2). `refused`: its session is not open (SN1), or has too many open operations.
+ */
 export type Admission =
   | { readonly kind: 'run' }
   | { readonly kind: 'repeat'; readonly result: OperationResult }

@@ -46,6 +46,7 @@ export interface TargetRecord extends CallRules {
   readonly paths?: readonly PathRules[];
 }
 
+/** The replicated pauses, limits and availability of target services, by target. */
 export const TARGETS = new Catalog<TargetRecord>('targets', 500);
 
 export function defaultTargetRecord(target: string): TargetRecord {

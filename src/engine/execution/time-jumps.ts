@@ -22,7 +22,9 @@ export interface Now {
 }
 
 const CLOCK = new Catalog<readonly TimeJump[]>('clock', 1);
+/** Present while the nodes' wall clocks do not confirm cluster time. */
 const UNCONFIRMED = new Catalog<{ readonly sinceMs: number }>('clock-unconfirmed', 1);
+/** Until when cluster time was ahead of the wall clocks. */
 const AHEAD = new Catalog<{ readonly untilMs: number }>('clock-ahead', 1);
 const AHEAD_PRECISION_MS = 1_000;
 const JUMPS_MAX = 64;

@@ -98,6 +98,7 @@ export class PartsCache {
   }
 }
 
+/** Loads and saves large transactions, which are stored in chunks (parts). */
 export class TransactionParts {
   readonly #state: MutableState;
   readonly #partsCache: PartsCache;

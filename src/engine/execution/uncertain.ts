@@ -22,6 +22,7 @@ import {
 const HELD = 'it comes from restored data, and waits for its release';
 const HELD_UNCOMMITTED = `${HELD}; its last change may not have been committed`;
 
+/** Whether the transaction is suspended after a restore, until an operator releases it (U2). */
 export function isHeld({ state: { parked } }: Transaction): boolean {
   return parked !== undefined && (parked.reason === HELD || parked.reason === HELD_UNCOMMITTED);
 }
@@ -72,6 +73,7 @@ export function isFromClient(request: OperationRequest): boolean {
   return request.requester?.isRescue !== true;
 }
 
+/** The error that a client gets during the post-restore quarantine. */
 export const QUARANTINED: OperationResult = {
   kind: 'error',
   code: 'QUARANTINED',

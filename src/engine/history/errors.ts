@@ -4,6 +4,7 @@
 
 import { messageOf } from '../../base/errors.ts';
 
+/** A history file is corrupt or missing. */
 export class HistoryDamage extends Error {
   override readonly name = 'HistoryDamage';
 }

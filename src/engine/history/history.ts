@@ -34,6 +34,7 @@ export interface ManifestEntry {
   readonly stats: FileStats | undefined;
 }
 
+/** The stored list of history files. Records have expired up to the time `watermarkMs`. */
 export interface Manifest {
   readonly watermarkMs: number;
   readonly files: readonly ManifestEntry[];
@@ -79,6 +80,7 @@ interface RetiredFile {
   readonly file: HistoryFile | undefined;
 }
 
+/** The set of immutable files that hold the finished transactions. */
 export class History {
   readonly folder: HistoryFolder;
   /** Called once for each file whose damage is found after `open`. */

@@ -20,6 +20,7 @@ import type { Pair } from './records.ts';
 const PIECE_KEY_PREFIX = 0xfe;
 const KEY_BYTES = 9;
 
+/** Whether the key is that of a piece: a chunk of a history file in a snapshot or backup. */
 export function isPieceKey(key: Key): boolean {
   return key.charCodeAt(0) === PIECE_KEY_PREFIX && key.length === KEY_BYTES;
 }

@@ -58,6 +58,7 @@ export interface BatchHeader {
   readonly recordCount: number;
   readonly recordsBytes: number;
   readonly nearZeroSectors: number;
+  /** The chained checksum at the end of the previous batch, and at the end of this one (LB2). */
   readonly previousChain: number;
   readonly endChain: number;
   /** The lowest log index that the batch writes or truncates, or 0. */

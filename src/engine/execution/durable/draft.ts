@@ -63,6 +63,7 @@ const INTERNAL_OPS: readonly BranchOp[] = ['sleep', 'wait', 'signal', 'result'];
 
 const encoder = new TextEncoder();
 
+/** A mutable copy of a typed workflow's state, from which a request builds the next version. */
 export class WorkflowDraft {
   readonly state: StateDraft;
   readonly at: LogTime;

@@ -41,6 +41,7 @@ interface Reservation extends Claim {
   readonly queue: string;
 }
 
+/** One target's permits, reservations (`invitations`) and rate limiter state. */
 interface Account {
   readonly term: number;
   readonly permits: readonly Claim[];
@@ -59,6 +60,7 @@ interface Account {
  */
 type Claimant = 'invited' | 'unreserved' | 'inviter';
 
+/** The replicated state of each target's rate and concurrency limiter. */
 export const PERMIT_ACCOUNTS = new Catalog<Account>('permits', TARGETS.countMax);
 /** The queues of each target at which workflows wait, in round-robin order. */
 export const PERMIT_QUEUES = new Catalog<readonly Queue[]>('permit-queues', TARGETS.countMax);
@@ -91,6 +93,7 @@ export function limitedPrefixesOf(record: TargetRecord, path?: string): readonly
   return allRulesOf(record, path).flatMap((rules) => (isLimiting(rules) ? [rules.path ?? ''] : []));
 }
 
+/** One target's rate and concurrency limiter for the workflow steps that workers run. */
 export class StepLimiter {
   readonly record: TargetRecord;
   /** Whether `save` is needed even if nothing else changes, to extend the permits (PL1). */
