@@ -20,6 +20,12 @@ const (
 	pauseMax     = 5 * time.Minute
 )
 
+// An overloaded node does not hold a poll. After each that returns sooner than heldMin, the pause doubles.
+const (
+	heldMin        = time.Second
+	pollBackoffMax = 2 * time.Second
+)
+
 // A Handle reaches one workflow, whose result has the type Out. It is safe for concurrent use.
 type Handle[Out any] struct{ handle }
 
@@ -104,11 +110,12 @@ func (h *handle) waitForEnd(ctx context.Context) (v *view, err error) {
 			return nil, h.goesOn(context.Cause(ctx))
 		}
 	}
+	backoff := pauseMin
 	for polls := 0; v == nil || !v.isFinal(); polls++ {
 		if polls > 0 {
-			pause := pauseMin
+			pause := backoff
 			if age := time.Since(started); age >= pauseAfter {
-				pause = min(pauseMax, age/pauseDivisor)
+				pause = max(backoff, min(pauseMax, age/pauseDivisor))
 			}
 			select {
 			case <-time.After(pause):
@@ -116,15 +123,23 @@ func (h *handle) waitForEnd(ctx context.Context) (v *view, err error) {
 				return nil, h.goesOn(context.Cause(ctx))
 			}
 		}
-		wasFound := v != nil
+		wasFound, sent := v != nil, time.Now()
 		if v, err = h.query(ctx, "wait"); err != nil {
 			if !wasFound && (errors.Is(err, assent.ErrNotFound) || errors.Is(err, assent.ErrGIDTaken) || errors.Is(err, assent.ErrUsage)) {
 				return nil, err
 			}
 			return nil, h.goesOn(err)
 		}
+		backoff = nextPollBackoff(backoff, time.Since(sent))
 	}
 	return v, nil
+}
+
+func nextPollBackoff(backoff, pollTook time.Duration) time.Duration {
+	if pollTook >= heldMin {
+		return pauseMin
+	}
+	return min(pollBackoffMax, 2*backoff)
 }
 
 func (h *handle) goesOn(cause error) error {

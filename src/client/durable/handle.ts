@@ -68,7 +68,7 @@ const PAUSE_AFTER_MS = 60_000;
 const PAUSE_SHARE = 0.02;
 const PAUSE_MS_MIN = 10;
 const PAUSE_MS_MAX = 5 * 60_000;
-/** An overloaded node does not hold a poll. After each that returns sooner, the pause doubles. */
+/** An overloaded node holds no poll. Each that returns sooner than this doubles the pause. */
 const HELD_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 2_000;
 
