@@ -77,15 +77,19 @@ export function isMetadataText(text: string): boolean {
   return METADATA_TEXT.test(text);
 }
 
+// The lookaheads keep a long run of backslashes from causing quadratic backtracking.
+const UP_TO_USER_INFO = /^([a-z][\w+.-]*:[/\\]+)(?![/\\])[^/?#]*@/i;
+const UP_TO_USER_INFO_OF_ANY_TARGET = /^([a-z][\w+.-]*:[/\\]+(?![/\\]))?[^/]*@/i;
+
 /**
  * The URL without the user, the password, the query and the fragment, in which clients keep
  * secrets.
  */
 export function redactedUrl(url: string): string {
-  return url.replace(/[?#].*/s, '').replace(/^([a-z][\w+.-]*:[/\\]+)?[^/]*@/i, '$1');
+  return url.replace(/[?#].*/s, '').replace(UP_TO_USER_INFO_OF_ANY_TARGET, '$1');
 }
 
 /** The URL with its query, but without the user and the password. */
 export function withoutUserInfo(url: string): string {
-  return url.replace(/^([a-z][\w+.-]*:[/\\]+)[^/?#]*@/i, '$1');
+  return url.replace(UP_TO_USER_INFO, '$1');
 }

@@ -134,16 +134,23 @@ function payloadOf(bytes: Uint8Array) {
   return { encoding, data };
 }
 
-/** Redacts a text that is a single URL. There, a password can also contain spaces and quotes. */
+/** A URL's scheme and user info. There, a password can also contain spaces and quotes. */
+const UP_TO_USER_INFO = /^([a-z][\w+.-]*:[/\\]+)(?![/\\])[^/?#]*@/i;
+
+/** Redacts a text that is a single URL. */
 function redactUrl(url: string): string {
-  return redactUrlsIn(url.replace(/^([a-z][\w+.-]*:[/\\]+)(?![/\\])[^/?#]*@/i, `$1${HIDDEN}@`));
+  return redactText(url, [url]);
 }
 
-/** Also finds `knownUrls` whose passwords have spaces or quotes, where `redactUrlsIn` stops. */
+/**
+ * Also finds the passwords of `knownUrls` that have spaces or quotes, where `redactUrlsIn` stops.
+ * The rest of the URL may differ, or be truncated.
+ */
 function redactText(text: string, knownUrls: readonly string[]): string {
   let redacted = text;
   for (const url of text.includes('@') ? knownUrls : []) {
-    if (url.includes('@')) redacted = redacted.replaceAll(url, () => redactUrl(url));
+    const [prefix, scheme] = UP_TO_USER_INFO.exec(url) ?? [];
+    if (prefix !== undefined) redacted = redacted.replaceAll(prefix, `${scheme}${HIDDEN}@`);
   }
   return redactUrlsIn(redacted);
 }

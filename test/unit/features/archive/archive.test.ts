@@ -148,12 +148,17 @@ it.each(['can ary', 'can"ary'])(
     const url = `http://u:${password}@bank/do`;
     const transaction = {
       definition: { ...definition, branches: definition.branches.map((row) => ({ ...row, url })) },
-      state: { ...state, rollbackReason: `url:${url} return failed: FAILURE` },
+      state: {
+        ...state,
+        rollbackReason: `url:${url} failed, as did ${url.replace('/do', '/try')}`,
+      },
     };
     const line = await text(
       archiveLine({ transaction, payload: () => Promise.reject(new Error()) }, () => false),
     );
-    expect(line).toContain('"url:http://[redacted]@bank/do return failed: FAILURE"');
+    expect(line).toContain(
+      '"url:http://[redacted]@bank/do failed, as did http://[redacted]@bank/try"',
+    );
   },
 );
 
