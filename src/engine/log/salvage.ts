@@ -14,6 +14,7 @@ import type { SegmentFile } from './segment-scan.ts';
 import { newerHardState } from './slots.ts';
 import { forEachWrittenSector } from './tail.ts';
 
+/** Collects what can still be trusted from the batches after a corrupt position in the log. */
 export class Salvage {
   hardState: HardState = { term: 0, vote: undefined };
   flushMark: FlushMark | undefined;

@@ -20,6 +20,7 @@ const SEGMENTS_AHEAD = 2;
  */
 const URGENT_SLICES = 8;
 
+/** A preallocated, zero-filled segment file that has no header yet. */
 export interface BlankSegment {
   readonly sequence: number;
   readonly handle: FileHandle;
@@ -78,6 +79,7 @@ export async function fillWithZeroes(
   }
 }
 
+/** The pool of preallocated segment files, refilled in the background. */
 export class SegmentSupply {
   readonly #options: SupplyOptions;
   readonly #ready: BlankSegment[];

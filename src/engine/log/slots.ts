@@ -75,6 +75,9 @@ function decodeSlot(bytes: Buffer, seed: number): Slot | undefined {
   };
 }
 
+/**
+ * A double-buffered file for the term, vote and other metadata that must survive log corruption.
+ */
 export class SlotFile {
   readonly #handle: FileHandle;
   readonly #seed: number;

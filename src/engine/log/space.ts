@@ -23,6 +23,7 @@ export class SpaceWatch {
     this.#hasBallast = hasBallast;
   }
 
+  /** Whether free disk space is below the configured minimum. */
   get belowFloor(): boolean {
     return this.#freeBytes < this.#config.freeSpaceFloorBytes;
   }

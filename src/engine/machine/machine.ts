@@ -111,6 +111,7 @@ function forgetCaches({ statusListeners }: MachineDeps): void {
 type EntryPosition = Omit<CommandEntry, 'commands'>;
 type OperationCommand = Extract<Command, { readonly kind: 'operation' }>;
 
+/** The execution of one log entry's commands. It collects their changes and outcomes. */
 export class Execution {
   readonly #position: EntryPosition;
   readonly #state: MutableState;

@@ -30,6 +30,7 @@ export interface MembersAtAddress {
   readonly predecessor: Member | undefined;
 }
 
+/** The members, grouped by declared address: `slots` has one item for each address. */
 export interface Assignment {
   readonly slots: readonly MembersAtAddress[];
   /** The members that belong to no declared address. */

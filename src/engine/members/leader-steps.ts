@@ -81,6 +81,7 @@ export async function confirmedConfiguration(
   }
 }
 
+/** The leader's side of a membership request: starts its next step. */
 export class LeaderSteps {
   readonly #deps: LeaderStepsDeps;
 
@@ -224,7 +225,7 @@ export class LeaderSteps {
   }
 }
 
-/** `older`: the node is connected, but its version is too old to report a status. */
+/** `well`: healthy. `older`: connected, but its version is too old to report a status. */
 function canLead({ role, state }: MemberDescription): boolean {
   return role === 'voter' && (state === 'well' || state === 'older');
 }

@@ -21,6 +21,7 @@ export interface ManagementDeps extends Omit<ReconcilerDeps, 'nodeId' | 'declara
   readonly declaresInitialMembers: boolean;
 }
 
+/** Managed membership: makes the voters converge to the addresses that the operator declared. */
 export class Management {
   readonly #deps: ManagementDeps;
   #reconciler: Reconciler | undefined;

@@ -45,6 +45,7 @@ export function timingFor(electionTimeoutMs: number): PlanTiming {
 }
 
 export interface MemberView {
+  /** `well` means healthy. */
   readonly state: MemberDescription['state'];
   /** How long this leader has seen the member in this state. */
   readonly stateMs: number;

@@ -97,7 +97,7 @@ export interface MemberDescription extends NodeDetails {
   readonly id: NodeId;
   readonly address: string | undefined;
   readonly role: 'voter' | 'learner';
-  /** `older` means that the node is connected, but too old to report its status. */
+  /** `well` means healthy. `older` means connected, but of a version too old to report a status. */
   readonly state: 'well' | 'behind' | 'recovering' | 'unreachable' | 'older';
   readonly clusterVersionMax: number | undefined;
   readonly appliedIndex: LogIndex | undefined;

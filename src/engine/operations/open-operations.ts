@@ -44,6 +44,7 @@ const SWEEP_MS = 25;
 const QUARANTINED =
   'this cluster was restored from older data, and changes nothing until an operator releases its quarantine; see GET /v1/quarantine';
 
+/** This node's pending client writes, each retried at the leader until applied or timed out. */
 export class OpenOperations {
   readonly #nodeId: number;
   readonly #bootId: number;

@@ -27,6 +27,7 @@ interface RecentChange {
   timeMs: number;
 }
 
+/** The clients that wait on this node for a transaction's result (`wait_result`). */
 export class Waits {
   readonly #clock: Clock;
   readonly #load: (gid: string) => Promise<Transaction | undefined>;
@@ -214,6 +215,7 @@ function isIdle(transaction: Transaction, nowMs: number): boolean {
 
 const WAITED_GIDS_MAX = 10_000;
 
+/** The leader's record of which follower has a client waiting for which transaction. */
 export class RemoteWaits {
   readonly #nodeId: NodeId;
   readonly #notifyOnCommit: (peer: NodeId, index: LogIndex) => void;

@@ -73,6 +73,7 @@ const CLEANUP = { op: 'action', ...COMPENSATION } as const;
 const REPLAY_WAIT_MS = 5_000;
 const NOT_RESUMED = 'answered 200, but did not resume the workflow. Is this the callback URL?';
 
+/** The parts of the workflow pattern that differ for a durable (typed) workflow. */
 export const DURABLE = {
   next,
   checkDecision,

@@ -25,6 +25,7 @@ import {
 } from '../transaction/index.ts';
 import { CALLBACK_ROW } from './attempts.ts';
 
+/** Whether it is a typed ("durable") workflow, as opposed to a dtm-style one or another type. */
 export function isDurable({ definition }: Pick<Transaction, 'definition'>): boolean {
   return definition.branches[CALLBACK_ROW]?.op === 'resume';
 }

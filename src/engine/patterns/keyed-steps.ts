@@ -35,6 +35,7 @@ import { leasedUntilMs } from './workflow-lease.ts';
 /** A wait of ten years, which in practice only an operator ends. */
 export const UNTIL_RESOLVED_MS = 3_650 * 86_400_000;
 
+/** Whether any branch row has an idempotency key. */
 export function hasKeys({ state }: Transaction): boolean {
   return state.branches.some(({ key }) => key !== undefined);
 }

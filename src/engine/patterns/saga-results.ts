@@ -107,6 +107,7 @@ function inputsOfRow(definition: TransactionDefinition, row: number): readonly I
   return all.filter((input) => !input.isForAction || isInherited(input));
 }
 
+/** Whether the row's call has inputs: values taken from the responses of steps. */
 export function takesResults(definition: TransactionDefinition, row: number): boolean {
   return inputsOfRow(definition, row).length > 0;
 }

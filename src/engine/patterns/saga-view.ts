@@ -13,6 +13,7 @@ import type {
 import { heldResults } from './attempts.ts';
 import type { UncommittedResults } from './types.ts';
 
+/** A saga's committed state, together with the leader's uncommitted results. */
 export interface SagaView {
   readonly transaction: Transaction;
   readonly pending: UncommittedResults;

@@ -57,7 +57,8 @@ const IN_DOUBT_SUFFIX = '-doubted';
 
 /**
  * Postpones the callback that would resume the workflow, after a sign of life from its client: a
- * recorded step (`progress`), which also resets the backoff, or the start of a `run`.
+ * recorded step (`progress`), which also resets the backoff, or the start of a `run`. It does not
+ * change `state.lease`, which workflow-lease.ts manages.
  */
 export function renewLease(
   transaction: Transaction,

@@ -46,6 +46,7 @@ const KEYS_PER_PAGE = 1_000;
 /** Bounds the memory for the gids. */
 const KEYS_MAX = 500_000;
 
+/** True for running workflows, which may be idle for long, waiting for a timer or a signal. */
 export function maySleep({ status, type }: StatusAndType): boolean {
   return type === 'workflow' && status === 'prepared';
 }

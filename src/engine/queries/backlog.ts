@@ -1,7 +1,7 @@
-// Scans the unfinished transactions for the metrics, which may be slightly stale. Unlike unfinished-counter.ts
-// it keeps no transaction in memory, and scans any number of them. Sleeping workflows are not
-// scanned: open-workflows.ts counts them. A transaction that changes status during a scan may be
-// counted twice.
+// Scans the unfinished transactions for the metrics, which may be slightly stale. Unlike
+// unfinished-counter.ts it keeps no transaction in memory, and scans any number of them. Sleeping
+// workflows are not scanned: open-workflows.ts counts them. A transaction that changes status
+// during a scan may be counted twice.
 
 import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';

@@ -33,6 +33,7 @@ interface MonitorDeps {
  */
 const IDLE_MS = 120_000;
 
+/** This node's aggregate transaction statistics: throughput, and unfinished and stuck counts. */
 export class Monitor {
   /** The statistics of the last 24 hours. Empty unless the node records them. */
   readonly dayStatistics = new DayStatistics();

@@ -22,6 +22,7 @@ const PREFIX = listingPrefix('prepared', 'workflow');
 /** This sorts after every key: no time has seven 0xff bytes, and no gid has one. */
 const END = PREFIX + '\xff'.repeat(7);
 
+/** An incrementally maintained count of the workflows in status `prepared`. */
 export class OpenWorkflows {
   readonly #reader: () => Pick<StateReader, 'range'>;
   #count = 0;

@@ -1,6 +1,6 @@
 // Counts the stuck transactions for the last day's statistics (day-statistics.ts). It runs even if
-// nobody views them, so it must be cheap: unlike unfinished-counter.ts it tracks no changes, and unlike
-// backlog.ts it does not read all unfinished transactions.
+// nobody views them, so it must be cheap: unlike unfinished-counter.ts it tracks no changes, and
+// unlike backlog.ts it does not read all unfinished transactions.
 //
 // Invariants
 //   SQ1. A sample reads only the transactions in the stuck index, those whose next action is due,

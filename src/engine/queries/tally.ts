@@ -43,6 +43,7 @@ interface StuckGroup {
   readonly samples: { readonly gid: string; readonly createdMs: number }[];
 }
 
+/** Totals over the unfinished transactions, with the stuck ones grouped by service and error. */
 export interface Tally {
   readonly byStatus: Readonly<Record<TransactionStatus, number>>;
   /** When the oldest was created. It is infinite if there is none. */

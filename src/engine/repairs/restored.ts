@@ -84,6 +84,9 @@ export function planRelease(stored: Transaction, context: RepairContext): Plan {
   };
 }
 
+/**
+ * Refuses unless the transaction is unfinished, and still on hold or in quarantine after a restore.
+ */
 function refusalUnlessInherited(
   stored: Transaction,
   { state }: RepairContext,

@@ -34,6 +34,7 @@ const SCHEMA_WARNING =
 const BARRIER_WARNING =
   'Its work must have been done, and be noted in the barrier of the service, or a compensation finds nothing to undo.';
 
+/** Whether the cluster version lets an operator record the outcome of any typed workflow step. */
 export function hasStepOutcomes({ clusterVersion = 0 }: RepairContext): boolean {
   return clusterVersion >= LONG_WORKFLOWS_VERSION;
 }

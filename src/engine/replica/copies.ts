@@ -68,6 +68,7 @@ export function parseCopies(list: unknown): readonly Copy[] {
   });
 }
 
+/** Tracks which nodes run on copied data directories, and begins a quarantine if a quorum does. */
 export class Copies {
   readonly #deps: CopiesDeps;
   readonly #reports = new Map<NodeId, Copy & { readonly atMs: number }>();

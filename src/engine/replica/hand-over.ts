@@ -9,6 +9,7 @@ interface HandOverDeps {
   readonly scheduler: Pick<Scheduler, 'settle' | 'resume'>;
 }
 
+/** A graceful leadership transfer, which first drains the calls in flight. */
 export class HandOver {
   readonly #deps: HandOverDeps;
   /** Attempts in progress. A transfer for a shutdown can overlap with an automatic one. */

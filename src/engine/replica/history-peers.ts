@@ -50,6 +50,7 @@ const TIMEOUT_MS_MAX = 10_000;
 const CATCH_UP_POLL_MS = 10;
 const CATCH_UP_MS_MAX = 1_000;
 
+/** Fetches finished transactions from peers to repair a damaged history file, and serves theirs. */
 export class HistoryPeers {
   readonly #deps: HistoryPeersDeps;
   /**

@@ -51,6 +51,7 @@ export interface ExecutedEntry {
   readonly bytes: number;
 }
 
+/** Builds the leader's log entries: executes commands, and encodes the resulting state changes. */
 export class LeaderExecution implements EntryBuilder<Command> {
   readonly #machine: Machine;
   readonly #clock: Pick<Clock, 'monotonicMs'>;

@@ -16,6 +16,9 @@ interface QuarantineDeps {
   readonly fatal: Fatal;
 }
 
+/**
+ * Tracks whether the cluster runs on restored data, and may call no service until it is released.
+ */
 export class Quarantine {
   readonly #deps: QuarantineDeps;
   #isActive = false;

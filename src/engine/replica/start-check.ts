@@ -91,6 +91,9 @@ const REPORT_VALID_TIMEOUTS = 1;
  */
 const VOTE_HOLD_TIMEOUTS = 10;
 
+/**
+ * Verifies at startup that the data directory is not a stale copy, and restricts voting until then.
+ */
 export class StartCheck {
   readonly #deps: StartCheckDeps;
   readonly #reports = new Map<NodeId, PeerReport>();

@@ -81,6 +81,9 @@ const ORDER_INTERVALS_MAX = 2;
  */
 const REBUILD_INTERVALS = 60;
 
+/**
+ * Anti-entropy: compares checksums of the nodes' states, and has a diverged node rebuild its own.
+ */
 export class StateComparison {
   readonly #deps: StateComparisonDeps;
   readonly #config: StoreConfig;

@@ -108,6 +108,7 @@ function isSourceRow(transaction: Transaction, row: number): boolean {
 // ------------------------------------------------------------------------------------------------
 // Turns a call's outcome into a result: attempt number, times and retry delay.
 
+/** The outcome of a call that was sent, with the values that other calls need from its response. */
 export type CallEnd = Exclude<CallOutcome, { kind: 'notSent' }> & {
   readonly values?: StepValues;
 };

@@ -73,6 +73,7 @@ export interface DriverEvents {
 
 type RecordAction = NonNullable<NextActions['record']>;
 
+/** Advances the leader's loaded transactions: starts their calls and proposes their results. */
 export class Driver {
   readonly #deps: SchedulerDeps;
   readonly #config: SchedulerConfig;

@@ -50,6 +50,7 @@ export interface DueWindowDeps {
   readonly onError: (error: unknown) => void;
 }
 
+/** The scheduler's timer queue: the transactions due soon, paged in from the stored due index. */
 export class DueWindow {
   readonly #deps: DueWindowDeps;
   readonly #config: SchedulerConfig;

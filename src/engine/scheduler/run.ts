@@ -44,6 +44,7 @@ export interface PendingCommand {
   index: number | undefined;
 }
 
+/** A transaction that the leader has loaded, with its calls in flight and uncommitted results. */
 export class Run implements UncommittedResults {
   readonly gid: string;
   transaction: Transaction;

@@ -7,6 +7,7 @@
 import type { SchedulerConfig } from './config.ts';
 import type { TransactionSource } from './ports.ts';
 
+/** A new leader's scan of the unfinished transactions, which it resumes with a slow start. */
 export class Takeover {
   readonly #source: TransactionSource;
   readonly #config: SchedulerConfig;

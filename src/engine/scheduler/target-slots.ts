@@ -32,6 +32,7 @@ interface Usage {
   bytes: number;
 }
 
+/** A bulkhead: limits each target service's share of the transactions in memory. */
 export class TargetSlots {
   readonly #usage = new Map<string, Usage>();
   readonly #waiting = new Map<string, GidQueue>();

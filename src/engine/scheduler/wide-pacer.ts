@@ -19,6 +19,7 @@ const ROW_COST_MS = 0.002;
 /** The limit of catching up after a late timer, because that work is done without yielding. */
 const CATCH_UP_MS_MAX = 5;
 
+/** Coalesces and rate-limits the evaluations of transactions with many branch rows. */
 export class WidePacer<R extends { readonly rowCount: number }> {
   readonly #clock: Clock;
   readonly #evaluate: (run: R) => void;

@@ -24,7 +24,10 @@ function write(state: MutableState, key: Key, value: unknown): void {
   state.put(key, packVersioned(DOCUMENT_VERSION, [JSON.stringify(value)]));
 }
 
-/** Document names must be valid as gids. The caller must check that. */
+/**
+ * A bounded map of named JSON documents in the replicated state. Document names must be valid as
+ * gids. The caller must check that.
+ */
 export class Catalog<T> {
   /** The name is ASCII, and part of the storage keys. */
   readonly name: string;
@@ -77,6 +80,7 @@ export interface JournalBounds {
   readonly last: number;
 }
 
+/** A bounded, append-only list of JSON records in the replicated state, by sequence number. */
 export class Journal<T> {
   /** The name is ASCII, and part of the storage keys. */
   readonly name: string;

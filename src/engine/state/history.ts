@@ -45,6 +45,7 @@ import {
 } from './keyspace.ts';
 import type { Key, MutableState } from './types.ts';
 
+/** The key of the watermark: the time up to which finished transactions have expired (HR2). */
 export const WATERMARK_KEY: Key = '\x11';
 const RECORD = '\xfa';
 const BY_EXPIRY = '\xfb';
@@ -69,6 +70,7 @@ const LENGTH_AT = 21;
 const HEAD_BYTES = 25;
 const NONE: readonly string[] = [];
 
+/** A finished transaction as the history stores it, with its definition and state still encoded. */
 export interface HistoryRecord {
   readonly status: TransactionStatus;
   readonly endedMs: number;
@@ -136,6 +138,7 @@ function termAt(number: number): number {
   return HEAD_BYTES + 1 + TERM_BYTES * number;
 }
 
+/** The number of search terms (hashed name and labels) in a history record. */
 export function termCountOf(record: Uint8Array): number {
   return record[VERSION_AT] === VERSION_WITH_TERMS ? (record[HEAD_BYTES] ?? 0) : 0;
 }
@@ -180,6 +183,7 @@ export function historyRecordOf(state: Reader, gid: string): HistoryRecord | und
 
 // ----------------------------------------------------------------------------------- watermark
 
+/** The time up to which the history has expired. Undefined if the history is not enabled yet. */
 export function watermarkOf(state: Reader): number | undefined {
   const bytes = state.get(WATERMARK_KEY);
   return bytes && expiryOfValue(bytes);

@@ -56,10 +56,12 @@ const TOPIC = '\x09';
 const ROWS = '\x0a';
 const PROGRESS = '\x0b';
 const PAYLOAD = '\x0c';
+/** The key of a restored cluster's restore point and quarantine status (restore-point.ts). */
 export const RESTORE_POINT_KEY: Key = '\x0d';
 const CATALOG = '\x0e';
 const JOURNAL = '\x0f';
 const OUTBOX = '\x10';
+/** The key of the time from which the search index is complete (terms.ts). */
 export const SEARCH_START_KEY: Key = '\x12';
 const TERM = '\x13';
 /** The keys of the history (finished transactions) begin here. LevelDB holds those below. */
@@ -70,6 +72,7 @@ const U48_MAX = 2 ** 48 - 1;
 const TIME_BYTES = 6;
 const PART_BYTES = 3;
 const LISTING_TIME_AT = 3;
+/** The length of a search term: the hash of a name or label. */
 export const TERM_BYTES = 6;
 const TERM_TIME_AT = 2 + TERM_BYTES;
 
@@ -231,6 +234,7 @@ export function listingPrefix(status: TransactionStatus, type: TransactionType):
   );
 }
 
+/** The key prefix in the search index. `term` is a hashed name or label, not a Raft term. */
 export function termIndex(term: string, status: TransactionStatus, createTimeMs: number): string {
   return termPrefix(term, status) + newestFirst(createTimeMs);
 }

@@ -24,6 +24,9 @@ export interface CopiedState {
   readonly timeMs: number;
 }
 
+/**
+ * Where a restored cluster's data ends in the old cluster's log, and whether it is in quarantine.
+ */
 export interface RestorePoint extends CopiedState {
   readonly isQuarantined: boolean;
   /**
@@ -82,6 +85,7 @@ export function restorePointOf(state: Pick<MutableState, 'get'>): RestorePoint |
   return bytes === undefined ? undefined : decodeRestorePoint(bytes);
 }
 
+/** Whether the transaction predates the restore point, so the old cluster may have advanced it. */
 export function isFromOldCluster(
   state: Pick<MutableState, 'get'>,
   transaction: Transaction,

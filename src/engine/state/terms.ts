@@ -44,6 +44,7 @@ function termOf(text: string): string {
   return u48((hash.first >>> 0) * 2 ** 16 + (hash.second >>> 16));
 }
 
+/** The transaction's search terms: the hashes of its name and labels. */
 export function termsOf(definition: TransactionDefinition): readonly string[] {
   const { type, options, customData } = definition;
   const { extensions } = options;
