@@ -25,6 +25,7 @@ import type {
 import { type ProcessDeps, VirtualProcess } from './virtual-process.ts';
 
 export const DEFAULT_TIME_LIMIT = '90d';
+/** The default of `patience`: how long, in real time, a handler may block time skipping. */
 const STALL_TIMEOUT = '20s';
 
 export const CLUSTER_OPTIONS = ['services', 'settings', 'library', 'patience'];

@@ -19,6 +19,7 @@ export interface RecordsDeps {
   readonly query: (gid: string) => Promise<TransactionRecord | undefined>;
 }
 
+/** Tracks every transaction, and keeps a copy of its final record beyond the retention period. */
 export class Records {
   /**
    * The transactions in the order of their creation. A gid that is reused after its retention is

@@ -42,6 +42,7 @@ export class StalledError extends Error {
   }
 }
 
+/** A condition until which `drive` advances virtual time. */
 export interface Goal {
   /** Describes what is missing, such as "the promise has not settled". */
   readonly missing: () => string;

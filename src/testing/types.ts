@@ -113,6 +113,7 @@ export interface ProviderOptions {
   readonly authorize?: (headers: Headers) => boolean | PromiseLike<boolean>;
 }
 
+/** A fake third-party API, such as for payments, that deduplicates by idempotency key. */
 export interface Provider {
   /** The calls in `cluster.calls` that went to this provider. */
   readonly calls: readonly ServiceCall[];
@@ -252,6 +253,7 @@ export interface OutcomeCounts {
   readonly other: number;
 }
 
+/** The result of an `explore` that found no problem. */
 export interface Exploration {
   readonly runs: number;
   readonly outcomes: OutcomeCounts;
@@ -264,6 +266,7 @@ export interface Exploration {
   readonly summary: string;
 }
 
+/** A problem that `explore` found, with the injected failures that cause it. */
 export interface Finding {
   /**
    * `error`: `transaction` threw something other than one of the client's outcome errors. `secret`:

@@ -8,6 +8,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 
 const CURRENT = new AsyncLocalStorage<Activity | undefined>();
 
+/** One running handler, workflow step or test function of the application. */
 export class Activity {
   readonly work: Work;
   /** Names the activity in errors, such as "the handler of POST http://bank/debit". */
@@ -47,6 +48,7 @@ export interface ActivityOptions {
   readonly isGone?: () => boolean;
 }
 
+/** Tracks the running activities. Virtual time stands still while any of them is not waiting. */
 export class Work {
   readonly #live = new Map<Activity, ActivityOptions>();
   readonly #changed: () => void;

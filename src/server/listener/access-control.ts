@@ -40,6 +40,7 @@ export interface RouteRule {
   readonly isChange: boolean;
 }
 
+/** An access decision: the authenticated identity if the request is allowed, or the refusal. */
 export type Verdict = Actor | Refusal;
 
 /** The result of authorizing a request: its route's rule, and the authenticated identity. */

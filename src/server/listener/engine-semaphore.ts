@@ -19,6 +19,7 @@ interface QueuedRequest {
   readonly resolve: (leftMs: number) => void;
 }
 
+/** Limits how many of the requests that await a transaction use the engine at once. */
 export class EngineSemaphore {
   readonly #clock: Clock;
   readonly #queue = new Set<QueuedRequest>();

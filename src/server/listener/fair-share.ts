@@ -12,6 +12,7 @@ export function clientOf({
   return networkOf(remoteAddress);
 }
 
+/** Items grouped by client address, so that eviction can pick the client with the most. */
 export class FairShare<T> {
   readonly #clients = new Map<T, string>();
   readonly #held = new Map<string, Set<T>>();

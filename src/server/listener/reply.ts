@@ -84,7 +84,7 @@ export function unknownReply(gid: string, message: string): ErrorReply {
   return errorReply('OUTCOME_UNKNOWN', text, gid === '' ? {} : { gid });
 }
 
-/** How `detail` begins when a request is refused for the transaction that its gid already names. */
+/** The prefix of `detail` when a request is refused because another transaction has its gid. */
 export const GID_TAKEN = 'this gid belongs to another transaction';
 
 /**

@@ -52,6 +52,7 @@ interface Overflow {
   readonly bodyBytes: number;
 }
 
+/** The concurrency slot that one admitted request holds (admission.ts). */
 export class AdmissionTicket implements Ticket {
   readonly #admission: Admission;
   readonly #observer: WaitObserver | undefined;

@@ -45,6 +45,7 @@ interface StuckEntry {
   failedAtMs: number;
 }
 
+/** Logs, with rate limits, the transactions whose calls fail and must be retried. */
 export class StuckTransactions implements TransactionObserver {
   readonly #clock: Clock;
   readonly #logger: Logger;

@@ -276,6 +276,7 @@ export class Metrics {
     this.#discoveryEvents.add([event]);
   }
 
+  /** Counts an unsolicited HTTP response: a service has responded twice to one request. */
   secondResponse(): void {
     this.#secondResponses.add([]);
   }

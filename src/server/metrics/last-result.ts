@@ -16,6 +16,7 @@ export interface AgedValue<T> {
   readonly ageMs: number;
 }
 
+/** A stale-while-revalidate cache of one slow computation. */
 export class LastResult<T> {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #work: () => Promise<T | undefined>;

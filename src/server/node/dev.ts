@@ -113,6 +113,7 @@ function makeTemporary(directory: string): void {
   process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
 }
 
+/** Rethrows the error. If a port is in use, adds how to choose other ports. */
 export function withAdvice(error: unknown): never {
   if (!(error instanceof ListenError) || error.code !== 'ADDRESS_IN_USE') throw error;
   // The advice covers only the ports that are open by default. For the monitoring port, the message

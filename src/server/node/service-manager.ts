@@ -9,6 +9,7 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { Check } from '../metrics/health.ts';
 import type { StartupStatus } from '../metrics/status-source.ts';
 
+/** The part of a node's status from which the report to systemd is derived. */
 export interface NodeView {
   readonly startup: StartupStatus;
   readonly checks: readonly Check[];

@@ -23,6 +23,7 @@ export interface Deadline {
   run: (() => void) | undefined;
 }
 
+/** A timer wheel for the timeouts of calls. */
 export class Deadlines {
   readonly #clock: Clock;
   readonly #slots = Array.from({ length: SLOT_COUNT }, (): Deadline[] => []);

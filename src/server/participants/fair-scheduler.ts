@@ -97,6 +97,7 @@ const FIRST_PIECES_BYTES = 1024;
 const HEADERS_BYTES_MAX = 64 * 1024;
 const PIECE_BYTES = 16 * 1024;
 
+/** Time-slices the reading of long HTTP responses, so that they do not stall the event loop. */
 export class PacedReading {
   readonly #scheduler: FairScheduler;
 

@@ -27,6 +27,7 @@ import { type Connections, type QueuedCall, Target } from './target.ts';
 
 /**
  * What a request showed about its target. `silent`: it was reached, but did not respond in time.
+ * `nothing`: the request gave no evidence either way.
  */
 export type Reach = 'answered' | 'silent' | 'notConnected' | 'nothing';
 

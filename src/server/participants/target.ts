@@ -27,7 +27,7 @@ export interface QueuedCall {
   mayWrite(): boolean;
   /** Gives the call a connection. The call reports its release exactly once, by `slotFreed`. */
   dispatch(): void;
-  /** `mayWrite` has returned false. */
+  /** Ends the call without writing it, because `mayWrite` has returned false. */
   refuseWrite(): void;
   /** The call left the queue without being dispatched. */
   refuse(outcome: Extract<CallOutcome, { kind: 'notSent' }>): void;

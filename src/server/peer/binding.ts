@@ -19,6 +19,7 @@ function holderOf({ subject, subjectaltname }: CertificateNames): string {
   return JSON.stringify([subject, subjectaltname]);
 }
 
+/** Checks that a peer's TLS certificate belongs to the node id that the peer claims. */
 export class Bindings {
   readonly #ownId: NodeId;
   readonly #isRequired: boolean;

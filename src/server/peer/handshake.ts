@@ -57,6 +57,7 @@ export interface JoiningNode {
   readonly formerClusterId?: string | undefined;
 }
 
+/** The dialer's handshake message. The listener responds with a welcome or a refusal. */
 export interface Hello extends SelfIdentity {
   readonly lane: Lane;
   /** The intended recipient. */

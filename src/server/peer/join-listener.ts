@@ -129,6 +129,7 @@ export class JoinListener {
   }
 }
 
+/** What a probe (an anonymous handshake) found at an address. `waiting`: an empty node. */
 export type Probe =
   | { readonly kind: 'waiting'; readonly node: JoiningNode }
   /** A node that already belongs to a cluster, and whether it is the one that was sought. */

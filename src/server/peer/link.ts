@@ -25,6 +25,7 @@ export interface LinkDeps {
 
 const PING = makeFrame(FRAME.ping);
 
+/** One end of an established peer connection, with framing, pings and an idle timeout. */
 export class Link {
   readonly #socket: Socket;
   readonly #parser: FrameParser;

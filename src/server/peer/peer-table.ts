@@ -31,6 +31,7 @@ export interface PeerTableSettings {
   readonly overrides: ReadonlyMap<NodeId, string>;
 }
 
+/** A peer's identity, and the addresses at which to dial it. */
 export interface Contact {
   readonly nodeId: NodeId;
   readonly birthId: string;

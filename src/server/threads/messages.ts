@@ -162,6 +162,7 @@ export const LONG_WRITE_BYTES = 16 * 1024;
 /** A longer pause of the event loop counts as a stall. */
 export const STALL_MS = 100;
 
+/** Encodes `write` messages as ring buffer records (channel.ts). */
 export const WRITES: Codec<ToThread> = {
   pack(message, numbers) {
     if (message.kind !== 'write' || message.confirms) return undefined;
@@ -182,6 +183,7 @@ export const WRITES: Codec<ToThread> = {
   },
 };
 
+/** Encodes `read` messages as ring buffer records (channel.ts). */
 export const READS: Codec<FromThread> = {
   pack(message, numbers) {
     if (message.kind !== 'read') return undefined;

@@ -18,7 +18,10 @@ export function sharedNowMs(): number {
   return seconds * 1_000 + nanoseconds / 1e6;
 }
 
-/** The gate is closed until `leaseChanged` reports a lease. */
+/**
+ * Shared memory that tells socket threads whether a request to a service may still be sent. The
+ * gate is closed until `leaseChanged` reports a lease.
+ */
 export class WriteGate {
   readonly memory: SharedArrayBuffer;
   /** Valid only in the main thread. Each request carries the version that allowed it. */

@@ -21,6 +21,7 @@ import {
   UnusableFilesError,
 } from './material.ts';
 
+/** What a set of TLS files is used for. */
 export type Use = 'api' | 'peer' | 'participants' | 'etcd';
 
 export interface KeyringDeps {
@@ -49,6 +50,7 @@ const DISCONNECT_GRACE_MS = 5_000;
 /** A retired connection is destroyed after this long. */
 const RETIRED_MS_MAX = 60_000;
 
+/** The current certificate, private key and CAs for one use of TLS, with their rotation. */
 export class Keyring {
   readonly use: Use;
   readonly #deps: KeyringDeps;

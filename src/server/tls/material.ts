@@ -20,6 +20,7 @@ export type NamedFile = readonly [setting: string, path: string];
 export type Files = Parts<NamedFile>;
 export type Pem = Parts<Buffer | undefined>;
 
+/** A parsed set of TLS files: certificate chain, private key and trusted CAs. */
 export interface Material {
   readonly pem: Pem;
   /** This node's certificate, followed by its chain. */

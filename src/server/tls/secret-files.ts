@@ -7,6 +7,7 @@ import type { X509Certificate } from 'node:crypto';
 import { decodeTextFile } from '../../base/text-file.ts';
 import { type NamedFile, readBounded } from './material.ts';
 
+/** `whenSettled` adopts a changed file only after two equal reads, as it may be half written. */
 export type ReloadTiming = 'now' | 'whenSettled';
 
 export class SecretFiles {

@@ -16,6 +16,7 @@ type Method = (...args: unknown[]) => unknown;
 
 const NO_GID = 'The caller repeats `worker.start`. It gives no gid, so that is another workflow.';
 
+/** The application under test, which can be crashed and then restarts. */
 export class Application {
   /** The last error that the client reported without throwing, such as one that stops a run. */
   lastHiddenError: unknown;

@@ -9,6 +9,7 @@ import { branchRefOf, CLUSTER_URL, type SentRequest } from '../messages.ts';
 import type { ServedProvider } from '../network.ts';
 import type { FailureKind } from '../types.ts';
 
+/** A call, workflow callback, code step or cluster request at which a failure can be injected. */
 export interface Operation {
   readonly kind: 'call' | 'callback' | 'step' | 'request';
   readonly from: SentRequest['from'];

@@ -9,7 +9,7 @@ export interface PlannedFailure {
   readonly kind: FailureKind;
 }
 
-/** Ascending by `at`. */
+/** The failures to inject into one run, ascending by `at`. */
 export type Plan = readonly PlannedFailure[];
 
 const LETTERS: Readonly<Record<FailureKind, string>> = {
@@ -37,6 +37,7 @@ export function seedOf(plan: Plan): string {
     : plan.map(({ at, kind }) => `${at}${LETTERS[kind]}`).join('-');
 }
 
+/** Decodes a seed into the failures to inject. @throws TypeError */
 export function planOf(seed: string): Plan {
   if (seed === NO_FAILURE) return [];
   let last = 0;

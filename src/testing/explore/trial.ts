@@ -34,6 +34,7 @@ export interface Problem {
   readonly cause?: unknown;
 }
 
+/** The result of one run of a scenario with one plan of injected failures. */
 export interface Trial {
   /**
    * `diverged`: the run left the plan, so not all planned failures were injected. `tooLong`: the

@@ -6,6 +6,7 @@ import type { EndedCall, TransactionObserver } from '../../../engine/scheduler/i
 import type { BranchCall } from '../../../engine/targets/index.ts';
 import { isFinal } from '../../../engine/transaction/index.ts';
 
+/** Tracks the calls and workers' leases in progress, which a time skip must wait for. */
 export class Activity implements TransactionObserver {
   /** Counts the changes of transactions. */
   changeCount = 0;

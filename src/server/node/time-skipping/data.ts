@@ -4,6 +4,7 @@
 
 import { ForeignDataError } from '../../cluster/directory-files.ts';
 
+/** The cluster id prefix that marks the data of a node that ran with --time-skipping. */
 export const TIME_SKIPPING_PREFIX = 'dev-time-skipping-';
 
 /** @throws ForeignDataError */

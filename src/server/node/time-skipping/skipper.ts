@@ -27,6 +27,7 @@ const FIRST_JUMP_MS_MAX = 1_000;
 const JUMP_GROWTH = 10;
 const POLL_MS = 1;
 
+/** A request to fast-forward the node's clock by `skipMs`. */
 export interface Skip {
   readonly skipMs: number;
   /** The timeout in real time. */

@@ -15,6 +15,7 @@ export interface Instance {
   readonly name: string;
 }
 
+/** A source of service discovery: DNS SRV records, or a registry. */
 export interface Directory {
   /** How often a service in use is looked up again. Sooner if no instance works. */
   readonly refreshMs: number;

@@ -32,6 +32,7 @@ export interface ResolvedAddress {
   readonly priority: number;
 }
 
+/** One address of a target service, with its health and load-balancing state. */
 export class Endpoint {
   /** A refresh may change the weight and the priority. */
   resolved: ResolvedAddress;

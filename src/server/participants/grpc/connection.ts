@@ -24,6 +24,7 @@ const HEADER_BYTES_MAX = 64 * 1024;
 const HEADERS_ALLOWANCE_BYTES = 32 * 1024;
 const END_ALLOWANCE_BYTES = 64 * 1024;
 
+/** The error text for a connection that flood protection has closed (frame-budget.ts). */
 export const FLOODED = 'the service sends too many frames that belong to no call';
 
 export interface GrpcConnectionDeps {

@@ -15,6 +15,7 @@ export interface BudgetedConnection {
   flooded(): void;
 }
 
+/** Detects HTTP/2 connections that send too many bytes outside any call. */
 export class FrameBudget {
   readonly #clock: Clock;
   readonly #all = new Map<BudgetedConnection, { seenBytes: number; excessBytes: number }>();

@@ -111,6 +111,7 @@ export interface HttpCallOwner {
   settled(call: HttpCall, outcome: CallOutcome): void;
 }
 
+/** The error with which this node aborts its own request. Unrelated to gRPC's status ABORTED. */
 export const ABORTED = new Error('given up');
 const PLAIN_ENCODING = /^(?:identity|none|utf-?8)?$/;
 

@@ -28,6 +28,7 @@ const CONCURRENT_ATTEMPTS_MAX = 3;
 /** Limits retries of unreachable addresses, so that an outage does not dial all for each call. */
 const UNREACHABLE_TRIES_MAX = 3;
 
+/** Happy Eyeballs for one request: it is written to the first address that connects. */
 export class ConnectionRace {
   readonly #call: RoutedCall;
   readonly #owner: RaceOwner;

@@ -87,6 +87,7 @@ const UNSOLICITED_RESPONSE = /HTTP\/\d\.\d +(?!408)\d{3}/;
 const UNSOLICITED_BYTES_MAX = 1024;
 const NO_HEADERS: Readonly<Record<string, string>> = {};
 
+/** An HTTP/1.1 connection that uses no HTTP library. Despite the name, it may use TLS. */
 export class PlainHttpConnection implements RequestController {
   /** The connection must not be reused after this time. */
   idleUntilMs = Infinity;
