@@ -2,10 +2,10 @@
 //
 // LevelDB can silently lose acknowledged writes: after a full disk, after a power failure between
 // two of its log files, and after a bit flip. A loss in the middle leaves a gap in the flush log, a
-// numbered list of flushes (flush-log.ts). A loss at the end shows against the last flush mark, which
-// records a flush's applied index and state digest in the Raft log. A state older than the first
-// log entry cannot be brought up to date. In each case the state is `stale`: it is rebuilt and
-// never used.
+// numbered list of flushes (flush-log.ts). A loss at the end shows against the last flush mark,
+// which records a flush's applied index and state digest in the Raft log. A state older than the
+// first log entry cannot be brought up to date. In each case the state is `stale`: it is rebuilt
+// and never used.
 
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
@@ -29,7 +29,7 @@ import type { FlushMark, OrderedKv } from './ports.ts';
 export type StaleReason =
   /** Flushes are missing at the end, although LevelDB had confirmed them. */
   | 'lostTail'
-  /** Flushes are missing in the middle. */
+  /** Flushes are missing in the middle of the flush log, which messages call the ledger. */
   | 'ledgerHole'
   /** One of the store's own values is corrupt, or LevelDB refuses to open its files. */
   | 'damaged'
@@ -38,6 +38,7 @@ export type StaleReason =
   /** The log no longer holds the entries that the state needs next. */
   | 'behindLog';
 
+/** A state on disk that failed the integrity check on opening, and must be rebuilt. */
 export interface StaleState {
   readonly kind: 'stale';
   readonly reason: StaleReason;

@@ -26,6 +26,7 @@ const BOOKKEEPING_BYTES = 115;
 /** The most flush log entries that one batch deletes. */
 const DELETES_MAX = 1_000;
 
+/** Numbers the flushes to LevelDB, so that a lost batch shows as a gap at the next start. */
 export class FlushLog {
   readonly #config: Pick<StoreConfig, 'flushLogEntriesMin' | 'writeBufferBytes'>;
   /** Number of the last batch before this open. */

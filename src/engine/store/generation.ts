@@ -79,6 +79,7 @@ export interface GenerationMetrics {
   readonly history: HistoryMetrics;
 }
 
+/** One open on-disk copy of the state. Installing a snapshot replaces it with the next. */
 export class Generation {
   readonly number: number;
   readonly reader: StateReader;

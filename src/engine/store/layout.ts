@@ -1,7 +1,7 @@
 // The keys and encodings of the store's own records in LevelDB, under the prefix 0x00: the format
-// version, `meta` (the last flush), the flush log (a numbered list of recent flushes, flush-log.ts),
-// the Raft configuration, the position of the scrub (the background corruption check), and
-// statistics of the history (immutable files of finished transactions).
+// version, `meta` (the last flush), the flush log (a numbered list of recent flushes,
+// flush-log.ts), the Raft configuration, the position of the scrub (the background corruption
+// check), and statistics of the history (immutable files of finished transactions).
 //
 // The state machine's keys start with 0x01 to 0xfe. All values end in a checksum.
 
@@ -29,10 +29,11 @@ export const KEY_BYTES_MAX = 0xffff;
 
 export const META_KEY = toBytes('\x00meta');
 export const CONFIGURATION_KEY = toBytes('\x00configuration');
+/** Holds the key at which the scrub (the background corruption check) resumes. */
 export const SCRUB_KEY = toBytes('\x00scrub');
 /** Separate from `meta`, so that versions before 0.15 can still read that. */
 export const HISTORY_STATS_KEY = toBytes('\x00history-facts');
-/** The flush log is called `flushSeq` on disk and in messages. */
+/** The flush log is called `ledger` on disk and in messages. */
 const FLUSH_LOG_PREFIX = '\x00ledger/';
 /** Bounds of all keys of the flush log; '0' is the byte after '/'. */
 export const FLUSH_LOG_FROM = toBytes(FLUSH_LOG_PREFIX);
@@ -292,6 +293,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration {
   return configurationFromJson(JSON.parse(Buffer.from(bytes).toString('utf8')));
 }
 
+/** A member's `birthId` is the random id of its data directory. @throws {STATE_DAMAGED} */
 export function configurationFromJson(value: unknown): Configuration {
   if (typeof value !== 'object' || value === null) throw notAConfiguration();
   const fields = value as Record<string, unknown>;

@@ -30,6 +30,7 @@ interface NativeMethods {
   compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
 }
 
+/** Names LevelDB's manifest as of the last open by a release that has snapshot-fence.ts. */
 const MARKER_NAME = 'FENCED';
 /** Exists while the directory is open, and so also after a crash. */
 const OPEN_NAME = 'OPEN';

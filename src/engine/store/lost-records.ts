@@ -14,6 +14,7 @@ import type { OrderedKv } from './ports.ts';
 import type { RecordFilter } from './record-filter.ts';
 import type { StateLayers } from './state-layers.ts';
 
+/** A transaction's definition or state record that has vanished from LevelDB. */
 export interface LostRecord {
   readonly gid: string;
   readonly key: Key;
@@ -27,6 +28,7 @@ export interface LostRecord {
  */
 const REPORTED_MAX = 1_000;
 
+/** Detects and reports transaction records that have vanished from LevelDB. */
 export class LostRecords {
   readonly #layers: StateLayers;
   readonly #records: Pick<RecordFilter, 'mayHave' | 'mustHave'>;

@@ -16,6 +16,7 @@ import type { Key, KeyRange } from '../state/index.ts';
 export interface OverlayEntry {
   /** Undefined for a tombstone. */
   readonly value: Uint8Array | undefined;
+  /** No lower layer has the key, so deleting it needs no tombstone (OV1). */
   readonly absentBelow: boolean;
 }
 
@@ -39,6 +40,7 @@ const TOMBSTONE: OverlayEntry = { value: undefined, absentBelow: false };
 const NEW_INDEX_KEY: OverlayEntry = { value: NO_VALUE, absentBelow: true };
 const OLD_INDEX_KEY: OverlayEntry = { value: NO_VALUE, absentBelow: false };
 
+/** A memtable: the applied changes that are not yet flushed. */
 export class Overlay {
   /**
    * New records for the history (immutable files of finished transactions). They go to those files

@@ -33,6 +33,7 @@ const PAUSE_MS_MIN = 2;
 /** The delay before a failed scan is retried, for example for lack of file descriptors. */
 const RETRY_MS = 60_000;
 
+/** A Bloom filter over the transaction records in LevelDB, which saves reads for new gids. */
 export class RecordFilter {
   readonly #clock: Clock;
   readonly #lease: KvLease;

@@ -21,6 +21,10 @@ const EPOCH_KEY = toBytes('\x00sums');
 const NUMBER_BYTES = 6;
 const SHADOW_PAGE_SIZE = 512;
 
+/**
+ * Detects stale reads from LevelDB. For each overwritten value, a second key (its shadow) holds the
+ * checksum of the newest version.
+ */
 export class ShadowSums {
   readonly #epoch: number;
 

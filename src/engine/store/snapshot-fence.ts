@@ -11,6 +11,7 @@
 //        wait.
 //   SF2. Batches and database checkpoints run one at a time, in the order of their calls.
 
+/** Delays a write batch until no open LevelDB snapshot predates the previous one (SF1). */
 export class SnapshotFence {
   /** Snapshots opened since the last batch ended, and those opened before that. */
   #current = 0;

@@ -25,6 +25,7 @@ import { IGNORE_FAILURES, VerifyingReader } from './verifying-reader.ts';
 
 export type StatePair = readonly [Key, Uint8Array];
 
+/** A point-in-time view of a node's whole state, as a stream of key-value pairs. */
 export interface StateImage {
   readonly meta: SnapshotMeta;
   /**

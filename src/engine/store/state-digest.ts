@@ -20,6 +20,7 @@ const PUT = 1;
 const DELETE = 2;
 const MOVE = 3;
 
+/** A running 64-bit hash of all applied changes. Nodes compare it to detect divergence. */
 export class StateDigest {
   #a = LANE_A_SEED;
   #b = LANE_B_SEED;

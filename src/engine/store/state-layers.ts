@@ -23,6 +23,7 @@ export type InMemoryValue = Pick<OverlayEntry, 'value'>;
 /** Values encoded on this node share buffers of this size (state/format.ts). */
 const SHARED_BLOCK_BYTES = 16 * 1024;
 
+/** The in-memory layers above LevelDB: the active and frozen memtables, and the read cache. */
 export class StateLayers {
   /** The time up to which the history has expired, as of the applied index. */
   watermarkMs = 0;

@@ -24,6 +24,7 @@ const TARGETS_PER_TRANSACTION_MAX = 4;
  */
 const FULL_TARGETS_MAX = 4;
 
+/** Counts the unfinished transactions that wait for each target service, to cap them. */
 export class TargetBacklog {
   readonly #config: BacklogConfig;
   readonly #usages = new Map<string, TargetUsage>();

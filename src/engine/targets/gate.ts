@@ -7,6 +7,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 /** The bucket holds this much time's worth of extra tokens, to make up for late timers. */
 const BURST_MS = 50;
 
+/** Enforces an operator's pause and limits for one target service or path prefix. */
 export class Gate {
   rules: CallRules;
   inflight = 0;

@@ -25,6 +25,7 @@ export interface LiveRoute {
   readonly waits: readonly CallWait[];
 }
 
+/** The leader's in-memory statistics of a target service. They are not replicated. */
 export interface LiveTarget extends HealthStats {
   readonly circuit: 'closed' | 'open' | 'halfOpen';
   readonly inflight: number;

@@ -26,6 +26,7 @@ const POLL_GAP_MS_PER_TARGET = 0.5;
  */
 const POLL_MS_MAX = 1_000;
 
+/** The leader's task that wakes workflows queued for a service's rate or concurrency limit. */
 export class PermitTask {
   readonly #deps: PermitTaskDeps;
   #cancel: Cancel | undefined;

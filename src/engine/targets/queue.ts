@@ -7,8 +7,8 @@
 //
 // Each route has two queues (route-queue.ts). Its `backlog` built up during a pause or an outage,
 // and is *paced*: it drains at the release rate. Its `line` waits only for the other limits. A
-// transaction whose turn has come is woken, with capacity reserved for it (`reservations`). A gate holds
-// an operator's pause and limits for the target or a path prefix (gate.ts).
+// transaction whose turn has come is woken, with capacity reserved for it (`reservations`). A gate
+// holds an operator's pause and limits for the target or a path prefix (gate.ts).
 
 import type { GidQueue } from '../../base/unique-queue.ts';
 import type { ReachabilityChange } from '../admin/index.ts';
@@ -31,6 +31,7 @@ const TARGET_SHARE = 1 / 2;
 const TARGET_SHARE_MAX = 3 / 4;
 const LOW_LOAD_ROUTE_SHARE = 1 / 4;
 
+/** The queue of calls to one URL path or gRPC method of a target service. */
 export type Route = RouteQueue<TargetQueue>;
 
 export interface QueueLimits {

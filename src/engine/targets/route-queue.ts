@@ -8,8 +8,8 @@
 // the backlog, so a busy service that has recovered is not capped at the release rate.
 //
 // A transaction whose turn has come is woken. It must be read from the state first, and a
-// concurrency slot is reserved for it meanwhile (`reservations`). The limits are applied only when its
-// call starts, so a slow read cannot lead to a burst.
+// concurrency slot is reserved for it meanwhile (`reservations`). The limits are applied only when
+// its call starts, so a slow read cannot lead to a burst.
 
 import { GidQueue } from '../../base/unique-queue.ts';
 import { AdaptiveLimit, type CallResult, LIMIT_MIN, type Permit } from './adaptive-limit.ts';
@@ -21,9 +21,12 @@ export type WaitLimit =
   | 'circuit'
   | 'concurrency'
   | 'rate'
+  /** The rate at which the backlog of a pause or an outage drains. */
   | 'release'
   | 'adaptive'
+  /** The node's limit of concurrent calls. */
   | 'connections'
+  /** The scheduler's capacity for running transactions. */
   | 'node';
 
 /**
@@ -57,7 +60,9 @@ export class RouteQueue<Target> {
    */
   gates: readonly Gate[];
   inflight = 0;
+  /** The gids that built up during a pause or an outage. They drain at the release rate. */
   readonly backlog = new GidQueue();
+  /** The gids that wait only for a rate or concurrency limit. */
   readonly line = new GidQueue();
   /** The woken transactions, which have a slot reserved. True if the release rate applies. */
   readonly reservations = new Map<string, boolean>();

@@ -54,6 +54,7 @@ interface ThrottleDeps {
   readonly reachabilityChanged: () => void;
 }
 
+/** Queues calls while their target service is paused, down, or at a rate or concurrency limit. */
 export class TargetThrottle {
   readonly #deps: ThrottleDeps;
   readonly #config: ThrottleConfig;

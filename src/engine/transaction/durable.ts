@@ -121,6 +121,7 @@ export type WorkflowEvent =
       readonly unchecked?: boolean;
     };
 
+/** A worker's request to record the progress of a run (one execution of a workflow's function). */
 export interface Checkpoint {
   readonly run: string;
   /** Counts the checkpoints of a run. Checkpoint 0 requests the lease. */

@@ -2,6 +2,7 @@
 // extra details of its branch rows. A row records one op of one step (patterns/journal.ts). All of
 // this is stored as JSON, so property names never change. It requires cluster version 13.
 
+/** A typed workflow's links to its parent and to its runs before a continue-as-new. */
 export interface Lineage {
   /**
    * Counts the workflow's runs from 1, and is absent in the first. Continue-as-new starts the next.
@@ -32,6 +33,7 @@ export interface Lineage {
   readonly restored?: RestoredStart | undefined;
 }
 
+/** How the start of a workflow relates to a restore from a backup. */
 export interface RestoredStart {
   /** The time of the restore point, at which the old cluster's data ends. */
   readonly originMs: number;
@@ -51,6 +53,7 @@ export interface Continuation {
   readonly takenSignals: readonly (readonly [identity: string, data: string])[];
 }
 
+/** The fields that only a typed workflow's branch rows have. */
 export interface RowDetails {
   /**
    * The child workflow's gid, in a `child` row (the step that starts it) or a `join` row (which
@@ -132,6 +135,7 @@ export interface StackTrace {
   readonly thrownAt?: string | undefined;
 }
 
+/** The outcome of a child workflow, as recorded in its parent. */
 export interface ChildReport {
   readonly status: 'succeed' | 'failed';
   readonly atMs: number;

@@ -6,6 +6,7 @@ import { hashPayload } from './payloads.ts';
 import type { IdempotencyKey, Transaction } from './types.ts';
 
 export const KEY_HEADER = 'Idempotency-Key';
+/** By default, a provider is assumed to remember an idempotency key for this long. */
 export const KEY_LIFETIME_MS = 86_400_000;
 /** By default, a lookup's "not found" counts only after this long: the action may be in transit. */
 export const LOOKUP_SETTLE_MS = 5 * 60_000;

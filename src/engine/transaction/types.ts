@@ -416,6 +416,7 @@ export interface TransactionState {
   /** When the scheduler must evaluate it again (`next_cron_time`), and the interval shown. */
   readonly dueMs: number | undefined;
   readonly intervalMs: number;
+  /** Set if the transaction was stopped by force: by whom, and why. */
   readonly forced: { readonly by: string; readonly reason: string } | undefined;
   /**
    * Set while the transaction is suspended, after an internal error or at the retry limit. Never
@@ -468,6 +469,7 @@ export interface Repair {
   readonly payloadBefore: number | undefined;
 }
 
+/** Why and until when a transaction is suspended: after an internal error or its retry limit. */
 export interface ParkedState {
   readonly reason: string;
   readonly atMs: number;

@@ -20,8 +20,10 @@ import { type AdminContext, purge, timeJumpsOf } from '../../engine/execution/in
 import { Catalog, type ReadableState } from '../../engine/state/index.ts';
 import { hashPayload } from '../../engine/transaction/index.ts';
 
+/** The kind of export: the archive of expired transactions, or scheduled backups. */
 export type ExportUse = 'archive' | 'backup';
 
+/** The replicated progress of one kind of export. */
 export interface ExportRecord {
   /** The newest complete file, and when it was started. */
   readonly last: {
@@ -44,6 +46,7 @@ export interface ExportRecord {
 
 export type ArchivedRef = readonly [gid: string, stateHash: string];
 
+/** `safekeeping` is the stored name for exports, here and in the command `recordSafekeeping`. */
 const RECORDS = new Catalog<ExportRecord>('safekeeping', 2);
 
 export function exportRecordOf(state: ReadableState, use: ExportUse): ExportRecord {

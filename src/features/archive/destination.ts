@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 
+/** The name of the temporary file that tests whether a destination can be written. */
 export const PROBE_NAME = 'write-test';
 
 export interface StoredFile {

@@ -53,6 +53,7 @@ export interface JobSpec extends JobWork {
   readonly notUndoneMax: number;
 }
 
+/** An operator's bulk repair of the transactions that match a filter, with its progress. */
 export interface Job extends JobSpec {
   /**
    * The Raft index of the entry that started the job. It tells jobs apart, because an id can be

@@ -7,6 +7,7 @@
 import { Catalog } from '../../engine/state/index.ts';
 import { hashPayload } from '../../engine/transaction/index.ts';
 
+/** The transactions that the operator saw in a job's preview, as fingerprints of their gids. */
 export interface JobMembers {
   /**
    * Each fingerprint is followed by `!` if the preview warned that a branch which may have run will
@@ -35,6 +36,7 @@ export function membersOf(members: readonly string[]): JobMembers {
   return { sorted: members.toSorted().join(''), warnedCount };
 }
 
+/** `stranger`: not in the preview. `warned`: in it, with a warning of uncompensated work. */
 export function membershipOf(
   { sorted }: JobMembers,
   gid: string,

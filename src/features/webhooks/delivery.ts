@@ -61,6 +61,7 @@ const SLEEP_MS_MAX = 60_000;
 const WARN_EVERY_MS = 60_000;
 const GONE = 410;
 
+/** The leader's delivery loop for one webhook. */
 export class Delivery {
   /**
    * Replaced when the webhook is edited. If it is resumed, or gets another URL or concurrency, a

@@ -101,6 +101,7 @@ export interface DeliveryReport {
 type Queue = [first: number, last: number, count: number];
 type OutboxMetadata = [droppedCount: number, droppedAtMs: number | null, queues: Queue[]];
 
+/** The dead-letter queue: events that have used up their attempts. */
 export const DEAD_QUEUE = 0;
 /** The queue of first attempts. The events of queue N wait for their Nth attempt. */
 export const NEW_QUEUE = 1;

@@ -67,6 +67,7 @@ interface Sample {
   readonly atMs: MonotonicMs;
 }
 
+/** The leader's source of cluster time: the timestamps in log entries. */
 export class ClusterClock {
   #timeMs: LogTimeMs;
   #atMs: MonotonicMs;

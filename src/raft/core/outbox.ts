@@ -11,6 +11,7 @@ import type { Entry, HardState, LogIndex, Message, RaftEffect } from './types.ts
 
 type LateEffect = Exclude<RaftEffect, { readonly kind: 'persist' | 'send' | 'role' }>;
 
+/** Collects the effects (messages, disk writes, notifications) of one step of the Raft core. */
 export class Outbox {
   #effects: RaftEffect[] = [];
   #late: LateEffect[] = [];

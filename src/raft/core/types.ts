@@ -268,7 +268,7 @@ export interface EntryPosition extends EntryBase {
   readonly evidence?: ClockEvidence;
 }
 
-/** What shows that a difference of two cluster times may not equal the real elapsed time. */
+/** How cluster time has deviated from wall-clock time, which can distort a measured duration. */
 export interface ClockEvidence {
   /** How far cluster time is behind the voters' wall clocks, or behind the leader's own. */
   readonly behindMs: number;

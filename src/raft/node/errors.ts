@@ -12,6 +12,7 @@ export type RaftNodeErrorCode =
   /** The receiver of a snapshot has restarted. */
   | 'receiverRestarted';
 
+/** An expected failure. `outcome` is always `none`: the request had no effect. */
 export class RaftNodeError extends Error {
   readonly code: RaftNodeErrorCode;
   readonly outcome = 'none';

@@ -12,6 +12,7 @@ export interface ClockReading {
   readonly wallMs: WallMs;
 }
 
+/** Checks the leader's lease for calling services, which is void once its two clocks diverge. */
 export class DispatchLease {
   readonly #divergenceMsMax: number;
   /** The longest lease that a round can give, counted from when it was sent. */

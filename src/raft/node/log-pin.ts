@@ -29,6 +29,7 @@ const LOG_BYTES_PER_SNAPSHOT_BYTE = 2;
 /** The log is sampled each time it grows by the pin's byte limit divided by this. */
 const SAMPLES_PER_LIMIT = 32;
 
+/** Keeps log entries from compaction until a snapshot's receiver has caught up. */
 export class LogPin {
   /** Entries above this index are kept. */
   index: LogIndex;

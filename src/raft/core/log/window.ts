@@ -9,6 +9,7 @@ import type { Entry, LogIndex } from '../types.ts';
 /** Empty slots at the start of the arrays are removed when there are at least this many. */
 const COMPACT_SLOTS_MIN = 256;
 
+/** A byte-bounded in-memory cache of the log's tail. */
 export class Window {
   readonly #bytesMax: number;
   #slots: (Entry | undefined)[] = [];

@@ -20,6 +20,7 @@ interface Write {
   coversIndex: LogIndex;
 }
 
+/** Tracks the disk writes in flight, and how much of the log and HardState is durable. */
 export class Writes {
   #durableIndex: LogIndex;
   #durableHardState: HardState;
