@@ -5,6 +5,7 @@ import type { Logger } from '../../base/ports.ts';
 import type { HandOverReason, RaftEvent, RaftStatus } from '../core/index.ts';
 import type { LogStorage } from './ports.ts';
 
+/** The log message for each reason why a leader transfers its leadership unasked. */
 export const HAND_OVER_MESSAGES: Readonly<Record<HandOverReason, string>> = {
   diskHangs: 'the disk of this leader does not answer, so it hands over to another node',
   diskFull:
@@ -12,6 +13,7 @@ export const HAND_OVER_MESSAGES: Readonly<Record<HandOverReason, string>> = {
   wrongClock: 'the clock of this leader is wrong, so it hands over to another node',
 };
 
+/** Tells the Raft core when disk space runs out or returns, and warns of unsynchronized clocks. */
 export class SelfCheck {
   readonly #deps: { readonly log: LogStorage; readonly logger: Logger };
   readonly #dispatch: (event: RaftEvent) => void;

@@ -38,6 +38,7 @@ export interface SnapshotsDeps {
 }
 
 interface OutgoingSnapshot {
+  /** The receiver's incarnation number, which grows each time it starts. */
   readonly toBoot: BootId;
   readonly pin: LogPin;
   /** Ends the wait for the stream; the transport ends it when its source is closed. */
@@ -51,9 +52,7 @@ interface ReceivedSnapshot {
   state: 'offered' | 'installing';
 }
 
-/**
- * Consecutive failed snapshot streams to a node since it last started (`toBoot` counts its starts).
- */
+/** Consecutive failed snapshot streams to a node since it last started. */
 interface Failures {
   readonly toBoot: BootId;
   readonly count: number;

@@ -77,6 +77,7 @@ export class AppliedWaiters {
 // ends after `timeoutMs` at the latest: a node that does not lead starts no transfer, and so would
 // never report its end.
 
+/** The callers that wait for a leadership transfer. */
 export class Transfers {
   readonly #clock: Clock;
   readonly #timeoutMs: number;

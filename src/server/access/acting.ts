@@ -20,6 +20,7 @@ export function newGidFor({ gidPrefix = '' }: Actor): string {
   return gidPrefix + newGid();
 }
 
+/** Wraps the engine so that it acts in the requester's name, and within its permissions. */
 export function actingAs(
   engine: Coordinator,
   replica: LocalReplica | undefined,

@@ -21,6 +21,7 @@ function isIn(address: AddressRange[0] | undefined, ranges: readonly AddressRang
   return ranges.some((range) => address?.kind() === range[0].kind() && address.match(range));
 }
 
+/** The IP allowlist, denylist and trusted proxies of the `security` settings. */
 export class AddressLists {
   readonly #allowed: readonly AddressRange[];
   readonly #denied: readonly AddressRange[];

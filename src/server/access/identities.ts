@@ -28,6 +28,7 @@ const RETRY_MS = 1_000;
  */
 const LOGGED_PER_MINUTE_MAX = 600;
 
+/** Authenticates requests, and rate-limits failed attempts per address. */
 export class Identities {
   readonly credentials: Credentials;
   readonly jwts: Jwts;

@@ -8,6 +8,7 @@ import type { RequestHead } from '../listener/access-control.ts';
 import { nonLocalReasonOf } from './request-head.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 
+/** Decides whether a loopback client is an admin without credentials, by its OS user. */
 export class LocalAdmins {
   readonly #trustsAllUsers: boolean;
   readonly #check: OwnerCheck;

@@ -81,6 +81,7 @@ export function documentOf(body: Uint8Array): Document {
   }
 }
 
+/** The client of the OpenID Connect identity provider. */
 export class Provider {
   readonly #deps: ProviderDeps;
   readonly #discovery: CachedFetch<Document>;

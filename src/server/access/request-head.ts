@@ -30,6 +30,7 @@ export function peerOf({ socket }: RequestHead): string {
   return address.startsWith('::ffff:') ? address.slice('::ffff:'.length) : address;
 }
 
+/** Whether the request has reached `HEADERS_MAX`, so that a proxy's headers may be lost. */
 export function mayHideHeaders({ rawHeaders = [] }: RequestHead): boolean {
   return rawHeaders.length >= 2 * HEADERS_MAX;
 }

@@ -82,6 +82,7 @@ export function opened<T>(part: T | undefined): T {
   return part;
 }
 
+/** One request to the admin API (/v1), as its handler sees it. */
 export class Call {
   readonly deps: V1Deps;
   readonly request: ApiRequest;

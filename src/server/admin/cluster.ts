@@ -153,6 +153,7 @@ function membershipChange<Input extends Change>(
     };
     const subject = String(input.id ?? input.address ?? 'cluster');
     return withAudit(call, { action, subject, before, after }, reason, async () => {
+      // `wish` is the log's field for the requested membership change.
       deps.logger.info({ wish: request }, 'an operator asks for a change of the cluster');
       const outcome = await replica.members.change(request, timeoutMs);
       deps.logger.info(
@@ -209,6 +210,7 @@ async function checkMove({ replica, deps }: Call, id: NodeId, at: HostPort): Pro
   throw new ApiError('CHANGE_REFUSED', message);
 }
 
+/** A request to transfer leadership from the current leader to any other voter. */
 async function resignRequest({ replica, deps }: Call): Promise<MembershipRequest> {
   await replica.members.configuration(deps.settings.current.api.operationTimeoutMs);
   const id = replica.raft.leadership().leaderId;
@@ -249,6 +251,7 @@ async function addRequest(
     if (refusal !== undefined) {
       throw new ApiError('CHANGE_REFUSED', `the node at ${address} ${refusal}`);
     }
+    // `birthId` is the random id of the node's data directory.
     const { birthId, clusterVersionMax } = found.node;
     const version = clusterVersionOf(configuration);
     if (clusterVersionMax >= version) return { kind: 'add', address, birthId, ...placement };

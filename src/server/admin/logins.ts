@@ -143,6 +143,7 @@ function requireOidc({ deps }: Call) {
   );
 }
 
+/** Starts a browser session. `claims` (stored as `grounds`) are the JWT claims behind its roles. */
 async function startLogin(
   actor: Actor,
   claims: Login['grounds'],

@@ -106,6 +106,7 @@ function clusterView(
   const problems = [
     isStale && `${self} reaches no leader that has a majority`,
     quarantine.isActive && 'the cluster is in quarantine',
+    // `well` is the API's word for healthy.
     ...members.map(({ id, state }) => state !== 'well' && `node ${id} is ${state}`),
     ...members.map(
       ({ id, damagedFileCount = 0 }) =>

@@ -14,6 +14,7 @@ export function previewKey({ method, name }: Actor, request: object): string {
     .digest('hex');
 }
 
+/** A bounded cache of recent dry runs, whose entries expire. */
 export class Previews<T> {
   readonly #countMax: number;
   /** The previews, oldest first. */

@@ -100,6 +100,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
     },
   }) satisfies Partial<Handlers>;
 
+/** Runs a validator of dtm's API, and turns its error into a `BAD_REQUEST` of the admin API. */
 export function checked<T>(check: () => T): T {
   try {
     return check();

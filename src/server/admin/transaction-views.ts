@@ -94,7 +94,10 @@ function isStep(transaction: Transaction, row: number): boolean {
     : op !== 'result' && op !== 'signal' && op !== 'join';
 }
 
-/** Why the transaction is stuck. `hold`: its target, or a post-restore quarantine, delays calls. */
+/**
+ * The API's `obstacle`: the call that blocks the transaction. `hold` is what holds that call back:
+ * a pause, an open circuit breaker or a post-restore quarantine.
+ */
 function blockerView(
   transaction: Transaction,
   { nowMs, isHeld, holdOf }: QueryContext,
@@ -284,6 +287,7 @@ function progressView(progress: Progress, awaited: boolean, visibility: Visibili
   return {
     status: progress.status,
     awaited,
+    // `wanted`: the row is a compensation that must be called.
     wanted: progress.isUndoRequired,
     committed: progress.isCommitted,
     createdMs: progress.createTimeMs,

@@ -90,6 +90,7 @@ export function transactionHandlers() {
   } satisfies Partial<Handlers>;
 }
 
+/** What a transaction waits for. `obstacle` is the call that blocks it, if it is stuck. */
 async function explained(call: Call, gid: string) {
   const transaction = await load(call, gid, false);
   const now = await queryContextOf(transaction, call);

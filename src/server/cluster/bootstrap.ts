@@ -21,6 +21,7 @@ export interface BootstrapDeps {
   readonly probe: (address: HostPort) => Promise<Probe>;
 }
 
+/** The result of probing all seeds once. `found` is the verb: to found a cluster. */
 export type Round =
   /** This node is to bootstrap the cluster, with these voters and this cluster version. */
   | { readonly kind: 'found'; readonly voters: readonly Member[]; readonly version: number }
@@ -31,6 +32,7 @@ export type Round =
 /** Bounds the probes, because a name may resolve to any number of addresses. */
 const PROBES_MAX = 32;
 
+/** Probes the seeds, once per `next`, to decide whether this node bootstraps a cluster. */
 export class BootstrapRounds {
   readonly #deps: BootstrapDeps;
   readonly #seeds: readonly HostPort[];

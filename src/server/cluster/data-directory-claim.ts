@@ -22,6 +22,7 @@ class DataInUseError extends Error {
   }
 }
 
+/** A process's exclusive lock on a data directory. */
 export class DataDirectoryClaim {
   readonly #releases: (() => Promise<void>)[] = [];
 

@@ -28,6 +28,7 @@ export function refusalToAdd(
   return 'was removed from another cluster, and still has its data; empty its directory';
 }
 
+/** Looks for a joining node at `address`. Its `birthId` is the random id of its data directory. */
 export async function probeForEmptyNode(
   address: string,
   dialing: DialDeps,

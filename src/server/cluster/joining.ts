@@ -51,6 +51,7 @@ const SEEDS_REFRESH_MS = 2_000;
 const HAS_MET_CLUSTER =
   'it has met a cluster, so it bootstraps none unless its directory is emptied (assent-node data reset)';
 
+/** The names of the peer port's settings, for the error when it cannot be bound. */
 export const PEER_KEYS = { host: 'listen.peerHost', port: 'listen.peerPort' } as const;
 
 export interface JoiningDeps {
@@ -63,6 +64,7 @@ export interface JoiningDeps {
   readonly waitsFor: (reason: string) => void;
 }
 
+/** Waits until a cluster admits this node, or bootstraps one, and then formats its directory. */
 export class Joining {
   readonly #deps: JoiningDeps;
   /** The IP addresses of each host in `cluster.seeds`, as they were last found. */

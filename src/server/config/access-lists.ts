@@ -23,6 +23,7 @@ export function rangeOf(item: string): AddressRange | undefined {
   return range?.[0].range() === 'ipv4Mapped' ? undefined : range;
 }
 
+/** Gives a role to a JWT claim value or to a name in a client certificate. */
 export interface Grant {
   readonly name: string;
   readonly role: Role;

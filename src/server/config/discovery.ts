@@ -7,6 +7,7 @@ import type { Framework, ServiceUrl } from '../../engine/transaction/index.ts';
 import { type RegistryTarget, readSpringTarget, readTarget } from './registry-target.ts';
 import type { Config } from './schema.ts';
 
+/** The service registry of `discovery.target`, and the `endpoint` that this node registers. */
 export interface OwnRegistry extends RegistryTarget {
   readonly framework: Framework;
   readonly endpoint: string;

@@ -3,6 +3,7 @@
 import { type Config, SETTINGS } from './schema.ts';
 import { parseSetting } from './values.ts';
 
+/** The node's startup settings (`started`), and those with the cluster's overrides (`current`). */
 export class LiveSettings {
   readonly started: Config;
   readonly #listeners: ((config: Config) => void)[] = [];

@@ -19,6 +19,7 @@ export interface Assignment {
   readonly origin: string;
 }
 
+/** The values, errors and warnings collected while the configuration sources are read. */
 export interface Findings {
   readonly assignments: Assignment[];
   readonly problems: string[];

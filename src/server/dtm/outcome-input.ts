@@ -40,7 +40,10 @@ const VALUE: ItemRule<FieldValue> = {
     (typeof value === 'string' && value.length <= TEXT_LENGTH_MAX),
 };
 
-/** @throws InvalidRequestError */
+/**
+ * `ignore_words` turns off dtm's search of the response body for FAILURE and ONGOING.
+ * @throws InvalidRequestError
+ */
 export function outcomeRuleOf(raw: JsonObject, name: string): OutcomeRule {
   const rule = objectOf(raw, name, [...VERDICTS, 'ignore_words', 'field']);
   const ignoresWords = rule['ignore_words'] ?? false;

@@ -33,6 +33,7 @@ const HEADER_NAME = /^[A-Za-z][\w-]{0,63}$/;
 const RESERVED_HEADER =
   /^(?:assent-.*|accept.*|content-.*|proxy-.*|authorization|connection|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade|user-agent)$/i;
 
+/** The random seed from which a transaction's idempotency keys are derived. */
 export function newKeySeed(): string {
   return randomUUID();
 }
@@ -250,6 +251,7 @@ export function workflowCompensationOf(undo: JsonObject, path: string, url: stri
   return bounded(call, path);
 }
 
+/** For a step without a URL, which the worker runs as its own code. */
 function codeCallOf({ idempotency, path }: RawProviderOptions): ProviderCall {
   const field = `${path}.idempotency`;
   const { lifetime_ms: lifetimeMs } = objectOf(idempotency, field, ['lifetime_ms']);

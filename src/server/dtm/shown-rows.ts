@@ -7,6 +7,7 @@ import { payloadBytes, type Transaction } from '../../engine/transaction/index.t
 
 type Row = Transaction['definition']['branches'][number];
 
+/** Whether dtm's API shows this branch row. It hides callback rows, which dtm does not have. */
 export function isShownRow(row: Row): boolean {
   return !isCallbackRow(row);
 }

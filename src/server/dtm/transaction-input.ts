@@ -93,6 +93,7 @@ function nonEmpty(text: string): string | undefined {
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
+/** Validates decoded requests, and converts them to the engine's types. */
 export class TransactionInputs {
   readonly #limits: InputLimits;
 

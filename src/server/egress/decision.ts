@@ -39,6 +39,7 @@ export interface Destination {
   readonly port: number;
   /** Undefined: the host is a name that has not been looked up. */
   readonly address: Address | undefined;
+  /** The path is /api/ping, the only one that may be called on the cluster's own ports. */
   readonly isPing: boolean;
   /** The port comes from SRV records that have not been looked up. */
   readonly hasAnyPort?: boolean;

@@ -25,6 +25,7 @@ const CHUNKS_MAX = 4_096;
 
 type Tls = Pick<ConnectionOptions, 'ca' | 'cert' | 'key'>;
 
+/** The options of an outgoing HTTP request that the egress policy checks. */
 export interface GuardedRequest {
   readonly method?: Dispatcher.HttpMethod;
   readonly headers?: Readonly<Record<string, string>>;

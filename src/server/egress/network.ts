@@ -3,6 +3,7 @@
 
 import type { Egress } from './egress.ts';
 
+/** What outgoing requests need of `Egress`: DNS, proxy, CAs and the policy checks. */
 export type Network = Pick<
   Egress,
   'lookup' | 'services' | 'reading' | 'trustedCas' | 'secureContext' | 'guard' | 'refusal'

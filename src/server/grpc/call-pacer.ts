@@ -15,6 +15,7 @@ export interface Connection {
   resume(): void;
 }
 
+/** Starts incoming calls round-robin by connection, within a time budget per loop iteration. */
 export class CallPacer {
   readonly #clock: Clock;
   readonly #reading = new Set<Connection>();

@@ -20,6 +20,7 @@ export interface ClientConnectionLimits extends TransferLimits {
   readonly headerBytesMax: number;
 }
 
+/** What all connections of the gRPC port share. */
 export interface PortDeps {
   readonly clock: Clock;
   readonly random: Random;

@@ -47,6 +47,7 @@ interface Traffic {
 /** The bytes that each connection without calls has sent since the last check. */
 type Senders = Map<WatchedSocket, number>;
 
+/** Flood protection: closes connections that send too many bytes outside any gRPC call. */
 export class EmptyFrames {
   readonly #headerBytesMax: number;
   readonly #all = new Map<WatchedSocket, Traffic>();

@@ -25,6 +25,7 @@ export interface LibraryMethod {
   readonly isStreaming: boolean;
 }
 
+/** The grpc-js interceptor of one call. It applies the limits that grpc-js lacks. */
 export class LibraryCall extends ServerInterceptingCall {
   readonly head: CallHead;
   readonly permit: Permit;

@@ -40,6 +40,7 @@ const SHORT_BYTES_MAX = 4_096;
 const NODE_HEADERS_MAX = 2_048;
 const NODE_HEADER_BYTES_MIN = 128 * 1024;
 
+/** The grpc-js server, to which authorized calls are handed. */
 export class LibraryServices {
   readonly #server: Server;
   readonly #dtm: DtmService;

@@ -25,6 +25,7 @@ const RESETS_WAIT_MS_MAX = 1_000;
 /** The time for the client to read the last frames. */
 const LINGER_MS = 1_000;
 
+/** A connection that grpc-js serves on node:http2. */
 export class LibrarySession implements CallSession {
   readonly #deps: CallSessionDeps;
   readonly #relay: Relay;
@@ -121,6 +122,7 @@ export class LibrarySession implements CallSession {
   }
 }
 
+/** Adapts a stream of node:http2 to `CallStream`. */
 export class NodeStream implements CallStream {
   readonly raw: ServerHttp2Stream;
   hasReceivedEnd: boolean;

@@ -8,6 +8,7 @@ import { Duplex } from 'node:stream';
 import type { Headers, Http2Stream } from '../http2/index.ts';
 import type { Transfer } from './transfer.ts';
 
+/** Presents a stream of Assent's own HTTP/2 server to grpc-js as one of node:http2. */
 export class LibraryStream extends Duplex {
   readonly session: { readonly socket: Socket };
   readonly #stream: Http2Stream;

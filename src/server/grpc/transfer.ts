@@ -49,6 +49,7 @@ const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
 /** node:http2 buffers every response for a moment, so one counts as unread only after this long. */
 const SEND_GRACE_MS = 1_000;
 
+/** Enforces the time and size limits on receiving a call's request and sending its response. */
 export class Transfer {
   readonly #stream: CallStream;
   readonly #host: TransferHost;

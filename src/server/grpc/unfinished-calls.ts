@@ -21,6 +21,7 @@ interface ConnectionCalls {
   movedAtMs: number;
 }
 
+/** Bounds the calls whose request is incomplete or whose response is unread. */
 export class UnfinishedCalls {
   readonly #clock: Clock;
   readonly #connections = new Map<Connection, ConnectionCalls>();

@@ -128,7 +128,7 @@ export class ApiServer {
     });
   }
 
-  /** Routes and hooks, for requests that need no socket. */
+  /** The Fastify instance, for injecting requests without a socket. */
   get app(): FastifyInstance {
     return this.#app;
   }

@@ -22,6 +22,7 @@ export interface Incoming extends RequestHead {
   readonly destroyed: boolean;
 }
 
+/** One HTTP request and the means to respond to it. */
 export interface Exchange {
   readonly request: Incoming;
   readonly query: unknown;

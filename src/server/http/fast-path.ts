@@ -34,6 +34,7 @@ export interface FastPathDeps {
  */
 const BODY_BYTES_MAX = 16 * 1_024;
 
+/** Serves simple POST requests from a connection's bytes, bypassing Node's HTTP parser. */
 export class FastPath {
   readonly #deps: FastPathDeps;
   readonly #heads = new SimpleHeads();

@@ -33,6 +33,7 @@ export class ChunkedText {
   }
 }
 
+/** A JSON value that is serialized lazily in chunks, and omitted if the response has no room. */
 export class LongValue {
   /** A lower bound for the length of the JSON text. */
   readonly lengthMin: number;
@@ -76,6 +77,7 @@ export class LongValue {
   }
 }
 
+/** An object to serialize for a response. Its values may be `LongValue`s. */
 export type View = Record<string, unknown>;
 
 /** Only a `LongValue` is omitted for `lengthMax`. Other values are short, and always included. */

@@ -32,6 +32,7 @@ const SPECIAL: ReadonlySet<string> = new Set([
   'upgrade',
 ]);
 
+/** Parses and caches request heads whose framing is unambiguous. */
 export class SimpleHeads {
   /** A cache, because a client sends the same few heads again and again. */
   readonly #cache = new Map<string, SimpleHead>();

@@ -7,6 +7,7 @@
 
 import { type ErrorReply, type FailureReply, GID_TAKEN } from '../listener/reply.ts';
 
+/** Codes in a response body that distinguish errors with the same status (docs/errors.md). */
 export const SUBCODES = [
   'NOT_FOUND',
   'GID_TAKEN',

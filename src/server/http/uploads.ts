@@ -9,6 +9,7 @@ import { AdmissionTicket } from '../listener/ticket.ts';
 import type { Incoming } from './exchange.ts';
 import type { Route } from './route.ts';
 
+/** Admission control for HTTP requests, which evicts unfinished uploads when no slot is free. */
 export class Uploads {
   readonly admission: Admission;
   /**

@@ -5,6 +5,7 @@ import type { Clock } from '../../base/ports.ts';
 
 const LEAK_PER_MS = 33 / 1_000;
 
+/** A leaky bucket that counts a connection's stream resets. */
 export class ResetBudget {
   readonly #clock: Clock;
   #count = 0;

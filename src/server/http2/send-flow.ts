@@ -19,6 +19,7 @@ export interface Sender {
   drained(): void;
 }
 
+/** A connection's outgoing flow control. It sends its streams' DATA frames round-robin. */
 export class SendFlow {
   /** The connection's flow-control window. */
   windowBytes = DEFAULT_WINDOW_BYTES;
