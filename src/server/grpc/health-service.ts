@@ -20,7 +20,7 @@ interface HealthCheckResponse {
 type ServingStatus = 'SERVING' | 'NOT_SERVING' | 'SERVICE_UNKNOWN';
 type Watch = ServerWritableStream<HealthCheckRequest, HealthCheckResponse>;
 interface Watcher {
-  /** The peer address, which a call no longer provides once its connection has ended. */
+  /** The peer's `address:port`, which a call no longer provides once its connection has ended. */
   readonly client: string;
   lastStatus: ServingStatus;
 }
@@ -28,13 +28,15 @@ interface Watcher {
 const CHECK_MS = 500;
 const WATCHERS_MAX = 1_000;
 
+const addressOf = (client: string): string => client.slice(0, client.lastIndexOf(':'));
+
 export const healthProto = loadService('health.proto', 'grpc.health.v1.Health');
 
 export class HealthService {
   readonly #health: Health;
   readonly #dtmService: string;
   readonly #watchers = new Map<Watch, Watcher>();
-  /** The watchers of each client address, the oldest first. */
+  /** The watchers of each connection, the oldest first. */
   readonly #byClient = new Map<string, Set<Watch>>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -90,11 +92,15 @@ export class HealthService {
     this.#timer ??= setInterval(() => this.#poll(), CHECK_MS);
   }
 
-  /** Evicts the oldest watcher of the connection that has the most. */
+  /** Evicts the oldest watcher of the busiest connection of the address that has the most. */
   #evictOne(): void {
+    const counts = new Map<string, number>();
+    for (const [client, { size }] of this.#byClient)
+      counts.set(addressOf(client), (counts.get(addressOf(client)) ?? 0) + size);
+    const countMax = Math.max(...counts.values());
     let most: ReadonlySet<Watch> = new Set();
-    for (const watchers of this.#byClient.values()) {
-      if (watchers.size > most.size) most = watchers;
+    for (const [client, watchers] of this.#byClient) {
+      if (counts.get(addressOf(client)) === countMax && watchers.size > most.size) most = watchers;
     }
     const [oldest] = most;
     if (oldest === undefined) return;

@@ -52,20 +52,35 @@ function fixture(status = statusSource({})) {
 }
 
 describe('when too many watch', () => {
+  it('an address with many connections evicts only its own watchers', () => {
+    const { service, watch, refused } = fixture();
+    const others = watch('::1:80', 2);
+    const flood = Array.from({ length: 1_000 }, (_, port) => watch(`::2:${port}`)).flat();
+    expect([others, flood].map(refused)).toEqual([[], [0, 1]]);
+    service.close();
+  });
+
+  it('within an address, the connection with the most watchers loses one', () => {
+    const { service, watch, refused } = fixture();
+    const [few, many] = [watch('::1:80'), watch('::1:81', 1_000)];
+    expect([few, many].map(refused)).toEqual([[], [0]]);
+    service.close();
+  });
+
   it('the oldest watchers of the connection that has the most give way', () => {
     const { service, watch, refused } = fixture();
-    const [few, many] = [watch('few', 100), watch('many', 900)];
-    const late = watch('late', 3);
+    const [few, many] = [watch('few:1', 100), watch('many:1', 900)];
+    const late = watch('late:1', 3);
     expect([few, many, late].map(refused)).toEqual([[], [0, 1, 2], []]);
     service.close();
   });
 
   it('those that have left are not counted', () => {
     const { service, watch, refused } = fixture();
-    for (const call of watch('gone', 1_000)) call.leave();
-    const many = watch('many', 1_000);
+    for (const call of watch('gone:1', 1_000)) call.leave();
+    const many = watch('many:1', 1_000);
     expect(refused(many)).toEqual([]);
-    watch('late');
+    watch('late:1');
     expect(refused(many)).toEqual([0]);
     service.close();
   });
@@ -75,7 +90,7 @@ it('those who watch are told that a node is ready again', async () => {
   const longWait = { timeout: 10_000 };
   let leaderMissingMs = 0;
   const { service, watch } = fixture(statusSource({ leaderMissingMs: () => leaderMissingMs }));
-  const [call] = watch('one');
+  const [call] = watch('one:1');
   leaderMissingMs = 60_000;
   await expect.poll(() => call?.told.at(-1), longWait).toBe('NOT_SERVING');
   leaderMissingMs = 0;
