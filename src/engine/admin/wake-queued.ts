@@ -55,7 +55,7 @@ function wakeFirst(context: AdminContext, limiter: StepLimiter, queue: Queue): v
   const { state, table, timeMs } = context;
   const { id, prefixes, first } = queue;
   const gid = gidAt(state, queue, first) ?? '';
-  const share = Math.ceil(limiter.capacity(prefixes, 'inviter') / lengthOf(queue));
+  const share = Math.ceil(limiter.capacity(prefixes, 'leader') / lengthOf(queue));
   shift(state, queue);
   const stored = loadIfIntact(context, gid);
   if (stored === undefined || isFinal(stored.state.status)) return;

@@ -60,7 +60,7 @@ const IN_DOUBT_SUFFIX = '-doubted';
  * recorded step (`progress`), which also resets the backoff, or the start of a `run`. It does not
  * change `state.lease`, which workflow-lease.ts manages.
  */
-export function renewLease(
+export function postponeCallback(
   transaction: Transaction,
   nowMs: number,
   sign: 'progress' | 'run',
@@ -89,7 +89,7 @@ export function startWorkflow(
   if (!isRunning(stored)) return { result };
   const requested = run === undefined ? stored : acquireLease(stored, run, at);
   const begins = run === undefined || requested.state.lease?.run === run;
-  return { result, after: begins ? renewLease(requested, at.timeMs, 'run') : requested };
+  return { result, after: begins ? postponeCallback(requested, at.timeMs, 'run') : requested };
 }
 
 /**
@@ -126,7 +126,7 @@ export function registerStep(
   if (!isRunning(stored)) {
     return { result: error(`no trans with gid: ${request.gid} status: prepared found`) };
   }
-  const leased = renewLease(stored, timeMs, 'progress');
+  const leased = postponeCallback(stored, timeMs, 'progress');
   const isExempt = clusterVersion >= STEP_END_VERSION && endsStartedStep(stored, request, op);
   return (isExempt ? appendRows : addRows)(leased, request, [{ op, url: '', status }], timeMs);
 }

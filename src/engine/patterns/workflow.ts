@@ -27,7 +27,7 @@ import { type CreationContext, NO_ORDERS, newTransaction } from './new-transacti
 import type { NextActions, Pattern, UncommittedResults } from './types.ts';
 import { callbackOf, validateWorkflow } from './workflow-input.ts';
 import { acquireLease, leasedUntilMs } from './workflow-lease.ts';
-import { registerStep, renewLease } from './workflow-requests.ts';
+import { postponeCallback, registerStep } from './workflow-requests.ts';
 
 export function createWorkflowPattern(): Pattern {
   return {
@@ -75,7 +75,7 @@ function createWorkflow(
       defaultTimeoutMs: undefined,
     },
   );
-  const started = renewLease(created, at.timeMs, 'progress');
+  const started = postponeCallback(created, at.timeMs, 'progress');
   return input.workflowRun === undefined ? started : acquireLease(started, input.workflowRun, at);
 }
 

@@ -347,7 +347,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/patterns/workflow-requests.ts',
-        replace: "const leased = renewLease(stored, timeMs, 'progress');",
+        replace: "const leased = postponeCallback(stored, timeMs, 'progress');",
         by: 'const leased = stored;',
       },
     ],

@@ -33,7 +33,7 @@ export const WORKFLOW_OPERATING_MUTANTS: readonly GuardMutant[] = [
     'invitationIsPermit',
     'a workflow that comes late starts its step, although the target is full by then',
     [MACHINE_TEST, 'misses its invitation'],
-    [ADMISSION, ", limiter.capacity(prefixes, 'invited'))", ')'],
+    [ADMISSION, ", limiter.capacity(prefixes, 'reserved'))", ')'],
   ),
   mutant(
     'queuedStepIsLost',

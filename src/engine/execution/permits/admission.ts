@@ -150,7 +150,7 @@ function grantOrEnqueue(context: AdmissionContext, queue: Queue, rows: readonly 
     (one) => one.queue === queue.id && one.ticket && gidAt(state, queue, one.ticket.seq) === gid,
   )?.ticket;
   if (invited > 0) queue.probeAtMs = undefined;
-  let count = Math.min(rows.length, invited, limiter.capacity(prefixes, 'invited'));
+  let count = Math.min(rows.length, invited, limiter.capacity(prefixes, 'reserved'));
   limiter.start(gid, prefixes, count, untilMs);
   const isFirst = lengthOf(queue) === 0 || ticket?.seq === queue.first;
   if (isFirst && !limiter.mustYield(queue)) {
@@ -197,7 +197,7 @@ function wait(
   const [first = -1, ...others] = rows;
   for (const row of others) set(row, {});
   const paceMs = Math.max(1, limiter.paceMs(prefixes));
-  const invited = Math.min(stillReserved, rows.length, limiter.slots(prefixes, 'invited'));
+  const invited = Math.min(stillReserved, rows.length, limiter.slots(prefixes, 'reserved'));
   if (invited > 0 && paceMs <= POLL.msMax) {
     // The woken workflow has arrived before the rate limit allows a call: renew its reservation.
     limiter.reserve(gid, queue, invited, paceMs);

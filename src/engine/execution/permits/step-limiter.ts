@@ -54,11 +54,11 @@ interface Account {
 }
 
 /**
- * Who requests capacity. `invited`: a woken workflow that uses its reservation, and need not leave
- * capacity for other reservations. `unreserved`: a workflow with none. `inviter`: the leader, which
+ * Who requests capacity. `reserved`: a woken workflow that uses its reservation, and need not leave
+ * capacity for other reservations. `unreserved`: a workflow with none. `leader`: the leader, which
  * decides whether to wake a queued workflow.
  */
-type Claimant = 'invited' | 'unreserved' | 'inviter';
+type Requester = 'reserved' | 'unreserved' | 'leader';
 
 /** The replicated state of each target's rate and concurrency limiter. */
 export const PERMIT_ACCOUNTS = new Catalog<Account>('permits', TARGETS.countMax);
@@ -135,28 +135,28 @@ export class StepLimiter {
   }
 
   /** How many more calls the rate and concurrency limits of these prefixes allow now. */
-  capacity(prefixes: readonly string[], claimant: Claimant): number {
-    const lookaheadMs = BURST_MS + (claimant === 'inviter' ? WAKE_AHEAD_MS : 0);
-    let capacity = this.slots(prefixes, claimant);
+  capacity(prefixes: readonly string[], requester: Requester): number {
+    const lookaheadMs = BURST_MS + (requester === 'leader' ? WAKE_AHEAD_MS : 0);
+    let capacity = this.slots(prefixes, requester);
     for (const prefix of prefixes) {
       const intervalMs = this.#intervalMs(prefix);
       if (intervalMs === 0) continue;
       const tokens = Math.floor((lookaheadMs - this.#rateDebtMs(prefix)) / intervalMs) + 1;
-      capacity = Math.min(capacity, tokens - this.#reservedCount(prefix, claimant));
+      capacity = Math.min(capacity, tokens - this.#reservedCount(prefix, requester));
     }
     return Math.max(0, capacity);
   }
 
   /** How many more calls the concurrency limits alone allow. */
-  slots(prefixes: readonly string[], claimant: Claimant): number {
+  slots(prefixes: readonly string[], requester: Requester): number {
     let slots = NEVER;
     for (const prefix of prefixes) {
       const concurrency = this.#limitsOf(prefix)?.concurrency ?? null;
       if (concurrency === null) continue;
       const holders =
-        this.#permits.length + (claimant === 'invited' ? 0 : this.#reservations.length);
+        this.#permits.length + (requester === 'reserved' ? 0 : this.#reservations.length);
       if (holders >= PERMIT_HOLDERS_MAX) return 0;
-      const used = countAt(this.#permits, prefix) + this.#reservedCount(prefix, claimant);
+      const used = countAt(this.#permits, prefix) + this.#reservedCount(prefix, requester);
       slots = Math.min(slots, concurrency - used);
     }
     return Math.max(0, slots);
@@ -298,7 +298,7 @@ export class StepLimiter {
 
   #isReady({ prefixes, probeAtMs = 0 }: Queue): boolean {
     const isPaused = prefixes.some((prefix) => pauseOf(this.record, prefix || '/') !== undefined);
-    return !isPaused && probeAtMs <= this.#at.timeMs && this.capacity(prefixes, 'inviter') > 0;
+    return !isPaused && probeAtMs <= this.#at.timeMs && this.capacity(prefixes, 'leader') > 0;
   }
 
   #limitsOf(prefix: string): TargetLimits | undefined {
@@ -316,8 +316,8 @@ export class StepLimiter {
     return Math.max(0, (this.#paces.get(prefix) ?? 0) - this.#at.timeMs);
   }
 
-  #reservedCount(prefix: string, claimant: Claimant): number {
-    return claimant === 'invited' ? 0 : countAt(this.#reservations, prefix);
+  #reservedCount(prefix: string, requester: Requester): number {
+    return requester === 'reserved' ? 0 : countAt(this.#reservations, prefix);
   }
 }
 

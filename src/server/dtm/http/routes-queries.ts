@@ -28,11 +28,11 @@ import {
   queryBytes,
   queryText,
 } from './transaction-text.ts';
-import type { ViewTimes } from './transaction-view.ts';
+import type { ViewOptions } from './transaction-view.ts';
 
 export interface QueryRoutesOptions {
   readonly authorizer: { readonly auditThrottle: Pick<Authorizer['auditThrottle'], 'audit'> };
-  readonly times: ViewTimes;
+  readonly times: ViewOptions;
   readonly listLimitMax: number;
   readonly responseBytesMax: number;
   readonly timeoutToFailMs: () => number;
@@ -147,7 +147,7 @@ class QueryRoutes {
   }
 
   /** How transactions are rendered for this actor: with payloads, which is audited, or masked. */
-  #viewFor(actor: Actor, subject: string): ViewTimes {
+  #viewFor(actor: Actor, subject: string): ViewOptions {
     const { times, authorizer } = this.#options;
     if (hasPermission(actor, 'payload:read'))
       authorizer.auditThrottle.audit(actor, { action: 'payload.read', subject });

@@ -22,12 +22,12 @@ import type { TransactionRequests } from '../index.ts';
 import { workflowRoutes } from './routes-workflows.ts';
 import { type TransactionBodyReader, UnreadableBodyError } from './transaction-body.ts';
 import { estimatedMemoryBytes, workflowText } from './transaction-text.ts';
-import type { ViewTimes } from './transaction-view.ts';
+import type { ViewOptions } from './transaction-view.ts';
 
 export interface TransactionRoutesOptions {
   readonly reader: TransactionBodyReader;
   readonly requests: TransactionRequests;
-  readonly times: ViewTimes;
+  readonly times: ViewOptions;
   readonly version: string;
   /** Whether a test has moved this node's clock forward. */
   readonly hasSkippedTime?: (() => boolean) | undefined;

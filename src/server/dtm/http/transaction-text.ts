@@ -9,7 +9,7 @@ import { base64Pieces, ChunkedText, LongValue, viewText } from '../../http/long-
 import { requestSlice } from '../../http/pacing.ts';
 import { shownLease } from '../index.ts';
 import { maskedView } from './masked-view.ts';
-import { branchRows, branchView, transactionView, type ViewTimes } from './transaction-view.ts';
+import { branchRows, branchView, transactionView, type ViewOptions } from './transaction-view.ts';
 
 /**
  * The size limit for one transaction in a list. `query` shows the long values that a list omits.
@@ -48,7 +48,7 @@ function base64Length(byteLength: number): number {
 async function addBranches(
   to: ChunkedText,
   transaction: Transaction,
-  times: ViewTimes,
+  times: ViewOptions,
   lengthMax: number,
   timeSlice: TimeSlice,
 ): Promise<number> {
@@ -83,7 +83,7 @@ function base64Value(payload: Uint8Array): LongValue {
 
 export async function queryText(
   transaction: Transaction,
-  times: ViewTimes,
+  times: ViewOptions,
   lengthMax: number,
 ): Promise<ChunkedText> {
   const timeSlice = requestSlice();
@@ -104,7 +104,7 @@ export async function queryText(
  */
 export async function workflowText(
   transaction: Transaction,
-  times: ViewTimes,
+  times: ViewOptions,
 ): Promise<ChunkedText> {
   const timeSlice = requestSlice();
   const text = new ChunkedText();
@@ -123,7 +123,7 @@ export async function workflowText(
 export async function foundText(
   transaction: Transaction,
   position: string,
-  times: ViewTimes,
+  times: ViewOptions,
   lengthMax: number,
 ): Promise<ChunkedText> {
   const text = new ChunkedText();
@@ -136,7 +136,7 @@ export async function foundText(
 /** A page that grows too long ends early: the next one begins after the last that is shown. */
 export async function listText(
   page: { readonly transactions: readonly Transaction[]; readonly nextPosition: string },
-  times: ViewTimes,
+  times: ViewOptions,
   lengthMax: number,
 ): Promise<ChunkedText> {
   const timeSlice = requestSlice();

@@ -89,14 +89,14 @@ function payloadsValue(payloads: readonly Payload[]): LongValue {
 }
 
 /** How to render a view. It needs the clock, because what a transaction waits for depends on it. */
-export interface ViewTimes {
+export interface ViewOptions {
   readonly format: TimeFormat;
   readonly nowMs: () => number;
   /** The client may not see payloads. */
   readonly isMasked?: boolean;
 }
 
-export function transactionView(transaction: Transaction, times: ViewTimes): View {
+export function transactionView(transaction: Transaction, times: ViewOptions): View {
   const time = times.format;
   const { definition, state } = transaction;
   const options: View = {};

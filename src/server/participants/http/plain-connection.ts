@@ -99,7 +99,7 @@ export class PlainHttpConnection implements RequestController {
   readonly #deps: ConnectionDeps;
   readonly #socket: Duplex;
   readonly #reader: ResponseReader;
-  readonly #worker: PacedTask;
+  readonly #readTask: PacedTask;
   /** Received bytes that wait for the scheduler. Nothing more is read meanwhile. */
   #unread: Buffer | undefined;
   /** An error that is reported to the call when the scheduler next runs this connection. */
@@ -117,7 +117,7 @@ export class PlainHttpConnection implements RequestController {
     this.#deps = deps;
     this.#reader = new ResponseReader(deps.lastHead);
     this.#request = first;
-    this.#worker = { target: deps.target, proceed: () => this.#proceed(), isWaiting: false };
+    this.#readTask = { target: deps.target, proceed: () => this.#proceed(), isWaiting: false };
     this.#socket = deps.threads === undefined ? this.#dial() : this.#dialInThread(deps.threads);
     this.#socket.on('end', () => this.#ended());
     this.#socket.on('error', (error) => this.#lost(error));
@@ -278,7 +278,7 @@ export class PlainHttpConnection implements RequestController {
       this.#onUnsolicited(Buffer.from(buffer.buffer, buffer.byteOffset, length));
       return false;
     }
-    if (this.#deps.scheduler.mayContinue(this.#worker)) {
+    if (this.#deps.scheduler.mayContinue(this.#readTask)) {
       this.#consume(buffer as Buffer, length);
       return true;
     }
@@ -303,7 +303,7 @@ export class PlainHttpConnection implements RequestController {
    */
   #fail(error: Error): void {
     if (this.#pendingError !== undefined) return;
-    if (!this.#isBusy || this.#deps.scheduler.mayContinue(this.#worker)) this.close(error);
+    if (!this.#isBusy || this.#deps.scheduler.mayContinue(this.#readTask)) this.close(error);
     else this.#pendingError = error;
   }
 
