@@ -85,7 +85,7 @@ export const REPAIR_ENDPOINTS = {
   },
   'POST /v1/transactions/{gid}/retry': {
     needs: 'txn:operate',
-    summary: 'Retry a transaction now, even if it is parked.',
+    summary: 'Retry a transaction now, even if it is parked (suspended, as at its retry limit).',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     response: repairResult,
   },
@@ -205,7 +205,7 @@ export const REPAIR_ENDPOINTS = {
   },
   'POST /v1/transactions/{gid}/add-branch': {
     needs: 'cluster:admin',
-    summary: 'Add a branch that was lost in a restore to an unreleased TCC or XA transaction.',
+    summary: 'Add a lost branch to a TCC or XA transaction that is on hold after a restore.',
     input: z.strictObject({
       gid,
       branchId: branch.branchId.min(1).describe('As in the barrier table of its service.'),
@@ -221,13 +221,13 @@ export const REPAIR_ENDPOINTS = {
   },
   'POST /v1/transactions/{gid}/reverse': {
     needs: 'cluster:admin',
-    summary: 'Reverse a possibly uncommitted decision that a recovery has kept.',
+    summary: 'Reverse a decision that a disaster recovery kept, but Raft may not have committed.',
     input: z.strictObject({ gid, reason: requiredReason, planHash, dryRun }),
     response: repairResult,
   },
   'POST /v1/transactions/{gid}/release': {
     needs: 'cluster:admin',
-    summary: 'Release a restored transaction.',
+    summary: 'Release a transaction that is on hold after a restore, so that it resumes.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     response: repairResult,
   },

@@ -358,7 +358,7 @@ const resolve = command({
 
 const addBranch = command({
   name: 'txn add-branch',
-  summary: 'Add a branch that was lost in a restore to an unreleased TCC or XA transaction.',
+  summary: 'Add a lost branch to a TCC or XA transaction that is on hold after a restore.',
   example:
     'order-7 02 --confirm http://bank:8081/confirm --cancel http://bank:8081/cancel --reason "lost by the restore"',
   args: { gid: GID, branch: text('branch', 'Branch id, as in the barrier table of its service.') },
@@ -383,7 +383,7 @@ const addBranch = command({
 
 const reverse = command({
   name: 'txn reverse',
-  summary: 'Reverse an uncommitted decision that a recovery has kept.',
+  summary: 'Reverse a decision that a disaster recovery kept, but Raft may not have committed.',
   example: 'order-7 --reason "the bank has confirmed it"',
   args: { gid: GID },
   options: { ...CHANGE_OPTIONS, reason: REASON },
@@ -397,7 +397,7 @@ const reverse = command({
 
 const release = command({
   name: 'txn release',
-  summary: 'Release a restored transaction.',
+  summary: 'Release a transaction that is on hold after a restore, so that it resumes.',
   details:
     'With a filter instead of a gid, shows the matches, prompts, and starts a job. It releases only workflows that were asleep.',
   example: 'order-7',
@@ -432,7 +432,7 @@ const release = command({
 export const REPAIR_COMMANDS = [
   repairCommand(
     'retry',
-    'Retry a transaction now, even if it is parked.',
+    'Retry a transaction now, even if it is parked (suspended, as at its retry limit).',
     '--target http://bank:8081 --job-id after-outage',
   ),
   repairCommand(
