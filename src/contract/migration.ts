@@ -79,7 +79,7 @@ export const MIGRATION_ENDPOINTS = {
     summary: 'Set the phase of the migration. The router follows.',
     input: z.strictObject({
       phase,
-      isSealed: z.boolean().default(false).describe('The store will not offer its records again.'),
+      isSealed: z.boolean().default(false).describe('The store has marked its records as moved.'),
       reason: reason.optional(),
     }),
     response: migration,
@@ -103,7 +103,9 @@ export const MIGRATION_ENDPOINTS = {
     needs: 'cluster:admin',
     summary: 'Find out which of these gids exist, and which of them were imported.',
     input: z.strictObject({ gids: z.array(z.string()).max(500) }),
-    response: z.object({ found: z.array(z.enum(['absent', 'imported', 'own'])) }),
+    response: z.object({
+      found: z.array(z.enum(['absent', 'imported', 'own'])).describe('`own`: created in Assent.'),
+    }),
   },
   'POST /v1/migration/transactions': {
     needs: 'cluster:admin',
@@ -117,7 +119,11 @@ export const MIGRATION_ENDPOINTS = {
           timeoutToFailMs: z.int().min(1),
           retryIntervalMs: z.int().min(1),
           requestTimeoutMs: z.int().min(1),
-          hasLateResults: z.boolean().describe('True for SQL with `UpdateBranchSync: 0`.'),
+          hasLateResults: z
+            .boolean()
+            .describe(
+              'Whether dtm stored branch statuses asynchronously, as on SQL with `UpdateBranchSync: 0`.',
+            ),
         })
         .describe("dtm's, for the options that a transaction does not set."),
       dryRun,

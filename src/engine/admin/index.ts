@@ -21,14 +21,14 @@ export {
   declareMembers,
   recordMemberStep,
 } from './membership.ts';
-export { releaseMoved } from './quarantine.ts';
+export { endQuarantineAfterMove } from './quarantine.ts';
 export {
   BULK_COMMAND_BYTES_MAX,
   denialOfPlan,
-  holdInherited,
   repairTransaction,
   saveRepaired,
   stateBytesOf,
+  suspendRestored,
 } from './repairs.ts';
 export { decodeAdminResult } from './result-codec.ts';
 export { runAdminCommand } from './run.ts';
@@ -46,7 +46,7 @@ export {
   changeTargetPath,
   OTHER_TERM,
   type ReachabilityChange,
-  recordReaches,
+  recordReachability,
   type TargetChange,
   TOO_MANY_PATHS,
   targetHistory,

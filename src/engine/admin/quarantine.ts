@@ -9,7 +9,8 @@ import { adminCommand } from './command.ts';
  * After an ordinary release from quarantine, unfinished transactions may each still need their own
  * release (execution/uncertain.ts). After this command, none does.
  */
-export const releaseMoved = adminCommand<null, null>({
+export const endQuarantineAfterMove = adminCommand<null, null>({
+  // Nodes of other releases know the command by this name.
   name: 'releaseMoved',
   needs: 'cluster:admin',
   since: COPY_QUARANTINE_VERSION,

@@ -100,7 +100,8 @@ export function denialOfPlan(actor: Actor, { shapesCalls }: PlannedRepair): stri
  * it stays stopped when the post-restore quarantine ends (execution/uncertain.ts U1). Returns the
  * number of gids that it has examined.
  */
-export const holdInherited = adminCommand({
+export const suspendRestored = adminCommand({
+  // Nodes of other releases know the command by this name.
   name: 'holdInherited',
   needs: 'cluster:admin',
   run(context: AdminContext, { gids }: { readonly gids: readonly string[] }): AdminOutcome<number> {

@@ -190,16 +190,20 @@ export interface ReachabilityChange {
 export const OTHER_TERM = refuse('NOT_POSSIBLE', 'another leader has taken over');
 
 /** Records the changes in the reachability of targets that the leader has observed. */
-export const recordReaches = adminCommand({
+export const recordReachability = adminCommand({
+  // Nodes of other releases know the command by this name.
   name: 'recordReaches',
   needs: 'cluster:admin',
   run(
     context: AdminContext,
-    { term, reaches }: { readonly term: number; readonly reaches: readonly ReachabilityChange[] },
+    {
+      term,
+      reaches: changes,
+    }: { readonly term: number; readonly reaches: readonly ReachabilityChange[] },
   ): AdminOutcome<null> {
     if (term !== context.term) return OTHER_TERM;
     const by = CLUSTER_ACTOR.name;
-    for (const { target, isDown, sinceMs } of reaches) {
+    for (const { target, isDown, sinceMs } of changes) {
       const before = load(context, target);
       if (isDown === (before.downSinceMs !== null)) continue;
       if (isDown) {

@@ -14,7 +14,7 @@
 
 import { Buffer } from 'node:buffer';
 import type { TimeSlice } from '../../base/time-slice.ts';
-import { holdInherited, repairTransaction } from '../admin/index.ts';
+import { repairTransaction, suspendRestored } from '../admin/index.ts';
 import { INTEGRITY_VERSION, type OperationRequest, type Requester } from '../commands/index.ts';
 import { unfinishedOf } from '../descriptions/index.ts';
 import { isHeld, isUncertain, mayBeUncommitted, unparked } from '../execution/index.ts';
@@ -221,7 +221,7 @@ export class Recovery {
         .filter((transaction) => !isHeld(transaction) && isUncertain(restorePoint, transaction))
         .map(({ state }) => state.gid);
       while (gids.length > 0) {
-        const result = await admin.propose(holdInherited, { gids }, requester);
+        const result = await admin.propose(suspendRestored, { gids }, requester);
         if (result.kind === 'failed') return outcomeOf(result);
         gids = gids.slice(result.result);
       }

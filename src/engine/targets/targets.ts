@@ -3,7 +3,7 @@
 // statistics. The leader also records which targets are down.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
-import { recordReaches } from '../admin/index.ts';
+import { recordReachability } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
 import {
   allRulesOf,
@@ -163,18 +163,18 @@ export class Targets {
     const { admin, throttle, nowMs } = this.#deps;
     const unrecorded = () =>
       [...throttle().queues.values()].filter((queue) => queue.isDown !== queue.isRecordedDown);
-    const reaches = unrecorded()
+    const changes = unrecorded()
       .map((queue) => queue.reachability)
       .filter(({ sinceMs }) => nowMs() - sinceMs >= DEBOUNCE_MS / 2)
       .slice(0, CHANGES_AT_ONCE_MAX);
-    if (reaches.length > 0 && admin.isAvailable) {
+    if (changes.length > 0 && admin.isAvailable) {
       const { kind } = await admin.propose(
-        recordReaches,
-        { term, reaches },
+        recordReachability,
+        { term, reaches: changes },
         { actor: CLUSTER_ACTOR },
       );
       if (term !== this.#term) return;
-      for (const { target, isDown } of kind === 'done' ? reaches : []) {
+      for (const { target, isDown } of kind === 'done' ? changes : []) {
         const queue = throttle().queues.get(target);
         if (queue !== undefined) queue.isRecordedDown = isDown;
       }

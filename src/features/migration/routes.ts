@@ -111,6 +111,7 @@ async function importRecords(
   }
   const config = deps.settings.current;
   const rules = { inputs: new TransactionInputs(inputLimits(config)), egress: deps.egress };
+  // `hasLateResults`: dtm stored branch statuses asynchronously, so they may be stale.
   const { hasLateResults, ...dtmDefaults } = settings;
   const defaults = { ...transactionDefaults(config), ...dtmDefaults };
   const problems: { gid: string; problem: string }[] = [];

@@ -2,7 +2,7 @@
 // which the cluster calls no service until an operator releases it (docs/operations/restore.md).
 
 import { itemsOf } from '../../base/parse.ts';
-import { releaseMoved } from '../../engine/admin/index.ts';
+import { endQuarantineAfterMove } from '../../engine/admin/index.ts';
 import { type Backup, packed, type Recovery } from '../../engine/backup/index.ts';
 import type { OperationOutcome } from '../../engine/operations/index.ts';
 import { requestsOptionsOf } from '../dtm/input-defaults.ts';
@@ -74,7 +74,7 @@ export const recoveryHandlers = {
     // `moved`: the operator confirms that the data directories were only moved, and are not stale
     // copies. So no unfinished transaction needs a release of its own.
     if (moved === true) {
-      await call.propose(releaseMoved, null, reason);
+      await call.propose(endQuarantineAfterMove, null, reason);
       return { quarantined: false };
     }
     await runOperation(call, (recovery, timeoutMs) =>

@@ -2,7 +2,7 @@
 // usual faults. No node can know whether the copies are the latest, so nothing may happen before an
 // operator says so. They are the latest here, so all other promises hold too.
 
-import { releaseMoved } from '../../../src/engine/admin/index.ts';
+import { endQuarantineAfterMove } from '../../../src/engine/admin/index.ts';
 import { type AppliedEntry, CLUSTER_ACTOR } from '../../../src/engine/commands/index.ts';
 import { restorePointOf } from '../../../src/engine/state/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
@@ -96,7 +96,7 @@ export class CopiedQuorum implements Scenario {
     for (;;) {
       const hasCaughtUp = hosts.every(({ replica }) => replica?.coordinator.counts().sessionOpen);
       const { replica } = this.#random.pick(hosts);
-      const asked = replica?.admin.propose(releaseMoved, null, { actor: CLUSTER_ACTOR });
+      const asked = replica?.admin.propose(endQuarantineAfterMove, null, { actor: CLUSTER_ACTOR });
       if (asked !== undefined && (await client.within(asked))?.kind === 'done' && hasCaughtUp)
         break;
       await client.pause(100);

@@ -28,7 +28,7 @@ async function pausesAfter(pollsMs: number[]) {
 }
 
 it('backs off exponentially while the nodes do not hold its polls', async () => {
-  const pauses = await pausesAfter(Array(9).fill(1));
+  const pauses = await pausesAfter(Array<number>(9).fill(1));
   expect(pauses).toEqual([20, 40, 80, 160, 320, 640, 1_280, 2_000, 2_000]);
 });
 

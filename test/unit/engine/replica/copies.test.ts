@@ -1,7 +1,7 @@
 // A quorum of the data directories is rolled back, so commits are really lost.
 
 import { describe, expect, it } from 'vitest';
-import { releaseMoved } from '../../../../src/engine/admin/index.ts';
+import { endQuarantineAfterMove } from '../../../../src/engine/admin/index.ts';
 import { Recovery } from '../../../../src/engine/backup/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import {
@@ -70,7 +70,7 @@ describe.each([
   it('a release for moved disks leaves no trace, also after the next election', async () => {
     const cluster = await rolledBack(nodes, count);
     await restartAll(cluster);
-    const released = cluster.replica(0).admin.propose(releaseMoved, null, OPERATOR);
+    const released = cluster.replica(0).admin.propose(endQuarantineAfterMove, null, OPERATOR);
     expect(await cluster.settled(released)).toMatchObject({ kind: 'done' });
     for (const { replica } of nodes > 1 ? cluster.hosts : [])
       await cluster.settled(replica!.handOverLeadership(100));

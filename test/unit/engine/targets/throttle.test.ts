@@ -1,7 +1,7 @@
 // Pauses, limits and the release of a backlog, in the real scheduler on a manual clock.
 
 import { describe, expect, it } from 'vitest';
-import { recordReaches } from '../../../../src/engine/admin/index.ts';
+import { recordReachability } from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { TARGETS } from '../../../../src/engine/execution/index.ts';
 import { Leader, PAUSE, RESUME, S1 } from './leader.ts';
@@ -229,7 +229,7 @@ describe('any number of targets', () => {
       isDown: true,
       sinceMs: 1,
     }));
-    void node.admin.propose(recordReaches, { term: 1, reaches }, { actor: CLUSTER_ACTOR });
+    void node.admin.propose(recordReachability, { term: 1, reaches }, { actor: CLUSTER_ACTOR });
     await node.clock.advance(10);
     node.changeTarget('http://other:80', PAUSE);
     node.sagas('g', 1);

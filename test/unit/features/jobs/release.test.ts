@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { REQUEST_PACE, TimeSlice } from '../../../../src/base/time-slice.ts';
-import { holdInherited, repairTransaction } from '../../../../src/engine/admin/index.ts';
+import { repairTransaction, suspendRestored } from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { isUncertain } from '../../../../src/engine/execution/index.ts';
 import {
@@ -90,7 +90,7 @@ class Restored extends Replica {
   }
 
   endQuarantine(...gids: string[]): this {
-    propose(this, holdInherited, { gids });
+    propose(this, suspendRestored, { gids });
     this.operate({ kind: 'releaseQuarantine' });
     return this;
   }
