@@ -10,6 +10,7 @@ import {
   nameOfTransaction,
   type ProviderCall,
   type Transaction,
+  withoutFailure,
 } from '../../engine/transaction/index.ts';
 import type { ExpiredTransaction } from './expired.ts';
 
@@ -147,10 +148,20 @@ function redactUrl(url: string): string {
  * The rest of the URL may differ, or be truncated.
  */
 function redactText(text: string, knownUrls: readonly string[]): string {
+  const matches = knownUrls.flatMap((url) => {
+    const [prefix, scheme] = url.includes('@') ? (UP_TO_USER_INFO.exec(url) ?? []) : [];
+    return prefix === undefined || scheme === undefined ? [] : [{ prefix, scheme }];
+  });
+  // The longest first, because one prefix may begin with another.
+  matches.sort((one, other) => other.prefix.length - one.prefix.length);
   let redacted = text;
-  for (const url of text.includes('@') ? knownUrls : []) {
-    const [prefix, scheme] = UP_TO_USER_INFO.exec(url) ?? [];
-    if (prefix !== undefined) redacted = redacted.replaceAll(prefix, `${scheme}${HIDDEN}@`);
+  for (const { prefix, scheme } of matches) {
+    redacted = redacted.replaceAll(prefix, `${scheme}${HIDDEN}@`);
+    const start = redacted.lastIndexOf(scheme);
+    // A failed action's reason gets its suffix after the truncation.
+    const tail = start === -1 ? '' : withoutFailure(redacted.slice(start));
+    if (tail.length > scheme.length && prefix.startsWith(tail))
+      redacted = `${redacted.slice(0, start)}${scheme}${HIDDEN}${redacted.slice(start + tail.length)}`;
   }
   return redactUrlsIn(redacted);
 }

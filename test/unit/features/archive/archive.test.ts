@@ -139,28 +139,28 @@ it("a password is taken out of the URL of a step's lookup", async () => {
   expect(line).not.toContain('canary');
 });
 
-it.each(['can ary', 'can"ary'])(
-  'the password %s is taken out of a rollback reason',
-  async (password) => {
-    const replica = new Replica();
-    replica.submit(sagaInput('g', 1));
-    const { definition, state } = replica.get('g');
-    const url = `http://u:${password}@bank/do`;
-    const transaction = {
-      definition: { ...definition, branches: definition.branches.map((row) => ({ ...row, url })) },
-      state: {
-        ...state,
-        rollbackReason: `url:${url} failed, as did ${url.replace('/do', '/try')}`,
-      },
-    };
-    const line = await text(
-      archiveLine({ transaction, payload: () => Promise.reject(new Error()) }, () => false),
-    );
-    expect(line).toContain(
-      '"url:http://[redacted]@bank/do failed, as did http://[redacted]@bank/try"',
-    );
-  },
-);
+it.each([
+  ['a space', 'u:can ary', 'http://u:can ary@bank/do failed', '@bank/do failed'],
+  ['a quote', 'u:can"ary', 'http://u:can"ary@bank/do failed', '@bank/do failed'],
+  ['another path', 'u:can ary', 'http://u:can ary@bank/try failed', '@bank/try failed'],
+  ['the start of another URL', 'bob@b:can ary', 'http://bob@b:can ary@bank/do', '@bank/do'],
+  ['a truncated URL', 'u:can ary', 'http://u:can a', ''],
+  ['a truncated URL and a suffix', 'u:canary', 'http://u:cana FAILURE', ' FAILURE'],
+])('a password is taken out of a rollback reason with %s', async (_, userInfo, reason, rest) => {
+  const replica = new Replica();
+  replica.submit(sagaInput('g', 1));
+  const { definition, state } = replica.get('g');
+  const urls = ['http://bob@bank/undo', `http://${userInfo}@bank/do`];
+  const branches = definition.branches.map((row, index) => ({ ...row, url: urls[index] ?? '' }));
+  const transaction = {
+    definition: { ...definition, branches },
+    state: { ...state, rollbackReason: `url:${reason}` },
+  };
+  const line = await text(
+    archiveLine({ transaction, payload: () => Promise.reject(new Error()) }, () => false),
+  );
+  expect(line).toContain(`"url:http://[redacted]${rest}"`);
+});
 
 it('the history is archived before its watermark rises, a changed transaction in its newest version', async () => {
   const replica = new Archiving();
