@@ -50,6 +50,7 @@ export function rowsInDoubt({ definition, state }: Transaction): readonly number
   });
 }
 
+/** Plans a repair that records the outcome of a call with an idempotency key. */
 export function planKeyedOutcome(
   stored: Transaction,
   { row, name, key }: { readonly row: number; readonly name: string; readonly key: IdempotencyKey },

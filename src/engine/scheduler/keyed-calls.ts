@@ -1,6 +1,6 @@
 // Decides which calls with an idempotency key may start, and what must be in the log first
 // (patterns/keyed-steps.ts). A row is a branch row: one op of one branch. The provider is the
-// service that is called, such as a payment API.
+// service that is called, such as a payment API. "Keyed" means with an idempotency key.
 
 import {
   type ClockReadings,
@@ -120,6 +120,7 @@ export function notRepeatedResult(
   };
 }
 
+/** Adjusts the result of a call with an idempotency key, or of its lookup (a GET). */
 export function keyedResult(
   transaction: Transaction,
   request: BranchCall,
