@@ -27,7 +27,9 @@ const TOPIC_VERSION = 1;
 
 export function encodeTopic(topic: Topic): Uint8Array {
   const { version, createTimeMs, updateTimeMs, subscribers } = topic;
-  const flat = subscribers.flatMap(({ url, remark }) => [url, remark]);
+  // Every subscribe encodes the whole topic, and `flatMap` would take most of its time.
+  const flat: string[] = [];
+  for (const { url, remark } of subscribers) flat.push(url, remark);
   const fields = [version, createTimeMs, updateTimeMs, flat];
   const authors = subscribers.map(({ by = '' }) => by);
   return packVersioned(TOPIC_VERSION, authors.some(Boolean) ? [...fields, authors] : fields);
