@@ -21,7 +21,8 @@ export function truncateText(text: string, bytesMax: number): string {
 
 /** Copies a substring, because V8 keeps the whole string in memory while a slice of it lives. */
 export function detached(slice: string): string {
-  return structuredClone(slice);
+  // From Node 24 on, `structuredClone` returns the same string.
+  return JSON.parse(JSON.stringify(slice)) as string;
 }
 
 /** Lone surrogates are rejected, because UTF-8 cannot encode them. */
