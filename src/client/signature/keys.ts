@@ -140,10 +140,19 @@ function pairOf({ kty, crv, x, d }: Partial<Jwk>): Material {
   }
   const verifying = createPublicKey({ format: 'jwk', key: { kty, crv, x } });
   if (d === undefined) return { alg: 'EdDSA', verifying, signing: undefined };
-  const signing = createPrivateKey({ format: 'jwk', key: { kty, crv, x, d } });
-  if (!createPublicKey(signing).equals(verifying))
+  const signing = privateKeyOf({ kty, crv, x, d });
+  if (signing === undefined || !createPublicKey(signing).equals(verifying))
     throw new Error('has an x that does not belong to its d');
   return { alg: 'EdDSA', verifying, signing };
+}
+
+/** Undefined if Node rejects the key, as newer versions do when `x` and `d` do not match. */
+function privateKeyOf(key: Record<'kty' | 'crv' | 'x' | 'd', string>): Key['signing'] {
+  try {
+    return createPrivateKey({ format: 'jwk', key });
+  } catch {
+    return undefined;
+  }
 }
 
 function isEd25519Component(value: unknown): value is string {
