@@ -165,7 +165,14 @@ describe.each([
     await expect(failing).rejects.toThrow('poor');
     expect(await balance()).toBe(100);
     expect(await bench.prepared()).toEqual([]);
-    await bench.resource.prepare(branch, take);
+    // MariaDB frees the xid only when it notices that the failed attempt's connection has closed.
+    let outcome = '';
+    const retry = async () => {
+      outcome = await bench.resource.prepare(branch, take).then(() => 'prepared', String);
+      return outcome;
+    };
+    await expect.poll(retry, { timeout: 10_000 }).not.toContain('XAER_DUPID');
+    expect(outcome).toBe('prepared');
     await bench.resource.finish(branch, 'commit');
     expect(await balance()).toBe(70);
   });
