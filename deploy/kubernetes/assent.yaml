@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-881c02e4
+  name: assent-record-867fd606
   namespace: assent
 spec:
   backoffLimit: 20
