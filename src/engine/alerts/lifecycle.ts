@@ -76,7 +76,7 @@ function endSummary(alert: Alert): string {
   return `No transaction is ${problemTextOf(alert)} any more; the highest count was ${alert.countMax}.`;
 }
 
-/** A "parked" transaction is suspended, after its retry limit or an internal error. */
+/** A "parked" transaction is suspended: by its retry limit, an internal error or a restore. */
 function problemTextOf({ target, errorKind }: Pick<Alert, 'target' | 'errorKind'>): string {
   if (errorKind === OVERFLOW_KIND) return 'stuck on targets that are too many for an alert each';
   if (errorKind !== 'parked') return `stuck on ${target} with ${errorKind}`;

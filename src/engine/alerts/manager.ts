@@ -6,8 +6,8 @@
 //   AM2. A notification is committed to the log before it is sent, and the outcome of its delivery
 //        is committed afterwards. So the next leader opens no alert a second time, and resends what
 //        may not have arrived.
-//   AM3. A new leader changes no alert that it has inherited before it has seen all unfinished
-//        transactions.
+//   AM3. A leader neither updates nor resolves an alert before its recovery scan has seen all
+//        unfinished transactions.
 //   AM4. Until the cluster version supports admin commands (`admin.isAvailable`), alerts cannot be
 //        replicated. They are still sent, and are kept only in the leader's memory.
 
@@ -26,7 +26,7 @@ import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './type
 const REVIEW_INTERVAL_MS = 250;
 const ALERTS_PER_COMMAND_MAX = 16;
 /**
- * A target service that is down for this long raises an alert. Calls to it are held back, so they
+ * A target service that is down for this long raises an alert. Calls to it are throttled, so they
  * may never fail often enough to raise one.
  */
 const DOWN_MS_MAX = 60_000;

@@ -39,8 +39,8 @@ export interface Group {
   /** The group's transactions: the creation time of each, by gid. */
   readonly members: Map<string, number>;
   /**
-   * The members that have failed at least `retryLimit` times, or are parked (suspended after their
-   * own retry limit or an internal error).
+   * The members that have failed at least `retryLimit` times, or are parked (suspended by their own
+   * retry limit, an internal error or a restore).
    */
   readonly persistent: Set<string>;
   example: AlertExample;

@@ -98,7 +98,10 @@ interface Frame {
   readonly endOffset: number;
 }
 
-/** Checks the header; `pairs` checks the rest. Both throw {BACKUP_DAMAGED, UNKNOWN_FORMAT}. */
+/**
+ * Checks the header; `pairs` checks the rest. Both throw {BACKUP_DAMAGED, UNKNOWN_FORMAT}, or
+ * {DATA_REFUSED} if none of `keys` decrypts a file.
+ */
 export async function openBackup(
   files: Files,
   path: string,

@@ -38,8 +38,8 @@ import { BackupError, type DataDeps, type Source } from './types.ts';
 
 /**
  * This file lists, for the operator, the gids whose last changes the old cluster may not have
- * committed (directory-source.ts). Each is a JSON string on its own line, because a gid may contain any
- * character.
+ * committed (directory-source.ts). Each is a JSON string on its own line, because a gid may contain
+ * any character.
  */
 export const UNCERTAIN_NAME = 'uncertain-gids';
 const FIRST_GENERATION = 1;
@@ -162,8 +162,8 @@ async function* firstPairs(
 
 /**
  * Deletes the data of a node, and returns the number of files and folders deleted. The identity
- * file goes first, and the `slots` file (term and vote) last. In between, the directory can be
- * neither opened nor formatted (BD5).
+ * file goes before the log and state, and the `slots` file (term and vote) last. In between, the
+ * directory can be neither opened nor formatted (BD5).
  * @throws {STATE_LOCKED}
  */
 export async function resetDirectory(deps: DataDeps, directory: string): Promise<number> {

@@ -34,7 +34,7 @@ export interface Blocker {
   readonly thrownAt?: string | undefined;
 }
 
-/** Whether calls to a path of a target are known to be held back by a pause, outage or limit. */
+/** Whether calls to a path of a target are known to be throttled by a pause, outage or limit. */
 export type IsHeld = (target: string, path: string) => boolean;
 
 /** The time that a result may take to be recorded, beyond the timeout of its call. */
@@ -65,7 +65,7 @@ function pausedSteps(transaction: Transaction): readonly number[] {
   });
 }
 
-/** Whether the row has been called, and is still needed. */
+/** Whether the row has been called without success, and is still needed. */
 export function isFailing(transaction: Transaction, row: number): boolean {
   const { definition, state } = transaction;
   const branch = definition.branches[row];
@@ -101,8 +101,8 @@ export function pathOfRow({ definition }: Transaction, row: number): string {
 }
 
 /**
- * One blocker per stuck row. A row without a failed attempt is `not_called` if its target is held
- * back, or a timely call would have been recorded by now.
+ * One blocker per stuck row. A row without a failed attempt is `not_called` if its target is
+ * throttled, or a timely call would have been recorded by now.
  */
 export function blockersOf(
   transaction: Transaction,

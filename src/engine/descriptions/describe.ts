@@ -56,7 +56,7 @@ export function describeTransaction(
 
 /**
  * What the transaction's pattern (saga, TCC and so on) would do next. Undefined if it is parked
- * (suspended after an internal error), because the pattern might throw again.
+ * (suspended) for any reason: after an internal error, the pattern might throw again.
  */
 export function plannedActions(transaction: Transaction, nowMs: number): NextActions | undefined {
   const { type, parked } = transaction.state;

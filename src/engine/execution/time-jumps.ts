@@ -6,7 +6,7 @@
 //
 // The exception is the jump after an outage of all nodes, whose length only their wall clocks show.
 // It counts towards the retention of transactions that ended before the outage, once the wall
-// clocks have agreed with cluster time for a probation period. It never counts for a transaction
+// clocks have agreed with cluster time for a confirmation period. It never counts for a transaction
 // that ended while they disagreed, because the outage may already have been over by then.
 //
 // Invariant: a jump is recorded by the first entry that has the new time, before its commands
@@ -29,8 +29,8 @@ const AHEAD = new Catalog<{ readonly untilMs: number }>('clock-ahead', 1);
 const AHEAD_PRECISION_MS = 1_000;
 const JUMPS_MAX = 64;
 /**
- * A probation is extended by at least this much, or not at all. Otherwise every log entry would
- * write to the state while cluster time is ahead of the wall clocks.
+ * A confirmation period is extended by at least this much, or not at all. Otherwise every log entry
+ * would write to the state while cluster time is ahead of the wall clocks.
  */
 const PROBATION_EXTENSION_MS_MIN = 500;
 
@@ -75,7 +75,7 @@ export function recordAheadOfWall(state: MutableState, timeMs: number): void {
   AHEAD.put(state, 'time', { untilMs: timeMs + AHEAD_PRECISION_MS });
 }
 
-/** Restarts the probation of all outages, because wall clocks that jump confirm nothing. */
+/** Restarts the confirmation period of all outages: wall clocks that jump confirm nothing. */
 function restartProbation(state: MutableState, countsFromMs: number): void {
   const jumps = timeJumpsOf(state);
   const isDue = ({ outage }: TimeJump): boolean =>

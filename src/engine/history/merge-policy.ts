@@ -29,7 +29,7 @@ const INPUTS_MAX = 32;
 const FILE_BLOCKS_MAX = 32_768;
 /** A bucket's width is at most the time until it begins, divided by this number. */
 const BUCKETS_PER_DOUBLING = 16;
-/** A file counts as settled when this many times `mergeCount` newer ones were written. */
+/** A file counts as stable when this many times `mergeCount` newer ones were written. */
 const SETTLED_MERGES = 8;
 
 /**

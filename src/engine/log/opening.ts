@@ -50,7 +50,7 @@ export interface OpenedSegmentedLog {
   readonly marks: LogMarks;
 }
 
-/** Read-only. @throws {NOT_FORMATTED, IDENTITY_LOST} */
+/** Read-only. @throws {NOT_FORMATTED, IDENTITY_LOST, UNKNOWN_FORMAT} */
 export async function identityOf(files: Files, directory: string): Promise<Identity> {
   await requireFormatted(files, directory);
   const handle = await files.open(`${directory}/${IDENTITY_NAME}`, 'read');

@@ -57,7 +57,7 @@ export async function readAfterDamage(
     if (reading?.replay !== undefined && reading.verdict.kind !== 'damage') {
       const { provenIndex, recovering } = reading.replay.state;
       // A recovering node (one that may have lost acknowledged entries) has no vote to keep, and
-      // `provenIndex`, up to which its state is on disk, may refer to lost entries.
+      // the index up to which its state is on disk may refer to lost entries.
       return recovering === undefined && first.base.index <= provenIndex ? reading : undefined;
     }
     stoppedIn = reading?.replay?.stop.segment.sequence ?? first.sequence;

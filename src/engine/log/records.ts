@@ -22,8 +22,8 @@ import { asBuffer, readUint, writeUint } from './layout.ts';
 export interface FlushMark {
   readonly appliedIndex: LogIndex;
   /**
-   * The sequence number of the newest flush. No earlier one is missing (store/flush-log.ts). Segment
-   * headers store it as JSON under this name.
+   * The sequence number of the newest flush. No earlier one is missing (store/flush-log.ts).
+   * Segment headers store it under the name `ledger`.
    */
   readonly flushSeq: number;
   /** 64-bit digest of the state at `appliedIndex`. */

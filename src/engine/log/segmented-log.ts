@@ -257,7 +257,10 @@ export class SegmentedLog implements LogStorage {
     return this.#deps.space.releaseBallast();
   }
 
-  /** Resolves when all writes and the end mark are durable. Later calls are refused. */
+  /**
+   * Resolves when all queued writes are durable, unless the log has failed. Later appends are
+   * ignored, and other reads and writes reject.
+   */
   async close(): Promise<void> {
     if (this.#status === 'closed') return;
     if (this.#status === 'open') this.#enqueue(() => this.#writeEndMark());

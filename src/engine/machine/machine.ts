@@ -277,7 +277,10 @@ export class Execution {
     this.#try(gid, () => park(this.#context, { kind: 'park', gid, reason, untilMs }));
   }
 
-  /** Undefined if `run` threw. Its changes are then rolled back (SM2). */
+  /**
+   * Undefined if `run` threw. Its changes are then rolled back (SM2). On a state without
+   * savepoints, any error but a `PatternFault` is rethrown instead.
+   */
   #try<T>(gid: string, run: () => T): T | undefined {
     const rollBack = this.#state.savepoint?.();
     const changeCount = this.#changes.length;

@@ -3,7 +3,7 @@
 //
 // Invariants
 //   PZ1. A candidate is in the zone that its own settings prefer. As leader it has no reason to
-//        hand over again, so nodes with different settings cannot pass leadership back and forth.
+//        transfer leadership again, so nodes with different settings cannot pass it back and forth.
 //   PZ2. A candidate has been eligible at every poll for `eligibleMsMin`, without a restart.
 //   PZ3. A candidate has stored and applied what the leader had applied at the previous poll.
 //        This keeps the leadership transfer short, which matters because it blocks appends.

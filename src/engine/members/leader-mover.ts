@@ -96,7 +96,7 @@ export class LeaderMover {
     this.#earlierIndex = appliedIndex;
   }
 
-  /** Returns undefined if this node need not hand over for `zone`. */
+  /** Returns undefined if this node need not transfer leadership for `zone`. */
   async #poll(zone: string): Promise<Choice | undefined> {
     const { raft, admin, clock, zones, eligibleMsMin = ELIGIBLE_MS_MIN } = this.#deps;
     const earlier = this.#candidates;

@@ -90,7 +90,8 @@ export class LeaderSteps {
   }
 
   /**
-   * `isCurrent` says whether the request is still valid. It is checked again just before a change.
+   * `isCurrent` says whether the request is still valid. It is checked before every step. Only a
+   * change of roles checks it again, after it has polled the members.
    */
   async step(
     request: MembershipRequest,

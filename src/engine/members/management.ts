@@ -104,7 +104,7 @@ export class Management {
     this.#reconciler = undefined;
   }
 
-  /** Applies only to a cluster that this release has bootstrapped, and that is unchanged since. */
+  /** Only for a cluster bootstrapped at `MANAGEMENT_VERSION` or later, and unchanged since. */
   #declareInitialMembers(): void {
     const { admin, raft, clock, identity, declaresInitialMembers, electionTimeoutMs } = this.#deps;
     if (!declaresInitialMembers || (identity.version ?? 1) < MANAGEMENT_VERSION) return;

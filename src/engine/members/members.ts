@@ -66,7 +66,7 @@ export class Members {
     });
     this.#rpc = deps.rpc;
     this.#rpc.handle('report', () => this.#report());
-    // `wish` is the membership request's field name in the peer RPC.
+    // The peer RPC's field names are fixed: `wish` is the request, `leftMs` its remaining time.
     this.#rpc.handle('step', ({ wish: request, leftMs }) =>
       isMembershipRequest(request) && typeof leftMs === 'number'
         ? this.#steps.step(request, leftMs)

@@ -90,7 +90,7 @@ export function plan(context: PlanContext): readonly PlanItem[] {
   const { configuration, declaration, leaderId, viewOf } = context;
   const { slots, surplus } = assignmentOf(declaration.addresses, configuration);
   // Dead members are removed first, which can only raise the tolerance. The leader is removed last,
-  // so that it hands over only once.
+  // so that leadership is transferred only once.
   const rankOf = ({ nodeId }: Member): number =>
     viewOf(nodeId).state === 'well' ? 1 + Number(nodeId === leaderId) : 0;
   const leaving = surplus.toSorted((a, b) => rankOf(a) - rankOf(b) || b.nodeId - a.nodeId);

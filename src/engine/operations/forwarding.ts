@@ -75,7 +75,7 @@ export function encodeForward(command: Uint8Array, priority: Priority): Uint8Arr
   return bytes;
 }
 
-/** Copies the command's bytes, because its payloads are kept until the transaction ends. */
+/** Copies a command that would pin a larger buffer: payloads live until the transaction ends. */
 export function decodeForward(bytes: Uint8Array): {
   readonly command: Uint8Array;
   readonly priority: Priority;

@@ -100,8 +100,8 @@ export class OpenOperations {
   }
 
   /**
-   * Resolves exactly once, at most SWEEP_MS later than `timeoutMs`. `isHeldBack` says whether the
-   * post-restore quarantine, in which clients can change nothing, forbids the operation. It is
+   * Resolves exactly once, at most SWEEP_MS later than `timeoutMs`. The last parameter says whether
+   * the post-restore quarantine, in which clients can change nothing, forbids the operation. It is
    * checked only when the session is open, because before that a new node may not have the state
    * that records the quarantine.
    */
@@ -384,7 +384,7 @@ export class OpenOperations {
 }
 
 /**
- * Overload refuses only new work (`admission`), not requests that advance running work
+ * Overload refuses new work (`admission`) before requests that advance running work
  * (`progress`). A client whose branch, abort or workflow end was refused could only wait for the
  * timeout (docs/architecture.md §Transactions, priorities).
  */

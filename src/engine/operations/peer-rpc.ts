@@ -62,7 +62,10 @@ export class PeerRpc {
     return (this.#deps.forward.clusterVersionMaxOf(id) ?? RPC_VERSION) < RPC_VERSION;
   }
 
-  /** Returns undefined if no response comes in time. */
+  /**
+   * Returns undefined if the peer is not connected, is too old, or does not respond in time. If its
+   * handler is missing or returns undefined, the response is `UNKNOWN_RPC_RESPONSE`.
+   */
   async call(id: NodeId, rpcRequest: RpcRequest, timeoutMs: number): Promise<unknown> {
     const { nodeId, forward, clock } = this.#deps;
     if (id === nodeId) return this.#respondTo(rpcRequest);

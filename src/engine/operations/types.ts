@@ -44,14 +44,14 @@ export type OperationOutcome =
 /** The state of a transaction when the wait for its result ended (docs/protocol.md §5.4). */
 export type WaitOutcome =
   | { readonly kind: 'final'; readonly transaction: Transaction }
-  /** Unfinished: a call has ended with neither success nor failure, and will be retried later. */
+  /** Unfinished, and idle until a later retry, a message's delay or an operator (wait-rule.ts). */
   | { readonly kind: 'notFinished'; readonly transaction: Transaction }
   /**
    * The wait has lasted the request timeout plus 4 s. A call is still in flight, or was deferred
    * because its service is paused, down or at its limit.
    */
   | { readonly kind: 'timedOut'; readonly transaction: Transaction }
-  /** There was no leader or no quorum at some time during the wait. */
+  /** The wait timed out after a period without a leader, or this node stops or cannot read. */
   | { readonly kind: 'unknown'; readonly message: string };
 
 export interface ListFilter {
@@ -89,7 +89,7 @@ export type ReadOutcome<T> = Read<T> | { readonly kind: 'badPosition' };
 
 export interface Coordinator {
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome>;
-  /** Waits until this node has applied the transaction's end, across leader changes. */
+  /** Waits, across leader changes, until the transaction ends or is idle, or for the timeout. */
   waitResult(gid: string): Promise<WaitOutcome>;
   /** A linearizable read, confirmed by Raft's ReadIndex. */
   query(gid: string): Promise<ReadOutcome<Transaction | undefined>>;

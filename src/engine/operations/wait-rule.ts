@@ -4,8 +4,8 @@
 //
 // Any node can decide this, by asking the transaction's pattern (saga, TCC, …) what a leader that
 // knew only the log would do next. A call in flight is not in the log, so it looks due, and the
-// client keeps waiting. A client never waits for a delayed message. The client of a typed
-// ("durable") workflow waits until the workflow ends.
+// client keeps waiting. A client never waits for a delayed message, or for an operator. But the
+// client of a typed ("durable") workflow waits until the workflow ends.
 
 import { blocksTransaction } from '../descriptions/index.ts';
 import {

@@ -148,7 +148,7 @@ function withoutQuery(url: string | undefined): string | undefined {
   return url?.split('?', 1)[0];
 }
 
-/** Grants the lease if it is free and the worker is needed. A run never gets it twice. */
+/** Grants a free or expired lease if the worker is needed, but not to the run that had it last. */
 export function withRun(stored: Transaction, run: string, at: LogTime): Transaction {
   if (!needsWorker(stored) || stored.state.lease?.run === run) return stored;
   const isFree = leaseHolder(stored) === undefined;

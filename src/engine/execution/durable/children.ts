@@ -137,7 +137,8 @@ function newChild(
 // ------------------------------------------------------------------------------------------------
 
 /**
- * Notifies a bounded number of children. Runs for an `advance` command that has no call results.
+ * Notifies a bounded number of children, or ends the workflow if it is an orphaned child. Runs for
+ * an `advance` command that has changed nothing else.
  */
 export function notifyChildren(context: Context, stored: Transaction): void {
   const { table, timeMs } = context;
@@ -183,7 +184,7 @@ function succeeded(context: Context, child: Transaction): Transaction {
   return draft.transaction;
 }
 
-/** Ends a child whose parent was force-stopped: nothing is compensated or called any more. */
+/** A child whose parent was force-stopped succeeds if it has returned, or else is stopped too. */
 function withoutParent(context: Context, child: Transaction): Transaction {
   const { hasReturned, parent } = child.state.lineage ?? {};
   if (hasReturned === true) return succeeded(context, child);

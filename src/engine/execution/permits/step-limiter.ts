@@ -65,7 +65,7 @@ export const PERMIT_ACCOUNTS = new Catalog<Account>('permits', TARGETS.countMax)
 /** The queues of each target at which workflows wait, in round-robin order. */
 export const PERMIT_QUEUES = new Catalog<readonly Queue[]>('permit-queues', TARGETS.countMax);
 
-/** Bounded, because every change rewrites the whole account. */
+/** Bounded, because every change rewrites the whole limiter state. */
 const PERMIT_HOLDERS_MAX = 1_000;
 const RESERVATIONS_MAX = 64;
 const QUEUES_MAX = 64;
@@ -282,8 +282,8 @@ export class StepLimiter {
       PERMIT_ACCOUNTS.put(state, target, account)
     )
       return;
-    // The catalog is full. It has room for one account per target, so some account belongs to a
-    // target without limits, and can be evicted.
+    // The catalog is full. It has room for one limiter state per target, so one of them belongs to
+    // a target without limits, and can be evicted.
     const evicted = PERMIT_ACCOUNTS.names(state).find(
       (name) =>
         limitedPrefixesOf(TARGETS.get(state, name) ?? defaultTargetRecord(name)).length === 0,
