@@ -66,8 +66,7 @@ export function nextAttempt(end: AttemptEnd): {
 }
 
 /**
- * True if the transaction waits for a scheduled time. Otherwise its calls are running or about to
- * start.
+ * True if the transaction waits for a scheduled time, which a client may bring forward.
  */
 export function hasPlannedAttempt({ state }: Transaction, nowMs: number): boolean {
   // A client's retry may resume a transaction that is parked (suspended) after an internal error,
@@ -89,14 +88,14 @@ export function retryNow({ definition, state }: Transaction, nowMs: number): Tra
 }
 
 // ------------------------------------------------------------------------------------------------
-// Held results: call results that the leader has in memory and the log does not have yet. A success
-// may wait up to HOLD_MS to be batched with the transaction's next command. Any other result is
-// proposed at once, so that a new leader knows when to retry (docs/architecture.md §Transactions,
-// "Held successes").
+// Uncommitted results: call results that the leader has in memory and the log does not have yet. A
+// success may wait up to BATCH_DELAY_MS to be batched with the transaction's next command. Any
+// other result is proposed at once, so that a new leader knows when to retry (docs/architecture.md
+// §Transactions, "Held successes").
 
 const HOLD_MS = 20;
 
-/** The held results whose rows are still open, sorted by row. */
+/** The uncommitted results whose rows are still open, sorted by row. */
 export function heldResults(
   { state }: Transaction,
   pending: UncommittedResults,
@@ -116,7 +115,7 @@ export function heldResults(
   return isReversed ? held.reverse() : held.sort((a, b) => a.row - b.row);
 }
 
-/** The held results with truncated texts, as a command carries them. */
+/** The uncommitted results with truncated texts, as a command carries them. */
 export function recordedResults(held: readonly BranchResult[]): readonly BranchResult[] {
   return held.map((result) => {
     const detail = truncateText(result.detail, DETAIL_BYTES_MAX);
@@ -125,7 +124,7 @@ export function recordedResults(held: readonly BranchResult[]): readonly BranchR
 }
 
 /**
- * The cluster time (the log's clock) by which the held results must be proposed. Setting a clock
+ * The cluster time (the log's clock) by which the results must be proposed. Setting a clock
  * back only makes it earlier.
  */
 export function heldResultsDeadlineMs(

@@ -27,7 +27,7 @@ interface MsgView {
   readonly transaction: Transaction;
   readonly pending: UncommittedResults;
   /**
-   * Held results: those that the leader has in memory and the log lacks, for unfinished rows.
+   * The results that the leader has in memory and the log lacks, for unfinished rows.
    * Sorted by row.
    */
   readonly held: readonly BranchResult[];
@@ -139,7 +139,7 @@ function openRows(view: MsgView): { readonly open: readonly number[]; readonly b
   return { open, blocked: !definition.concurrent && uncommitted > uncommittedMax };
 }
 
-/** A row's status once the held results are recorded. Only the check-back can fail. */
+/** A row's status once the uncommitted results are recorded. Only the check-back can fail. */
 function effectiveStatus({ transaction, pending }: MsgView, row: number): BranchStatus {
   const committed = transaction.state.branches[row]?.status ?? 'prepared';
   if (committed !== 'prepared') return committed;

@@ -44,7 +44,6 @@ export function requiredCompensations(view: SagaView): readonly number[] {
   const rows: number[] = [];
   for (let step = 0; step < view.stepCount; step += 1) {
     const row = actionRow(step);
-    // `held` has the results that have arrived, but are not committed yet.
     const { started, inflight, held } = view.pending;
     const ran = mayHaveRun(progressOf(view, row)) || held.has(row);
     if (ran || started.has(row) || inflight.has(row) || inherited.has(step)) {

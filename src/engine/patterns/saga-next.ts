@@ -1,22 +1,22 @@
 // What a saga does next: forward while `submitted`, backward while `aborting`
 // (docs/protocol.md §5.7).
 //
-// Each step has two branch rows: its action and its compensation. A *held* result is the result of
-// a call that the leader has in memory, and has not yet committed to the Raft log.
+// Each step has two branch rows: its action and its compensation. An uncommitted result is in the
+// leader's memory, and not yet in the Raft log.
 //
 // Invariants (SA1 to SA3 are in saga-compensation.ts)
 //   SX4. A step starts only when all steps that it waits for have succeeded. These successes need
 //       not be committed yet, but then everything before them must be. With `commitEachResult`, all
 //       must be committed. This bounds which steps may have run after a change of leader
 //       (saga-compensation.ts SA3).
-//   SX5. A failure and every decision are proposed at once, in one command with all held results.
-//       After a decision, no call is started until it is committed (architecture.md P2). A call
-//       that already waits in the queue of its service may still be made.
+//   SX5. A failure and every decision are proposed at once, in one command with all uncommitted
+//       results. After a decision, no call is started until it is committed (architecture.md P2). A
+//       call that already waits in the queue of its service may still be made.
 //   SX6. A compensation waits until the call of its own action has ended, if that call was made by
 //       this leader. The request timeout bounds this wait. dtm does not wait, and relies on the
 //       service's branch barrier alone. We still need the barrier for calls of a leader that died.
-//   SX7. Held results are proposed by their deadline (attempts.ts), or at once if a step can only
-//        start after they are committed.
+//   SX7. Uncommitted results are proposed by their deadline (attempts.ts), or at once if a step can
+//        only start after they are committed.
 
 import {
   actionFailedReason,
@@ -145,7 +145,7 @@ interface Direction {
   readonly deadlineMs: number | undefined;
 }
 
-/** Returns the calls that may start now, and the held results if they are due to be proposed. */
+/** Returns the calls that may start now, and the uncommitted results if they are due. */
 function drive(view: SagaView, nowMs: number, direction: Direction): NextActions {
   const { pending, transaction } = view;
   const commitsEach = pending.commitEachResult || transaction.definition.options.commitEachResult;

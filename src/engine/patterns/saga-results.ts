@@ -7,7 +7,7 @@
 //        recorded with the success, and never change (execution/branch-progress.ts BP1).
 //   RV2. A payload is made of committed values only. An action waits for the commit of all results
 //        that it or its compensation takes. A compensation waits while a call of one of these steps
-//        is running, or its result is held (uncommitted) in the leader's memory.
+//        is running, or its result is uncommitted.
 //   RV3. During a rollback, a result from an earlier Raft term is recorded without its values,
 //        because a compensation may have been sent without them. With RV2, every call of a row has
 //        the same bytes.

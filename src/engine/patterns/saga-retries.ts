@@ -47,7 +47,7 @@ export function notBeforeOf(transaction: Transaction): (row: number) => number |
 }
 
 /**
- * Counts the uncommitted results (`view.held`) too. Returns how much to add to the stored retry
+ * Counts the uncommitted results too. Returns how much to add to the stored retry
  * count, and whether the limit is exceeded.
  */
 export function retriesOf(view: SagaView): {

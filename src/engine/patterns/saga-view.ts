@@ -1,5 +1,5 @@
 // A saga as its leader sees it: the committed branch rows (one for each action and compensation),
-// plus *held* results, which the leader has received but not yet committed. Held results count for
+// plus the results that the leader has received but not yet committed. These count for
 // starting the next step, and for the decision to commit or roll back. One command then records
 // them with that decision (architecture.md P2).
 
@@ -19,9 +19,9 @@ export interface SagaView {
   readonly pending: UncommittedResults;
   readonly stepCount: number;
   readonly predecessors: readonly (readonly number[])[];
-  /** For each step, its successors: the steps that wait for it. */
+  /** For each step, the steps that wait for it. */
   readonly followers: readonly (readonly number[])[];
-  /** The held results of the rows that are still `prepared`, sorted by row. */
+  /** The uncommitted results of the rows that are still `prepared`, sorted by row. */
   readonly held: readonly BranchResult[];
 }
 
@@ -44,7 +44,7 @@ export function isHeld(view: SagaView, row: number): boolean {
   return view.pending.held.has(row) && progressOf(view, row).status === 'prepared';
 }
 
-/** A row's status once the held results are recorded. Only an action can fail. */
+/** A row's status once the uncommitted results are recorded. Only an action can fail. */
 export function effectiveStatus(view: SagaView, row: number): BranchStatus {
   const committed = progressOf(view, row).status;
   const held = committed === 'prepared' ? view.pending.held.get(row) : undefined;
@@ -159,7 +159,7 @@ function followersOf(predecessors: Adjacency): Adjacency {
 /**
  * Returns a function that measures how far a step, whose predecessors have all succeeded, would run
  * ahead of the log. 0: all its predecessors are committed. 1: some are not, but all of theirs are.
- * 2: a predecessor of those is not committed either. That one need not have a held success: a
+ * 2: a predecessor of those is not committed either. That one need not have succeeded here: a
  * result from a former leader can arrive without those of the steps before it. The predecessors of
  * each step are checked only once, however many steps wait for it.
  */

@@ -36,7 +36,7 @@ export interface NextActions {
   /** Rows to call now. Those without a URL succeed without a call. */
   readonly call: readonly number[];
   /**
-   * What to propose now. `results` are those of `UncommittedResults.held` that the command records.
+   * What to propose now. `results` are the uncommitted results that the command records.
    */
   readonly record:
     | {

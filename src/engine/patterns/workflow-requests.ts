@@ -144,7 +144,10 @@ function endsStartedStep(
   return !step.endsWith(IN_DOUBT_SUFFIX) && findRow(stored, step, 'business') !== undefined;
 }
 
-/** Ends a workflow (WR2). As in dtm, any but a prepared one is "not found". */
+/**
+ * Ends a workflow (WR2). As in dtm, any but a prepared one is "not found", except that a repeat of
+ * the same end succeeds unless `strict` is set.
+ */
 export function endWorkflow(
   stored: Transaction | undefined,
   input: TransactionInput,

@@ -1,7 +1,7 @@
 // Scans the unfinished transactions for the metrics, which may be slightly stale. Unlike
-// unfinished-counter.ts it keeps no transaction in memory, and scans any number of them. Sleeping
-// workflows are not scanned: open-workflows.ts counts them. A transaction that changes status
-// during a scan may be counted twice.
+// unfinished-counter.ts it keeps no transaction in memory, and scans any number of them. If there
+// are many workflows, the sleeping ones are not read: open-workflows.ts counts them. A transaction
+// that changes status during a scan may be counted twice.
 
 import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
@@ -101,8 +101,8 @@ async function countListed(
 }
 
 /**
- * Reads the unfinished transactions, except for sleeping workflows, so it takes much longer than
- * `countUnfinished`.
+ * Reads the unfinished transactions, except for sleeping workflows if there are many, so it takes
+ * much longer than `countUnfinished`.
  */
 export async function collectStuckStats(source: UnfinishedSource): Promise<StuckStats> {
   const stuck = STATUSES.flatMap((status) =>

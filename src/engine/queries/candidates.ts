@@ -94,7 +94,7 @@ async function candidatesByTerms(
 }
 
 /**
- * Intersects pages of sort keys that begin at the same cursor, and returns the result as `orders`.
+ * Intersects pages of sort keys that begin at the same cursor.
  * The page that reaches furthest belongs to the rarest term, so it drives the scan, and the others
  * filter it as far as they reach. Its last entry is kept as the cursor.
  */

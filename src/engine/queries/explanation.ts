@@ -1,6 +1,6 @@
 // One sentence about a transaction: what it waits for, until when, and what would unblock it
 // (architecture.md P4). Pure. A row is a branch row (one op of one branch), and a parked
-// transaction is suspended, after its retry limit or an internal error.
+// transaction is suspended, after its retry limit, an internal error or a restore.
 //
 // Invariants
 //   XP1. The sentence contains nothing from a participant's response, and of a URL only the target
@@ -46,7 +46,7 @@ export interface QueryContext {
   readonly nowMs: number;
   readonly isQuarantined: boolean;
   readonly holdOf: (target: string, path: string) => Hold | undefined;
-  /** Whether a pause, an outage or a limit is known to hold back calls to a target's path. */
+  /** Whether a pause, an outage or the quarantine holds back calls to a target's path. */
   readonly isHeld: IsHeld;
   /** Whether an operator has limited the rate or the concurrency of a target or path. */
   readonly isLimited?: IsHeld;

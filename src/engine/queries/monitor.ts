@@ -3,7 +3,7 @@
 //
 // Invariants
 //   MO1. Until a count is requested, applying an entry decodes and remembers no transaction for the
-//       statistics. Only the flow (transactions begun and ended per second) and the running
+//       statistics. Only the throughput (transactions begun and ended per second) and the running
 //       workflows are counted, from the index keys.
 
 import type { AppliedEntry } from '../commands/index.ts';

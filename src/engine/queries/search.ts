@@ -20,7 +20,7 @@ export interface Search {
   readonly cursor: string;
   readonly limit: number;
   readonly nowMs: number;
-  /** Whether calls to a service are held back, because it is paused, down or at its limit. */
+  /** Whether calls to a service are held back, by a pause, an outage or the quarantine. */
   readonly isHeld?: IsHeld;
   readonly timeSlice?: TimeSlice;
 }

@@ -8,7 +8,8 @@
 //   RR2. The compensation of a saga's step gets the corrected payload of its action, because it
 //        must undo what that did. No other row that shares the payload is affected.
 //   RR3. Only a row that the transaction waits for now can be marked as done. So no step starts
-//        before those that it depends on.
+//        before those that it depends on. keyed.ts and steps.ts have their own rules, for calls
+//        with an idempotency key and for the steps of typed workflows.
 //   RR4. A payload that may have taken effect is replaced only by force.
 
 import {

@@ -20,8 +20,9 @@ export class HandOver {
   }
 
   /**
-   * Returns true once another node leads. `isStillWanted` is called after the running calls have
-   * been drained, for which it waits at most `settleTimeoutMs`.
+   * Returns true if this node does not lead, or once another node has taken over. `isStillWanted`
+   * is called after the running calls have been drained, for which it waits at most
+   * `drainTimeoutMs`.
    */
   async run(
     settleTimeoutMs: number,

@@ -254,7 +254,10 @@ class LeaderView implements MutableState {
     this.#bytes = 0;
   }
 
-  /** The changes since `begin`, in order. Rethrows any error of reading the applied state. */
+  /**
+   * The changes since `begin`, in order. Rethrows the first failed read of the applied state,
+   * except an `IncompleteTransactionError`, which affects only its command.
+   */
   end(): readonly Change[] {
     if (this.#readFailure !== undefined) throw this.#readFailure.error;
     this.#replaced = [];

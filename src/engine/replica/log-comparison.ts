@@ -20,7 +20,8 @@ export function parseEntryId(value: unknown): EntryId | undefined {
 }
 
 /**
- * True only on proof that another leader of the same term wrote `peerEntry`. Call only on the leader.
+ * True only on proof that another leader of the same term wrote `peerEntry`. Call only on the
+ * leader.
  */
 export async function isFromOtherLeaderOfSameTerm(
   peerEntry: EntryId,

@@ -225,8 +225,8 @@ export class LocalReplica {
   }
 
   /**
-   * True once another node leads. Calls in flight get `settleTimeoutMs` to end, so that the new
-   * leader need not repeat them.
+   * True if this node does not lead, or once another node has taken over. Calls in flight get
+   * `drainTimeoutMs` to end, so that the new leader need not repeat them.
    */
   handOverLeadership(settleTimeoutMs: number, to?: NodeId): Promise<boolean> {
     return this.handOver.run(settleTimeoutMs, to);
@@ -272,7 +272,7 @@ export class LocalReplica {
     });
   }
 
-  /** For a damaged state, first writes a marker file, so that the next start rebuilds it. */
+  /** For a damaged state or a diverged log, first writes a marker file for the next start. */
   #fatal(error: Error, context: Readonly<Record<string, unknown>>): void {
     if (isStateLost(error))
       restartWith(REBUILD_MARKER, this.#deps, this.#config.directory, context);
@@ -281,7 +281,10 @@ export class LocalReplica {
     else this.#deps.fatal(error, context);
   }
 
-  /** Catches an observer's error, which would otherwise crash every node at the same entry. */
+  /**
+   * Catches an observer's error, which would otherwise crash every node at the same entry. A
+   * `StoreError` is rethrown, because it is a failure of this node alone.
+   */
   #observe(watch: () => void): void {
     try {
       watch();

@@ -1,8 +1,8 @@
 // Anti-entropy check: the nodes compare their states in the background, one key range at a time.
 //
 // The leader appends a comparison request to the log, so that all nodes read the range at the same
-// index. Each sends it a checksum. If one differs, the next request orders that node to rebuild:
-// to discard its state and recreate it from its log or a snapshot.
+// index. Each sends it a checksum. If one differs twice (SC1), the next request orders that node to
+// rebuild: to discard its state and its log, and get them again from the leader.
 //
 // Owns: when the leader requests a comparison, when a node responds, and when it follows a rebuild
 // order. Does not own: the checksum (store/range-checksum.ts), which node is wrong (verdict.ts),

@@ -150,7 +150,7 @@ export interface StartedCall {
   /**
    * For a lookup (a call that asks a provider for an action's outcome), as of `atMs`: whether the
    * idempotency key may have expired, and since when cluster time has run without a jump
-   * (`ClockEvidence`).
+   * (`ClockSkew`).
    */
   keyMayHaveExpired?: boolean;
   continuousSinceMs?: number | undefined;

@@ -3,11 +3,13 @@
 // op of one branch, and a target is a service's scheme, host and port.
 //
 // Invariants
-//   CL1. Just before a request is written, four things are checked: this node has led without a
+//   CL1. Just before a request is written, these are checked: this node has led without a
 //       break since the call was requested, it holds the dispatch lease (a quorum has recently
 //       acknowledged it as leader), the transaction has the same status as then, and no later time
 //       for the call has been committed. (A workflow that reports progress postpones its callback
-//       in this way.) Nor is a call written that an operator's repair has withdrawn.
+//       in this way.) Nor is a call written after an operator's repair of its row, the retry limit,
+//       continue-as-new, or a change of its target's pauses or limits, or with an idempotency key
+//       that may have expired.
 //   CL2. A transaction has at most `callsPerTransactionMax` calls in progress. It may start a
 //       further call to a target only while it has fewer calls there than remain of that limit.
 //       With a limit of 8, one target gets at most 4.
@@ -353,8 +355,8 @@ export class Calls {
   #notSent(run: Run, target: string, { reason, retryAfterMs }: NotSent): undefined {
     // The target is down, so its throttle queues the call from now on, and no delay is needed.
     if (reason === 'circuitOpen' && this.#throttle.queues.get(target)?.isDown === true) return;
-    // Without the lease, the transaction waits for the lease. All other reasons are about the
-    // target, so they defer the transaction's other calls to it as well.
+    // `lease` means that the check of CL1 failed, so the transaction is evaluated again. All other
+    // reasons are about the target, so they defer the transaction's other calls to it as well.
     if (reason !== 'lease') this.#defer(run, target, retryAfterMs ?? 0);
   }
 

@@ -7,7 +7,7 @@
 //       new call of the transaction is started.
 //   DR2. Each transaction has at most one command in progress. So its commands are applied in the
 //       order in which they were decided.
-//   DR3. A result is buffered in `run.held` until it is recorded, or until its row has ended and
+//   DR3. A result is buffered in its run until it is recorded, or until its row has ended and
 //       needs no result any more.
 //   DR4. If the work on a transaction throws an error, no other transaction is affected. This one
 //       is parked (suspended for a while), and its pattern is not asked again until that is over.
@@ -62,7 +62,7 @@ export interface DriverEvents {
   busy(run: Run, wakeMs: number | undefined): void;
   /** Nothing is in progress, so the run may leave memory until `wakeMs` or a command. */
   idle(run: Run, wakeMs: number | undefined): void;
-  /** How many transactions wait in memory for their due time, and whether no more fit. */
+  /** How many transactions wait in memory for their due time, and whether few more fit. */
   waitingCount(): number;
   isDueWindowNearlyFull(): boolean;
   /** Returns the free capacity for more transactions. */
@@ -335,8 +335,8 @@ export class Driver {
   }
 
   /**
-   * Moves a blocked transaction's due time in the replicated state, when no more wake-up times fit
-   * in memory.
+   * Moves a blocked transaction's due time in the replicated state, when the due window is nearly
+   * full.
    */
   #postpone(run: Run, wakeMs: number | undefined, nowMs: number): void {
     if (run.heldBackAt !== undefined) return;

@@ -66,8 +66,8 @@ export class Run implements UncommittedResults {
   /** Targets that did not accept a call, and when to try them again. */
   deferred: Map<string, number> | undefined;
   /**
-   * The routes (URL paths of a target) whose rate or concurrency limit delayed a call in the last
-   * evaluation. They wake the run when they have capacity.
+   * The routes (URL paths of a target) at which a pause, an outage or a limit delayed a call in the
+   * last evaluation. The throttle wakes the run when its turn comes.
    */
   heldBackAt: Set<Route> | undefined;
   /** In the last evaluation, a call had to wait because its target is in `deferred`. */
@@ -169,12 +169,12 @@ export class Run implements UncommittedResults {
     return this.isSettled && !this.waitsForLease && !isToBeParked;
   }
 
-  /** No call is in flight, and all results are committed. */
+  /** No call or command is in flight, and all results are committed. */
   get isSettled(): boolean {
     return this.inflight.size === 0 && this.held.size === 0 && this.outstanding === undefined;
   }
 
-  /** Drops the results in `held` that have been committed, or whose row has ended. */
+  /** Drops the buffered results that have been committed or superseded, or whose row has ended. */
   forgetRecorded(): void {
     for (const [row, result] of this.held) {
       if (needsNoRecording(this.transaction, result)) {
@@ -189,7 +189,7 @@ export function isFinal(transaction: Transaction): boolean {
   return status === 'succeed' || status === 'failed';
 }
 
-/** True if the result is recorded already, or if it would be refused because its row has ended. */
+/** True if the result is recorded already, is superseded, or its row has ended. */
 export function needsNoRecording(transaction: Transaction, result: BranchResult): boolean {
   const progress = transaction.state.branches[result.row];
   if (progress?.status !== 'prepared' || isSuperseded(transaction, result)) {

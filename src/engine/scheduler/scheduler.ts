@@ -73,7 +73,10 @@ export class Scheduler {
   readonly #runs = new SlotMap<string, Run>();
   readonly #loading = new SlotMap<string, PendingLoad>();
   readonly #ready: ReadyQueue;
-  /** The transactions that are due. Only their gids are in memory. */
+  /**
+   * The gids to read from the state: those that are due or woken, that have a forwarded result, or
+   * that changed and could not go into `#ready`.
+   */
   readonly #toLoad = new GidQueue();
   readonly #resume = new GidQueue();
   /** Call results from a former leader, for transactions that are not loaded yet. */
@@ -85,7 +88,7 @@ export class Scheduler {
   #takeover: Takeover | undefined;
   #cancelRamp: (() => void) | undefined;
   #pumping = false;
-  /** By this time, the due window has read the transactions that the takeover skipped. */
+  /** By this time, the due window has read the transactions that the takeover scan skipped. */
   #seenAllMs = 0;
 
   constructor(deps: SchedulerDeps, config: SchedulerConfig) {
@@ -136,7 +139,7 @@ export class Scheduler {
 
   /**
    * The earliest wake-up time in the due window. It is undefined before the takeover ends, and
-   * while a call waits for the leader lease, which a leader needs to call services.
+   * while a call waits for the dispatch lease, which a leader needs to call services.
    */
   get nextWakeMs(): number | undefined {
     const isKnown = this.#takeover === undefined && this.#driver.leaseWaitingCount === 0;
@@ -181,7 +184,7 @@ export class Scheduler {
   }
 
   /**
-   * Running calls go on. Their results, and the uncommitted ones in `run.held`, are sent to the new
+   * Running calls go on. Their results, and the uncommitted ones, are sent to the new
    * leader, if it is known by then.
    */
   stopLeading(): void {

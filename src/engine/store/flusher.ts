@@ -125,7 +125,7 @@ export class Flusher {
 
   /**
    * Resolves to true once the applied state and its flush mark are durable, and to false if disk
-   * space is low or the store is closing.
+   * space is low, a flush has failed, or the store is closing.
    */
   flush(): Promise<boolean> {
     const { appliedIndex } = this.#components.apply;

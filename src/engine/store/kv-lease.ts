@@ -4,7 +4,7 @@
 import { StoreError } from './errors.ts';
 import type { OrderedKv } from './ports.ts';
 
-/** A reference-counted handle on the key-value store. It has no expiry time. */
+/** A reference-counted handle on the key-value store. */
 export class KvLease {
   readonly #kv: OrderedKv;
   #refCount = 0;

@@ -19,7 +19,7 @@ export interface RangeChecksum {
 
 /**
  * Checksums the state as of the call. Entries may be applied while it is read.
- * @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED}
+ * @throws {STATE_DAMAGED, HISTORY_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED}
  */
 export async function checksumOfRange(
   store: Store,

@@ -25,7 +25,7 @@ type ChunkKind = (typeof KINDS)[number];
 
 export interface SnapshotHeader {
   readonly meta: SnapshotMeta;
-  /** The 64-bit checksum of the whole state. */
+  /** The running digest of all applied changes (state-digest.ts). */
   readonly digest: bigint;
 }
 

@@ -117,7 +117,9 @@ export class LayeredReader implements StateReader {
     return known === undefined ? this.#reader.read(kv, key) : known.value;
   }
 
-  /** @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED} */
+  /**
+   * @throws {STATE_DAMAGED, HISTORY_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED}
+   */
   range(range: KeyRange): Promise<readonly Pair[]> {
     return range.lt <= HISTORY_INDEXES.gte ? this.#liveRange(range) : this.#withHistory(range);
   }

@@ -47,7 +47,7 @@ export type CallOutcome =
       /** The header Retry-After, unless it is a success. */
       readonly retryAfter?: string;
     }
-  /** Nothing was sent. `lease`: `mayWrite` returned false, as the leader's lease had ended. */
+  /** Nothing was sent. `lease`: `mayWrite` returned false, for whatever reason. */
   | {
       readonly kind: 'notSent';
       readonly reason: 'lease' | 'queueFull' | 'circuitOpen' | 'stopped';
@@ -58,8 +58,8 @@ export type CallOutcome =
 export interface ParticipantCaller {
   /**
    * Queues a call for its target. `mayWrite` is called just before the request is written. It says
-   * whether this node may still call services (docs/architecture.md §Consensus, "Who may call
-   * services"). `done` runs once, and never inside this call.
+   * whether the call is still wanted, and this node may still call services (docs/architecture.md
+   * §Consensus, "Who may call services"). `done` runs once, and never inside this call.
    */
   call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void;
   /** What each busy or broken target is doing, for metrics and operators. */

@@ -6,9 +6,9 @@
 // hangs never frees its slots.
 //
 // Each route has two queues (route-queue.ts). Its `backlog` built up during a pause or an outage,
-// and is *paced*: it drains at the release rate. Its `line` waits only for the other limits. A
-// transaction whose turn has come is woken, with capacity reserved for it (`reservations`). A gate
-// holds an operator's pause and limits for the target or a path prefix (gate.ts).
+// and is *paced*: it drains at the release rate. Its `limitQueue` waits only for the other limits.
+// A transaction whose turn has come is woken, with capacity reserved for it (`reservations`). A
+// gate holds an operator's pause and limits for the target or a path prefix (gate.ts).
 
 import type { GidQueue } from '../../base/unique-queue.ts';
 import type { ReachabilityChange } from '../admin/index.ts';

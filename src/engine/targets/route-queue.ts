@@ -4,8 +4,8 @@
 // calls count as first attempts.
 //
 // The `backlog` has built up while the route was paused or down, and drains at a limited *release
-// rate*. The `line` waits only for the rate and concurrency limits. A new call need not wait for
-// the backlog, so a busy service that has recovered is not capped at the release rate.
+// rate*. The `limitQueue` waits only for the rate and concurrency limits. A new call need not wait
+// for the backlog, so a busy service that has recovered is not capped at the release rate.
 //
 // A transaction whose turn has come is woken. It must be read from the state first, and a
 // concurrency slot is reserved for it meanwhile (`reservations`). The limits are applied only when
@@ -150,7 +150,7 @@ export class RouteQueue<Target> {
     this.adaptive.ended(retryPermit, own, this.inflight, nowMs);
   }
 
-  /** Takes the next gid to wake from the backlog or the line, and reserves a slot for it. */
+  /** Takes the next gid to wake from one of the two queues, and reserves a slot for it. */
   reserve(queue: GidQueue): string {
     const gid = queue.take() ?? '';
     if (!this.reservations.has(gid)) for (const gate of this.gates) gate.reservedCount += 1;
@@ -164,8 +164,8 @@ export class RouteQueue<Target> {
   }
 
   /**
-   * Puts the line under the release rate, so that its calls do not all start at once after a pause
-   * or an outage, or when its limits are removed.
+   * Puts `limitQueue` under the release rate, so that its calls do not all start at once after a
+   * pause or an outage, or when its limits are removed.
    */
   moveLineToBacklog(): void {
     for (let gid = this.line.take(); gid !== undefined; gid = this.line.take())

@@ -311,7 +311,7 @@ export interface Attempt {
   readonly atMs: number;
   readonly durationMs: number;
   readonly outcome: 'success' | 'failure' | 'ongoing' | 'unknown';
-  /** First KiB of the response, or what went wrong. */
+  /** At most the first KiB of the response, or what went wrong. */
   readonly detail: string;
   /** When the next attempt was planned, if one was. */
   readonly retryAtMs: number | undefined;
@@ -351,7 +351,10 @@ export interface BranchProgress {
   readonly createTimeMs: number;
   readonly updateTimeMs: number;
   readonly finishTimeMs: number | undefined;
-  /** This row must be called to undo something. Once true, it stays true. In the API: wanted. */
+  /**
+   * This row must be called to undo something. It stays true after the call. In the API: wanted. In
+   * a typed workflow's callback row, it means that a rollback awaits a replay.
+   */
   readonly isUndoRequired: boolean;
   /** Not before this time; undefined = at once. */
   readonly retryAtMs: number | undefined;
@@ -360,7 +363,7 @@ export interface BranchProgress {
   readonly attemptCount: number;
   readonly ongoingCount: number;
   readonly unknownCount: number;
-  /** The first two and the last five attempts. */
+  /** The first two and the last five attempts. With more than 16 rows, only the last three. */
   readonly firstAttempts: readonly Attempt[];
   readonly lastAttempts: readonly Attempt[];
   /** Requires cluster version 12. */
@@ -370,7 +373,10 @@ export interface BranchProgress {
   readonly details?: RowDetails | undefined;
 }
 
-/** What is fixed when the transaction is created or submitted. */
+/**
+ * What is set when the transaction is created or submitted. It changes later too, as by a new row,
+ * a repair or continue-as-new.
+ */
 export interface TransactionDefinition {
   readonly gid: string;
   readonly type: TransactionType;
@@ -381,7 +387,7 @@ export interface TransactionDefinition {
   readonly customData: string;
   readonly options: TransactionOptions;
   readonly branches: readonly BranchDefinition[];
-  /** For sagas, from `customData`: whether steps may run in parallel. */
+  /** Whether steps may run in parallel. A saga has it from `customData`, a message from options. */
   readonly concurrent: boolean;
   /** For sagas, from `customData`: each step's prerequisites, by step number. */
   readonly orders: ReadonlyMap<number, readonly number[]>;
@@ -419,8 +425,8 @@ export interface TransactionState {
   /** Set if the transaction was stopped by force: by whom, and why. */
   readonly forced: { readonly by: string; readonly reason: string } | undefined;
   /**
-   * Set while the transaction is suspended, after an internal error or at the retry limit. Never
-   * set for a finished transaction.
+   * Set while the transaction is suspended: after an internal error, at the retry limit, or after a
+   * restore. Never set for a finished transaction.
    */
   readonly parked: ParkedState | undefined;
   /** The operators' repairs, the oldest first. There are none below cluster version 3. */
@@ -469,7 +475,7 @@ export interface Repair {
   readonly payloadBefore: number | undefined;
 }
 
-/** Why and until when a transaction is suspended: after an internal error or its retry limit. */
+/** Why and until when a transaction is suspended (`TransactionState.parked`). */
 export interface ParkedState {
   readonly reason: string;
   readonly atMs: number;
