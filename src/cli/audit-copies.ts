@@ -16,7 +16,7 @@ type Copy = OutputOf<'auditCopies'>['copies'][number];
 const PAGE = { order: 'oldest', limit: 1_000 } as const;
 const UNKNOWN = { first: null, last: null, head: null };
 
-/** The state `whole` means that the copy's hash chain is intact. */
+/** In the JSON output, `whole` means that the hash chain is intact, and `unread` unavailable. */
 function copyOf(source: string, chain: Chain): Copy {
   const verdict = chain.verdict();
   return { source, state: verdict.problem === null ? 'whole' : 'broken', ...verdict };

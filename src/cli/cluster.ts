@@ -19,8 +19,8 @@ interface ConnectionOptions {
 
 export interface CallOptions {
   /**
-   * Whether the request may be resent: `none` is read-only, and `once` must not be repeated. If
-   * unset, the method and `dryRun` decide.
+   * Whether the request may be resent: `none` is read-only, and `once` (the default) must not be
+   * repeated. A GET or a dry run is always `none`.
    */
   readonly effect?: 'none' | 'idempotent' | 'once';
   /** Extra time for the node to work, beyond the usual timeout. */
@@ -87,7 +87,7 @@ export class Cluster {
     }));
   }
 
-  /** Queries every endpoint separately. @throws Failure if none responds */
+  /** Queries every endpoint separately. @throws Failure if all fail, or on an interruption */
   async each<T>(query: (node: Cluster, endpoint: string) => Promise<T>): Promise<NodeResult<T>[]> {
     const all = await Promise.all(
       this.endpoints.map(async (endpoint): Promise<NodeResult<T>> => {

@@ -195,7 +195,7 @@ function report(
   const exitCode = EXIT[exit];
   const json: OutputOf<'error'> = { error: { code, message, hint, exitCode } };
   const lines = [`error: ${message} (${code})`, ...(hint === null ? [] : [`hint: ${hint}`])];
-  // After Ctrl-C, print only if a hint says that work continues in the cluster.
+  // After Ctrl-C, print only with --json, or if a hint says what became of the work.
   if (isJson || exit !== 'interrupted' || hint !== null)
     stderr.write(`${isJson ? jsonLine(json) : sanitize(lines).join('\n')}\n`);
   return exitCode;

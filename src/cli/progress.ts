@@ -18,7 +18,7 @@ export class Progress {
     this.#notedAtMs = terminal.nowMs();
   }
 
-  /** `share`: from 0 to 1, if it is known. */
+  /** `fraction`: from 0 to 1, if it is known. */
   update(text: string, share?: number): void {
     const { stderr, nowMs } = this.#terminal;
     if (stderr.isTTY !== true) {

@@ -30,7 +30,10 @@ export interface Definition<Input = object, Result = unknown> {
   plan?(input: Input, session: Session): string | Promise<string>;
   /** Whether the plan must be confirmed. */
   readonly needsConfirmation?: boolean;
-  /** Whether the command writes the folder of --cluster-dir, which need not exist yet. */
+  /**
+   * Whether the command works on the files in --cluster-dir, which need not exist yet. Connection
+   * settings are then not loaded from it.
+   */
   readonly ownsFolder?: boolean;
   /** A streaming command yields several results. */
   run(input: Input, session: Session): Promise<Result> | AsyncIterable<Result>;

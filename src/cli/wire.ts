@@ -1,7 +1,7 @@
 // Sends one HTTP request to one node.
 //
 // Each request has its own connection, so a failed connect proves that the request was not sent. A
-// reused connection could not prove that, so only reads may set `keepsAlive`.
+// reused connection could not prove that, so only reads may set `keepAlive`.
 
 import type { IncomingMessage } from 'node:http';
 import { Failure, fileFailure, messageOf, usageFailure } from './failure.ts';

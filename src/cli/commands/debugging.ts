@@ -39,10 +39,7 @@ const MODULES = Object.values({
 } as const satisfies { [M in LogModule]: M });
 
 const NODE = optional(list(integer('Limit to the members with these ids.')));
-/**
- * `workMs` extends the timeout, because a node waits for the audit log and for unresponsive
- * members.
- */
+/** The timeout is extended, because a node waits for the audit log and for unresponsive members. */
 const CALL_OPTIONS = { effect: 'idempotent', workMs: 15_000 } as const;
 
 const OVERRIDE = parsed(

@@ -1,5 +1,5 @@
 // Writes the files that the CLI generates for a cluster, as in `assent init`. Only their owner can
-// read them.
+// read new files.
 
 import { randomBytes } from 'node:crypto';
 import {

@@ -25,7 +25,7 @@ export type Pairing =
   | 'otherCluster';
 
 /**
- * Evidence of whether a migration without an id (begun by release 0.13 or 0.14) belongs to this
+ * What shows whether a migration without an id (begun by release 0.13 or 0.14) belongs to this
  * store. `open` transactions are unfinished and not fenced. `moving` ones are fenced for an import.
  */
 export interface Evidence {

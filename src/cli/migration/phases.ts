@@ -18,7 +18,10 @@ export function reachedPhase({ phase, router }: Migration): Phase {
   return phase === 'import' || phase === 'assent' ? phase : (router?.phase ?? 'dtm');
 }
 
-/** @throws Failure if a running router has not reached the phase within `waitMs`, unless that is 0. */
+/**
+ * Does not wait if `waitMs` is 0, or if the phase is `assent` and no router runs.
+ * @throws Failure if the router has not reached the phase within `waitMs`
+ */
 export async function setPhase(
   cluster: Cluster,
   input: InputOf<'POST /v1/migration/phase'>,

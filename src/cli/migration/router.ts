@@ -129,7 +129,7 @@ export class Router {
       this.#countUnfinished();
       return await this.#report(this.#reported);
     } catch (error) {
-      // Another router has taken over.
+      // NOT_POSSIBLE means that another router has taken over.
       if (!(error instanceof Failure) || error.code === 'NOT_POSSIBLE') throw error;
       return last;
     }

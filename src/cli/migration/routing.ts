@@ -7,7 +7,7 @@
 // Invariants
 //   RT1. All requests of a gid reach one coordinator. A gid that neither has stored yet is pinned
 //        to the one that got its first request, while that request may still take effect.
-//   RT2. From the phase `hold` on, nothing new is sent to dtm.
+//   RT2. In the phases `hold`, `import` and `assent`, nothing new is sent to dtm.
 //   RT3. A gid from dtm's store reaches Assent only when it is imported.
 
 import type { Phase } from './phases.ts';
@@ -70,7 +70,7 @@ export class Routing {
     this.holdTopics(false);
   }
 
-  /** Makes topic requests wait while the topics are copied from dtm. */
+  /** Makes topic requests wait while the topics are copied from or to dtm. */
   holdTopics(isHeld: boolean): void {
     this.#areTopicsHeld = isHeld;
     for (const wake of [...this.#waiting]) wake();

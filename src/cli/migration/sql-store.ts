@@ -1,8 +1,7 @@
 // Reads and fences dtm's tables on MySQL and PostgreSQL, for a migration (store.ts).
 //
-// The "mark" is a marker record that says which Assent cluster the store is migrating to
-// (pairing.ts). It is a row of dtm's table `kv`. Before dtm 1.17, which added that table, it gets a
-// table of its own.
+// The marker says which Assent cluster the store is migrating to (pairing.ts). It is a row of dtm's
+// table `kv`. Before dtm 1.17, which added that table, it gets a table of its own.
 
 import type { StoreSettings } from './dtm-config.ts';
 import type { Database, Row } from './sql-dialects.ts';
@@ -77,7 +76,7 @@ export class SqlStore implements DtmStore {
     }
   }
 
-  /** Without a mark, `table` is where it would go. Undefined: neither table exists. */
+  /** Without a marker, `table` is where it would go. Undefined: neither table exists. */
   async #findMark(): Promise<{ readonly table: string | undefined; readonly json?: string }> {
     let first: string | undefined;
     for (const table of ['kv', MARK_TABLE]) {

@@ -49,7 +49,7 @@ export interface DtmStore {
   read(gids: readonly string[]): Promise<readonly StoredTransaction[]>;
   statusOf(gid: string): Promise<string | undefined>;
   topics(): Promise<readonly DtmTopic[]>;
-  /** Makes every unfinished transaction `moving`. @throws Failure if dtm is still running */
+  /** Makes every unfinished transaction `moving`. @throws Failure if dtm has locked a bolt file */
   fence(): Promise<void>;
   /** Makes every `moving` transaction `moved`. */
   seal(): Promise<void>;

@@ -64,7 +64,7 @@ export function grpcSubject(path: string, frame: Buffer): Subject {
   }
 }
 
-/** Reads protobuf field 1, which is the gid in all requests. @throws if it is truncated */
+/** Reads protobuf field 1, which is the gid in all requests. @throws if a varint is truncated */
 function protobufGidOf(message: Buffer): string | undefined {
   let at = 0;
   const varint = (): number => {

@@ -100,6 +100,10 @@ function redactLookup(provider: ProviderCall): ProviderCall {
   return { ...provider, lookup: lookup && { ...lookup, url: redactUrl(lookup.url) } };
 }
 
+/**
+ * In the archive's format, `wanted` means that the row must be called to undo something, and an
+ * attempt's `answer` is the service's response, or the error.
+ */
 function rowOf({ definition, state }: Transaction, row: number) {
   const branch = definition.branches[row];
   const progress = state.branches[row];
@@ -144,8 +148,10 @@ function redactUrl(url: string): string {
 }
 
 /**
- * Also finds the passwords of `knownUrls` that have spaces or quotes, where `redactUrlsIn` stops.
- * The rest of the URL may differ, or be truncated.
+ * Also finds the user info of `knownUrls` that has spaces or quotes, where `redactUrlsIn` stops.
+ * What follows the `@` may differ. User info that was truncated is found only at the end of the
+ * text, or before the FAILURE suffix. There, a URL whose host is a prefix of that user info looks
+ * the same, and is redacted too.
  */
 function redactText(text: string, knownUrls: readonly string[]): string {
   const matches = knownUrls.flatMap((url) => {

@@ -3,8 +3,9 @@
 // An incremental backup refers to parts: separate files of finished transactions, which backups
 // share. Its watermark is the time up to which finished transactions had expired.
 //
-// Invariant: a backup is deleted only if it has the name of a scheduled one, and `backup.keep`
-// newer ones were read back and verified.
+// Invariant: an old backup is deleted only if it has the name of a scheduled one, and `backup.keep`
+// newer ones remain. A new one is verified first, if the credentials may read it, and is itself
+// deleted if it is damaged or its key is lost.
 
 import { addAbortListener } from 'node:events';
 import { itemsOf } from '../../base/parse.ts';

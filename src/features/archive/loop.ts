@@ -24,8 +24,8 @@ export async function runExportLoop(deps: ExportDeps): Promise<void> {
   while (!signal.aborted) {
     let waitMs = RETRY_MS_MIN;
     try {
-      // `hold` says why exports are suspended, if they are. The read is linearizable, because a new
-      // leader may not have applied yet what the previous one recorded.
+      // The read is linearizable, because a new leader may not have applied yet what the previous
+      // one recorded.
       const hold = await replica.coordinator.readNewest(async () => exportBlockerOf(replica));
       if (hold.kind === 'value' && hold.value === null) {
         waitMs = Math.min(await STEPS[use](context, needsProbe), POLL_MS_MAX);

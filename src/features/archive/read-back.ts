@@ -1,5 +1,6 @@
 // Verifies a scheduled backup by reading it from its destination as a restore would. Only then does
-// it count as successful, and older ones are deleted.
+// it count as successful, and older ones are deleted. With write-only credentials, it counts
+// unverified.
 //
 // An incremental backup refers to *parts*: separate files that each hold one immutable file of
 // finished transactions. Its *watermark* is the time up to which those transactions have expired.
@@ -16,7 +17,10 @@ import { DestinationError, type StoredFile } from './destination.ts';
 /** The size of one read. It is below the size limit of an object store's response. */
 const CHUNK_BYTES = 2 * 1_024 * 1_024;
 
-/** Verifies a backup or a part, and removes a damaged file. @throws unless it can be restored */
+/**
+ * Verifies a backup or a part, and removes a damaged file.
+ * @throws if it is damaged or cannot be read, except that a 403 is only logged
+ */
 export async function readBack(context: ExportContext, file: StoredFile): Promise<void> {
   const { destination } = context;
   const { logger } = context.deps;
@@ -39,7 +43,7 @@ export async function readBack(context: ExportContext, file: StoredFile): Promis
   }
 }
 
-/** Returns zero for a backup that is not incremental or cannot be read, so no part is deleted. */
+/** Returns zero, so that no part is deleted, for a full or damaged backup, and after a 403. */
 export async function watermarkOfBackup(context: ExportContext, file: StoredFile): Promise<number> {
   try {
     return (await open(context, file)).increment?.watermarkMs ?? 0;

@@ -1,4 +1,5 @@
-// An archive destination in an S3 bucket. Large files use multipart upload, one part at a time.
+// A destination for backups or the archive in an S3 bucket. Large files use multipart upload, one
+// part at a time.
 
 import type { Config } from '../../server/config/index.ts';
 import type { Egress } from '../../server/egress/index.ts';

@@ -1,5 +1,5 @@
 // Metrics of service discovery: whether this node is registered, and whether the service registries
-// respond. The names have `etcd` because that was once the only supported registry.
+// respond. The names say `etcd` for compatibility, but cover all registries.
 
 import { Counter, Gauge, type Registry } from 'prom-client';
 

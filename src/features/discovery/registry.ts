@@ -92,7 +92,10 @@ export function grpcAddressIn(urls: readonly unknown[]): string | undefined {
   return urls.flatMap((url) => /^grpcs?:\/\/([^/?]+)/.exec(textOf(url))?.[1] ?? [])[0];
 }
 
-/** Removes duplicates, because a restarted instance can be listed twice for a while. */
+/**
+ * Takes the first `INSTANCES_MAX`, and removes duplicates, because a restarted instance can be
+ * listed twice for a while.
+ */
 export function distinct(found: readonly (Instance | undefined)[]): readonly Instance[] {
   const all = found.filter((one) => one !== undefined).slice(0, INSTANCES_MAX);
   return [...new Map(all.map((one) => [`${one.host} ${one.port}`, one])).values()];

@@ -1,5 +1,6 @@
 // Validates a transaction imported from dtm's database (a record) by the rules for a client's
-// request. A finished one calls no service, so only its gid and its enum values are checked.
+// request. A finished one calls no service, so its URLs and branch ids are not checked, and
+// invalid options are dropped.
 
 import type { CheckedInputOf } from '../../contract/index.ts';
 import { type ImportedRecord, isBase64 } from '../../engine/patterns/index.ts';

@@ -17,7 +17,7 @@ const JITTER = 0.5;
 const REMARK_EVERY_MS = 60_000;
 
 export type Delivery =
-  /** `remark` says why spans were rejected, or is a warning. */
+  /** `errorMessage` says why spans were rejected, or is a warning. */
   | { readonly kind: 'accepted'; readonly rejectedCount: number; readonly remark?: string }
   | {
       readonly kind: 'refused' | 'unavailable';

@@ -112,8 +112,8 @@ export class ClusterClock {
   }
 
   /**
-   * Whether cluster time follows the monotonic clock alone, because no majority has agreed for some
-   * seconds, or the agreed time is far from cluster time.
+   * Whether no majority of the wall clocks has agreed for some seconds, or they are more than
+   * `STEP_MS_MAX` from cluster time.
    */
   get isUnsynchronized(): boolean {
     const isFar = this.#jumpPendingSinceMs !== undefined || this.#aheadOfWallMs > STEP_MS_MAX;

@@ -5,10 +5,10 @@
 //       the receiver has a leader (thesis §9.6).
 //   E2. A candidate requests votes, and counts its own, only once its term and vote are durable.
 //   E3. Leader stickiness: a node that has had contact with a leader within the election timeout
-//       neither votes for another node nor campaigns. This promise is time-based, so a new term
+//       neither votes for another node nor campaigns. Stickiness is time-based, so a new term
 //       does not end it. There are two exceptions: a leadership transfer (thesis §4.2.3, §6.4.1),
 //       and a refused connection to the leader's port, which shows that its process is gone.
-//   E4. After a restart, a node may have forgotten such a promise. So it neither votes nor
+//   E4. After a restart, a node may have forgotten such a contact. So it neither votes nor
 //       campaigns for one election timeout.
 //   E5. A recovering node (one that may have lost acknowledged entries) neither votes nor
 //       campaigns. A node that is installing a snapshot or is not a voter never campaigns. But an
@@ -40,8 +40,8 @@ export function initElectionTimer(state: CoreState): void {
     // This is the only voter, so there is no leader to wait for.
     state.electionDeadlineMs = state.nowMs;
   } else if (state.bootId > 1 && state.term > 0) {
-    // After a restart, assume a promise to a leader (E4). In its first boot, or before any term, a
-    // node cannot have made one.
+    // After a restart, assume recent contact with a leader (E4). In its first boot, or before any
+    // term, a node cannot have had any.
     state.promisedAtMs = state.nowMs;
   }
 }
@@ -238,7 +238,7 @@ export function onPreVote(state: CoreState, message: PreVote): void {
 }
 
 /**
- * Breaks the tie between two pre-candidates: the longer log goes first, then the lower id.
+ * Breaks the tie between two pre-candidates: the more up-to-date log wins, then the lower id.
  * Otherwise both could vote for themselves, or both wait.
  */
 function breakTie(state: CoreState, request: PreVote, granted: boolean): void {

@@ -53,8 +53,8 @@ import type {
 } from './types.ts';
 
 /**
- * The dispatch lease, as a share of the election timeout: how long a heartbeat round that a quorum
- * has confirmed allows calls to services.
+ * The dispatch lease, as a fraction of the election timeout: how long a heartbeat round that a
+ * quorum has confirmed allows calls to services.
  */
 export const LEASE_SHARE = 0.8;
 

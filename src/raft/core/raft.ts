@@ -3,12 +3,12 @@
 //
 // Contract with the driver (the caller, which does the I/O)
 //   1. The driver reports finished writes in the order of their `persist` effects. Only then does
-//      it send the messages in an effect's `release`.
+//      it send the messages in an effect's `sendAfterPersist`.
 //   2. A `persist` effect without content only keeps its messages back until earlier writes are on
 //      disk.
 //   3. `commit` can be ahead of what is on disk here. The entries are in `entries` or in the log.
 //   4. Right after opening, a `timeout` event must be given, to set the timers.
-//   5. An exception is a broken invariant. After it, the core must not be used any more.
+//   5. An exception means a broken invariant or a diverged log. The core must not be used after it.
 //
 // Sources: Ongaro & Ousterhout 2014; Ongaro's thesis; docs/architecture.md §Consensus.
 
@@ -110,7 +110,11 @@ export class RaftCore {
     this.#marks = { term: this.#state.term, commitIndex: this.#state.commitIndex };
   }
 
-  /** Handles one event. @throws {InvariantViolation} for a bug here or in a peer. */
+  /**
+   * Handles one event.
+   * @throws {InvariantViolation} for a bug here or in a peer.
+   * @throws {DivergedLogError} if the leader contradicts an entry that is committed here.
+   */
   step(event: RaftEvent, now: Instant): void {
     this.#begin(now);
     this.#handle(event);

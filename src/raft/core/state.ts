@@ -127,7 +127,7 @@ export class CoreState {
   readonly outbox = new Outbox();
   commitIndex: LogIndex;
   appliedIndex: LogIndex;
-  /** The latest time in the log. No entry has an earlier one. */
+  /** The latest time in the log. No new entry gets an earlier one. */
   lastTimeMs: LogTimeMs;
   /** The timestamp of the last `commands` entry that this process appended, and when it did. */
   readonly lastCommands: { timeMs: LogTimeMs; atMs: MonotonicMs | undefined } = {
@@ -138,7 +138,7 @@ export class CoreState {
   /** The newest boot id (a count of a node's starts) seen from each node. */
   readonly boots = new Map<NodeId, BootId>();
   electionDeadlineMs: MonotonicMs = 0;
-  /** Randomized again whenever the role or the term changes (paper §5.2). */
+  /** Randomized again on each transition to follower (paper §5.2). */
   electionTimeoutMs = 0;
   ballot: Ballot | undefined;
   /** The number of the pre-vote, counted since the start of this node. */
@@ -186,7 +186,7 @@ export class CoreState {
   lastRequestId = 0;
   lastFetchId = 0;
   lastTransferId = 0;
-  /** When this node last tried to hand over leadership, for each reason, such as a full disk. */
+  /** When this node last requested a leadership transfer, for each reason, such as a full disk. */
   readonly lastHandOverMs: Partial<Record<HandOverReason, MonotonicMs>> = {};
   /** Since when this node's log has had no space for new work. */
   lowSpaceSinceMs: MonotonicMs | undefined;

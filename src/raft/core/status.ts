@@ -35,7 +35,6 @@ export function statusOf(state: CoreState): RaftStatus {
 
 function leaderContactMs(state: CoreState): number | undefined {
   if (state.leader !== undefined) return state.nowMs;
-  // `promisedTo` is the last leader that contacted this node, and `promisedAtMs` is when it did.
   return state.leaderId === state.promisedTo && state.leaderId !== undefined
     ? state.promisedAtMs
     : undefined;

@@ -1,5 +1,5 @@
-// The inputs and outputs of the pure core. Every number is a safe integer. Index 0 and term 0 mean
-// only the position before the first entry.
+// The inputs and outputs of the pure core. Every number in a message or an entry is a safe integer.
+// Index 0 and term 0 mean only the position before the first entry.
 //
 // Sources: Ongaro & Ousterhout 2014 Fig. 2; Ongaro's thesis §3–§6, §10.2; docs/architecture.md.
 
@@ -394,7 +394,7 @@ export interface PersistEffect {
 
 export type RaftEffect =
   | PersistEffect
-  /** Messages that need not wait for the disk: appends, heartbeats, pre-votes, refusals. */
+  /** Messages that need not wait for the disk, such as appends, heartbeats and pre-votes. */
   | { readonly kind: 'send'; readonly messages: readonly Message[] }
   /** Everything up to `index` is committed. Emitted with increasing indexes. */
   | { readonly kind: 'commit'; readonly index: LogIndex }
@@ -429,7 +429,7 @@ export type RaftEffect =
       readonly term: Term;
       readonly leaderId: NodeId | undefined;
     }
-  /** Leadership should go to `to`: prepare for it, then report `transferLeadership`. */
+  /** Requests a leadership transfer to `to`: prepare for it, then report `transferLeadership`. */
   | { readonly kind: 'handOver'; readonly to: NodeId; readonly reason: HandOverReason }
   /** A transfer ended: `ok` when another node has been seen to lead. */
   | { readonly kind: 'transferEnded'; readonly ok: boolean };
@@ -459,8 +459,8 @@ export interface RaftConfig {
   readonly electionRetryMsMin: number;
   readonly electionRetryMsMax: number;
   /**
-   * The longest pre-vote delay after the leader's port refuses a connection. With three voters
-   * there is no delay.
+   * The longest pre-vote delay after the leader's port refuses a connection. With up to three
+   * voters there is no delay.
    */
   readonly refusedDelayMsMax: number;
   /** The longest batching delay for followers that a commit does not need. 0 disables it. */

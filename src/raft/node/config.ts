@@ -6,9 +6,9 @@ export interface RaftNodeConfig extends RaftConfig {
   /** Commands are batched into entries of about this size; one command is always allowed. */
   readonly entryBytesMax: number;
   readonly entryCommandsMax: number;
-  /** A larger command is a programming error: bodies are bounded where they arrive. */
+  /** The leader refuses a larger command as `tooLarge`. */
   readonly commandBytesMax: number;
-  /** Bytes of commands waiting to be appended, for new and for running transactions each. */
+  /** Bytes of commands waiting to be appended, in each queue (proposals.ts). */
   readonly queueBytesMax: number;
   /** New transactions are refused after waiting this long to be appended. */
   readonly admissionWaitMsMax: number;
@@ -32,7 +32,7 @@ export interface RaftNodeConfig extends RaftConfig {
   /** An unconfirmed read is retried after this long, until its caller's timeout. */
   readonly readRetryMs: number;
   /**
-   * Bytes of log kept from compaction so that a snapshot's receiver can catch up. A share of the
+   * Bytes of log kept from compaction so that a snapshot's receiver can catch up. Twice the
    * snapshot's size is added to it (log-pin.ts LP1).
    */
   readonly pinBytesMax: number;

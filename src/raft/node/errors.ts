@@ -3,7 +3,7 @@
 export type RaftNodeErrorCode =
   /** The node is stopping; nothing was done on behalf of the caller. */
   | 'stopped'
-  /** The read was not confirmed, or the index not applied here, in time. */
+  /** A read was not confirmed or an index not applied in time, or a snapshot stream has stalled. */
   | 'timeout'
   /** Too many reads or waits for an index are pending, or no usable snapshot exists yet. */
   | 'overloaded'

@@ -5,9 +5,9 @@
 //
 // Invariants: `done` runs exactly once for each command, and never from inside `propose`. The
 // commands of a queue keep their order, except that small ones pass large ones in the admission
-// queue. Only the admission queue is refused because of load or space. A command of the progress
-// queue waits until the Raft core has capacity, and is refused only when its own queue is full
-// (architecture.md P8).
+// queue. Only the admission queue is refused when the Raft core or the disk is full. A command of
+// the progress queue waits until the core has capacity, and is refused for load only when its own
+// queue is full (architecture.md P8).
 //
 // Load shedding: a command that has waited too long in the admission queue is refused. Its client
 // has probably timed out, and the result would mostly be "outcome unknown", so the time goes to

@@ -74,8 +74,7 @@ export class AppliedWaiters {
 // Callers that wait for a leadership transfer (thesis §3.10).
 //
 // Invariants: there is one transfer at a time, and later callers wait for the same one. Every wait
-// ends after `timeoutMs` at the latest: a node that does not lead starts no transfer, and so would
-// never report its end.
+// ends after `timeoutMs` at the latest, even if the core reports no end.
 
 /** The callers that wait for a leadership transfer. */
 export class Transfers {

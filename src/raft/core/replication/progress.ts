@@ -39,7 +39,7 @@ export class Progress {
   fetchId: number | undefined;
   /** The boot id to which a snapshot is being sent, even if the state has changed since. */
   streamingTo: BootId | undefined;
-  /** When a message of this term last arrived. Initially, the start of this leadership. */
+  /** When the peer last responded to an append or a heartbeat. Initially, when tracking began. */
   lastContactMs: MonotonicMs;
   hasResponded = false;
   /** Whether the peer's last heartbeat response reported no log space for new work. */

@@ -41,8 +41,8 @@ export function replicateNewEntry(state: CoreState, leader: LeaderState): void {
 export function decideRace(state: CoreState, leader: LeaderState): void {
   const { race } = leader;
   if (race === undefined || race.isDecided) return;
-  // The leader always counts towards the quorum, because it appends no further entry before its own
-  // disk has this one.
+  // The leader always counts towards the quorum, because its next batch of proposals waits for its
+  // own disk write anyway.
   race.isDecided = hasQuorum(
     state.configuration,
     (id) => id === state.nodeId || (leader.progress.get(id)?.matchIndex ?? 0) >= race.index,
