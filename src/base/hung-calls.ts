@@ -8,7 +8,10 @@ const EXIT_HUNG_AFTER_MS = 1_000;
 
 const running = new Set<{ readonly resource: string; readonly sinceMs: number; isHung: boolean }>();
 
-/** Rejects on timeout, and at once while an earlier call on the same resource still hangs. */
+/**
+ * Rejects on timeout, and at once while an earlier call on the same resource, or `HUNG_MAX` calls
+ * in all, still hang.
+ */
 export function withHangTimeout<T>(
   resource: string,
   timeoutMs: number,

@@ -3,7 +3,8 @@
 import { Buffer } from 'node:buffer';
 
 /**
- * Chunks of at least this length are not joined: that would save no memory, and copy every byte.
+ * A stored chunk of this length is not joined again: that would save no memory, and copy every
+ * byte.
  */
 const LARGE_CHUNK_BYTES = 32 * 1024;
 

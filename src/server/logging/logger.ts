@@ -1,6 +1,6 @@
-// A node's logger: JSON lines, on stderr by default. Field names are a closed set, and others are
-// dropped and listed in `droppedFields`, so no client body, payload or header is logged. Messages
-// are constants and values are bounded JSON, so no gid can forge a line.
+// A node's logger: JSON lines, on stderr by default. Field names are a closed set, except for
+// errors. Others are dropped and listed in `droppedFields`, so no client body, payload or header is
+// logged. Messages are constants and values are bounded JSON, so no gid can forge a line.
 
 import { type DestinationStream, pino } from 'pino';
 import type { Logger } from '../../base/ports.ts';

@@ -16,7 +16,7 @@ export type StartupPhase =
 
 export interface StartupStatus {
   readonly phase: StartupPhase;
-  /** The progress of the phase, from 0 to 1. */
+  /** 1 in the phase `running`, and 0 before. */
   readonly done: number;
   /** In the phase `waiting`, why this node has no cluster yet. */
   readonly reason?: string | undefined;

@@ -5,9 +5,9 @@
 // not respond) holds a thread for ten seconds. One service could otherwise take all of them, and
 // block lookups for other services and for the cluster's nodes.
 //
-// So a name that failed last time is first probed by a query that needs no thread. The probe only
-// shows whether its server responds. The result still comes from the thread, which also reads the
-// hosts file.
+// So a name that is new, or has just failed slowly, is first probed by a query that needs no
+// thread. The probe only shows whether its server responds. The result still comes from the thread,
+// which also reads the hosts file.
 //
 // Invariant: names whose server is silent never take all concurrency slots, and names that were not
 // found last time leave a slot for those that were. So unresolvable services do not delay the rest.

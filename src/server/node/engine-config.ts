@@ -15,8 +15,8 @@ import type { Certificates } from '../tls/index.ts';
 const WAIT_GRACE_MS = 4_000;
 const RETRY_MS = 20;
 /**
- * The share of a request's timeout for which it may wait to be admitted to the Raft log. The rest
- * is left for the commit and the response.
+ * The fraction of a request's timeout for which it may wait to be admitted to the Raft log. The
+ * rest is left for the commit and the response.
  */
 const ADMISSION_WAIT_SHARE = 0.8;
 /** Overhead around the largest body or entry: headers, lengths, options. */
@@ -121,7 +121,7 @@ function alertsConfig({ alerts, transactions }: Config): AlertsConfig {
 }
 
 /**
- * How long a request to a service may be delayed before it is sent, as a share of the election
+ * How long a request to a service may be delayed before it is sent, as a fraction of the election
  * timeout. A leader may call services for 0.8 of the shortest election timeout after an
  * acknowledged heartbeat (its dispatch lease), and the delay must fit in the remaining 0.2.
  */

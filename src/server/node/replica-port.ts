@@ -66,7 +66,8 @@ export interface Replica {
    */
   open(): Promise<Coordinator>;
   /**
-   * Resolves when another node leads, at once if this one is not the leader, or after `timeoutMs`.
+   * Drains the calls in flight, and transfers leadership. Resolves when the transfer has succeeded
+   * or failed, or after `timeoutMs`, so this node may still lead. On a follower, resolves at once.
    */
   handOverLeadership(timeoutMs: number): Promise<void>;
   /** Lets calls in flight end and be recorded, within `timeoutMs`; then closes everything. */

@@ -297,7 +297,7 @@ class ProcessReplica implements Replica {
   }
 
   /**
-   * Handles a peer's claim that this node was removed. Any process at a member's address can make
+   * Handles a peer's report that this node was removed. Any process at a member's address can make
    * it, so it is trusted only after a while without leader contact, and is not persisted.
    */
   #onRemovalClaim(): void {

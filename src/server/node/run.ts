@@ -1,5 +1,4 @@
 // The process of a node: wires its components together, and handles signals and uncaught errors.
-// The only composition root.
 
 import { setFlagsFromString } from 'node:v8';
 import { asError } from '../../base/errors.ts';

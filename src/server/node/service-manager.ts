@@ -56,7 +56,7 @@ function stateOf({ startup, checks, knowsLeader }: NodeView): {
   return { isStarted: 'later', status: `not ready: ${failed.join(', ')}` };
 }
 
-/** Reports every change, for as long as the process runs. */
+/** Polls the status for as long as the process runs, and reports its changes. */
 export function reportToServiceManager(deps: ServiceManagerDeps, electionTimeoutMs: number): void {
   const { clock, logger } = deps;
   const startTimeoutMs = 5 * electionTimeoutMs;

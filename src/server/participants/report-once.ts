@@ -1,5 +1,5 @@
-// Reports the outcome of a call to a service exactly once, and never synchronously from the
-// transport's `call` method. An error thrown by the callback must not be swallowed by a library.
+// Reports the outcome of a call to a service, never synchronously from the transport's `call`
+// method. An error thrown by the callback must not be swallowed by a library.
 
 import type { Clock } from '../../base/ports.ts';
 import type { CallOutcome } from '../../engine/targets/index.ts';

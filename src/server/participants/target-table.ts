@@ -5,8 +5,8 @@
 // Invariants: a call is dispatched only when the target has a free connection for it. So it is
 // written as soon as the connection is established, and the leader's dispatch lease (its right to
 // call services) can be checked at that moment (docs/architecture.md §Consensus). When a circuit
-// opens, the queue of its target is emptied at once. A target that is slow or down delays no other
-// target.
+// opens, the queue of its target is emptied at once. A target that is slow or down cannot take
+// another target's guaranteed calls (see below).
 //
 // A burst opens connections a few at a time. The other calls stay queued, where their timeouts do
 // not run, and take the connections that become free meanwhile.
@@ -209,8 +209,8 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   }
 
   /**
-   * Evicts the least recently used idle target. If most are busy and have never responded, one of
-   * those goes instead, or they would push out the healthy services.
+   * Evicts an idle target (`isIdleEvictedBefore`). If most are busy and have never responded, a
+   * silent one goes instead, or they would push out the healthy services.
    */
   #evictOne(): boolean {
     const nowMs = this.#deps.clock.monotonicMs();

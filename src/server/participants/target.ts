@@ -1,5 +1,5 @@
 // One target service (scheme, host and port, or a gRPC address): its call queue, circuit breaker
-// and connections. Targets share only the total queue limit.
+// and connections. The limits that all targets share are in target-table.ts.
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';

@@ -2,7 +2,7 @@
 // A birth id is the random id that a data directory gets when it is formatted, and a boot id counts
 // the node's starts.
 //
-// Invariants: nothing is read from or written to a connection before both sides have agreed on
+// Invariants: a connection carries nothing but the handshake before both sides have agreed on
 // cluster, node ids, birth ids and protocol version. Otherwise a node that lost its data, or
 // belongs to another cluster, could help to elect a second leader. A process with an older boot id
 // than one already seen is refused, so that a zombie cannot act for its node.

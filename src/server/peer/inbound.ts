@@ -3,8 +3,8 @@
 //
 // Invariants: until the handshake is done, the other side may send only small frames, within a
 // deadline. A refusal says why, but reveals no id unless the other side has proved that it knows
-// the cluster's secret. A Raft message is accepted only if its sender, addressee and boot id (the
-// sender's count of starts) match the handshake.
+// the cluster's secret, or no proof is required (`allowsUnsealed`). A Raft message is accepted only
+// if its sender, addressee and boot id (the sender's count of starts) match the handshake.
 
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';

@@ -216,7 +216,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     return this.#peers.get(to)?.clusterVersionMax;
   }
 
-  /** Whether the last dial found a node with an empty data directory at the member's address. */
+  /** Whether the last dial unexpectedly found an empty data directory at the member's address. */
   isEmpty(id: NodeId): boolean {
     return this.#peers.get(id)?.isEmpty === true;
   }

@@ -73,7 +73,10 @@ function laneOf(message: Message): PersistentLane {
 export class Peer {
   /** Replaced when the configuration changes. Established connections are kept. */
   contact: Contact;
-  /** The last dial found an empty node at the peer's address. Only for display. */
+  /**
+   * The last dial found an empty node at the peer's address, other than a new member that awaits
+   * admission. Only for display.
+   */
   isEmpty = false;
   readonly #deps: PeerDeps;
   readonly #lanes: Readonly<Record<PersistentLane, OutboundLane>>;

@@ -1,5 +1,5 @@
 // Streams a snapshot on its own connection: metadata, checksummed chunks, totals, then the
-// receiver's verdict.
+// receiver's result.
 //
 // Invariants: resolves only after the receiver said that the snapshot is durable; writes no faster
 // than the connection drains; a stream without progress for the stall time is given up.

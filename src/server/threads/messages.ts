@@ -90,7 +90,7 @@ export interface RequestStart {
 }
 
 export type ConnectionMessage =
-  /** The handshake has succeeded or failed. `wasSlow`: the thread stalled meanwhile. */
+  /** The handshake has succeeded, or has failed slowly. `wasSlow`: the thread stalled meanwhile. */
   | {
       readonly kind: 'checked';
       readonly id: number;

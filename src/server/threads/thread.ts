@@ -35,7 +35,7 @@ export interface ThreadOwner {
   readonly name: string;
   /** Whether this is the thread shared by all target services whose TLS handshakes are quick. */
   readonly isShared: boolean;
-  /** Gets every message except reads, before the connection does. */
+  /** Gets every message except `read` and `caughtUp`, before the connection does. */
   readonly onMessage: (message: FromThread) => void;
   /** The thread has exited, or was stuck. The next `start` or connection starts another. */
   readonly died: (cause: Error) => void;

@@ -19,7 +19,7 @@ export type ThreadState =
   | { readonly kind: 'starting' | 'inDiskWait' | 'blocked' }
   | { readonly kind: 'runnable'; readonly cpuMs: number };
 
-/** Accumulates the evidence that a thread is stuck. Pure. */
+/** Accumulates the time for which a thread is unresponsive. Pure. */
 export class Watchdog {
   #evidenceMs = 0;
   #cpuMs: number | undefined;

@@ -1,6 +1,6 @@
 // Reads files of secrets that are replaced while the node runs.
 //
-// Invariant: a file counts as settled only if the previous round of reloading read the same bytes,
+// Invariant: a file counts as stable only if the previous round of reloading read the same bytes,
 // because a half-written secret looks like a complete one.
 
 import type { X509Certificate } from 'node:crypto';
@@ -37,7 +37,7 @@ export class SecretFiles {
   }
 
   /**
-   * Runs `read`. Returns undefined if it read a file that has not settled, and then ignores its
+   * Runs `read`. Returns undefined if it read a file that is not stable yet, and then ignores its
    * error too, because the file may be half written.
    */
   settled<T>(read: () => T): T | undefined {

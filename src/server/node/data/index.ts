@@ -1,8 +1,8 @@
 // `assent-node data …`: offline commands for backups and data directories.
 //
 // Invariants
-//   A directory is locked (claimed) before it is read, in the same way as by a running node.
-//   Nothing is written before the whole source is read and the operator accepts the data loss.
+//   A directory is locked before it is read, in the same way as by a running node.
+//   Nothing is written before the whole source is read and the operator accepts any data loss.
 
 import { randomBytes } from 'node:crypto';
 import { realpath, stat } from 'node:fs/promises';

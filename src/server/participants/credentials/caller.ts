@@ -1,5 +1,5 @@
-// Adds the target service's credentials to each call, as a `Grant`, and redacts them from the
-// call's outcome. `spellings` are the encodings in which a response may echo a secret.
+// Adds the target service's credentials to each call, and redacts them from the call's outcome, in
+// each encoding in which a response may echo a secret.
 //
 // Invariants
 //   CC4. No outcome contains a secret that its call was sent with.

@@ -189,8 +189,8 @@ export class Endpoints {
       endpoint.missedCount = 0;
       return endpoint;
     });
-    // Reset the weighted round-robin's credit when the weights change: credit earned under large
-    // weights would take very long to spend under small ones.
+    // Reset the weighted round-robin's current weights when the weights change: those accumulated
+    // under large weights would take very long to even out under small ones.
     const isReweighted = totalWeightOf(this.list) !== before;
     for (const [key, endpoint] of this.#known) {
       if (isReweighted) endpoint.credit = 0;

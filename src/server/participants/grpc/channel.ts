@@ -1,5 +1,6 @@
 // Connects to the addresses (endpoints) of one gRPC service, and hands the connections to waiting
-// calls. Invariant: a waiting call gets a connection or `notConnected`, unless it is withdrawn.
+// calls. Invariant: a waiting call gets a connection or `notConnected`, unless it is withdrawn or
+// the channel is closed.
 
 import { isIP } from 'node:net';
 import type { Cancel } from '../../../base/ports.ts';

@@ -102,8 +102,8 @@ export interface HttpCallOwner {
   /** The connection is established, and the current request is about to be written. */
   connected(call: HttpCall): void;
   /**
-   * The call's current request no longer occupies a connection. `reach`: what it showed about the
-   * target's reachability.
+   * The call's current request no longer occupies a connection. `reachability`: what it showed
+   * about the target.
    */
   slotFreed(call: HttpCall, reach: Reach): void;
   /** The response is a redirect. */

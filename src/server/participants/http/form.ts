@@ -48,7 +48,8 @@ export const branchCallFormat: HttpCallFormat = {
     const body = call.payload.length > 0 ? call.payload : null;
     if (call.plainMethod !== undefined)
       return { path: url.prefix.slice(0, -1), method: call.plainMethod, body };
-    // Always POST: a workflow's documented handler accepts nothing else (docs/protocol.md §12.8).
+    // A workflow always gets POST: its documented handler accepts nothing else (docs/protocol.md
+    // §12.8).
     const post = call.payload.length > 0 || call.type === 'xa' || call.type === 'workflow';
     return {
       path: url.prefix + branchQuery(call),

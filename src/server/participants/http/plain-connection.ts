@@ -87,7 +87,7 @@ const UNSOLICITED_RESPONSE = /HTTP\/\d\.\d +(?!408)\d{3}/;
 const UNSOLICITED_BYTES_MAX = 1024;
 const NO_HEADERS: Readonly<Record<string, string>> = {};
 
-/** An HTTP/1.1 connection that uses no HTTP library. Despite the name, it may use TLS. */
+/** An HTTP/1.1 connection that uses no HTTP library, with or without TLS. */
 export class PlainHttpConnection implements RequestController {
   /** The connection must not be reused after this time. */
   idleUntilMs = Infinity;
@@ -377,9 +377,9 @@ export class PlainHttpConnection implements RequestController {
     this.#lastGid = this.#request?.gid;
     this.#request = undefined;
     this.#isWritten = false;
-    // If a service responds before it has read the whole request, it may never read the rest.
     this.idleUntilMs = Infinity;
     const { keepsAlive, surplus } = this.#reader;
+    // If a service responds before it has read the whole request, it may never read the rest.
     if (keepsAlive && this.#socket.writableLength === 0) this.#deps.freed(this);
     else this.#socket.destroy();
     if (surplus !== undefined) this.#onUnsolicited(surplus);

@@ -44,7 +44,7 @@ interface PoolDeps extends Pick<ConnectionDeps, 'clock' | 'scheduler' | 'lookup'
   readonly proxy?: HttpProxy | undefined;
 }
 
-/** The keep-alive pool for one address. Despite the name, its connections may use TLS. */
+/** The keep-alive pool for one address, with or without TLS. */
 export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
   readonly #clock: Clock;
   readonly #keepAliveMs: number;

@@ -47,7 +47,10 @@ export class ResponseDecoder {
     this.#bytesMax = bytesMax;
   }
 
-  /** Undefined: the body is corrupt, too large, or in an unknown encoding. Never rejects. */
+  /**
+   * Undefined: the body is corrupt, too large, in an unsupported compression, or no longer wanted.
+   * Never rejects.
+   */
   async decode(
     coded: Buffer,
     codings: string,

@@ -153,7 +153,10 @@ class TlsThread {
     return this.thread.close();
   }
 
-  /** The thread with the lowest score gets a new connection. A target stays on one thread. */
+  /**
+   * The thread with the lowest score gets a new connection. A target's concurrent handshakes stay
+   * on one thread.
+   */
   loadScore(target: string): number {
     if (this.#opening.has(target)) return -1;
     const others = this.#counts.size - (this.#counts.has(target) ? 1 : 0);
