@@ -1,5 +1,5 @@
 // Wraps the engine for one actor (an authenticated caller): operations go to the leader in its
-// name, and transactions outside its gid prefix are hidden.
+// name, and `query` hides the transactions outside its gid prefix.
 
 import { newGid } from '../../base/gid.ts';
 import { denialOfOperation } from '../../engine/authorization/index.ts';

@@ -1,6 +1,7 @@
 // Rate-limits the audit records that clients can cause at will (denials, logins, payload reads,
 // anonymous changes), because a flood could evict the record of a change. Each kind has its own
-// limit, and one client gets only part of it. Excess events are counted in the kind's next record.
+// limit, of which one client gets only a part, except for anonymous changes and payload reads on
+// /v1. Omitted events are counted in a later record.
 
 import { networkOf } from '../../base/ip.ts';
 import type { Logger } from '../../base/ports.ts';

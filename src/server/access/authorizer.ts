@@ -164,8 +164,8 @@ export class Authorizer {
   }
 
   /**
-   * Whether the decision depends on the OS user who owns the connection. A local admin needs no
-   * credentials, and is exempt from the IP allow and deny lists and the rate limits.
+   * Whether the decision depends on the OS user who owns the connection. On /v1, a local admin
+   * needs no credentials, and is exempt from the IP allow and deny lists and the rate limits.
    */
   #dependsOnOwner(rule: RouteRule, { headers }: RequestHead, address: string): boolean {
     if (!this.#lists().admits(address)) return true;

@@ -11,8 +11,8 @@ import type { Config } from '../config/index.ts';
 import { hashOf } from './secrets.ts';
 
 /**
- * Who a request is authenticated as: an `Actor` without its network address. `grounds` are the JWT
- * claims on which a login's roles are based.
+ * Who a request is authenticated as: an `Actor` without its network address. "grounds" is the
+ * stored name of the JWT claims from which a login's roles are derived.
  */
 export type Identity = Omit<Actor, 'address'> & Pick<Login, 'grounds'>;
 
@@ -74,7 +74,7 @@ export class Credentials {
   /** The login's roles under this node's current settings. Without any, it counts as ended. */
   rolesOfLogin({ method, roles, grounds }: Login): readonly Role[] {
     if (method !== 'jwt') return roles;
-    // A login created by release 0.8 has only its roles, and no claims (`grounds`).
+    // A login created by release 0.8 has only its roles, and no claims.
     if (grounds === undefined) {
       return roles.filter((role) => this.#jwtGrants.some((grant) => grant.role === role));
     }

@@ -70,7 +70,7 @@ export class Jwts {
       : undefined;
   }
 
-  /** A cheap check of the claimed audience and the form. It proves nothing. */
+  /** Cheaply checks the form and the claimed issuer, audience and expiry. It proves nothing. */
   isPlausible(jwt: string): boolean {
     return this.#precheck(jwt, this.#security.jwtAudience, BEARER_LENGTH_MAX) === undefined;
   }

@@ -33,7 +33,7 @@ export class LocalAdmins {
     return lookup;
   }
 
-  /** Says why the client is not local, or undefined if it is. */
+  /** Why the client is not trusted as a local admin, or undefined if it is. */
   denialOf(head: RequestHead): string | undefined {
     const nonLocalReason = nonLocalReasonOf(head);
     if (nonLocalReason !== undefined || this.#trustsAllUsers) return nonLocalReason;

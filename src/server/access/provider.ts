@@ -119,7 +119,7 @@ export class Provider {
       ?.set;
   }
 
-  /** Returns `none` if the provider does not offer UserInfo. */
+  /** Returns `none` if no UserInfo endpoint is known, or there is no access token. */
   async userInfo(accessToken: unknown): Promise<Document | 'none' | 'failed'> {
     const url = await this.urlOf('userinfo_endpoint');
     if (url === undefined || typeof accessToken !== 'string') return 'none';

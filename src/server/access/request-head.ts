@@ -87,7 +87,7 @@ export function isCrossSite({ headers }: RequestHead, requiresReferer: boolean):
   return page !== undefined && !(URL.canParse(page) && new URL(page).host === host);
 }
 
-/** Why a request is not from a local process. Undefined does not prove that it is (local-admins.ts). */
+/** Why a request is not from a local process. Undefined proves nothing (local-admins.ts). */
 export function nonLocalReasonOf(head: RequestHead): string | undefined {
   const { headers } = head;
   if (!isLoopback(peerOf(head))) return `it came from ${peerOf(head)}`;
@@ -105,7 +105,10 @@ export function nonLocalReasonOf(head: RequestHead): string | undefined {
   return isCall ? 'it is a step of a transaction' : undefined;
 }
 
-/** Whether the URL has the query of a branch call, which survives a proxy that replaces headers. */
+/**
+ * Whether the URL has the query of a branch call, which survives a proxy that replaces headers.
+ * False for /api/ping, which a branch may call.
+ */
 export function hasQueryOfCall(target: string): boolean {
   if (!target.includes('branch_id=')) return false;
   const [path = ''] = target.split('?', 1);

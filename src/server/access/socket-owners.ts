@@ -88,8 +88,8 @@ export class SocketOwners {
 
   /**
    * Denies each client whose process has also accepted a connection from an untrusted peer, because
-   * it may be a proxy. Clients whose process is found are settled and removed from `clients`. If a
-   * process cannot be inspected, only its user counts.
+   * it may be a proxy. Clients whose process is found get their verdict, and are removed from
+   * `clients`. If a process cannot be inspected, only its user counts.
    */
   async #refuseProxies(
     clients: Map<number, PendingLookup['done']>,

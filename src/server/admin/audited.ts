@@ -9,7 +9,8 @@ import { ApiError, type Call } from './call.ts';
 const WAIT_MS_MAX = 2_000;
 
 /**
- * Proposes one audit record. @throws ApiError if the leader denies the actor permission to begin.
+ * Proposes one audit record, and waits at most `WAIT_MS_MAX` for it.
+ * @throws ApiError if the leader denies the actor permission to begin.
  */
 export async function auditAction(
   call: Call,

@@ -1,9 +1,9 @@
 // A transaction as the admin API (/v1) shows it. A row is a branch row: one op of one branch.
 //
 // Invariants
-//   TV1. What clients and participants wrote appears only in the detail view, and only as
-//       `Visibility` allows. That is payloads, headers, custom data, responses, stack traces,
-//       reasons, and the query and the user of a URL.
+//   TV1. What clients and participants wrote appears only in the detail view, as `Visibility`
+//       allows, and in a stuck group's example, with `showsTexts`. That is payloads, headers,
+//       custom data, responses, stack traces, reasons, and the query and the user of a URL.
 
 import { isUtf8 } from 'node:buffer';
 import type { ResponseOf } from '../../contract/index.ts';
@@ -132,7 +132,7 @@ function nameOfStep(transaction: Transaction, row: number): string | undefined {
     : stepOptionsOf(definition, row)?.name;
 }
 
-/** The step and the last response of one sample transaction of a stuck group. */
+/** The step and the last response (the API's "answer") of a stuck group's sample transaction. */
 export function exampleView(
   transaction: Transaction | undefined,
   group: Pick<StuckGroup, 'target' | 'route' | 'errorKind' | 'thrownAt'>,

@@ -1,7 +1,7 @@
 // Ensures one process per data directory. Opening the log repairs it and writes to it, so a second
 // process must stop before that.
 //
-// The claim consists of two locks, and both end with the process however that dies. A lock on the
+// It takes two locks, and both are released however the process dies. A lock on the
 // file `node.lock` works across containers and machines. A name in Linux's abstract socket
 // namespace, made of the directory's device and inode, also works for a directory that cannot be
 // written, and within one process.

@@ -1,5 +1,5 @@
-// Formats a node's data directory, once. It imports only the engine's log module, because loading
-// all of a node's code would take far longer than the formatting.
+// Formats a node's data directory, once. Of the engine it imports only the log module, because
+// loading all of a node's code would take far longer than the formatting.
 
 import { addressText, parseAddress } from '../../base/addresses.ts';
 import { formatDirectory, NodeFiles } from '../../engine/log/index.ts';

@@ -1,4 +1,4 @@
-// Cross-checks between settings. Each error quotes both keys and both values.
+// The checks that the schema cannot express: between settings, and of the form of texts.
 
 import { isIP } from 'node:net';
 import { addressText, parseAddress } from '../../base/addresses.ts';

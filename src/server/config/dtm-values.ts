@@ -1,5 +1,5 @@
-// Converts the values of dtm's keys. A value that dtm accepts and our setting does not is clamped,
-// with a warning, so that it cannot prevent a start.
+// Converts the values of dtm's keys. A duration or count that dtm accepts and our setting does not
+// is clamped, with a warning, so that it cannot prevent a start.
 
 import type { DtmKey } from './dtm-keys.ts';
 import { SETTINGS } from './schema.ts';

@@ -1,4 +1,4 @@
-// The types of settings: how one is declared in schema.ts, and how its values are parsed.
+// The types of settings: how one is declared in sections/, and how its values are parsed.
 
 export const KIB = 1024;
 export const MIB = 1024 * KIB;

@@ -129,8 +129,8 @@ export class WorkflowRequests {
 
   /**
    * Checks URLs against the egress policy. The worker calls the steps itself, so only the URLs that
-   * the cluster calls are checked: children's callbacks, compensations, and steps with an
-   * idempotency key, which a rollback may repeat.
+   * the cluster calls are checked: children's callbacks, compensations, and steps with both an
+   * idempotency key and a compensation, which a rollback may repeat.
    */
   #forbiddenUrlOf({ events }: Checkpoint): string | undefined {
     for (const event of events) {

@@ -203,7 +203,7 @@ export class Egress implements EgressPolicy {
     };
   }
 
-  /** Runs the checks that a URL gets when submitted and when called, without counting metrics. */
+  /** Runs the policy checks of a URL, before and after its DNS lookup, without counting metrics. */
   async explain(text: string): Promise<Explanation> {
     const hosts = this.#hostsOf(text);
     if (hosts === undefined) {

@@ -1,7 +1,7 @@
 // Flood protection: closes connections that send many HTTP/2 frames outside any gRPC call
 // (architecture.md P8).
 //
-// Such frames are not parsed here. They show as "empty" bytes: bytes read from the socket that no
+// Such frames are not parsed here. They show as overhead: bytes read from the socket that no
 // call accounts for. Each connection, each client address and the whole port have a budget of them.
 // An address that exceeded one gets only one new connection per check for a while, because each
 // connection can send at full speed until the next check.
@@ -87,7 +87,7 @@ export class EmptyFrames {
 
   /**
    * Each call is credited with the maximum header size, which also covers the frames that its
-   * response causes. A client that spends this credit on empty frames gains little, because the
+   * response causes. A client that spends this credit on other frames gains little, because the
    * call itself costs about as much.
    */
   callBegan(socket: WatchedSocket): void {

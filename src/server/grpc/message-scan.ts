@@ -1,4 +1,4 @@
-// Bounds a protobuf message's field count before decoding, in one pass without allocation or syntax
+// Bounds a protobuf message's field count before decoding, in one pass without copying or a syntax
 // check. An empty field takes two bytes on the wire, but hundreds once decoded: millions would
 // stall the node for seconds.
 //

@@ -33,7 +33,7 @@ export interface BodyReader {
   readonly bytesMax: number;
   readonly priority: Priority;
   readonly admission: Admission;
-  /** Runs once. Synchronous if Content-Length is too large, or the whole body has arrived. */
+  /** Runs once. Synchronous if Content-Length is too large, and in `takeWholeBody`. */
   readonly done: (outcome: BodyOutcome) => void;
 }
 

@@ -1,8 +1,9 @@
 // Admission control: limits the requests and body bytes in flight (architecture.md P8). Each
 // admitted request holds one of `inflightRequestsMax` slots.
 //
-// There are two priorities. New work (`admission`) is refused at the limit. Requests that end or
-// repair running work (abort, forceStop) get a reserve of a tenth more, so an overload can drain.
+// There are two priorities. New work (`admission`) is refused at the limit. Requests that advance
+// or end running work (`progress`), such as registerBranch, abort and those of /v1, get a reserve
+// of a tenth more, so an overload can drain.
 //
 // Large bodies and responses leave a quarter of the bytes to small ones. Otherwise a few clients
 // with large requests would starve all others.

@@ -8,7 +8,7 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 
 /**
- * The share of its timeout for which a request may queue. The rest is for its commit, as in the
+ * The fraction of its timeout for which a request may queue. The rest is for its commit, as in the
  * leader's own queue.
  */
 const QUEUED_SHARE = 0.8;

@@ -3,8 +3,8 @@
 // a waiting slot to wait for a transaction, or an overflow slot, in which a request that found no
 // regular slot is read to see whether it will only wait.
 //
-// Invariants: a request holds exactly one slot. A refusal here comes before the engine has seen the
-// request.
+// Invariants: a request holds exactly one slot. A refusal here comes before the request has
+// changed anything.
 
 import type { Priority } from '../../base/priority.ts';
 import { type Admission, OverloadedError } from './admission.ts';

@@ -1,14 +1,14 @@
 // JSON-RPC 2.0 on the HTTP port: newGid, prepare, submit, abort, registerBranch, one call per
 // request.
 //
-// An id may be a string, a number or null, and is echoed in the response. Every call gets status
-// 200, and `result` is null beside an error. dtm accepts only strings, and responds differently to
-// errors (docs/protocol.md §12.30). As in dtm, all four keys are always present, an empty or
-// missing id is -32600, and ongoing is -32603 (-32902 is reserved and never sent), because clients
-// look at `error` alone.
+// An id may be a string, a number or null, and is echoed in the response. A JSON-RPC response has
+// status 200, and a null `result` beside an error. dtm accepts only strings, and responds
+// differently to errors (docs/protocol.md §12.30). As in dtm, all four keys are always present, an
+// empty or missing id is -32600, and ongoing is -32603 (-32902 is reserved and never sent), because
+// clients look at `error` alone.
 //
-// The HTTP server responds to requests that never become a call (the body is too large, the node is
-// starting).
+// A request that is refused before it is executed gets a plain HTTP error instead, as when its body
+// is too large, or this node is starting or overloaded.
 //
 // Source: docs/protocol.md §2.
 

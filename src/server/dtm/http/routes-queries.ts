@@ -105,8 +105,8 @@ class QueryRoutes {
     if (reply.value === undefined) return nothing;
     // `hold` counts the response against the node's limit on in-flight bytes.
     hold(queryBytes(reply.value, responseBytesMax));
-    // A service (`txn:write` without `payload:read`) finds only its own gids, so it may see the
-    // payloads, which it has sent itself.
+    // A service (`txn:write` without `payload:read`) cannot list gids, so it may see the payloads
+    // of one that it knows. Only a token's gid prefix confines it to its own transactions.
     const isOwn = hasPermission(actor, 'txn:write') && !hasPermission(actor, 'payload:read');
     const times = isOwn ? this.#options.times : this.#viewFor(actor, gid);
     return textResponse(await queryText(reply.value, times, responseBytesMax));
