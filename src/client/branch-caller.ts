@@ -102,7 +102,10 @@ export class BranchCaller {
     this.timeoutMs = timeoutMs;
   }
 
-  /** Throws a FailureError, an OngoingError, or a BranchError if the outcome is unknown. */
+  /**
+   * Throws a FailureError or an OngoingError as the service responds, a CancelledError if `signal`
+   * fires, and a BranchError for any other unknown outcome.
+   */
   async call(call: BranchCall): Promise<BranchReply> {
     // An empty URL is a success without a call (docs/protocol.md §4.1).
     if (call.url === '') return new BranchReply(new Uint8Array());

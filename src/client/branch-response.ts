@@ -1,7 +1,8 @@
 // Builds a participant's HTTP or gRPC response. Pure.
 //
-// Invariant: only a failure or an ongoing response contains FAILURE or ONGOING. As in dtm, the
-// coordinator treats these keywords in a body as the call's outcome (docs/protocol.md §4.4).
+// Invariant: only the HTTP body of a failure or of an ongoing response contains FAILURE or ONGOING.
+// As in dtm, the coordinator treats these keywords in a body as the call's outcome
+// (docs/protocol.md §4.4).
 
 import type { MetadataSource, QuerySource } from './branch.ts';
 import { type Branch, branchFromMetadata, branchFromQuery } from './branch.ts';

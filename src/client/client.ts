@@ -71,8 +71,8 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    */
   readonly targets?: readonly TargetCredentials[];
   /**
-   * Receives an error that no caller gets, because another error masks it. Default: a process
-   * warning.
+   * Receives an error that no caller gets, because another error masks it, or it occurs in the
+   * background or in an auxiliary request. Default: a process warning.
    */
   readonly onHiddenError?: (error: unknown, operation: string) => void;
 }

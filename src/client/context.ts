@@ -20,7 +20,7 @@ export interface Context {
   readonly clock: Clock;
   /** Returns a unique id for one execution of a workflow. */
   readonly newRunId: () => string;
-  /** Receives an error that another one masks, such as a failed abort after a failure. */
+  /** Receives an error that no caller gets, such as a failed abort after a failure. */
   readonly onHiddenError: (error: unknown, operation: string) => void;
 }
 

@@ -172,7 +172,7 @@ export class InvalidRequestError extends DtmError {
   readonly code = 'INVALID_REQUEST';
 }
 
-/** Any other error response, which another node would also give. */
+/** Any other error response, or a malformed one. It is not retried at another node. */
 export class CoordinatorError extends DtmError {
   override readonly name = 'CoordinatorError';
   readonly code = 'COORDINATOR';
@@ -185,7 +185,7 @@ export class CoordinatorError extends DtmError {
   }
 }
 
-/** No endpoint responded in time. */
+/** Within `totalTimeoutMs`, every attempt got no response or a retryable error, such as 503. */
 export class UnavailableError extends DtmError {
   override readonly name = 'UnavailableError';
   readonly code = 'UNAVAILABLE';
@@ -217,7 +217,10 @@ export class DuplicateError extends DtmError {
   }
 }
 
-/** A local commit was sent, but failed or got no response. */
+/**
+ * A local transaction is not known to have committed: its commit failed or got no response, the
+ * handler ended it early, or a check-back gave no result.
+ */
 export class CommitUnknownError extends DtmError {
   override readonly name = 'CommitUnknownError';
   readonly code = 'COMMIT_UNKNOWN';

@@ -1,4 +1,4 @@
-// Polls a submitted saga until it ends or the caller's `waitMs` has passed.
+// Polls a submitted saga until it ends, the caller's `waitMs` has passed, or a query fails.
 //
 // Invariant: once the saga is accepted, no error claims that the request had no effect.
 

@@ -4,7 +4,7 @@
 
 export type TransactionType = 'saga' | 'tcc' | 'msg' | 'xa' | 'workflow';
 
-/** `succeed` and `failed` are final; `failed` means rolled back. */
+/** `succeed` and `failed` are final; `failed` means rolled back, or stopped by an operator. */
 export type TransactionStatus = 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
 
 export interface TransactionRecord {

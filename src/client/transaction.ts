@@ -71,7 +71,10 @@ export interface BranchRegistration {
   readonly fields: Readonly<Record<string, string>>;
 }
 
-/** The protocol has no fields for the options that only Assent knows, so they travel as branch headers. */
+/**
+ * The protocol has no fields for `parkAfterRetries` and `stepTimeoutSeconds`, so they travel as
+ * branch headers.
+ */
 export function withOptionHeaders(options: TransactionOptions): TransactionOptions {
   const { parkAfterRetries, stepTimeoutSeconds = {} } = options;
   const timeouts = Object.entries(stepTimeoutSeconds).map(

@@ -21,7 +21,7 @@ export interface CallerDeps {
   readonly random: Random;
   readonly clusterId: string;
   readonly send: (request: SentRequest) => Promise<ReceivedResponse>;
-  /** Whether the node has crashed. */
+  /** Whether the node has crashed or was stopped. */
   readonly isOver: () => boolean;
 }
 

@@ -20,8 +20,9 @@ export async function startCluster<Client = DtmClient>(
 }
 
 /**
- * Runs the transaction under every sequence of failures, the shortest first.
- * @throws ExplorationError with the first that breaks the invariant, or after which it never ends.
+ * Runs the transaction under every sequence of up to `depth` failures, the shortest first, in at
+ * most `runsMax` runs.
+ * @throws ExplorationError with the first that causes a problem (see `Finding`).
  */
 export function explore<State, Value = unknown, Client = DtmClient>(
   scenario: Scenario<State, Value, Client>,

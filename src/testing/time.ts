@@ -162,7 +162,7 @@ export class VirtualTime {
   }
 
   /**
-   * Resets the idle time. What follows may depend on short timers, so they are on time again (VT3).
+   * Resets the idle time. What follows may depend on lazy timers, so they are on time again (VT3).
    */
   noteEvent(): void {
     this.#lastEventAtMs = this.#nowMs;

@@ -168,7 +168,10 @@ export type FailureKind =
   | 'lost-request'
   /** The step is refused without any effect, so that the transaction rolls back. A provider declines it. */
   | 'refusal'
-  /** The caller gives up, and the call arrives when the transaction has ended. */
+  /**
+   * The caller gives up, and the call arrives when the transaction has ended. At a provider it
+   * arrives within ten minutes.
+   */
   | 'late'
   /** The caller gives up, and the call arrives together with its retry or its compensation. */
   | 'concurrent'
@@ -237,7 +240,10 @@ export interface Scenario<State, Value = unknown, Client = DtmClient>
   readonly seed?: string;
   /** A transaction must end in this virtual time. Default: '90d'. */
   readonly within?: Duration;
-  /** A transaction counts as stuck when a call is retried this often, with no new one in between. Default: 100. */
+  /**
+   * A transaction counts as stuck when a call has been tried this often without a result, and no
+   * new one was made in between. Default: 100.
+   */
   readonly attemptsMax?: number;
 }
 

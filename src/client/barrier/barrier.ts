@@ -14,7 +14,11 @@ import { runInSequence } from './sequence.ts';
 
 /** A branch barrier: a deduplication table that makes a service's handlers idempotent. */
 export interface Barrier<Connection> {
-  /** Runs `business` at most once for this branch and op, in one transaction with the barrier. */
+  /**
+   * Runs `business` in one transaction with the barrier, which commits at most once for each
+   * branch, op and position among the handler's barrier calls. Each call takes the next position,
+   * so a redelivered request must make its calls in the same order.
+   */
   call<T>(
     branch: Branch,
     business: (connection: Connection) => Promise<T>,

@@ -110,8 +110,8 @@ export class RedisBarrier {
   }
 
   /**
-   * Idempotently adds `amount`, which may be negative, to the number at `key`, and returns the new
-   * number as the result's value. Throws a FailureError if the key is missing or would go below
+   * Idempotently adds `amount`, which may be negative, to the integer at `key`, and returns the new
+   * integer as the result's value. Throws a FailureError if the key is missing or would go below
    * zero.
    */
   adjust(branch: Branch, key: string, amount: number): Promise<BarrierResult<number>> {
@@ -207,8 +207,8 @@ export class RedisBarrier {
   async #adjustInCluster(adjustment: Adjustment): Promise<unknown> {
     const { key, own, origin } = adjustment;
     const name = keyOf(own);
-    // The compensated op may have changed an amount in another slot, so claim its key separately
-    // first.
+    // The compensated op may have changed an amount in another slot, so block that op with a
+    // separate script first.
     if (origin !== undefined) {
       const done = (await this.#setIfAbsent(keyOf(origin), ROLLBACK)) ?? ROLLBACK;
       if (done === ROLLBACK)

@@ -31,8 +31,8 @@ export function parseResult(text: string): unknown {
 }
 
 /**
- * The result of the call that wrote this row. Undefined for an empty compensation (one whose action
- * never ran). dtm's "origin" of an op is the op that it undoes.
+ * The result of the call that wrote this row. Undefined for a compensation that stored none, such
+ * as one whose action never ran. dtm's "origin" of an op is the op that it undoes.
  */
 export function storedResult(row: BarrierRow, stored: StoredRow | null | undefined): unknown {
   const { reason, result } = stored ?? {};

@@ -44,7 +44,7 @@ interface Failures {
 const failuresByBranch = new WeakMap<Branch, Failures>();
 const storedRefusals = new WeakSet<object>();
 
-/** Every transaction of a barrier runs through this. */
+/** Every barrier call of a handler runs through this. */
 export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   // A two-phase message's local transaction needs no such checks: it is never redelivered, and its
   // retry gets the same barrier number.

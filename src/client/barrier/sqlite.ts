@@ -58,7 +58,11 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     this.#statements = barrierStatements('sqlite', table);
   }
 
-  /** Runs `business` at most once for this branch and op, in one transaction with the barrier. */
+  /**
+   * Runs `business` in one transaction with the barrier, which commits at most once for each
+   * branch, op and position among the handler's barrier calls. Each call takes the next position,
+   * so a redelivered request must make its calls in the same order.
+   */
   call<T>(branch: Branch, business: (database: Database) => T): BarrierResult<T> {
     return this.#transact(branch, (why) =>
       why === undefined

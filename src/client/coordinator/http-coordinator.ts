@@ -164,7 +164,7 @@ export class HttpCoordinator implements Coordinator {
     return (await this.#recordOf(gid, options))?.record;
   }
 
-  /** For the routes that only Assent has. With a body it is a POST. */
+  /** Sends a request of typed workflows. With a body it is a POST. */
   send(route: string, body: JsonObject | undefined, options: SendOptions): Promise<JsonObject> {
     const { signal, retryRoute, attemptTimeoutMs = Number.POSITIVE_INFINITY } = options;
     const method = body === undefined ? 'GET' : 'POST';

@@ -1,5 +1,5 @@
-// Sends one HTTP request and buffers the response. It uses fetch, or node:http for typed workflows
-// and if the client has its own certificates, which fetch does not accept.
+// Sends one HTTP request and buffers the response. It uses fetch, or node:http for typed workflows,
+// for a raw body, and with custom certificates, which fetch does not accept.
 
 import { type ClientRequest, request as requestHttp } from 'node:http';
 import { type Agent, type RequestOptions, request as requestHttps } from 'node:https';
@@ -22,8 +22,8 @@ export interface HttpRequest {
    */
   readonly avoidsFetch?: boolean | undefined;
   /**
-   * Set for a call of a service. The body is returned undecoded, or dropped if it is longer than
-   * this. It implies `avoidsFetch`.
+   * Set for a typed workflow's step, and to fetch tokens and keys. The body is returned undecoded,
+   * or dropped if it is longer than this. It implies `avoidsFetch`.
    */
   readonly rawBytesMax?: number | undefined;
   /** A redirect has led to another origin, now or before. */

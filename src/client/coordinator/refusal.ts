@@ -35,7 +35,8 @@ const OUTCOME_UNKNOWN =
 
 /**
  * The outcome when the coordinator's record is not available: `none` if nothing was done, `unknown`
- * if an earlier request with the same gid may have taken effect. `waits`: `wait_result` was set.
+ * if an earlier request with the same gid may have taken effect. With `wait_result` it is always
+ * `unknown`.
  */
 export function refusedOutcome(message: string, waits: boolean): Outcome {
   return waits || OUTCOME_UNKNOWN.test(message) ? 'unknown' : 'none';

@@ -1,9 +1,9 @@
 // Adds a target service's credentials to the calls that the client makes itself, by the same rules
 // as the nodes.
 //
-// Invariants: no response contains a secret that its call was sent with. Missing or rejected
-// credentials never count as a step's business failure, because an earlier attempt may have
-// succeeded.
+// Invariants: the secrets that a call was sent with are redacted from its response, in the
+// encodings that shared/redaction.ts knows. Missing or rejected credentials never count as a step's
+// business failure, because an earlier attempt may have succeeded.
 
 import type { GrpcCall, GrpcChannels, GrpcResponse } from '../coordinator/grpc-channels.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
@@ -112,8 +112,8 @@ function rejection(what: string, choice: Choice<Credential>): CredentialsError {
 }
 
 /**
- * Redacts `spellings`, the encodings in which the body may echo a secret. A raw body may be
- * compressed, so they are passed on for redaction after it is decoded.
+ * Redacts the `encodings` in which the body may echo a secret. A raw body may be compressed, so
+ * they are passed on for redaction after it is decoded.
  */
 function withoutSecrets(response: HttpResponse, spellings: readonly string[]): HttpResponse {
   if (response.raw !== undefined)

@@ -10,8 +10,8 @@ const CHILDREN_MAX = 200;
 /** Well below the 1 MiB that proxies commonly allow. The last event may go beyond it. */
 const CHARS_MAX = 256 * 1024;
 /**
- * Space is reserved for events that must share a checkpoint: `fail` with `suspend`, and the result
- * of a wait with its `reject`.
+ * Room for the events that are added even to a full batch: `started`, the `suspend` that follows a
+ * `fail`, and the `reject` of an invalid signal, which follows the failed result of its wait.
  */
 const LAST_EVENTS_MAX = 3;
 

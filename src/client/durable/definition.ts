@@ -91,7 +91,10 @@ export interface CallStep extends ProviderRequestOptions {
 export interface StepContext {
   /** The attempt's number, from 1. Attempts that a crash interrupted or prevented count too. */
   readonly attempt: number;
-  /** Fires at the timeout, on a cancellation, and when this worker loses the workflow's lease. */
+  /**
+   * Fires at the timeout, and when this worker halts or loses the workflow's lease. For an action
+   * without `idempotency`, it also fires when a rollback begins, as after a cancellation.
+   */
   readonly signal: AbortSignal;
   /** For a step with `idempotency`: the same in every attempt. Its compensation has another. */
   readonly idempotencyKey?: string;
@@ -178,10 +181,17 @@ export interface CommitOptions {
   readonly allBranches?: boolean;
 }
 
-/** Every name must be unique in its workflow. A refused step throws a `StepRefusedError`. */
+/**
+ * Every name must be unique in its workflow, ignoring case. A refused step throws a
+ * `StepRefusedError`.
+ */
 export interface Flow<Declared extends Signals = Signals, Input = unknown> {
   readonly gid: string;
-  /** Calls an HTTP service. Any 2xx but an HTML page is a success. Its body is recorded only with `result`. */
+  /**
+   * Calls an HTTP service. A 2xx is a success, except for an HTML page, a doubtful redirect (see
+   * `trustAnyPage`), or a body that reports another outcome by dtm's FAILURE or ONGOING or by
+   * `outcome`. The body is recorded only with `result` or `compensate.inputs`.
+   */
   call<Result extends Schema>(
     name: string,
     step: CallStep & { readonly result: Result },
@@ -204,8 +214,9 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown> {
    */
   random(): number;
   /**
-   * Runs another workflow, and returns its result or throws its `WorkflowFailedError`. A rollback of
-   * this workflow rolls the child back too, also if it has returned.
+   * Runs another workflow, and returns its result or throws its `WorkflowFailedError`. A rollback
+   * of this workflow rolls the child back too, also if it has returned. If a failed child leaves
+   * steps in effect, the error can be caught only with `optional`.
    */
   executeChild<ChildInput, Result>(
     name: string,
@@ -233,7 +244,7 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown> {
   onRollback(name: string, cleanup: Cleanup): void;
   /**
    * Makes the steps that have succeeded final, so that a rollback compensates only later ones. It
-   * first waits until no call or code is running.
+   * first waits until no call, code or child workflow is running.
    */
   commit(options?: CommitOptions): Promise<void>;
   /**
@@ -261,7 +272,7 @@ interface Settings {
    */
   readonly timeout?: Duration;
   /**
-   * The initial backoff, in whole seconds, of the cluster's callbacks to workers and of the
+   * The initial backoff, rounded up to seconds, of the cluster's callbacks to workers and of the
    * compensations that it sends.
    */
   readonly retryInterval?: Duration;

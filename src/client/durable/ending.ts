@@ -19,7 +19,7 @@ export type Ending =
     }
   /** `isEarly`: the function has not ended, so it need not have reached all recorded steps. */
   | { readonly kind: 'failed'; readonly reason: string; readonly isEarly?: true }
-  /** An error that is no business failure: the workflow stays as it is until the code is fixed. */
+  /** An error that is no business failure: the workflow neither ends nor rolls back. */
   | { readonly kind: 'broken'; readonly error: unknown };
 
 export function endingOfError(error: unknown): Ending {

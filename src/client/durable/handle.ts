@@ -68,7 +68,10 @@ const PAUSE_AFTER_MS = 60_000;
 const PAUSE_SHARE = 0.02;
 const PAUSE_MS_MIN = 10;
 const PAUSE_MS_MAX = 5 * 60_000;
-/** An overloaded node holds no poll. Each that returns sooner than this doubles the pause. */
+/**
+ * An overloaded node responds to a long poll at once. Each that returns sooner than this doubles
+ * the backoff.
+ */
 const HELD_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 2_000;
 

@@ -28,7 +28,7 @@ export interface ReplayFinding {
 
 export interface ReplayReport {
   readonly replayedCount: number;
-  /** The workflows that would stop or take a new step. At most 1,000. */
+  /** The workflows that would stop, be rolled back or take a new step. At most 1,000. */
   readonly findings: readonly ReplayFinding[];
   /** Findings beyond the first 1,000. */
   readonly omittedCount: number;

@@ -38,9 +38,9 @@ export interface ResponseRule {
    */
   readonly isProvider?: true;
   /**
-   * `field` and `firstOnly` apply only to a provider. `field` is the JSON field that decides what a
-   * 2xx means. `firstOnly` has the statuses that count as a refusal only on a first attempt,
-   * because the retry of a successful call can get them too.
+   * `field` and `firstAttemptOnly` apply only to a provider. `field` is the JSON field that decides
+   * what a 2xx means. `firstAttemptOnly` has the statuses that count as a refusal only on a first
+   * attempt, because the retry of a successful call can get them too.
    */
   readonly field?: FieldRule | undefined;
   readonly firstOnly?: readonly number[];

@@ -201,7 +201,7 @@ export class Run {
   }
 
   /**
-   * Collects the next checkpoint's events. `holdsTimers` is true if the function may still consume
+   * Collects the next checkpoint's events. `defersTimers` is true if the function may still consume
    * a pending signal, so the cluster must not fire a later timer yet.
    */
   async #nextBatch(): Promise<{

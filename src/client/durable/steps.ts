@@ -63,7 +63,7 @@ export interface Step {
   readonly begin: BeginEvent;
   /** Validates a call's result, or a signal. */
   readonly schema?: Schema | undefined;
-  /** Undefined for a sleep, a wait and a child workflow. */
+  /** Undefined for a sleep, a wait, a child workflow and a cleanup that is a URL. */
   readonly work?: Work;
   /** Set for an optional child workflow. */
   readonly isOptional?: boolean;

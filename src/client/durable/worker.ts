@@ -46,8 +46,8 @@ export interface WorkerOptions {
   /** With this many runs in progress, a callback gets "retry later". Default: 1,000. */
   readonly runsMax?: number;
   /**
-   * Receives the error that stopped a run. The workflow is resumed later. Default: a process
-   * warning.
+   * Receives the error that stopped a run. The workflow is resumed later. Default: the client's
+   * `onHiddenError`.
    */
   readonly onError?: (error: unknown, gid: string) => void;
 }
@@ -131,7 +131,7 @@ export class Worker {
 
   /**
    * The handle of an existing workflow. Unlike with the client's handle, a signal resumes it in
-   * this process.
+   * this process, unless the worker is serverless, full or closed.
    */
   handle<Result, Declared extends Signals>(
     workflow: Workflow<unknown, Result, Declared>,

@@ -97,9 +97,10 @@ export class WorkflowEngine {
   }
 
   /**
-   * Starts or resumes the workflow, or returns its recorded result. Waits while another run of the
-   * gid is live. Throws a FailureError after a rollback. After any other error, the coordinator's
-   * callback resumes it.
+   * Starts or resumes the workflow, or returns its recorded result. Waits up to ten minutes while
+   * another run of the gid is live, and then throws an OngoingError. Throws a FailureError after a
+   * rollback or a forced stop. After any other error, the coordinator's callback resumes the
+   * workflow, if it was created.
    */
   async execute(
     name: string,

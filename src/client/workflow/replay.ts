@@ -66,7 +66,10 @@ export class Replay {
     );
   }
 
-  /** Checks for unvisited recorded steps after the function has returned, before `phase`. */
+  /**
+   * After the function has ended: checks for unvisited recorded steps, and that the record has not
+   * begun the opposite of `phase`.
+   */
   leftOver(phase: 'commit' | 'rollback'): string | undefined {
     for (const [branchId, recorded] of this.#progress.started) {
       if (this.#visited.has(branchId)) continue;

@@ -248,7 +248,10 @@ export class WorkflowRun {
     }
   }
 
-  /** Commits or rolls back every branch, the last one first. */
+  /**
+   * Runs the commit or rollback handlers, the last registered first. A rollback skips a branch
+   * whose action failed, unless it is XA or in doubt, or `compensateFailedBranch` is set.
+   */
   async finish(phase: Phase2): Promise<void> {
     this.#stopOn(this.#replay.leftOver(phase));
     this.#phase = phase;

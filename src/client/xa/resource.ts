@@ -17,7 +17,10 @@ export interface XaResource<Connection> {
    * coordinator knows of everything that is prepared.
    */
   prepare<T>(branch: XaBranchId, business: (connection: Connection) => Promise<T>): Promise<T>;
-  /** Idempotent. Throws an XaOutcomeError if the branch has finished the other way. */
+  /**
+   * Idempotent. Throws an XaOutcomeError if the branch has finished the other way, or was lost
+   * before its commit.
+   */
   finish(branch: XaBranchId, decision: 'commit' | 'rollback'): Promise<void>;
 }
 

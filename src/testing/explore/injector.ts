@@ -38,7 +38,7 @@ export const POINTS_MAX = 10_000;
 export interface InjectorOptions {
   readonly plan: Plan;
   readonly allow: (failure: Failure) => unknown;
-  /** Whether to collect the failures that could extend the plan, in `further`. */
+  /** Whether to collect the failures that could extend the plan, in `nextFailures`. */
   readonly looksFurther: boolean;
   readonly attemptsMax: number;
   /** The virtual time by which the run must end. */
@@ -57,7 +57,7 @@ export class Injector {
   readonly failures: Failure[] = [];
   /** The failures that could follow those of the plan. */
   readonly further: PlannedFailure[] = [];
-  /** Why the run was given up. */
+  /** Why the run was aborted: too many attempts, a faulty `allow`, or too many points. */
   stopped: { readonly stuck: Operation } | { readonly misuse: unknown } | 'long' | undefined;
   readonly #cluster: MemoryCluster;
   readonly #application: Application;

@@ -52,7 +52,7 @@ export interface Trial {
   readonly failures: readonly Failure[];
   /** The timeline of the run, for the report. */
   readonly timeline: readonly string[];
-  /** The failures that could extend the plan. Collected only with `looksFurther`. */
+  /** The failures that could extend the plan. Collected only with `collectsNextFailures`. */
   readonly further: readonly PlannedFailure[];
 }
 

@@ -57,7 +57,7 @@ const RESPONSE_BYTES_MAX = 64 * 1_024;
 const LIFETIME_S_DEFAULT = 300;
 const LIFETIME_S_MAX = 86_400;
 const RENEWAL_SHARE = 0.75;
-/** The share of its lifetime for which a token is used. The rest covers network latency. */
+/** The fraction of its lifetime for which a token is used. The rest covers network latency. */
 const USABLE_SHARE = 0.95;
 const ACCESS_TOKEN = /^[!-~]{1,16384}$/;
 /** RFC 6749 §5.2 and RFC 8707. */

@@ -39,8 +39,8 @@ function partsOf(secret: string): readonly string[] {
 }
 
 /**
- * Replaces the secrets in `text`. `spellings` are their encodings, from `encodingsOf`. A long
- * response is truncated, so a partial secret at its end is replaced too.
+ * Replaces the secrets in `text`. `encodings` comes from `encodingsOf`. A long response is
+ * truncated, so a partial secret at its end is replaced too.
  */
 export function redacted(text: string, spellings: readonly string[]): string {
   if (text.length < SECRET_LENGTH_MIN) return text;
