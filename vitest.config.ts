@@ -36,7 +36,7 @@ const ADAPTERS = [
 const WITH_THREADS = [
   'test/unit/server/http/{fast-path.adapter,raw-targets.adapter,one-connection,refused-bodies,sockets}.test.ts',
   'test/unit/server/participants/{noisy-services,raw-responses,second-responses}.test.ts',
-  'test/unit/server/participants/http/{caller,plain-calls,plain-pool,targets}.test.ts',
+  'test/unit/server/participants/http/{caller,plain-calls,http1-pool,targets}.test.ts',
   'test/unit/server/participants/credentials/{caller,signing}.test.ts',
 ];
 
@@ -44,7 +44,7 @@ const WITH_THREADS = [
 const WITH_LIBRARIES = [
   'test/unit/server/access/table.test.ts',
   'test/unit/server/dtm/{field-limits.test.ts,http/*.test.ts}',
-  'test/unit/server/grpc/{bounds,empty-frames,grpc-server,other-services}.test.ts',
+  'test/unit/server/grpc/{bounds,flood-guard,grpc-server,other-services}.test.ts',
   'test/unit/server/grpc/{specification,tls,transfer,unary-call}.test.ts',
   'test/unit/server/http/{bodies,connection-ends,hostile-bodies,large-responses,long-bodies}.test.ts',
   'test/unit/server/http/{one-connection,raw-targets.adapter,refused-bodies,sockets}.test.ts',

@@ -89,7 +89,7 @@ export class GrpcWire implements Wire {
     const goOn = (): void => this.#goOn(session);
     const session = new ClientSession(socket.setNoDelay(), {
       ...SESSION_PARTS,
-      settled: goOn,
+      settingsReceived: goOn,
       ending: goOn,
       streamClosed: goOn,
       closed: goOn,

@@ -21,7 +21,7 @@ import { Machine } from '../../src/engine/machine/index.ts';
 import {
   encodeWatermark,
   type MutableState,
-  readNow,
+  readTransactionSync,
   SEARCH_START_KEY,
   WATERMARK_KEY,
 } from '../../src/engine/state/index.ts';
@@ -47,7 +47,7 @@ function template(): Transaction {
   const state = new ChangedPairs();
   const commands = [openSession, submitOf(1), advanceOf(1, 1)];
   new Machine().execute({ index: 1, term: 1, timeMs: 1, commands }, state);
-  const saga = readNow(state, gidOf(1), 'withPayloads');
+  const saga = readTransactionSync(state, gidOf(1), 'withPayloads');
   if (saga === undefined) throw new Error('the saga was not stored');
   return saga;
 }

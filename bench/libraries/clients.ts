@@ -5,7 +5,7 @@ import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import { Pool } from 'undici';
 import { systemClock, systemRandom } from '../../src/base/system.ts';
 import { FairScheduler } from '../../src/server/participants/fair-scheduler.ts';
-import { PlainHttpPool } from '../../src/server/participants/http/plain-pool.ts';
+import { Http1Pool } from '../../src/server/participants/http/http1-pool.ts';
 import { ReusePolicy } from '../../src/server/participants/http/reuse-policy.ts';
 import { DEFAULT_PARTICIPANTS_CONFIG, GrpcCaller } from '../../src/server/participants/index.ts';
 import { startListener, stopProcess } from '../../test/helpers/processes.ts';
@@ -39,7 +39,7 @@ export async function httpClients(): Promise<Pair> {
   const origin = `http://127.0.0.1:${port}`;
   const reuse = new ReusePolicy(0, () => undefined);
   const ports = { clock: systemClock, scheduler: new FairScheduler(systemClock), reuse, lookup };
-  const own = new PlainHttpPool(origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
+  const own = new Http1Pool(origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   const library = new Pool(origin, { headersTimeout: 0, bodyTimeout: 0 });
   return {
     own: (gid) => new Promise((done) => own.dispatch(httpCall(gid, done))),

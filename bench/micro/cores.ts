@@ -84,7 +84,7 @@ class Trio {
     for (const effect of effects) {
       if (effect.kind === 'send') this.#send(effect.messages);
       if (effect.kind === 'persist') {
-        this.#send(effect.release);
+        this.#send(effect.sendAfterPersist);
         this.#events.push({ to: nodeId, event: { kind: 'persisted', writeId: effect.writeId } });
       }
       if (effect.kind === 'commit') {

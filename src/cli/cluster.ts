@@ -24,9 +24,9 @@ export interface CallOptions {
    */
   readonly effect?: 'none' | 'idempotent' | 'once';
   /** Extra time for the node to work, beyond the usual timeout. */
-  readonly workMs?: number;
+  readonly extraTimeoutMs?: number;
   /** Reuses connections. Only for frequent requests without an effect. */
-  readonly keepsAlive?: boolean;
+  readonly keepAlive?: boolean;
 }
 
 /** One node's response, or why there is none. */
@@ -54,7 +54,7 @@ export class Cluster {
   }
 
   /** Returns a client for the same nodes whose requests are aborted by `signal`. */
-  until(signal: AbortSignal): Cluster {
+  withSignal(signal: AbortSignal): Cluster {
     return new Cluster(this.#order, { ...this.#options, signal });
   }
 
@@ -62,28 +62,31 @@ export class Cluster {
   call<N extends EndpointName>(
     name: N,
     input: InputOf<N>,
-    { effect, workMs = 0, keepsAlive = false }: CallOptions = {},
+    { effect, extraTimeoutMs = 0, keepAlive = false }: CallOptions = {},
   ): Promise<ResponseOf<N>> {
-    const request = { ...requestOf(name, input, this.#options.timeoutMs + workMs), keepsAlive };
+    const request = {
+      ...requestOf(name, input, this.#options.timeoutMs + extraTimeoutMs),
+      keepAlive,
+    };
     const onlyReads = request.method === 'GET' || ('dryRun' in input && input.dryRun === true);
     return this.#request(
       request,
       onlyReads ? 'none' : (effect ?? 'once'),
       async (endpoint, response) => {
-        const answer = parsedOrUndefined(await bodyOf(endpoint, response));
-        if (typeof answer === 'object' && answer !== null) return answer as ResponseOf<N>;
+        const body = parsedOrUndefined(await bodyOf(endpoint, response));
+        if (typeof body === 'object' && body !== null) return body as ResponseOf<N>;
         throw new NoResponse(endpoint, 'its response is not from Assent', true);
       },
     );
   }
 
   /** Streams a response that is endless, or too large for memory. @throws Failure */
-  open(path: string, input: object, workMs: number) {
-    const request = requestOf(`GET ${path}`, input, this.#options.timeoutMs + workMs);
+  open(path: string, input: object, extraTimeoutMs: number) {
+    const request = requestOf(`GET ${path}`, input, this.#options.timeoutMs + extraTimeoutMs);
     return this.#request(request, 'none', async (endpoint, response) => ({
       endpoint,
       headers: response.headers,
-      pieces: chunksOf(endpoint, response),
+      chunks: chunksOf(endpoint, response),
     }));
   }
 
@@ -148,7 +151,7 @@ export class Cluster {
   }
 }
 
-/** Converts the nodes' responses to the form that commands print, where each is an `answer`. */
+/** Converts the nodes' responses to the form that commands print, where each is an `body`. */
 export function reportsOf<T>(all: readonly NodeResult<T>[]) {
   return {
     nodes: all.map(({ endpoint, response, failure }) => ({

@@ -36,14 +36,14 @@ export function argumentUsage(key: string, { isMany, isOptional }: Parameter<unk
 export function helpOf({
   help,
   choices,
-  variable,
+  envVar,
   fallback,
   isOptional,
 }: Parameter<unknown>): string {
   return [
     help,
     choices && `Values: ${choices.join(', ')}.`,
-    variable && `Variable: ${variable}.`,
+    envVar && `Variable: ${envVar}.`,
     fallback && `Default: ${fallback}.`,
     isOptional !== true && 'Required.',
   ]

@@ -19,9 +19,9 @@ export async function runCommand(
   const program = programOf(terminal, version);
   for (const definition of COMMANDS) {
     const parser = add(program, definition).action(async () => {
-      const globals = valuesOf(GLOBAL_OPTIONS, parser, ({ key, variable = '' }) => [
+      const globals = valuesOf(GLOBAL_OPTIONS, parser, ({ key, envVar = '' }) => [
         optionName(key),
-        optionArgs(program, key) ?? [terminal.environment[variable] ?? ''].filter(Boolean),
+        optionArgs(program, key) ?? [terminal.environment[envVar] ?? ''].filter(Boolean),
       ]);
       const input = inputOf(definition, parser);
       // Loaded lazily: help and usage errors need neither the network nor tables.
@@ -31,7 +31,7 @@ export async function runCommand(
         optionArgs(program, 'endpoints') ?? terminal.environment['ASSENT_ENDPOINTS'],
       );
       const effectiveGlobals =
-        definition.ownsFolder === true
+        definition.managesClusterDir === true
           ? globals
           : withFolder(globals, terminal, hasExplicitEndpoints);
       code = EXIT[await new Session(terminal, effectiveGlobals, input).perform(definition)];
@@ -159,16 +159,16 @@ function valuesOf<P extends Parameters>(
   find: (one: {
     key: string;
     at: number;
-    variable: string | undefined;
+    envVar: string | undefined;
   }) => [name: string, words: readonly string[]],
 ): Values<P> {
-  const values = Object.entries(parameters).map(([key, { read, variable }], at) => {
-    const [name, args] = find({ key, at, variable });
+  const values = Object.entries(parameters).map(([key, { read, envVar }], at) => {
+    const [name, args] = find({ key, at, envVar });
     try {
       return [key, read(args)];
     } catch (error) {
       throw usageFailure(
-        `${name}${variable === undefined ? '' : ` or ${variable}`} ${messageOf(error)}`,
+        `${name}${envVar === undefined ? '' : ` or ${envVar}`} ${messageOf(error)}`,
         helpHint(parser),
       );
     }

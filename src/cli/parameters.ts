@@ -8,7 +8,7 @@ export interface Parameter<T> {
   readonly isMany?: boolean;
   readonly short?: string;
   /** The environment variable to fall back on. */
-  readonly variable?: string;
+  readonly envVar?: string;
   readonly fallback?: string;
   readonly choices?: readonly string[];
   /** Parses the given values. @throws RangeError whose message begins with "must" */
@@ -67,7 +67,7 @@ export function duration(help: string): Parameter<number> {
 }
 
 /** A duration that is bounded, so that it fits a timer of this process. */
-export function period(help: string): Parameter<number> {
+export function boundedDuration(help: string): Parameter<number> {
   return parsed('duration', help, 'a duration from 1ms to 24h, such as 10s', (arg) => {
     const ms = millisecondsOf(arg) ?? 0;
     return ms >= 1 && ms <= 86_400_000 ? ms : undefined;
@@ -75,7 +75,7 @@ export function period(help: string): Parameter<number> {
 }
 
 /** Parses a time in UTC, so that a command line means the same on every machine. */
-export function moment(help: string): Parameter<number> {
+export function timestamp(help: string): Parameter<number> {
   return parsed('timestamp', help, 'a UTC timestamp such as 2026-12-17T09:30:00Z', (arg) => {
     const ms = Date.parse(arg);
     const normalized = arg.replace(/(:\d\d)Z$/, '$1.000Z');
@@ -154,23 +154,23 @@ export const endpoint = parsed(
   },
 );
 
-function file(variable: string, help: string): Parameter<string | undefined> {
-  return { ...optional(text('file', help)), variable };
+function file(envVar: string, help: string): Parameter<string | undefined> {
+  return { ...optional(text('file', help)), envVar };
 }
 
 export const GLOBAL_OPTIONS = {
-  endpoints: { ...orElse('http://127.0.0.1:36789', list(endpoint)), variable: 'ASSENT_ENDPOINTS' },
+  endpoints: { ...orElse('http://127.0.0.1:36789', list(endpoint)), envVar: 'ASSENT_ENDPOINTS' },
   clusterDir: {
     ...optional(
       text('dir', 'Take the endpoints, CA and admin token from this folder of "assent init".'),
     ),
-    variable: 'ASSENT_CLUSTER_DIR',
+    envVar: 'ASSENT_CLUSTER_DIR',
   },
   tokenFile: optional(text('file', 'Read the token from this file instead of ASSENT_TOKEN.')),
   ca: file('ASSENT_CA', 'CA certificate for verifying the nodes.'),
   cert: file('ASSENT_CERT', 'Client certificate, for mutual TLS.'),
   key: file('ASSENT_KEY', 'Private key of the client certificate.'),
-  timeout: orElse('15s', period('How long to wait for a node, and for a leader.')),
+  timeout: orElse('15s', boundedDuration('How long to wait for a node, and for a leader.')),
   json: flag('Print JSON with a stable schema.'),
   wide: flag('Do not wrap lines.'),
 };

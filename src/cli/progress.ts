@@ -19,7 +19,7 @@ export class Progress {
   }
 
   /** `fraction`: from 0 to 1, if it is known. */
-  update(text: string, share?: number): void {
+  update(text: string, fraction?: number): void {
     const { stderr, nowMs } = this.#terminal;
     if (stderr.isTTY !== true) {
       if (nowMs() - this.#notedAtMs < LINE_EVERY_MS) return;
@@ -29,7 +29,7 @@ export class Progress {
     }
     const payload = { text: sanitize(text) };
     if (this.#bar === undefined) {
-      const format = share === undefined ? '{text}' : '{bar} {percentage}%  {text}';
+      const format = fraction === undefined ? '{text}' : '{bar} {percentage}%  {text}';
       // With `linewrap` the library truncates lines itself, so a kill leaves no terminal mode set.
       const options = {
         stream: stderr,
@@ -39,9 +39,9 @@ export class Progress {
         linewrap: true,
       };
       this.#bar = new cliProgress.SingleBar(options, cliProgress.Presets.shades_classic);
-      this.#bar.start(1, share ?? 0, payload);
+      this.#bar.start(1, fraction ?? 0, payload);
     }
-    this.#bar.update(share ?? 0, payload);
+    this.#bar.update(fraction ?? 0, payload);
   }
 
   end(): void {

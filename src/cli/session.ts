@@ -34,7 +34,7 @@ export interface Definition<Input = object, Result = unknown> {
    * Whether the command works on the files in --cluster-dir, which need not exist yet. Connection
    * settings are then not loaded from it.
    */
-  readonly ownsFolder?: boolean;
+  readonly managesClusterDir?: boolean;
   /** A streaming command yields several results. */
   run(input: Input, session: Session): Promise<Result> | AsyncIterable<Result>;
   /** All strings in `result` are already sanitized. */
@@ -57,7 +57,7 @@ export class Session {
   readonly terminal: Terminal;
   readonly globals: Globals;
   readonly #input: ConfirmationFlags;
-  #hasScreen = false;
+  #isFullScreen = false;
   #keys: ReturnType<typeof watchKeys> | undefined;
 
   /** @throws Failure */
@@ -110,7 +110,7 @@ export class Session {
       }
     } finally {
       this.#keys?.release();
-      if (this.#hasScreen) this.terminal.stdout.write(LEAVE_SCREEN);
+      if (this.#isFullScreen) this.terminal.stdout.write(LEAVE_SCREEN);
     }
     return exit;
   }
@@ -148,11 +148,12 @@ export class Session {
    * Switches a terminal to full-screen mode, where each result replaces the previous one. The
    * signal fires when the user quits.
    */
-  takeScreen(): AbortSignal {
+  enterFullScreen(): AbortSignal {
     const { stdin, stdout, environment, signal } = this.terminal;
-    this.#hasScreen = stdout.isTTY === true && environment['TERM'] !== 'dumb' && !this.globals.json;
-    if (this.#hasScreen) stdout.write(ENTER_SCREEN);
-    if (this.#hasScreen && stdin().isTTY === true) this.#keys = watchKeys(this.terminal);
+    this.#isFullScreen =
+      stdout.isTTY === true && environment['TERM'] !== 'dumb' && !this.globals.json;
+    if (this.#isFullScreen) stdout.write(ENTER_SCREEN);
+    if (this.#isFullScreen && stdin().isTTY === true) this.#keys = watchKeys(this.terminal);
     return this.#keys?.ended ?? signal;
   }
 
@@ -191,7 +192,7 @@ export class Session {
       ? `${jsonLine(result)}\n`
       : this.#text(stdout, result, show) + footer;
     const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) =>
-      stdout.write(this.#hasScreen ? asFrame(text, stdout) : text, resolve),
+      stdout.write(this.#isFullScreen ? asFrame(text, stdout) : text, resolve),
     );
     if (error && error.code !== 'EPIPE') throw fileFailure('the standard output', error);
     return !error;

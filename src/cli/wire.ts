@@ -19,7 +19,7 @@ export interface WireRequest {
   readonly body?: string;
   /** How long the connection may be silent before the request fails. */
   readonly idleTimeoutMs: number;
-  readonly keepsAlive?: boolean;
+  readonly keepAlive?: boolean;
 }
 
 const CONNECT_MS_MAX = 5_000;
@@ -87,7 +87,7 @@ export function send(
   credentials: Credentials,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
-  const { method, path, body, idleTimeoutMs, keepsAlive = false } = wireRequest;
+  const { method, path, body, idleTimeoutMs, keepAlive = false } = wireRequest;
   const { token, tls } = credentials;
   const isTls = endpoint.startsWith('https:');
   // Not imported: an ESM import of node:http also loads Node's fetch implementation, which takes
@@ -110,7 +110,7 @@ export function send(
       headers,
       signal,
       timeout,
-      agent: keepsAlive ? undefined : false,
+      agent: keepAlive ? undefined : false,
       ...tls,
     });
     sent.once('socket', (socket) => {
@@ -125,7 +125,7 @@ export function send(
     sent.on('error', (error: NodeJS.ErrnoException) => {
       // The node may have closed the idle connection at this moment.
       if (sent.reusedSocket && response === undefined && error.code === 'ECONNRESET')
-        resolve(send(endpoint, { ...wireRequest, keepsAlive: false }, credentials, signal));
+        resolve(send(endpoint, { ...wireRequest, keepAlive: false }, credentials, signal));
       else reject(new NoResponse(endpoint, error, isConnected));
     });
     sent.once('response', (head) => {

@@ -29,7 +29,7 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-export function checkText(value: unknown, option: string, allowed = 'text'): void {
+export function checkString(value: unknown, option: string, allowed = 'text'): void {
   if (typeof value !== 'string') throw invalidOption(option, allowed, value);
 }
 
@@ -42,7 +42,7 @@ export function checkUrl(
   option: string,
   allowed = "a URL, or '' for nothing to call",
 ): void {
-  checkText(value, option, allowed);
+  checkString(value, option, allowed);
   if (/^https?:/.test(value as string) && !URL.canParse(value as string)) {
     throw invalidOption(option, allowed, value);
   }
@@ -52,7 +52,11 @@ export function checkUrl(
  * Requires an HTTP URL for an HTTP branch. The coordinator would reject any other too, but only the
  * client can name the option to set.
  */
-export function checkCallable(url: string, option: string, protocol: string | undefined): void {
+export function checkHttpBranchUrl(
+  url: string,
+  option: string,
+  protocol: string | undefined,
+): void {
   if (url === '' || protocol !== 'http' || /^https?:\/\//.test(url)) return;
   throw invalidOption(
     option,
@@ -84,14 +88,14 @@ export function checkObject(value: unknown, option: string): Readonly<Record<str
   return value;
 }
 
-export function checkTexts(value: unknown, option: string): void {
+export function checkStringMap(value: unknown, option: string): void {
   if (value === undefined) return;
   for (const [name, text] of Object.entries(checkObject(value, option))) {
-    checkText(text, `${option}.${name}`);
+    checkString(text, `${option}.${name}`);
   }
 }
 
-function checkCount(value: unknown, option: string): void {
+function checkNonNegativeInteger(value: unknown, option: string): void {
   if (value === undefined || (Number.isSafeInteger(value) && (value as number) >= 0)) return;
   throw invalidOption(option, 'a non-negative integer', value);
 }
@@ -120,7 +124,7 @@ export function checkStartOptions(input: unknown, fields: Readonly<Record<string
     'parkAfterRetries',
     'delaySeconds',
   ]) {
-    checkCount(options[option], option);
+    checkNonNegativeInteger(options[option], option);
   }
   for (const option of ['waitResult', 'concurrent']) {
     const value = options[option];
@@ -133,9 +137,9 @@ export function checkStartOptions(input: unknown, fields: Readonly<Record<string
     if (!Number.isSafeInteger(seconds) || (seconds as number) < 1)
       throw invalidOption(`stepTimeoutSeconds.${call}`, 'a positive integer', seconds);
   }
-  checkTexts(options['branchHeaders'], 'branchHeaders');
-  checkText(options['name'] ?? '', 'name');
-  checkTexts(options['labels'], 'labels');
+  checkStringMap(options['branchHeaders'], 'branchHeaders');
+  checkString(options['name'] ?? '', 'name');
+  checkStringMap(options['labels'], 'labels');
   checkObject(options['outcome'] ?? {}, 'outcome');
   checkDeliverAt(options);
   checkOneOf(options['branchProtocol'], 'branchProtocol', ['http', 'grpc', 'json-rpc']);
@@ -149,7 +153,7 @@ function checkDeliverAt({ deliverAt, delaySeconds }: Readonly<Record<string, unk
     throw new UsageError('give delaySeconds or deliverAt, but not both');
 }
 
-export function checkSteps(value: unknown, option: string): void {
+export function checkStepNumbers(value: unknown, option: string): void {
   if (Array.isArray(value)) return;
   throw invalidOption(option, 'a list of their numbers, such as [0, 1]', value);
 }
@@ -170,13 +174,13 @@ export function checkClientOptions(input: unknown, fields: Readonly<Record<strin
       endpoints,
     );
   }
-  for (const [at, endpoint] of endpoints.entries()) checkText(endpoint, `endpoints[${at}]`);
+  for (const [at, endpoint] of endpoints.entries()) checkString(endpoint, `endpoints[${at}]`);
   checkOneOf(options['protocol'], 'protocol', ['http', 'grpc']);
   for (const option of ['attemptTimeoutMs', 'totalTimeoutMs', 'branchTimeoutMs']) {
     checkDuration(options[option], option);
   }
   for (const option of ['pauseMs', 'pauseMsMax']) checkDuration(options[option], option, true);
-  if (typeof options['headers'] !== 'function') checkTexts(options['headers'], 'headers');
+  if (typeof options['headers'] !== 'function') checkStringMap(options['headers'], 'headers');
   const { tls } = options;
   if (tls === undefined) return;
   // The error omits the value, because it may be a private key.

@@ -2,7 +2,7 @@
 //
 // Source: docs/protocol.md §4.2 and §10.4 (query parameters), §3.4 (metadata).
 
-import { Calls } from './calls.ts';
+import { CallTracker } from './calls.ts';
 import { UsageError } from './errors.ts';
 import type { LocalTransaction } from './local-transaction.ts';
 
@@ -26,7 +26,7 @@ export class Branch {
   readonly dtm: string;
   readonly phase2Url: string;
   /** The calls that the handler has started, and must await before it responds. @internal */
-  readonly calls = new Calls();
+  readonly calls = new CallTracker();
   /**
    * In `doAndSubmit`: the local database transaction whose commit decides whether the two-phase
    * message is delivered. @internal

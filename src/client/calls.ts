@@ -37,7 +37,7 @@ interface FailedCall extends Call {
 }
 
 /** Tracks the calls that one user function starts, to detect a missing `await`. */
-export class Calls {
+export class CallTracker {
   #state: 'unwatched' | 'running' | 'ended' = 'unwatched';
   /**
    * The pending calls, each with a promise that resolves when the call settles, and never rejects.

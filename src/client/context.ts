@@ -2,10 +2,10 @@
 
 import { checkStartOptions, type FieldsOf } from './arguments.ts';
 import type { BranchCaller } from './branch-caller.ts';
-import { Calls } from './calls.ts';
+import { CallTracker } from './calls.ts';
 import type { Clock } from './clock.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
-import { afterEffect, messageOf, RefusedError } from './errors.ts';
+import { markOutcomeUnknown, messageOf, RefusedError } from './errors.ts';
 import { newGid } from './gid.ts';
 import { checkGid, type TransactionOptions, withOptionHeaders } from './transaction.ts';
 import type { TransactionType } from './transaction-record.ts';
@@ -66,7 +66,7 @@ export interface TransactionSpec {
 export interface BranchContext {
   /** The branch under which these are nested, if any. */
   readonly parent?: string;
-  readonly calls: Calls;
+  readonly calls: CallTracker;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -119,11 +119,11 @@ export async function abortAfter(
 export async function runAndSubmit<T>(
   context: Context,
   transaction: TransactionSpec,
-  execute: (calls: Calls) => Promise<T>,
+  execute: (calls: CallTracker) => Promise<T>,
   options: CallOptions,
 ): Promise<T> {
   await context.coordinator.prepare(transaction, options);
-  const calls = new Calls();
+  const calls = new CallTracker();
   let value: T;
   try {
     value = await context.clock.working(() => calls.within(async () => await execute(calls)));
@@ -136,7 +136,7 @@ export async function runAndSubmit<T>(
   } catch (error) {
     // Only a RefusedError says whether the branches were rolled back. They have already run, so any
     // other error must not claim that nothing took effect.
-    throw error instanceof RefusedError ? error : afterEffect(error);
+    throw error instanceof RefusedError ? error : markOutcomeUnknown(error);
   }
   return value;
 }

@@ -50,7 +50,7 @@ export abstract class DtmError extends Error {
  * Makes `instanceof` for this class, but not for its subclasses, also accept what `alsoMatches`
  * accepts.
  */
-export function recognize(type: object, alsoMatches: (value: unknown) => boolean): void {
+export function extendInstanceOf(type: object, alsoMatches: (value: unknown) => boolean): void {
   Object.defineProperty(type, Symbol.hasInstance, {
     value(this: object, value: unknown): boolean {
       const isOwn = Function.prototype[Symbol.hasInstance].call(this, value);
@@ -63,7 +63,7 @@ export function recognize(type: object, alsoMatches: (value: unknown) => boolean
  * For an error that is thrown after an earlier part of the same operation took effect. Changes its
  * outcome from `none` to `unknown`, even if the request that failed did nothing.
  */
-export function afterEffect<Thrown>(error: Thrown): Thrown {
+export function markOutcomeUnknown<Thrown>(error: Thrown): Thrown {
   if (isError(error) && 'outcome' in error && error.outcome === 'none')
     Reflect.set(error, 'outcome', 'unknown');
   return error;
@@ -342,7 +342,7 @@ function codeOfAnyCopy(value: unknown): string | undefined {
 }
 
 /**
- * Detects the class by the `Symbol.hasInstance` that `recognize` defines, which survives a
+ * Detects the class by the `Symbol.hasInstance` that `extendInstanceOf` defines, which survives a
  * minifier, or for older versions by its name.
  */
 function isDtmErrorClass(type: unknown): boolean {
@@ -352,10 +352,10 @@ function isDtmErrorClass(type: unknown): boolean {
   return isDtmErrorClass(Object.getPrototypeOf(type));
 }
 
-recognize(DtmError, (value) => codeOfAnyCopy(value) !== undefined);
+extendInstanceOf(DtmError, (value) => codeOfAnyCopy(value) !== undefined);
 for (const [code, type] of Object.entries(CLASSES))
-  recognize(type, (value) => codeOfAnyCopy(value) === code);
-recognize(
+  extendInstanceOf(type, (value) => codeOfAnyCopy(value) === code);
+extendInstanceOf(
   ServiceFailure,
   (value) => value instanceof FailureError && isUint8Array(Reflect.get(value, 'recorded')),
 );

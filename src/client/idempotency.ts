@@ -2,7 +2,7 @@
 //
 // Source: docs/protocol.md §15.
 
-import { checkFields, checkObject, checkText, invalidOption } from './arguments.ts';
+import { checkFields, checkObject, checkString, invalidOption } from './arguments.ts';
 import { type Duration, durationMs } from './duration.ts';
 import type { FieldRule, FieldValue, JsonPointer } from './outcome-rule.ts';
 
@@ -84,7 +84,7 @@ export function idempotencyOnWire(
 function lookupOnWire(lookup: NonNullable<CallKeyOptions['lookup']>): IdempotencyOnWire['lookup'] {
   const option = 'idempotency.lookup';
   checkFields(checkObject(lookup, option), option, { url: true, settleTime: true });
-  checkText(lookup.url, `${option}.url`);
+  checkString(lookup.url, `${option}.url`);
   return { url: lookup.url, settle_ms: msOf(lookup.settleTime, `${option}.settleTime`) };
 }
 

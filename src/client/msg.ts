@@ -2,7 +2,7 @@
 //
 // Source: docs/protocol.md §10.4, §5.8.
 
-import { checkStep, checkText, checkUrl } from './arguments.ts';
+import { checkStep, checkString, checkUrl } from './arguments.ts';
 import { Branch } from './branch.ts';
 import {
   abortAfter,
@@ -13,12 +13,12 @@ import {
 } from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
 import {
-  afterEffect,
   CommitUnknownError,
   DtmError,
   FailureError,
   failureIn,
   GidTakenError,
+  markOutcomeUnknown,
   messageOf,
   RefusedError,
   UsageError,
@@ -85,7 +85,7 @@ export class Msg {
 
   /** Sends to the topic's subscribers at the time the message is prepared or submitted. */
   addTopic(topic: string, ...args: readonly [payload?: Payload]): this {
-    checkText(topic, 'topic');
+    checkString(topic, 'topic');
     const action = `topic://${topic}`;
     return this.add(args.length === 0 ? { action } : { action, payload: args[0] });
   }
@@ -109,7 +109,9 @@ export class Msg {
     } catch (error) {
       // A prepared message may still be delivered after the coordinator's check-back, so the
       // outcome is unknown. Only a RefusedError proves that it will not be.
-      throw this.#isPrepared && !(error instanceof RefusedError) ? afterEffect(error) : error;
+      throw this.#isPrepared && !(error instanceof RefusedError)
+        ? markOutcomeUnknown(error)
+        : error;
     }
   }
 
@@ -138,7 +140,7 @@ export class Msg {
       const run = () => branch.calls.within(async () => await business(branch));
       value = await this.#context.clock.working(run);
     } catch (error) {
-      throw await this.#settleAfterError(error, local, queryPrepared);
+      throw await this.#submitOrAbortAfterError(error, local, queryPrepared);
     }
     // `unseen`: `business` called no barrier of this client. If there is no check-back URL either,
     // its return is the only evidence of the commit.
@@ -163,7 +165,7 @@ export class Msg {
    * Submits or aborts the message after `business` has thrown, and returns the error to throw.
    * Ignores the caller's abort signal, because the message must follow the local transaction.
    */
-  async #settleAfterError(
+  async #submitOrAbortAfterError(
     error: unknown,
     local: LocalTransaction,
     queryPrepared: string,
@@ -179,7 +181,7 @@ export class Msg {
     // reach its check-back URL can report business failures.
     if (hasCommitted === undefined)
       return isFailureWithoutBarrier || failureIn(error) === undefined
-        ? afterEffect(error)
+        ? markOutcomeUnknown(error)
         : new CommitUnknownError(UNDECIDED, error);
     try {
       await this.#context.coordinator.submit(this.#request(queryPrepared));
@@ -192,7 +194,7 @@ export class Msg {
   /** Returns the error to throw. */
   async #abort(error: unknown, local: LocalTransaction): Promise<unknown> {
     await abortAfter(this.#context, this.#transaction, messageOf(error));
-    return local.hasOtherCalls ? afterEffect(error) : error;
+    return local.hasOtherCalls ? markOutcomeUnknown(error) : error;
   }
 
   /** Whether the local transaction has committed, or undefined if unknown. */
@@ -252,7 +254,9 @@ export class Msg {
 function afterCommit(error: unknown): unknown {
   const message = `the local transaction has committed, but then: ${messageOf(error)}`;
   if (error instanceof GidTakenError) return new RefusedError(message, 'unknown', { cause: error });
-  return afterEffect(failureIn(error) === undefined ? error : new UsageError(message, error));
+  return markOutcomeUnknown(
+    failureIn(error) === undefined ? error : new UsageError(message, error),
+  );
 }
 
 function deliveryText({ delaySeconds: delay, deliverAt }: MsgOptions): string | undefined {

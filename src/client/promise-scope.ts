@@ -154,6 +154,6 @@ export class PromiseScope {
 }
 
 /** Resolves when the microtask queue is empty: a tick queued by a microtask runs only then. */
-export function untilBlocked(): Promise<void> {
+export function drainMicrotasks(): Promise<void> {
   return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
 }

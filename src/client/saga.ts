@@ -2,7 +2,7 @@
 //
 // Source: docs/protocol.md §10.4, §5.7; `orders` and `concurrent` travel in custom_data (§1.3).
 
-import { checkDuration, checkStep, checkSteps, checkUrl } from './arguments.ts';
+import { checkDuration, checkStep, checkStepNumbers, checkUrl } from './arguments.ts';
 import {
   type Context,
   type StartOptions,
@@ -73,7 +73,7 @@ export class Saga {
 
   /** Steps are numbered from 0, in the order in which they were added. */
   runAfter(step: number, predecessors: readonly number[]): this {
-    checkSteps(predecessors, 'the predecessors of a step');
+    checkStepNumbers(predecessors, 'the predecessors of a step');
     this.#orders.set(step, predecessors);
     return this;
   }

@@ -6,7 +6,7 @@
 //
 // Source: docs/protocol.md §13.
 
-import { checkObject, checkStep, checkText, checkTexts } from './arguments.ts';
+import { checkObject, checkStep, checkString, checkStringMap } from './arguments.ts';
 import { UsageError } from './errors.ts';
 import {
   type CallKeyOptions,
@@ -77,8 +77,8 @@ export function stepOptionsOnWire(
   const inherits = idempotency === undefined && /^https?:/.test(step.action);
   const inherited = inherits ? transaction.outcome : undefined;
   const { name, headers, outcome = inherited, compensateOutcome } = step;
-  if (name !== undefined) checkText(name, 'name');
-  checkTexts(headers, 'headers');
+  if (name !== undefined) checkString(name, 'name');
+  checkStringMap(headers, 'headers');
   if (outcome !== undefined) checkObject(outcome, 'outcome');
   if (compensateOutcome !== undefined) checkObject(compensateOutcome, 'compensateOutcome');
   const fields = {
@@ -113,8 +113,8 @@ function references(
       const what = `${option}.${field}`;
       checkStep(result, what, { step: true, path: true });
       const { step = '', path = '' } = result;
-      checkText(step, `${what}.step`);
-      checkText(path, `${what}.path`);
+      checkString(step, `${what}.step`);
+      checkString(path, `${what}.path`);
       if (step.includes('/') || !/^(?:$|\/)/.test(path)) {
         throw new UsageError(
           `${what} must be like { step: 'charge', path: '/id' }, with no / in the step`,

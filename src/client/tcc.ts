@@ -2,9 +2,9 @@
 //
 // Source: docs/protocol.md §10.4, §5.2 (nested branches register under their parent's id).
 
-import { checkCallable, checkStep, checkUrl, type FieldsOf } from './arguments.ts';
+import { checkHttpBranchUrl, checkStep, checkUrl, type FieldsOf } from './arguments.ts';
 import type { BranchReply } from './branch-caller.ts';
-import type { Calls } from './calls.ts';
+import type { CallTracker } from './calls.ts';
 import {
   type BranchContext,
   branchProtocolOf,
@@ -38,7 +38,7 @@ export class Tcc {
   readonly #transaction: TransactionSpec;
   readonly #ids: BranchIds;
   readonly #protocol: string | undefined;
-  readonly #calls: Calls;
+  readonly #calls: CallTracker;
   readonly #signal: AbortSignal | undefined;
 
   constructor(
@@ -68,7 +68,8 @@ export class Tcc {
   async #callBranch(branch: TccBranch): Promise<BranchReply> {
     checkStep(branch, 'a branch of a TCC', TCC_BRANCH);
     for (const op of ['try', 'confirm', 'cancel'] as const) checkUrl(branch[op], op);
-    for (const op of ['confirm', 'cancel'] as const) checkCallable(branch[op], op, this.#protocol);
+    for (const op of ['confirm', 'cancel'] as const)
+      checkHttpBranchUrl(branch[op], op, this.#protocol);
     const { coordinator, caller } = this.#context;
     const { gid, transactionType, options } = this.#transaction;
     const branchId = this.#ids.next();
@@ -97,7 +98,7 @@ export async function runTcc<T>(
   options: StartOptions,
 ): Promise<T> {
   const transaction = transactionSpecOf('tcc', options);
-  const run = async (calls: Calls) =>
+  const run = async (calls: CallTracker) =>
     await execute(new Tcc(context, transaction, { calls, signal: options.signal }));
   return await runAndSubmit(context, transaction, run, options);
 }

@@ -2,7 +2,7 @@
 //
 // Source: docs/protocol.md §1.3 (fields), §5.3 (options).
 
-import { checkText } from './arguments.ts';
+import { checkString } from './arguments.ts';
 import { UsageError } from './errors.ts';
 import { type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
 import type { TransactionType } from './transaction-record.ts';
@@ -95,7 +95,7 @@ export function extensionFields({ name, labels, outcome }: TransactionOptions): 
 }
 
 export function checkGid(gid: string): string {
-  checkText(gid, 'gid', 'a non-empty string');
+  checkString(gid, 'gid', 'a non-empty string');
   if (gid === '') throw new UsageError('the gid is empty');
   // The coordinator strips these characters over HTTP (docs/protocol.md §1.1), so the client would
   // not find its transaction.

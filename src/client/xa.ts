@@ -2,9 +2,9 @@
 //
 // Source: docs/protocol.md §10.4, §10.1 (the service registers its branch itself).
 
-import { checkCallable, checkStep, checkUrl } from './arguments.ts';
+import { checkHttpBranchUrl, checkStep, checkUrl } from './arguments.ts';
 import type { BranchReply } from './branch-caller.ts';
-import type { Calls } from './calls.ts';
+import type { CallTracker } from './calls.ts';
 import {
   type BranchContext,
   branchProtocolOf,
@@ -29,7 +29,7 @@ export class Xa {
   readonly #transaction: TransactionSpec;
   readonly #ids: BranchIds;
   readonly #protocol: string | undefined;
-  readonly #calls: Calls;
+  readonly #calls: CallTracker;
   readonly #signal: AbortSignal | undefined;
 
   constructor(
@@ -57,7 +57,7 @@ export class Xa {
   async #callBranch(branch: XaBranch): Promise<BranchReply> {
     checkStep(branch, 'a branch of an XA transaction', { url: true, payload: true, signal: true });
     checkUrl(branch.url, 'url');
-    checkCallable(branch.url, 'url', this.#protocol);
+    checkHttpBranchUrl(branch.url, 'url', this.#protocol);
     const { coordinator, caller } = this.#context;
     const { gid, transactionType, options } = this.#transaction;
     return await caller.call({
@@ -81,7 +81,7 @@ export async function runXa<T>(
   options: StartOptions,
 ): Promise<T> {
   const transaction = transactionSpecOf('xa', options);
-  const run = async (calls: Calls) =>
+  const run = async (calls: CallTracker) =>
     await execute(new Xa(context, transaction, { calls, signal: options.signal }));
   return await runAndSubmit(context, transaction, run, options);
 }

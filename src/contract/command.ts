@@ -3,10 +3,14 @@
 import { z } from 'zod';
 import { type DeepReadonly, ENDPOINTS, type EndpointName, type ResponseOf } from './index.ts';
 
-function perNode<Schema extends z.ZodType>(answer: Schema) {
+function perNode<Schema extends z.ZodType>(response: Schema) {
   return z.object({
     nodes: z.array(
-      z.object({ endpoint: z.string(), answer: answer.nullable(), problem: z.string().nullable() }),
+      z.object({
+        endpoint: z.string(),
+        answer: response.nullable(),
+        problem: z.string().nullable(),
+      }),
     ),
   });
 }

@@ -31,10 +31,10 @@ const nodeIds = z
   .optional()
   .describe('Limit to these members. Defaults to all.');
 
-function perMember<Schema extends z.ZodType>(answer: Schema) {
+function perMember<Schema extends z.ZodType>(response: Schema) {
   const problem = z.string().nullable().describe('Why the member did not respond.');
   return z.object({
-    nodes: z.array(z.object({ nodeId: z.int(), answer: answer.nullable(), problem })),
+    nodes: z.array(z.object({ nodeId: z.int(), answer: response.nullable(), problem })),
   });
 }
 

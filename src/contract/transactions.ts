@@ -17,7 +17,7 @@ export const hold = z
   .nullable()
   .describe('Why calls to the target are being held.');
 
-const texts = z.record(z.string(), z.string());
+const stringMap = z.record(z.string(), z.string());
 const stepName = z
   .string()
   .nullable()
@@ -26,7 +26,7 @@ const stepName = z
   );
 const nameFields = {
   name: z.string().nullable().describe('The name that its client gave it, or that of a workflow.'),
-  labels: texts,
+  labels: stringMap,
 };
 
 /** The call that blocks a transaction. */
@@ -149,8 +149,8 @@ const row = z.object({
   attempts: z.array(attempt).describe('The first two and the last five are kept.'),
   payloadBytes: z.int(),
   payload: z.object({ encoding: z.enum(['utf8', 'base64']), data: z.string() }).nullable(),
-  headers: texts.optional().describe("The step's own headers. Shown with the payloads."),
-  inputs: texts.optional().describe('Fields that are added to the payload, and their sources.'),
+  headers: stringMap.optional().describe("The step's own headers. Shown with the payloads."),
+  inputs: stringMap.optional().describe('Fields that are added to the payload, and their sources.'),
   idempotencyKey: z.string().optional().describe('Present if the step has `idempotency`.'),
   needsResponse: z
     .literal(true)
@@ -158,7 +158,7 @@ const row = z.object({
     .describe(
       'Other calls or a workflow use its response, so resolve-branch needs one for a success.',
     ),
-  values: texts
+  values: stringMap
     .optional()
     .describe('What other calls take from its response, by JSON Pointer. Shown with the payloads.'),
 });

@@ -88,8 +88,8 @@ async function dev(line: CommandLine & { kind: 'dev' }): Promise<void> {
 async function format(line: CommandLine & { kind: 'format' }): Promise<void> {
   const { config } = readConfig(line);
   const logger = logOf(config);
-  const replica = await import('./cluster/format.ts');
-  await replica.format(config, line.identity);
+  const formatModule = await import('./cluster/format.ts');
+  await formatModule.format(config, line.identity);
   const { clusterId } = line.identity;
   logger.info({ clusterId, file: config.node.dataDir }, 'formatted the data directory');
 }

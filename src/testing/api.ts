@@ -77,7 +77,7 @@ export class MemoryApi {
         ticket: UNLIMITED,
         isOverloaded: false,
         isGone: () => false,
-        hold: ignore,
+        reserveBytes: ignore,
       });
     } catch (error) {
       if (error instanceof InvalidRequestError) return invalidResponse(error.message);

@@ -22,7 +22,7 @@ export interface CallerDeps {
   readonly clusterId: string;
   readonly send: (request: SentRequest) => Promise<ReceivedResponse>;
   /** Whether the node has crashed or was stopped. */
-  readonly isOver: () => boolean;
+  readonly isStopped: () => boolean;
 }
 
 const allow = (): undefined => undefined;
@@ -61,9 +61,9 @@ function branchRefOfCall({ gid, type, branchId, op }: BranchCall): BranchRef {
   return { gid, transactionType: type, branchId, op };
 }
 
-function exchange(origin: string, call: DispatchedCall, { send, isOver }: CallerDeps): void {
+function exchange(origin: string, call: DispatchedCall, { send, isStopped }: CallerDeps): void {
   const state = { isEnded: false };
-  const isOpen = (): boolean => !state.isEnded && !isOver();
+  const isOpen = (): boolean => !state.isEnded && !isStopped();
   const controller = {
     abort(error: Error): void {
       if (!isOpen()) return;

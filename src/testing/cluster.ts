@@ -110,15 +110,19 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
     options: RunOptions = {},
   ): Promise<T> {
     const untilMs = this.#limitOf(options);
-    if (typeof what !== 'function') return await this.#settled(what, untilMs, 'unknown');
+    if (typeof what !== 'function') return await this.#driveUntilSettled(what, untilMs, 'unknown');
     return await this.runAs('the function given to run', what, untilMs);
   }
 
   runAs<T>(name: string, work: () => PromiseLike<T>, untilMs = this.#limitOf({})): Promise<T> {
-    return this.#settled(this.time.work.run(name, work), untilMs, 'cluster');
+    return this.#driveUntilSettled(this.time.work.run(name, work), untilMs, 'cluster');
   }
 
-  async #settled<T>(thenable: PromiseLike<T>, untilMs: number, needs: Goal['needs']): Promise<T> {
+  async #driveUntilSettled<T>(
+    thenable: PromiseLike<T>,
+    untilMs: number,
+    needs: Goal['needs'],
+  ): Promise<T> {
     const promise = Promise.resolve(thenable);
     const missing = (): string => 'the promise has not settled';
     await this.time.drive({ missing, isReached: () => false, untilMs, needs }, promise);

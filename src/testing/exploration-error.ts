@@ -1,4 +1,4 @@
-import { recognize } from '../client/errors.ts';
+import { extendInstanceOf } from '../client/errors.ts';
 import { isError } from '../client/realms.ts';
 import type { Failure, Finding } from './types.ts';
 
@@ -24,7 +24,7 @@ export class ExplorationError extends Error implements Finding {
 }
 
 // Makes `instanceof` also accept an error from another copy of this class.
-recognize(
+extendInstanceOf(
   ExplorationError,
   (value) => isError(value) && value.name === 'ExplorationError' && 'story' in value,
 );

@@ -11,7 +11,7 @@ export interface Sender {
   /** The handler, step or test function that was running (work.ts). */
   readonly activity: Activity | undefined;
   /** Whether the sender has crashed since. */
-  readonly isGone: () => boolean;
+  readonly hasCrashed: () => boolean;
 }
 
 /**

@@ -17,13 +17,13 @@ import type { Network } from './network.ts';
 import type { Records } from './records.ts';
 import { SEGMENT_BYTES, type Settings, SILENT } from './settings.ts';
 import type { VirtualTime } from './time.ts';
-import type { Work } from './work.ts';
+import type { ActivityTracker } from './work.ts';
 
 const IDENTITY = singleNodeIdentity('test');
 /** Without jitter, every test run takes the same course, and retries come at round times. */
 export const NO_JITTER = { next: (): number => 0.5 };
 
-const AT_ONCE = (): Promise<void> => Promise.resolve();
+const RESOLVE_IMMEDIATELY = (): Promise<void> => Promise.resolve();
 
 /** The node's state from one start to its crash. */
 class Incarnation {
@@ -32,10 +32,10 @@ class Incarnation {
   /** The functions that reset the open requests. */
   readonly connections = new Set<() => void>();
   replica: LocalReplica | undefined;
-  isOver = false;
+  isStopped = false;
 
   constructor(earlier?: Incarnation) {
-    this.files = new MemoryFiles(AT_ONCE, earlier?.files);
+    this.files = new MemoryFiles(RESOLVE_IMMEDIATELY, earlier?.files);
     this.stores = new Map([...(earlier?.stores ?? [])].map(([path, kv]) => [path, kv.snapshot()]));
   }
 }
@@ -99,7 +99,7 @@ export class MemoryNode {
       void work
         .run('a request to the cluster', route, {
           isDetached: true,
-          isGone: () => incarnation.isOver,
+          hasCrashed: () => incarnation.isStopped,
         })
         .then(resolve, reject)
         .finally(() => incarnation.connections.delete(reset));
@@ -111,13 +111,13 @@ export class MemoryNode {
     const crashed = this.#incarnation;
     this.stop();
     this.#incarnation = new Incarnation(crashed);
-    this.#opened = this.#start(this.#incarnation, AT_ONCE);
+    this.#opened = this.#start(this.#incarnation, RESOLVE_IMMEDIATELY);
     this.#time.noteEvent();
     for (const reset of crashed.connections) reset();
   }
 
   stop(): void {
-    this.#incarnation.isOver = true;
+    this.#incarnation.isStopped = true;
   }
 
   #start(incarnation: Incarnation, prepare: () => Promise<unknown>): Promise<LocalReplica> {
@@ -147,7 +147,7 @@ export class MemoryNode {
           random: NO_JITTER,
           clusterId: IDENTITY.clusterId,
           send: (request) => this.#network.send(request),
-          isOver: () => incarnation.isOver,
+          isStopped: () => incarnation.isStopped,
         }),
         observers: [{ applied: (entry) => this.#applied(entry) }],
       },
@@ -174,7 +174,7 @@ export class MemoryNode {
   }
 
   #failed(incarnation: Incarnation, cause: unknown): void {
-    if (incarnation.isOver) return;
+    if (incarnation.isStopped) return;
     this.stop();
     this.#time.stop(new Error(`the test cluster has failed: ${String(cause)}`, { cause }));
     for (const reset of incarnation.connections) reset();
@@ -184,7 +184,7 @@ export class MemoryNode {
   #clockOf(incarnation: Incarnation, isExact: boolean): Clock {
     const time = this.#time;
     const whileAlive = (run: () => void) => (): void => {
-      if (!incarnation.isOver) run();
+      if (!incarnation.isStopped) run();
     };
     return {
       monotonicMs: () => time.nowMs,
@@ -195,7 +195,7 @@ export class MemoryNode {
   }
 }
 
-function withTrackedWaits(coordinator: Coordinator, work: Work): Coordinator {
+function withTrackedWaits(coordinator: Coordinator, work: ActivityTracker): Coordinator {
   type Method = (...args: unknown[]) => Promise<unknown>;
   return new Proxy(coordinator, {
     get:

@@ -67,15 +67,15 @@ function ofFastify(app: Extract<Service, { readonly server: HttpServer }>): Hand
 /** Real HTTP over a pair of streams, so that body parsers and hooks run as in production. */
 function ofServer(server: HttpServer): Handler {
   return async (sent) => {
-    const [near, far] = duplexPair();
+    const [clientSide, serverSide] = duplexPair();
     // Unlike a socket, one side does not notice that the other was destroyed.
-    far.on('close', () => near.push(null));
-    server.emit('connection', far);
+    serverSide.on('close', () => clientSide.push(null));
+    server.emit('connection', serverSide);
     try {
-      return await exchange(sent, { createConnection: (): Duplex => near });
+      return await exchange(sent, { createConnection: (): Duplex => clientSide });
     } finally {
-      near.destroy();
-      far.destroy();
+      clientSide.destroy();
+      serverSide.destroy();
     }
   };
 }

@@ -13,7 +13,7 @@
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import type { Cancel } from '../base/ports.ts';
 import { durationText } from './durations.ts';
-import { Work } from './work.ts';
+import { ActivityTracker } from './work.ts';
 
 /** Virtual time for the node's startup, which needs less. The test's time begins after it, at 0. */
 export const START_MS = 50;
@@ -78,7 +78,7 @@ export interface TimeDeps {
 }
 
 export class VirtualTime {
-  readonly work = new Work(() => this.#wake());
+  readonly work = new ActivityTracker(() => this.#wake());
   /** Is called when everything is idle. Returns true if it has started something. */
   onIdle: (() => boolean) | undefined;
   readonly #deps: TimeDeps;
@@ -226,7 +226,10 @@ export class VirtualTime {
     if (working !== undefined) {
       const hint = 'If it waits for the test or for time, use cluster.waitFor or cluster.sleep';
       const still = `${working.name} has worked for ${durationText(this.#deps.stallTimeoutMs)} of real time`;
-      return this.#giveUpLater('working', `${still}, and time stands still meanwhile. ${hint}`);
+      return this.#scheduleStallTimeout(
+        'working',
+        `${still}, and time stands still meanwhile. ${hint}`,
+      );
     }
     if (this.onIdle?.() === true) return true;
     const nextMs = first?.atMs ?? Number.POSITIVE_INFINITY;
@@ -253,7 +256,8 @@ export class VirtualTime {
       const isOver = idleMs >= IDLE_MS_MAX || !(isKnown || this.#awaitedCount > 0);
       const why = 'and nothing is scheduled that could change that';
       const newest = drivers.at(-1);
-      if (isOver && !isKnown) return this.#giveUpLater('idle', `${newest?.missing()}, ${why}`);
+      if (isOver && !isKnown)
+        return this.#scheduleStallTimeout('idle', `${newest?.missing()}, ${why}`);
       if (isOver) {
         newest?.end(new StalledError('idle', `${newest.missing()}, ${why}`));
         return true;
@@ -261,10 +265,10 @@ export class VirtualTime {
     }
     const limitMs = Math.min(...drivers.map(({ untilMs }) => untilMs));
     const lateMs = this.#awaitedCount > 0 ? idleMs : UNAWAITED_FACTOR * idleMs;
-    const shortMs = this.#firstTimer(({ isStop }) => isStop)?.atMs ?? Number.POSITIVE_INFINITY;
+    const nextStopMs = this.#firstTimer(({ isStop }) => isStop)?.atMs ?? Number.POSITIVE_INFINITY;
     // If the due time has already come, advance only to the next timer: the scheduler has its own.
     const stopMs = dueMs > this.#nowMs ? dueMs : nextMs;
-    this.#nowMs = Math.min(limitMs, stopMs, shortMs, nextMs + lateMs);
+    this.#nowMs = Math.min(limitMs, stopMs, nextStopMs, nextMs + lateMs);
     if (this.#nowMs >= dueMs) this.noteEvent();
     return true;
   }
@@ -279,7 +283,7 @@ export class VirtualTime {
     return false;
   }
 
-  #giveUpLater(reason: StalledError['reason'], message: string): boolean {
+  #scheduleStallTimeout(reason: StalledError['reason'], message: string): boolean {
     if (this.#drivers.size === 0) return false;
     this.#realTimer = setTimeout(() => {
       for (const driver of this.#drivers) driver.end(new StalledError(reason, message));

@@ -52,9 +52,9 @@ export class VirtualProcess implements ClientDeps {
   readonly transport = (request: HttpRequest): Promise<HttpResponse> => {
     const { method, url, body, signal, rawBytesMax } = request;
     const sender = this.#sender();
-    const { isGone } = sender;
+    const { hasCrashed } = sender;
     return new Promise((resolve, reject) => {
-      if (isGone()) return;
+      if (hasCrashed()) return;
       signal?.throwIfAborted();
       const sent = {
         from: 'program',
@@ -73,14 +73,14 @@ export class VirtualProcess implements ClientDeps {
       };
       const failed = (error: unknown): void => {
         end();
-        if (!isGone()) reject(isError(error) ? error : new Error(String(error)));
+        if (!hasCrashed()) reject(isError(error) ? error : new Error(String(error)));
       };
       const aborted = (): void => failed(signal?.reason);
       this.#open.add(end);
       signal?.addEventListener('abort', aborted);
       this.#deps.network.send(sent).then(({ status, headers, body: bytes }) => {
         end();
-        if (isGone()) return;
+        if (hasCrashed()) return;
         const raw =
           rawBytesMax === undefined ? undefined : rawPartsOf(headers, bytes.length > rawBytesMax);
         resolve({ status, assentCode: headers['assent-code'], bytes, text: bytes.toString(), raw });
@@ -90,13 +90,17 @@ export class VirtualProcess implements ClientDeps {
 
   #sender(): Sender {
     const activity = this.#deps.time.work.current;
-    return { deps: this, activity, isGone: () => this.#hasCrashed || activity?.isDead === true };
+    return {
+      deps: this,
+      activity,
+      hasCrashed: () => this.#hasCrashed || activity?.isDead === true,
+    };
   }
 
   #after(...[delayMs, fire, kind]: Parameters<Clock['after']>): () => void {
     const { time } = this.#deps;
-    const { isGone } = this.#sender();
-    if (isGone()) return () => undefined;
+    const { hasCrashed } = this.#sender();
+    if (hasCrashed()) return () => undefined;
     const endWait = kind === undefined || kind === 'poll' ? time.beginWait() : undefined;
     const end = (): void => {
       this.#open.delete(end);
@@ -105,7 +109,7 @@ export class VirtualProcess implements ClientDeps {
     };
     const due = time.work.bind(() => {
       end();
-      if (!isGone()) fire();
+      if (!hasCrashed()) fire();
     });
     const cancel = time.after(delayMs, due, kind === undefined || kind === 'heartbeat');
     this.#open.add(end);
@@ -115,8 +119,8 @@ export class VirtualProcess implements ClientDeps {
   #runTracked<T>(work: () => Promise<T>, step: CodeStep | undefined): Promise<T> {
     const { time, interceptStep } = this.#deps;
     const sender = this.#sender();
-    const { isGone } = sender;
-    if (isGone()) return never();
+    const { hasCrashed } = sender;
+    if (hasCrashed()) return never();
     const name = step === undefined ? 'the function of a transaction' : `step ${step.branchId}`;
     const branchRef = step && {
       gid: step.gid,
@@ -124,7 +128,7 @@ export class VirtualProcess implements ClientDeps {
       branchId: step.branchId,
       op: step.op,
     };
-    const run = (): Promise<T> => time.work.run(name, work, { isGone, step: branchRef });
+    const run = (): Promise<T> => time.work.run(name, work, { hasCrashed, step: branchRef });
     if (step === undefined || interceptStep === undefined) return run();
     return time.work.waitFor(interceptStep(step, sender, time.work.bind(run)));
   }

@@ -10,7 +10,7 @@ const CURRENT = new AsyncLocalStorage<Activity | undefined>();
 
 /** One running handler, workflow step or test function of the application. */
 export class Activity {
-  readonly work: Work;
+  readonly work: ActivityTracker;
   /** Names the activity in errors, such as "the handler of POST http://bank/debit". */
   readonly name: string;
   readonly parent: Activity | undefined;
@@ -22,7 +22,7 @@ export class Activity {
   /** Notifies whoever awaits the activity. */
   onKilled: (() => void) | undefined;
 
-  constructor(work: Work, name: string, parent: Activity | undefined) {
+  constructor(work: ActivityTracker, name: string, parent: Activity | undefined) {
     this.work = work;
     this.name = name;
     this.parent = parent;
@@ -45,11 +45,11 @@ export interface ActivityOptions {
     | Readonly<Record<'gid' | 'transactionType' | 'branchId' | 'op', string>>
     | undefined;
   /** Whether the activity's process has crashed. */
-  readonly isGone?: () => boolean;
+  readonly hasCrashed?: () => boolean;
 }
 
 /** Tracks the running activities. Virtual time stands still while any of them is not waiting. */
-export class Work {
+export class ActivityTracker {
   readonly #live = new Map<Activity, ActivityOptions>();
   readonly #changed: () => void;
 
@@ -64,8 +64,8 @@ export class Work {
 
   /** The activities that have neither ended nor crashed. */
   get live(): readonly Activity[] {
-    return [...this.#live].flatMap(([activity, { isGone }]) =>
-      activity.isDead || isGone?.() === true ? [] : [activity],
+    return [...this.#live].flatMap(([activity, { hasCrashed }]) =>
+      activity.isDead || hasCrashed?.() === true ? [] : [activity],
     );
   }
 

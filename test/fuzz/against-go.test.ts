@@ -11,7 +11,7 @@ import { ConnectionError } from '../../src/server/http2/frames.ts';
 import { HpackDecoder } from '../../src/server/http2/hpack-decoder.ts';
 import { HpackEncoder } from '../../src/server/http2/hpack-encoder.ts';
 import { ByteBuffer } from '../../src/server/http2/index.ts';
-import { ResponseReader } from '../../src/server/participants/http/plain-response.ts';
+import { ResponseReader } from '../../src/server/participants/http/http1-response.ts';
 import { configWith } from '../unit/server/fakes.ts';
 import { cut, cuts, damaged, latin1, runs, sometimesDamaged } from './bytes.ts';
 

@@ -77,7 +77,7 @@ export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
     egress,
     trustedCas: egress.trustedCas,
     ...egress.services,
-    noticed: (event: string) => events.push(event),
+    onDiscoveryEvent: (event: string) => events.push(event),
   };
   const config = {
     ...DEFAULT_PARTICIPANTS_CONFIG,

@@ -47,7 +47,7 @@ import type {
   TransactionDefaults,
   TransactionInput,
 } from '../../src/engine/transaction/index.ts';
-import type { ClockEvidence } from '../../src/raft/index.ts';
+import type { ClockSkew } from '../../src/raft/index.ts';
 import { moveIndexKeys } from './index-keys.ts';
 import { SILENT } from './raft-memory.ts';
 import { ManualClock, seededRandom } from './scheduler-clock.ts';
@@ -205,7 +205,7 @@ export class SchedulerNode {
   deliverForwarded = false;
   loadCount = 0;
   lease = true;
-  clockEvidence: ClockEvidence | undefined;
+  clockSkew: ClockSkew | undefined;
   /** Proposals are refused, as by a leader that is handing over. */
   refusing = false;
   term = 1;
@@ -256,7 +256,7 @@ export class SchedulerNode {
       patterns: options.patterns ?? createPatterns(),
       lease: () => this.lease,
       logTimeNowMs: () => this.clock.nowMs,
-      clockEvidence: () => this.clockEvidence,
+      clockSkew: () => this.clockSkew,
       forwardResult: (gid, result) => {
         this.forwarded.push({ gid, outcome: result.outcome });
         if (this.deliverForwarded) {

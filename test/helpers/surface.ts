@@ -26,7 +26,7 @@ const commands: Names = async (root) => {
   const { optionName } = await load<typeof Definitions>(root, 'src/cli/definition.ts');
   const shared = await load<typeof Options>(root, 'src/cli/parameters.ts');
   const flagsOf = (name: string, options: Options.Parameters) =>
-    Object.entries(options).flatMap(([key, { short, variable, choices = [] }]) => [
+    Object.entries(options).flatMap(([key, { short, envVar: variable, choices = [] }]) => [
       `${name} ${optionName(key)}`,
       ...(short === undefined ? [] : [`${name} -${short}`]),
       ...(variable === undefined ? [] : [`${name} $${variable}`]),

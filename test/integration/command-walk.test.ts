@@ -21,7 +21,11 @@ import { type RealCluster, type RealNode, startCluster } from '../unit/server/re
 import { Participant } from './lib/participant.ts';
 
 /** init.adapter.test.ts and test/lab/systemd run the others, which use a cluster's folder. */
-const usesEndpoints = ({ ownsFolder }: { ownsFolder?: boolean }): boolean => ownsFolder !== true;
+const usesEndpoints = ({
+  managesClusterDir: ownsFolder,
+}: {
+  managesClusterDir?: boolean;
+}): boolean => ownsFolder !== true;
 
 const urlOf = ({ config }: RealNode) => `http://127.0.0.1:${config.listen.httpPort}`;
 const peerOf = ({ config }: RealNode) => `127.0.0.1:${config.listen.peerPort}`;

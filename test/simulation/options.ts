@@ -128,7 +128,7 @@ export function drawIntegrityOptions(random: Prng, nodes: number | undefined): R
     },
     // Only a value that was flushed twice has an older version on the disk.
     ...(has('stale') && { flushIntervalMs: 50 }),
-    ...(has('clocks') && { outageProbationMs: PROBATION_MS }),
+    ...(has('clocks') && { outageConfirmationMs: PROBATION_MS }),
     // The operator who restores a disk needs one that can be written.
     ...(has('restores') && { diskErrorMeanMs: undefined, noSpaceMeanMs: undefined }),
     ...(isLarge && { segmentBytes: 256 * 1024 }),
@@ -191,7 +191,7 @@ export interface ReplicaOptions {
   readonly integrity?: IntegrityOptions;
   /** Absent: there are no alerts, and no service is paused or dead. */
   readonly alerts?: AlertsConfig;
-  readonly outageProbationMs?: number;
+  readonly outageConfirmationMs?: number;
   readonly candidateEligibleMsMin?: number;
   /** Absent: nobody repairs transactions. */
   readonly repair?: RepairOptions;

@@ -283,7 +283,7 @@ export class RaftHost {
         this.#trace('role', `${effect.role} term=${effect.term} leader=${effect.leaderId ?? '-'}`);
         this.#world.checkers.role(this, effect.role, effect.term);
         return;
-      case 'handOver':
+      case 'transferLeadership':
         this.step({ kind: 'transferLeadership', to: effect.to });
         return;
       case 'transferEnded':
@@ -340,7 +340,7 @@ export class RaftHost {
       this.#world.checkers.durable(this);
       this.#writing = undefined;
       this.process.enter(life, () => {
-        this.#send(write.release);
+        this.#send(write.sendAfterPersist);
         this.step({ kind: 'persisted', writeId: write.writeId });
         this.#startWrite();
       });

@@ -208,7 +208,7 @@ export class ReplicaFaults {
       return;
     }
     this.#world.note(leader.nodeId, 'transfer', '');
-    leader.replica.handOverLeadership(100).catch((error: unknown) => {
+    leader.replica.transferLeadership(100).catch((error: unknown) => {
       this.#world.fail(asError(error));
     });
     if (random.chance(0.3)) {

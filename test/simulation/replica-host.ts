@@ -340,7 +340,7 @@ export class ReplicaHost {
       addresses: new Map(this.#identity.voters.map(({ nodeId }) => [nodeId, addressOf(nodeId)])),
       isHistoryOff: options.history === undefined || this.isBeforeHistory,
       trailingEntries: options.trailingEntries,
-      outageProbationMs: options.outageProbationMs ?? 3_000,
+      outageConfirmationMs: options.outageConfirmationMs ?? 3_000,
       zones: this.zones,
       ...(options.candidateEligibleMsMin !== undefined && {
         candidateEligibleMsMin: options.candidateEligibleMsMin,

@@ -21,11 +21,11 @@ export class ApiError extends Error {
   /** A change was sent, and its outcome is unknown. */
   readonly isOutcomeUnknown: boolean;
 
-  constructor(code: string, status: number, message: string, isChange = false) {
+  constructor(code: string, status: number, message: string, isMutating = false) {
     super(message);
     this.code = code;
     this.status = status;
-    this.isOutcomeUnknown = isChange && UNCERTAIN.includes(code);
+    this.isOutcomeUnknown = isMutating && UNCERTAIN.includes(code);
   }
 }
 
@@ -105,7 +105,7 @@ export async function call<N extends EndpointName>(
 ): Promise<ResponseOf<N>> {
   const fields = input as Query;
   const request = requestFor(name, fields, token);
-  const isChange = request.method !== 'GET' && fields['dryRun'] !== true;
+  const isMutating = request.method !== 'GET' && fields['dryRun'] !== true;
   const requester = identity.get();
   const timeout = AbortSignal.timeout(timeoutOf(name));
   const { response, body } = await exchange(
@@ -115,7 +115,7 @@ export async function call<N extends EndpointName>(
     signal?.throwIfAborted();
     if (name === PROBE) lostSinceMs.set(respondedMs);
     else probe();
-    throw new ApiError('NO_ANSWER', 0, '', isChange);
+    throw new ApiError('NO_ANSWER', 0, '', isMutating);
   });
   if (body.nowMs !== undefined) setClock(body.nowMs);
   respondedMs = now();
@@ -124,5 +124,5 @@ export async function call<N extends EndpointName>(
   // A late 401 for the previous login, or a mistyped token, does not end the current login.
   if (response.status === 401 && requester === identity.get() && !name.includes('/login'))
     identity.set(null);
-  throw new ApiError(body.code ?? '', response.status, body.message ?? '', isChange);
+  throw new ApiError(body.code ?? '', response.status, body.message ?? '', isMutating);
 }

@@ -5,7 +5,7 @@ import type { OutputOf } from '../../contract/command.ts';
 import { command } from '../definition.ts';
 import type { Exit } from '../failure.ts';
 import { integer, optional, orElse, parsed, text } from '../parameters.ts';
-import { counted, timeText } from '../text.ts';
+import { pluralize, timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 
 const list = command({
@@ -67,7 +67,7 @@ function showCopies({ copies }: OutputOf<'auditCopies'>, view: View): Lines {
         (state === 'unread' ? `Not checked: ${problem}.` : `${source}: ${problem}.`),
     ),
     isIntact &&
-      `The hash chain is intact${copies.length > 1 ? `, and the ${counted(copies.length, 'copy', 'copies')} agree` : ''}.`,
+      `The hash chain is intact${copies.length > 1 ? `, and the ${pluralize(copies.length, 'copy', 'copies')} agree` : ''}.`,
     isIntact &&
       head !== null && ['Store this head elsewhere, and pass it to --head next time:', head],
   ];

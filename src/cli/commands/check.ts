@@ -5,7 +5,7 @@ import type { ResponseOf } from '../../contract/index.ts';
 import { type Cluster, type NodeResult, problemAt } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { duration, orElse, text } from '../parameters.ts';
-import { counted, durationText, sentenceOf, timeText } from '../text.ts';
+import { durationText, pluralize, sentenceOf, timeText } from '../text.ts';
 import { conditionOf } from './destinations.ts';
 import { leaderText, toleranceText } from './members.ts';
 
@@ -51,7 +51,7 @@ function checkEndpoints(nodes: readonly NodeCertificates[]): Finding {
   );
   return finding(
     'endpoints',
-    `${counted(nodes.length, 'endpoint is reachable', 'endpoints are reachable')}.`,
+    `${pluralize(nodes.length, 'endpoint is reachable', 'endpoints are reachable')}.`,
     problems,
   );
 }
@@ -74,12 +74,12 @@ function checkTransactions(
     const warnings = complete ? [] : ['There are too many to scan completely.'];
     return finding(
       'transactions',
-      `${counted(unfinished.count, 'is', 'are')} in progress, and none is stuck.`,
+      `${pluralize(unfinished.count, 'is', 'are')} in progress, and none is stuck.`,
       [],
       warnings,
     );
   }
-  const message = `${counted(count, 'is', 'are')} stuck. The oldest started ${durationText(oldestAgeMs)} ago.`;
+  const message = `${pluralize(count, 'is', 'are')} stuck. The oldest started ${durationText(oldestAgeMs)} ago.`;
   return {
     name: 'transactions',
     state: oldestAgeMs >= toleratedAgeMs ? 'problem' : 'warning',
@@ -110,13 +110,13 @@ function checkWebhooks(
   for (const hook of webhooks) {
     const { name, waiting, deadLetters, lastDroppedMs } = hook;
     if (lastDroppedMs !== null) {
-      const loss = `${name} has dropped ${counted(hook.dropped, 'event')}, the last at ${timeText(lastDroppedMs)}.`;
+      const loss = `${name} has dropped ${pluralize(hook.dropped, 'event')}, the last at ${timeText(lastDroppedMs)}.`;
       (nowMs - lastDroppedMs < RECENT_DROP_MS ? problems : warnings).push(loss);
     }
     if (2 * waiting > hook.eventsMax) problems.push(`${name} is more than half full.`);
     if (hook.paused) warnings.push(`${name} is paused.`);
     else if (hook.failing && waiting > 0) warnings.push(`${name} is failing.`);
-    if (deadLetters > 0) warnings.push(`${name} has ${counted(deadLetters, 'dead letter')}.`);
+    if (deadLetters > 0) warnings.push(`${name} has ${pluralize(deadLetters, 'dead letter')}.`);
   }
   return [finding('webhooks', 'None is failing or has dropped an event.', problems, warnings)];
 }

@@ -6,6 +6,7 @@ import { fromAllMembers, type MemberResponse } from '../all-members.ts';
 import { command } from '../definition.ts';
 import { type Exit, usageFailure } from '../failure.ts';
 import {
+  boundedDuration,
   CHANGE_OPTIONS,
   choice,
   integer,
@@ -14,11 +15,10 @@ import {
   optional,
   orElse,
   parsed,
-  period,
   REASON,
   text,
 } from '../parameters.ts';
-import { counted, durationText, parsedOrUndefined } from '../text.ts';
+import { durationText, parsedOrUndefined, pluralize } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 
 const LEVELS = ['debug', 'info', 'warn', 'error'] as const;
@@ -40,7 +40,7 @@ const MODULES = Object.values({
 
 const NODE = optional(list(integer('Limit to the members with these ids.')));
 /** The timeout is extended, because a node waits for the audit log and for unresponsive members. */
-const CALL_OPTIONS = { effect: 'idempotent', workMs: 15_000 } as const;
+const CALL_OPTIONS = { effect: 'idempotent', extraTimeoutMs: 15_000 } as const;
 
 const OVERRIDE = parsed(
   'level',
@@ -98,7 +98,7 @@ const change = command({
   args: { levels: optional(many(OVERRIDE)) },
   options: {
     gid: optional(text('gid', 'Log everything about this transaction. It need not exist yet.')),
-    for: orElse('10m', period('Duration of the override.')),
+    for: orElse('10m', boundedDuration('Duration of the override.')),
     node: NODE,
     ...CHANGE_OPTIONS,
   },
@@ -222,7 +222,7 @@ const bundle = command({
   example: 'incident.tar.gz --profile 5s',
   args: { file: optional(text('file', 'Output file. Defaults to a timestamped name.')) },
   options: {
-    profile: optional(period('Include a CPU profile of each node, of up to 5s.')),
+    profile: optional(boundedDuration('Include a CPU profile of each node, of up to 5s.')),
     node: NODE,
     reason: optional(REASON),
   },
@@ -249,7 +249,7 @@ const bundle = command({
     return saved;
   },
   show: ({ file, bytes, nodeIds, missing }) => [
-    `Saved ${file} (${counted(bytes, 'byte')}), from ${counted(nodeIds.length, 'node')}.`,
+    `Saved ${file} (${pluralize(bytes, 'byte')}), from ${pluralize(nodeIds.length, 'node')}.`,
     missing.length === 0 ? 'Nothing is missing.' : 'These parts are missing:',
     missing.map(({ part, problem }) => `  ${part}: ${problem}`),
   ],

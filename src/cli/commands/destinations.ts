@@ -3,7 +3,7 @@
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
-import { counted, durationText, timeText } from '../text.ts';
+import { durationText, pluralize, timeText } from '../text.ts';
 
 type Status = ResponseOf<'GET /v1/backup/status'>;
 type DestinationKind = 'archive' | 'backup';
@@ -41,7 +41,7 @@ export function conditionOf(status: Status, kind: DestinationKind) {
 
 function purposeOf({ backup }: Status, kind: DestinationKind, destination: string): string {
   return kind === 'backup' && backup !== null
-    ? `${backup.incremental ? 'Incremental backups' : 'Backups'} go to ${destination} on the schedule "${backup.schedule}", and ${counted(backup.keep, 'is', 'are')} kept.${backup.recipients ? ' They are encrypted.' : ''}`
+    ? `${backup.incremental ? 'Incremental backups' : 'Backups'} go to ${destination} on the schedule "${backup.schedule}", and ${pluralize(backup.keep, 'is', 'are')} kept.${backup.recipients ? ' They are encrypted.' : ''}`
     : `Transactions go to ${destination} before they are deleted.`;
 }
 
@@ -60,7 +60,7 @@ function statusCommand(kind: DestinationKind, summary: string) {
         purposeOf(status, kind, destination),
         view.wrapped(conditionOf(status, kind)?.message ?? ''),
         last !== null &&
-          `Node ${last.nodeId} has written ${last.file} (${counted(last.bytes, 'byte')}).`,
+          `Node ${last.nodeId} has written ${last.file} (${pluralize(last.bytes, 'byte')}).`,
         dueMs !== null && `The next file is due at ${timeText(dueMs)}.`,
       ];
     },

@@ -33,11 +33,7 @@ async function* follow(from: number | undefined, session: Session): AsyncGenerat
   let state: 'new' | 'following' | 'lost' = 'new';
   for (;;) {
     try {
-      const { pieces: chunks } = await session.cluster.open(
-        '/v1/events',
-        { after },
-        IDLE_TIMEOUT_MS,
-      );
+      const { chunks } = await session.cluster.open('/v1/events', { after }, IDLE_TIMEOUT_MS);
       state = 'following';
       for await (const event of eventsIn(chunks)) {
         after = event.index;

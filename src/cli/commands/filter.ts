@@ -8,9 +8,9 @@ import {
   flag,
   integer,
   list,
-  moment,
   optional,
   text,
+  timestamp,
   type Values,
 } from '../parameters.ts';
 import type { Session } from '../session.ts';
@@ -38,8 +38,8 @@ export const FILTER_OPTIONS = {
   ),
   olderThan: optional(duration('Minimum age.')),
   newerThan: optional(duration('Maximum age.')),
-  createdFrom: optional(moment('Earliest creation time, such as 2026-12-17T09:30:00Z.')),
-  createdTo: optional(moment('Latest creation time.')),
+  createdFrom: optional(timestamp('Earliest creation time, such as 2026-12-17T09:30:00Z.')),
+  createdTo: optional(timestamp('Latest creation time.')),
 };
 
 type FilterOptions = Values<typeof FILTER_OPTIONS>;

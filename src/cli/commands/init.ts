@@ -76,7 +76,7 @@ export const INIT_COMMAND = command({
     days: DAYS,
   },
   prints: ['hostFolders'],
-  ownsFolder: true,
+  managesClusterDir: true,
   async run({ hosts, name: names = [], port, days }, session) {
     requireDistinct(hosts);
     if (hosts.length < HOSTS_MIN || hosts.length > HOSTS_MAX) {
@@ -107,7 +107,7 @@ export const HOST_COMMAND = command({
   args: { hosts: many(host('The new machines.')) },
   options: { days: DAYS, reason: optional(REASON) },
   prints: ['hostFolders'],
-  ownsFolder: true,
+  managesClusterDir: true,
   async run({ hosts, days, reason }, session) {
     requireDistinct(hosts);
     const { prepareAddition } = await import('../init/folder.ts');
@@ -142,7 +142,7 @@ export const ISSUING_COMMANDS = [
     args: { hosts: { ...many(host('Default: all.')), isOptional: true } },
     options: { name: NAMES, days: DAYS },
     prints: ['hostFolders'],
-    ownsFolder: true,
+    managesClusterDir: true,
     async run({ hosts, name: names = [], days }, session) {
       requireDistinct(hosts);
       const { renew } = await import('../init/folder.ts');
@@ -169,7 +169,7 @@ export const ISSUING_COMMANDS = [
     },
     options: { days: DAYS },
     prints: ['issued'],
-    ownsFolder: true,
+    managesClusterDir: true,
     async run({ purpose, name, hosts, days }, session) {
       if (purpose === 'api' && hosts.length === 0)
         throw usageFailure('an api certificate needs the hosts that clients connect to');

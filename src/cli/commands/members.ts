@@ -5,17 +5,17 @@ import type { CallOptions } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { Failure } from '../failure.ts';
 import {
+  boundedDuration,
   CHANGE_OPTIONS,
   flag,
   integer,
   optional,
   orElse,
-  period,
   text,
   type Values,
 } from '../parameters.ts';
 import type { Session } from '../session.ts';
-import { counted, numberText, stateText } from '../text.ts';
+import { numberText, pluralize, stateText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 
 type Members = ResponseOf<'GET /v1/members'>;
@@ -27,7 +27,10 @@ const acceptNoTolerance = flag('Allow a change that leaves no failure tolerance.
 const PROGRESS_EVERY_MS = 1_000;
 
 export function changeOptions(wait: string) {
-  return { wait: orElse(wait, period('How long to wait for the change.')), ...CHANGE_OPTIONS };
+  return {
+    wait: orElse(wait, boundedDuration('How long to wait for the change.')),
+    ...CHANGE_OPTIONS,
+  };
 }
 
 /** `tolerance`: how many more voters can fail before the quorum is lost. */
@@ -35,7 +38,7 @@ export function toleranceText(tolerance: number): string {
   if (tolerance < 0) return 'The cluster has no quorum.';
   return tolerance === 0
     ? 'The cluster tolerates no voter failure.'
-    : `The cluster tolerates ${counted(tolerance, 'voter failure')}.`;
+    : `The cluster tolerates ${pluralize(tolerance, 'voter failure')}.`;
 }
 
 export function leaderText(leaderId: number | null | undefined): string {
@@ -64,7 +67,7 @@ export async function confirmationText(
       ? 'not a member'
       : `a ${member.role} at ${member.address ?? 'an unknown address'}, and is ${stateText(member.state)}`;
   return [
-    `The cluster ${clusterId} has ${counted(members.length, 'member')}.`,
+    `The cluster ${clusterId} has ${pluralize(members.length, 'member')}.`,
     leaderText(leaderId),
     toleranceText(tolerance),
     ...(id === undefined ? [] : [`Node ${id} is ${about}.`]),
@@ -96,7 +99,7 @@ export function awaitChange(
   return session.withProgress(async (progress) => {
     const ended = new AbortController();
     const signal = AbortSignal.any([ended.signal, session.terminal.signal]);
-    const watched = session.cluster.until(signal);
+    const watched = session.cluster.withSignal(signal);
     const watch = async (): Promise<void> => {
       while (await watched.pause(PROGRESS_EVERY_MS)) {
         try {
@@ -106,7 +109,7 @@ export function awaitChange(
         }
       }
     };
-    const sent = send({ timeoutMs: wait, reason }, { effect: 'idempotent', workMs: wait });
+    const sent = send({ timeoutMs: wait, reason }, { effect: 'idempotent', extraTimeoutMs: wait });
     const [changed] = await Promise.all([sent.finally(() => ended.abort()), watch()]);
     return changed;
   });

@@ -4,13 +4,13 @@ import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import {
+  boundedDuration,
   CHANGE_OPTIONS,
   choice,
   flag,
   integer,
   many,
   orElse,
-  period,
   text,
 } from '../parameters.ts';
 import type { Session } from '../session.ts';
@@ -147,7 +147,7 @@ const apply = command({
         ['declared', 'removed', 'settled'],
       ),
     ),
-    wait: orElse('5m', period('How long to wait for that.')),
+    wait: orElse('5m', boundedDuration('How long to wait for that.')),
     ...CHANGE_OPTIONS,
   },
   prints: ['GET /v1/membership'],
@@ -213,7 +213,7 @@ const wait = command({
   options: {
     tolerance: orElse('1', integer('How many voters must be able to fail.', 0, 4)),
     healthy: flag('Also wait until every member responds and has caught up.'),
-    wait: orElse('5m', period('How long to wait.')),
+    wait: orElse('5m', boundedDuration('How long to wait.')),
   },
   prints: ['GET /v1/members'],
   run: ({ tolerance: needed, healthy, wait: waitMs }, session) =>

@@ -6,6 +6,7 @@ import { command } from '../definition.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { setPhase } from '../migration/phases.ts';
 import {
+  boundedDuration,
   CHANGE_OPTIONS,
   duration,
   endpoint,
@@ -14,13 +15,12 @@ import {
   list,
   optional,
   orElse,
-  period,
   REASON,
   text,
   type Values,
 } from '../parameters.ts';
 import type { Session } from '../session.ts';
-import { counted, durationText, numberText, sentenceOf } from '../text.ts';
+import { durationText, numberText, pluralize, sentenceOf } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 import { contentOf, credentialsOf } from '../wire.ts';
 
@@ -91,7 +91,7 @@ function showReport(report: Report, view: View): Lines {
     isComplete && [
       '',
       view.wrapped(
-        `The import is complete and verified. This run imported ${counted(imported, 'transaction')} in ${durationText(durationMs)}.`,
+        `The import is complete and verified. This run imported ${pluralize(imported, 'transaction')} in ${durationText(durationMs)}.`,
       ),
     ],
   ];
@@ -123,7 +123,7 @@ const importDtm = command({
         importer.check(dryRun ? 'all' : 'unfinished', progress),
       );
       if (dryRun || (checked.problems.length > 0 && !skipInvalid)) return checked;
-      const plan = `${checked.store} has ${counted(checked.unfinished.inStore, 'unfinished transaction')}. dtm must be stopped. It will never work on them again.${adopt ? ADOPTION_WARNING : ''}`;
+      const plan = `${checked.store} has ${pluralize(checked.unfinished.inStore, 'unfinished transaction')}. dtm must be stopped. It will never work on them again.${adopt ? ADOPTION_WARNING : ''}`;
       await session.confirm(plan, (sanitized, view) => view.wrapped(sanitized));
       return await session.withProgress((progress) => importer.run(progress));
     } catch (error) {
@@ -229,7 +229,7 @@ function phaseCommand(phase: 'split' | 'hold' | 'back', summary: string) {
     name: `cutover ${phase}`,
     summary,
     options: {
-      wait: orElse('1m', period('How long to wait for the router.')),
+      wait: orElse('1m', boundedDuration('How long to wait for the router.')),
       reason: optional(REASON),
     },
     prints: ['GET /v1/migration'],

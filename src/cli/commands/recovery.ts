@@ -7,7 +7,7 @@ import type { Cluster } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { Failure } from '../failure.ts';
 import { CHANGE_OPTIONS, flag, list, optional, REASON, text } from '../parameters.ts';
-import { counted, numberText } from '../text.ts';
+import { numberText, pluralize } from '../text.ts';
 import { GID } from './filter.ts';
 
 type Quarantine = ResponseOf<'GET /v1/quarantine'>;
@@ -44,7 +44,7 @@ const save = command({
       encrypterFor(recipientsArg ?? []);
       const saved = { file, endpoint: '', index: 0, bytes: 0, compressed: false, encrypted: false };
       async function* content() {
-        const { endpoint, headers, pieces } = await openPlainBackup(session.cluster, reason);
+        const { endpoint, headers, chunks } = await openPlainBackup(session.cluster, reason);
         const recipients =
           recipientsArg ??
           String(headers['assent-backup-recipients'] ?? '')
@@ -55,7 +55,7 @@ const save = command({
         saved.compressed = compress || headers['assent-backup-compression'] === 'gzip';
         saved.encrypted = recipients.length > 0;
         for await (const chunk of await compressAndEncrypt(
-          checkedBackup(pieces),
+          checkedBackup(chunks),
           saved.compressed,
           recipients,
         )) {
@@ -68,7 +68,7 @@ const save = command({
       return saved;
     }),
   show: ({ file, endpoint, index, bytes, compressed, encrypted }) => [
-    `Saved ${file} (${counted(bytes, 'byte')}${compressed ? ', compressed' : ''}${encrypted ? ', encrypted' : ''}).`,
+    `Saved ${file} (${pluralize(bytes, 'byte')}${compressed ? ', compressed' : ''}${encrypted ? ', encrypted' : ''}).`,
     `It is from ${endpoint}, covers the log up to index ${numberText(index)}, and is intact.`,
   ],
 });
@@ -118,7 +118,7 @@ function forecastText({ unfinished }: Quarantine): string {
     heldCount === 0
       ? ''
       : ` ${numberText(heldCount)} of them are uncertain, and need a release of their own.`;
-  return `Of ${counted(unfinished.length, 'unfinished transaction')}, a release lets ${count('goOn')} continue, ${count('wait')} wait and ${count('rollBack')} roll back.${held}`;
+  return `Of ${pluralize(unfinished.length, 'unfinished transaction')}, a release lets ${count('goOn')} continue, ${count('wait')} wait and ${count('rollBack')} roll back.${held}`;
 }
 
 function certaintyLabelOf({ uncertain, uncommitted }: Quarantine['unfinished'][number]): string {
@@ -173,7 +173,7 @@ function decisionCommand(verb: 'submit' | 'abort', summary: string, consequence:
     plan: ({ gid }) => `${gid} will be ${consequence} after the release. This cannot be undone.`,
     run: ({ gid, reason }, { cluster }) =>
       cluster.call(endpoint, { gid, reason }, { effect: 'idempotent' }),
-    show: (settled) => `${settled.gid} is ${settled.status}.`,
+    show: (result) => `${result.gid} is ${result.status}.`,
   });
 }
 
@@ -197,7 +197,7 @@ const release = command({
   run: ({ reason, moved }, { cluster }) =>
     cluster.call('POST /v1/quarantine/release', moved ? { reason, moved } : { reason }, {
       effect: 'idempotent',
-      workMs: RELEASE_TIMEOUT_MS,
+      extraTimeoutMs: RELEASE_TIMEOUT_MS,
     }),
   show: () =>
     'The cluster is released. "assent quarantine status" lists the transactions that are still on hold.',

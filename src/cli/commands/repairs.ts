@@ -9,11 +9,11 @@ import {
   flag,
   integer,
   list,
-  moment,
   optional,
   orElse,
   REASON,
   text,
+  timestamp,
   type Values,
 } from '../parameters.ts';
 import type { Session } from '../session.ts';
@@ -134,7 +134,7 @@ async function runBulkRepair(
   const preview = await cluster.call(
     'POST /v1/jobs',
     { ...jobRequest, dryRun: true },
-    { workMs: COUNT_TIMEOUT_MS },
+    { extraTimeoutMs: COUNT_TIMEOUT_MS },
   );
   if (input.dryRun || preview.count === 0) return preview;
   await session.confirm(preview, showStarted);
@@ -147,7 +147,7 @@ async function runBulkRepair(
         notUndoneMax: preview.notUndoneCount,
         planHash: preview.planHash,
       },
-      { effect: 'idempotent', workMs: COUNT_TIMEOUT_MS },
+      { effect: 'idempotent', extraTimeoutMs: COUNT_TIMEOUT_MS },
     )
     .catch((error: unknown) => {
       if (!(error instanceof Failure) || !['outcomeUnknown', 'interrupted'].includes(error.exit))
@@ -404,7 +404,7 @@ const release = command({
   args: { gid: optional(GID) },
   options: {
     oldClusterStopped: optional(
-      moment('With a filter: the old cluster did nothing after this time. Default: now.'),
+      timestamp('With a filter: the old cluster did nothing after this time. Default: now.'),
     ),
     includeWaiting: flag('With a filter: also release workflows that wait for a signal.'),
     ...OPTIONS,

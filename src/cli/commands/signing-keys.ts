@@ -105,7 +105,7 @@ export const SIGNING_KEY_COMMANDS = [
       ),
     },
     prints: ['signingKeys'],
-    ownsFolder: true,
+    managesClusterDir: true,
     async run({ file, algorithm, worker }, session) {
       if (file === undefined && worker !== undefined)
         throw usageFailure("a worker's keys need a file of their own");
@@ -131,7 +131,7 @@ export const SIGNING_KEY_COMMANDS = [
       algorithm: optional(choice('algorithm', 'Of the new key. Default: unchanged.', ALGORITHMS)),
     },
     prints: ['signingKeys'],
-    ownsFolder: true,
+    managesClusterDir: true,
     async run({ file, algorithm }, session) {
       const path = fileOf(file, session);
       const keys = rotated(readKeysFile(path), algorithm);
@@ -154,7 +154,7 @@ export const SIGNING_KEY_COMMANDS = [
     example: 'signing-keys.json',
     args: { file: FILE },
     prints: ['jwks'],
-    ownsFolder: true,
+    managesClusterDir: true,
     run({ file }, session) {
       const path = fileOf(file, session);
       const { keys } = publicKeys(parseKeys(readKeysFile(path)));
@@ -172,7 +172,7 @@ export const SIGNING_KEY_COMMANDS = [
     args: { file: FILE },
     options: { audience: AUDIENCE },
     prints: ['jwks'],
-    ownsFolder: true,
+    managesClusterDir: true,
     run({ file, audience }, session) {
       const { keys } = serviceKeys(parseKeys(readKeysFile(fileOf(file, session))), audience);
       return Promise.resolve({ keys: keys.map((key) => ({ ...key })) });

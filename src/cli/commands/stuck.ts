@@ -3,7 +3,7 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { integer, orElse } from '../parameters.ts';
-import { counted, durationText, operand, pathOption, shellQuote } from '../text.ts';
+import { durationText, operand, pathOption, pluralize, shellQuote } from '../text.ts';
 import { columnIfUsed, type View } from '../view.ts';
 
 /** The names of a group's transactions. A node of an older version does not send them. */
@@ -64,10 +64,10 @@ export const STUCK_COMMAND = command({
     } = largest;
     const filter = `${target === null ? '' : `--target ${shellQuote(target)} `}--error ${errorKind}`;
     return [
-      view.colors.bold(`${counted(count, 'transaction is', 'transactions are')} stuck.`),
+      view.colors.bold(`${pluralize(count, 'transaction is', 'transactions are')} stuck.`),
       caveat,
       view.section(stuckTable(groups, nowMs, view)),
-      groupCount > groups.length && `and ${counted(groupCount - groups.length, 'smaller group')}`,
+      groupCount > groups.length && `and ${pluralize(groupCount - groups.length, 'smaller group')}`,
       view.next({
         'Explain one': gid && `txn explain ${operand(gid)}`,
         'Pause the target': target !== null && hold === null && `target pause ${operand(target)}`,

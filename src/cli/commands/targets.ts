@@ -16,11 +16,11 @@ import {
   text,
 } from '../parameters.ts';
 import {
-  counted,
   durationText,
   numberText,
   operand,
   pathOption,
+  pluralize,
   shellQuote,
   timeText,
 } from '../text.ts';
@@ -138,11 +138,11 @@ const show = command({
         'workflow steps':
           steps !== undefined &&
           steps.running + steps.waiting > 0 &&
-          `${numberText(steps.running)} in flight, ${counted(steps.waiting, 'workflow')} queued`,
+          `${numberText(steps.running)} in flight, ${pluralize(steps.waiting, 'workflow')} queued`,
         'last minute':
           live &&
           [
-            counted(live.calls, 'call'),
+            pluralize(live.calls, 'call'),
             ...Object.entries(live.errorsByKind).map(
               ([kind, count]) => `${numberText(count)} × ${kind}`,
             ),

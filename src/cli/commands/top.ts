@@ -4,9 +4,9 @@ import type { OutputOf } from '../../contract/command.ts';
 import type { Cluster } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { Failure } from '../failure.ts';
-import { flag, orElse, period } from '../parameters.ts';
+import { boundedDuration, flag, orElse } from '../parameters.ts';
 import { QUIT } from '../screen.ts';
-import { counted, durationText, numberText, sentenceOf, timeText } from '../text.ts';
+import { durationText, numberText, pluralize, sentenceOf, timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 import { jobTable } from './jobs.ts';
 import { leaderText, toleranceText } from './members.ts';
@@ -55,7 +55,7 @@ export const TOP_COMMAND = command({
   details: 'With --json, each refresh is one line.',
   example: '--once',
   options: {
-    interval: orElse('1s', period('Refresh interval.')),
+    interval: orElse('1s', boundedDuration('Refresh interval.')),
     once: flag('Print once and exit.'),
   },
   prints: ['top'],
@@ -65,8 +65,8 @@ export const TOP_COMMAND = command({
       yield frame;
       return;
     }
-    const ended = session.takeScreen();
-    const cluster = session.cluster.until(ended);
+    const ended = session.enterFullScreen();
+    const cluster = session.cluster.withSignal(ended);
     for (;;) {
       yield frame;
       await cluster.pause(interval);
@@ -100,7 +100,7 @@ export const TOP_COMMAND = command({
       '',
       rateSparklines(overview, view),
       view.section(stuckTable(stuck.groups.slice(0, ROWS), nowMs, view)),
-      stuck.groupCount > ROWS && `and ${counted(stuck.groupCount - ROWS, 'more group')}`,
+      stuck.groupCount > ROWS && `and ${pluralize(stuck.groupCount - ROWS, 'more group')}`,
       view.section(jobTable(jobs, view)),
       view.section(targetTable(targets, view)),
       '',

@@ -3,7 +3,7 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { CHANGE_OPTIONS, optional, text } from '../parameters.ts';
-import { counted, operand, timeText } from '../text.ts';
+import { operand, pluralize, timeText } from '../text.ts';
 
 const NAME = text('name', 'Topic name.');
 const SUBSCRIBER = { name: NAME, url: text('url', 'Subscriber URL.') };
@@ -15,7 +15,7 @@ function showChanged({
   subscribersAfter,
   index,
 }: ResponseOf<'DELETE /v1/topics/{name}'>): string {
-  return `The topic ${name} ${index === null ? 'would have' : 'now has'} ${counted(subscribersAfter, 'subscriber')} instead of ${subscribersBefore}.`;
+  return `The topic ${name} ${index === null ? 'would have' : 'now has'} ${pluralize(subscribersAfter, 'subscriber')} instead of ${subscribersBefore}.`;
 }
 
 function showDeleted({
@@ -23,7 +23,7 @@ function showDeleted({
   subscribersBefore,
   index,
 }: ResponseOf<'DELETE /v1/topics/{name}'>): string {
-  const topic = `The topic ${name} with ${counted(subscribersBefore, 'subscriber')}`;
+  const topic = `The topic ${name} with ${pluralize(subscribersBefore, 'subscriber')}`;
   return index === null
     ? `${topic} would be deleted, and new messages to it rejected.`
     : `${topic} is deleted.`;
@@ -61,7 +61,7 @@ export const TOPIC_COMMANDS = [
     prints: ['GET /v1/topics/{name}'],
     run: (input, { cluster }) => cluster.call('GET /v1/topics/{name}', input),
     show: ({ name, subscribers }, view) => [
-      `The topic ${name} has ${counted(subscribers.length, 'subscriber')}.`,
+      `The topic ${name} has ${pluralize(subscribers.length, 'subscriber')}.`,
       view.section(
         view.table(subscribers, { url: ({ url }) => url, remark: ({ remark }) => remark }),
       ),

@@ -175,7 +175,7 @@ function repairSuggestions(
 }
 
 /** Suggests the next commands. `hold` is why the blocking call is not being sent, or null. */
-function remedies(stuck: Stuck, url: string | null | undefined) {
+function suggestedCommands(stuck: Stuck, url: string | null | undefined) {
   const { gid, obstacle: blocker } = stuck;
   const target = blocker?.target ? operand(blocker.target) : undefined;
   return {
@@ -329,7 +329,7 @@ const show = command({
         'Responses and reasons are hidden, because you lack the permission payload:read.',
       ],
       view.next({
-        ...remedies(detail, detail.rows[detail.obstacle?.row ?? -1]?.url),
+        ...suggestedCommands(detail, detail.rows[detail.obstacle?.row ?? -1]?.url),
         ...relatedCommands(detail),
       }),
     ];
@@ -347,7 +347,7 @@ const explain = command({
     view.wrapped(explained.sentence),
     PERMANENT_ERROR.test(explained.obstacle?.errorKind ?? '') &&
       `The URL is ${explained.url ?? ''}`,
-    view.next(remedies(explained, explained.url)),
+    view.next(suggestedCommands(explained, explained.url)),
   ],
 });
 

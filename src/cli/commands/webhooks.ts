@@ -16,7 +16,7 @@ import {
   text,
 } from '../parameters.ts';
 import type { Session } from '../session.ts';
-import { counted, timeText } from '../text.ts';
+import { pluralize, timeText } from '../text.ts';
 import { STATUSES, TYPES } from './filter.ts';
 
 type IssuedSecret = ResponseOf<'POST /v1/webhooks'>;
@@ -75,13 +75,13 @@ function showIssued({ webhook, secret }: IssuedSecret): string {
 }
 
 function showRemoved({ webhook, index }: ResponseOf<'DELETE /v1/webhooks/{name}'>): string {
-  return `The webhook ${webhook.name} ${index === null ? 'would be' : 'is'} removed, with ${counted(webhook.waiting, 'pending event')} and ${counted(webhook.deadLetters, 'dead letter')}.`;
+  return `The webhook ${webhook.name} ${index === null ? 'would be' : 'is'} removed, with ${pluralize(webhook.waiting, 'pending event')} and ${pluralize(webhook.deadLetters, 'dead letter')}.`;
 }
 
 function deadLetterCommand(action: 'redeliver' | 'discard', summary: string, participle: string) {
   const endpoint = `POST /v1/webhooks/{name}/${action}` as const;
   const show = ({ count, left, index }: ResponseOf<typeof endpoint>): string =>
-    `${counted(count, 'dead letter')} ${index === null ? 'would be ' : ''}${participle}, ${left} left.`;
+    `${pluralize(count, 'dead letter')} ${index === null ? 'would be ' : ''}${participle}, ${left} left.`;
   return command({
     name: `webhook ${action}`,
     summary,
@@ -178,7 +178,7 @@ function toggleCommand(action: 'pause' | 'resume', summary: string) {
     run: ({ name, reason, dryRun }, { cluster }) =>
       cluster.call(endpoint, { name, reason, dryRun }, { effect: 'idempotent' }),
     show: ({ webhook, index }) =>
-      `The webhook ${webhook.name} ${index === null ? 'would be' : 'is'} ${action}d, with ${counted(webhook.waiting, 'pending event')}.`,
+      `The webhook ${webhook.name} ${index === null ? 'would be' : 'is'} ${action}d, with ${pluralize(webhook.waiting, 'pending event')}.`,
   });
 }
 
@@ -254,7 +254,7 @@ export const WEBHOOK_COMMANDS = [
     args,
     prints: ['POST /v1/webhooks/{name}/test'],
     run: ({ name }, { cluster }) =>
-      cluster.call('POST /v1/webhooks/{name}/test', { name }, { workMs: TEST_TIMEOUT_MS }),
+      cluster.call('POST /v1/webhooks/{name}/test', { name }, { extraTimeoutMs: TEST_TIMEOUT_MS }),
     show: ({ problem }) =>
       problem === null
         ? 'The receiver accepted the test event.'

@@ -62,7 +62,7 @@ export class BoltStore implements DtmStore {
     return this.#path + SUFFIXES[this.#stage];
   }
 
-  mark(): Promise<StoreMarker | undefined> {
+  readMarker(): Promise<StoreMarker | undefined> {
     const path = this.#path + MARKER_SUFFIX;
     try {
       return Promise.resolve(markerOf(readFileSync(path, 'utf8')));
@@ -72,12 +72,12 @@ export class BoltStore implements DtmStore {
     }
   }
 
-  putMark(mark: StoreMarker, how: MarkerWriteMode): Promise<void> {
+  writeMarker(marker: StoreMarker, how: MarkerWriteMode): Promise<void> {
     const path = this.#path + MARKER_SUFFIX;
-    const temporaryPath = `${path}-${mark.id}`;
+    const temporaryPath = `${path}-${marker.id}`;
     if (how === 'ifAbsent' && existsSync(path)) return Promise.resolve();
     try {
-      writeFileSync(temporaryPath, JSON.stringify(mark), { flush: true });
+      writeFileSync(temporaryPath, JSON.stringify(marker), { flush: true });
       // Unlike a rename, a link fails if another import was faster.
       (how === 'replace' ? renameSync : linkSync)(temporaryPath, path);
       this.#syncFolder();
@@ -111,7 +111,7 @@ export class BoltStore implements DtmStore {
     return FENCE_STATUSES.find(({ open }) => open === status)?.[this.#stage] ?? status;
   }
 
-  async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
+  async *summaries(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
     // dtm's index has stale entries, but lacks no unfinished transaction.
     const bucket = which === 'all' ? 'global' : 'index';
     const seen = new Set<string>();
@@ -121,24 +121,25 @@ export class BoltStore implements DtmStore {
       const last = pairs.at(-1);
       if (last === undefined) return;
       from = Buffer.concat([last[0], Buffer.of(0)]);
-      const heads = pairs.flatMap(([key, value]): TransactionSummary | [] => {
+      const summaries = pairs.flatMap(([key, value]): TransactionSummary | [] => {
         if (which === 'all') return this.#summaryOf(key.toString(), value.toString());
         const gid = value.toString();
         const json = seen.has(gid) ? undefined : this.#view((view) => view.get('global', gid));
-        const head = json === undefined ? undefined : this.#summaryOf(gid, json);
-        if (head === undefined || ['finished', 'moved'].includes(stageOf(head.status))) return [];
+        const summary = json === undefined ? undefined : this.#summaryOf(gid, json);
+        if (summary === undefined || ['finished', 'moved'].includes(stageOf(summary.status)))
+          return [];
         seen.add(gid);
-        return head;
+        return summary;
       });
       // Yields to the event loop between pages, so that the migration's proxy can serve requests.
       await new Promise(setImmediate);
-      yield heads;
+      yield summaries;
     }
   }
 
   #summaryOf(gid: string, json: string): TransactionSummary {
-    const head = summaryOf(gid, json);
-    return { ...head, status: this.#fencedStatusOf(head.status) };
+    const summary = summaryOf(gid, json);
+    return { ...summary, status: this.#fencedStatusOf(summary.status) };
   }
 
   read(gids: readonly string[]): Promise<readonly StoredTransaction[]> {

@@ -45,11 +45,11 @@ export function readDtmConfig(
 ): DtmConfig {
   const inFile = fileOf(options.dtmConfig);
   const text = (path: string, fallback = ''): string => {
-    const variable = path
+    const envVar = path
       .replace(/([a-z])([A-Z])/g, '$1_$2')
       .replace('.', '_')
       .toUpperCase();
-    return inFile(path) || environment[variable] || fallback;
+    return inFile(path) || environment[envVar] || fallback;
   };
   const count = (path: string, fallback: number): number => {
     const value = Number(text(path, String(fallback)));

@@ -82,7 +82,8 @@ export class Importer {
     const isAdopting =
       adopts && (await pairingOf(this.#cluster, this.#store, migration)) === 'otherCluster';
     if (!isAdopting) await requirePairable(this.#cluster, this.#store, migration);
-    this.#importsMoved = isAdopting || (adopts && (await this.#store.mark())?.isAdopted === true);
+    this.#importsMoved =
+      isAdopting || (adopts && (await this.#store.readMarker())?.isAdopted === true);
     this.#topicCount = await this.#transfer.sendTopics({ keepOthers: true, dryRun: true });
     await this.#pass(which, 'checked', progress);
     return this.#report(false);
@@ -132,7 +133,7 @@ export class Importer {
    */
   async #requireContent({ router }: Migration): Promise<void> {
     if (router?.isLive === true && router.unfinishedInDtm === 0) return;
-    for await (const summaries of this.#store.heads('all')) if (summaries.length > 0) return;
+    for await (const summaries of this.#store.summaries('all')) if (summaries.length > 0) return;
     if ((await this.#store.topics()).length > 0) return;
     throw new Failure(
       'notPossible',
@@ -146,7 +147,7 @@ export class Importer {
     this.#counts = { unfinished: noCounts(), finished: noCounts() };
     const running: Promise<void>[] = [];
     try {
-      for await (const summaries of this.#store.heads(which)) {
+      for await (const summaries of this.#store.summaries(which)) {
         const page = this.#page(summaries, verb);
         // The page is awaited later, and must not count as an unhandled rejection until then.
         page.catch(() => undefined);
@@ -175,7 +176,7 @@ export class Importer {
     const { found } = await this.#cluster.call(
       'POST /v1/migration/lookup',
       { gids },
-      { effect: 'none', keepsAlive: true },
+      { effect: 'none', keepAlive: true },
     );
     this.#addProblems(
       summaries.flatMap((summary, at) => this.#problemOf(summary, found[at], verb) ?? []),

@@ -28,7 +28,7 @@ export type Pairing =
  * What shows whether a migration without an id (begun by release 0.13 or 0.14) belongs to this
  * store. `open` transactions are unfinished and not fenced. `moving` ones are fenced for an import.
  */
-export interface Evidence {
+export interface StoreContents {
   readonly hasOpen: boolean;
   readonly hasMoving: boolean;
   /** The cluster has imported a gid from the store's first page. */
@@ -41,27 +41,27 @@ export function pairingByMarker(migration: Migration, marker: StoreMarker): Pair
   return marker.clusterId === clusterId && !marker.isConfirmed ? 'fits' : 'otherCluster';
 }
 
-export function pairingByEvidence({ phase, router }: Migration, evidence: Evidence): Pairing {
-  if (phase === 'dtm') return evidence.hasMoving ? 'otherCluster' : 'fits';
+export function pairingByContents({ phase, router }: Migration, contents: StoreContents): Pairing {
+  if (phase === 'dtm') return contents.hasMoving ? 'otherCluster' : 'fits';
   // A mismatch is caught later in these phases: the router asks the store for each gid, and the
   // import compares each record.
   if (phase !== 'assent') return 'fits';
   // `hasImported` can be false because imported transactions expire. So the router's phase counts
   // too: the router checks the pairing, and for `assent` the fence, before it reports a phase.
-  const isKnown = evidence.hasImported || router?.phase === 'assent' || router?.phase === 'import';
-  return isKnown && !evidence.hasOpen ? 'fits' : 'otherStore';
+  const isKnown = contents.hasImported || router?.phase === 'assent' || router?.phase === 'import';
+  return isKnown && !contents.hasOpen ? 'fits' : 'otherStore';
 }
 
-async function evidenceOf(
+async function contentsOf(
   cluster: Cluster,
   store: DtmStore,
   { phase }: Migration,
-): Promise<Evidence> {
+): Promise<StoreContents> {
   const stages = new Set<Stage>();
-  for await (const summaries of store.heads('unfinished'))
+  for await (const summaries of store.summaries('unfinished'))
     for (const { status } of summaries) stages.add(stageOf(status));
   let hasImported = false;
-  for await (const summaries of phase === 'assent' ? store.heads('all') : []) {
+  for await (const summaries of phase === 'assent' ? store.summaries('all') : []) {
     if (summaries.length === 0) continue;
     const gids = summaries.map(({ gid }) => gid);
     const { found } = await cluster.call('POST /v1/migration/lookup', { gids }, { effect: 'none' });
@@ -81,10 +81,10 @@ export async function pairingOf(
     const hint = 'Upgrade the nodes, or use the command of their release.';
     throw refusal('the node is older than this command, and cannot tell stores apart', hint);
   }
-  const marker = await store.mark();
+  const marker = await store.readMarker();
   if (marker !== undefined) return pairingByMarker(migration, marker);
   if (typeof migration.id === 'string') return 'otherStore';
-  return pairingByEvidence(migration, await evidenceOf(cluster, store, migration));
+  return pairingByContents(migration, await contentsOf(cluster, store, migration));
 }
 
 /** @throws Failure unless the store and the cluster are paired, or may be paired */
@@ -94,7 +94,7 @@ export async function requirePairable(
   migration: Migration,
 ): Promise<void> {
   const pairing = await pairingOf(cluster, store, migration);
-  if (pairing !== 'fits') throw mismatch(pairing, await store.mark());
+  if (pairing !== 'fits') throw mismatch(pairing, await store.readMarker());
 }
 
 /** The phase in which a router starts. @throws Failure */
@@ -109,7 +109,7 @@ export async function firstPhaseOf(
   // has gids of the same clients, which dtm would treat as new transactions.
   const isIdle = migration.phase === 'dtm' || migration.phase === 'assent';
   if (pairing === 'otherStore' && isIdle) return 'dtm';
-  throw mismatch(pairing, await store.mark());
+  throw mismatch(pairing, await store.readMarker());
 }
 
 /**
@@ -130,16 +130,16 @@ export async function pair(
   const pairing = await pairingOf(cluster, store, migration);
   const fresh = { id: randomBytes(16).toString('hex'), clusterId, isConfirmed: false };
   if (pairing === 'otherCluster' && adopts && ownId === null)
-    await store.putMark({ ...fresh, isAdopted: true }, 'replace');
-  else if (pairing === 'fits') await store.putMark({ ...fresh, isAdopted: false }, 'ifAbsent');
-  else throw mismatch(adopts ? 'otherStore' : pairing, await store.mark());
+    await store.writeMarker({ ...fresh, isAdopted: true }, 'replace');
+  else if (pairing === 'fits') await store.writeMarker({ ...fresh, isAdopted: false }, 'ifAbsent');
+  else throw mismatch(adopts ? 'otherStore' : pairing, await store.readMarker());
   // Read the marker back, because another cluster may have written its own first.
-  const marker = await store.mark();
+  const marker = await store.readMarker();
   if (marker === undefined || pairingByMarker(migration, marker) !== 'fits')
     throw mismatch('otherCluster', marker);
   if (marker.isConfirmed || migration.canRecordId !== true) return marker;
   await cluster.call('POST /v1/migration/id', { id: marker.id }, { effect: 'idempotent' });
-  await store.putMark({ ...marker, isConfirmed: true }, 'replace');
+  await store.writeMarker({ ...marker, isConfirmed: true }, 'replace');
   return marker;
 }
 

@@ -45,12 +45,12 @@ export class RedisStore implements DtmStore {
     return new RedisStore(await connectRedis(settings), settings.redisPrefix);
   }
 
-  async mark(): Promise<StoreMarker | undefined> {
+  async readMarker(): Promise<StoreMarker | undefined> {
     const json = await this.#redis.get(`${this.#prefix}_assent`);
     return json === null ? undefined : markerOf(json);
   }
 
-  async putMark(marker: StoreMarker, how: MarkerWriteMode): Promise<void> {
+  async writeMarker(marker: StoreMarker, how: MarkerWriteMode): Promise<void> {
     const [key, json] = [`${this.#prefix}_assent`, JSON.stringify(marker)];
     await (how === 'replace' ? this.#redis.set(key, json) : this.#redis.set(key, json, 'NX'));
   }
@@ -82,7 +82,7 @@ export class RedisStore implements DtmStore {
     );
   }
 
-  async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
+  async *summaries(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
     const pages =
       which === 'all' ? this.#scan(this.#key('g', '')) : pagesOf(await this.#unfinishedGids());
     for await (const gids of pages) {

@@ -14,7 +14,7 @@ import { type Forward, Listeners } from './listeners.ts';
 import { openStore } from './open-store.ts';
 import { firstPhaseOf, pair, requirePairable } from './pairing.ts';
 import { type Migration, type Phase, reachedPhase } from './phases.ts';
-import { Routing, sideOfNewGids } from './routing.ts';
+import { backendOfNewGids, Routing } from './routing.ts';
 import { requireFenced, requireSameStore } from './same-store.ts';
 import type { DtmStore } from './store.ts';
 import { copyTopicsBack } from './topics-back.ts';
@@ -103,8 +103,8 @@ export class Router {
       } while (await this.#cluster.pause(POLL_MS));
     } finally {
       await this.#listeners.close();
-      for (const side of Object.values(this.#upstreams))
-        for (const one of Object.values(side)) one.close();
+      for (const backend of Object.values(this.#upstreams))
+        for (const one of Object.values(backend)) one.close();
       await this.#store.close();
     }
   }
@@ -121,7 +121,7 @@ export class Router {
   /** While the cluster does not respond, the router stays in its phase. */
   async #follow(last: Migration): Promise<Migration> {
     try {
-      const migration = await this.#cluster.call('GET /v1/migration', {}, { keepsAlive: true });
+      const migration = await this.#cluster.call('GET /v1/migration', {}, { keepAlive: true });
       const { phase } = migration;
       if (phase === this.#reported && phase === this.#routing.phase) this.#problem = null;
       else if (await this.#tryToEnter(migration)) return await this.#report(phase);
@@ -138,13 +138,13 @@ export class Router {
   async #tryToEnter(migration: Migration): Promise<boolean> {
     const { phase } = migration;
     const routing = this.#routing;
-    const side = sideOfNewGids(phase);
+    const backend = backendOfNewGids(phase);
     try {
       if (phase === 'import' || phase === 'back' || routing.phase === 'back')
         await this.#reopenStore();
       if (phase !== routing.phase) await this.#checkStore(migration);
-      if (phase !== 'import' && phase !== 'assent' && side !== sideOfNewGids(routing.phase)) {
-        if (side === 'assent') await requireSameStore(this.#store, this.#upstreams.dtm.http);
+      if (phase !== 'import' && phase !== 'assent' && backend !== backendOfNewGids(routing.phase)) {
+        if (backend === 'assent') await requireSameStore(this.#store, this.#upstreams.dtm.http);
         await pair(this.#cluster, this.#store);
         routing.holdTopics(true);
         if (routing.inFlight.topics > 0) return false;
@@ -213,7 +213,7 @@ export class Router {
     const count = async (): Promise<number | null> => {
       if (this.#routing.phase === 'assent') return null;
       let sum = 0;
-      for await (const { length } of this.#store.heads('unfinished')) {
+      for await (const { length } of this.#store.summaries('unfinished')) {
         sum += length;
         if (sum >= COUNTED_MAX) break;
       }
@@ -235,7 +235,7 @@ export class Router {
     const { found } = await this.#cluster.call(
       'POST /v1/migration/lookup',
       { gids: [gid] },
-      { effect: 'none', keepsAlive: true },
+      { effect: 'none', keepAlive: true },
     );
     return found[0] !== 'absent';
   }
@@ -246,9 +246,9 @@ export class Router {
   }
 
   readonly #forward: Forward = (request, subject, protocol) =>
-    this.#routing.route(subject, (side) => {
-      const upstream = this.#upstreams[side][protocol];
-      if (side === 'dtm') return upstream.once(request, protocol);
+    this.#routing.route(subject, (backend) => {
+      const upstream = this.#upstreams[backend][protocol];
+      if (backend === 'dtm') return upstream.once(request, protocol);
       const { serviceToken } = this.#options;
       const credentials =
         serviceToken === undefined ? {} : { authorization: `Bearer ${serviceToken}` };

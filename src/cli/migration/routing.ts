@@ -13,7 +13,7 @@
 import type { Phase } from './phases.ts';
 import { stageOf } from './store.ts';
 
-export type Side = 'dtm' | 'assent';
+export type Backend = 'dtm' | 'assent';
 
 /** What a request is about: one transaction, the message topics, or neither. */
 export type Subject = { readonly gid: string } | 'topics' | 'nothing';
@@ -27,7 +27,7 @@ export interface RoutingDeps {
 
 /** Keeps a gid's requests on one coordinator while an earlier one may still take effect (RT1). */
 interface Pin {
-  readonly side: Side;
+  readonly backend: Backend;
   inFlight: number;
   /** After a request without a response, the time until which it may still take effect. */
   untilMs: number;
@@ -38,7 +38,7 @@ const HELD_MAX = 10_000;
 const PIN_MS = 60_000;
 const PINS_MAX = 100_000;
 
-export function sideOfNewGids(phase: Phase): Side {
+export function backendOfNewGids(phase: Phase): Backend {
   return phase === 'dtm' || phase === 'back' ? 'dtm' : 'assent';
 }
 
@@ -77,15 +77,15 @@ export class Routing {
   }
 
   /** @throws if the request could not be routed, or got no response. */
-  async route<T>(subject: Subject, send: (side: Side) => Promise<T>): Promise<T> {
+  async route<T>(subject: Subject, send: (backend: Backend) => Promise<T>): Promise<T> {
     try {
       let heldSinceMs: number | undefined;
       for (;;) {
         const phase = this.#phase;
-        const side = await this.#decide(subject, phase);
+        const backend = await this.#decide(subject, phase);
         if (phase !== this.#phase) continue;
-        const isHeld = side === undefined || (subject === 'topics' && this.#areTopicsHeld);
-        if (!isHeld) return await this.#send(subject, side, send);
+        const isHeld = backend === undefined || (subject === 'topics' && this.#areTopicsHeld);
+        if (!isHeld) return await this.#send(subject, backend, send);
         heldSinceMs ??= this.#deps.nowMs();
         await this.#hold(heldSinceMs);
       }
@@ -96,18 +96,18 @@ export class Routing {
   }
 
   /** Returns undefined if the request must wait for the next phase. */
-  async #decide(subject: Subject, phase: Phase): Promise<Side | undefined> {
-    if (typeof subject === 'string') return sideOfNewGids(phase);
+  async #decide(subject: Subject, phase: Phase): Promise<Backend | undefined> {
+    if (typeof subject === 'string') return backendOfNewGids(phase);
     const { gid } = subject;
     if (phase === 'dtm' || phase === 'assent') return phase;
     const pin = this.#pins.get(gid);
     const pinned =
-      pin && (pin.inFlight > 0 || this.#deps.nowMs() < pin.untilMs) ? pin.side : undefined;
+      pin && (pin.inFlight > 0 || this.#deps.nowMs() < pin.untilMs) ? pin.backend : undefined;
     if (pinned === 'assent') return pinned;
     if (phase === 'back') return pinned ?? ((await this.#deps.isInAssent(gid)) ? 'assent' : 'dtm');
     const status = await this.#deps.statusInDtm(gid);
     const stage = status === undefined ? undefined : stageOf(status);
-    if (stage === 'moved') return this.#sideOfMoved(gid);
+    if (stage === 'moved') return this.#backendOfMoved(gid);
     if (stage === 'moving' || (stage !== undefined && phase === 'import')) {
       await this.#deps.importOne(gid);
       return 'assent';
@@ -116,15 +116,15 @@ export class Routing {
     return phase === 'split' ? 'dtm' : undefined;
   }
 
-  async #sideOfMoved(gid: string): Promise<Side> {
+  async #backendOfMoved(gid: string): Promise<Backend> {
     if (await this.#deps.isInAssent(gid)) return 'assent';
     throw new Error("dtm's store has it as moved, but Assent does not have it");
   }
 
   async #hold(sinceMs: number): Promise<void> {
     const { stats } = this;
-    const leftMs = sinceMs + HOLD_MS_MAX - this.#deps.nowMs();
-    if (leftMs <= 0)
+    const remainingMs = sinceMs + HOLD_MS_MAX - this.#deps.nowMs();
+    if (remainingMs <= 0)
       throw new Error(`dtm's transactions were not imported within ${HOLD_MS_MAX / 1_000} s`);
     if (stats.held >= HELD_MAX) throw new Error('too many requests wait for the import');
     stats.held += 1;
@@ -134,27 +134,31 @@ export class Routing {
         this.#waiting.delete(wake);
         resolve();
       };
-      const timer = setTimeout(wake, leftMs).unref();
+      const timer = setTimeout(wake, remainingMs).unref();
       this.#waiting.add(wake);
     });
     stats.held -= 1;
     stats.longestHoldMs = Math.max(stats.longestHoldMs, Math.round(this.#deps.nowMs() - sinceMs));
   }
 
-  async #send<T>(subject: Subject, side: Side, send: (side: Side) => Promise<T>): Promise<T> {
+  async #send<T>(
+    subject: Subject,
+    backend: Backend,
+    send: (backend: Backend) => Promise<T>,
+  ): Promise<T> {
     const gid = typeof subject === 'string' ? undefined : subject.gid;
     const old = gid === undefined ? undefined : this.#pins.get(gid);
-    const pin = old?.side === side ? old : { side, inFlight: 0, untilMs: 0 };
+    const pin = old?.backend === backend ? old : { backend, inFlight: 0, untilMs: 0 };
     const count = (change: number): void => {
       pin.inFlight += change;
-      if (side === 'dtm') this.#inFlight.dtm += change;
+      if (backend === 'dtm') this.#inFlight.dtm += change;
       if (subject === 'topics') this.#inFlight.topics += change;
     };
     if (gid !== undefined) this.#pin(gid, pin);
-    this.stats[side === 'dtm' ? 'toDtm' : 'toAssent'] += 1;
+    this.stats[backend === 'dtm' ? 'toDtm' : 'toAssent'] += 1;
     count(1);
     try {
-      return await send(side);
+      return await send(backend);
     } catch (error) {
       pin.untilMs = this.#deps.nowMs() + PIN_MS;
       throw error;

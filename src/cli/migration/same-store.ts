@@ -36,7 +36,7 @@ export async function requireSameStore(store: DtmStore, dtm: Upstream): Promise<
  * fenced, which means that the import has read another store
  */
 export async function requireFenced(store: DtmStore): Promise<void> {
-  for await (const summaries of store.heads('unfinished')) {
+  for await (const summaries of store.summaries('unfinished')) {
     const open = summaries.find(({ status }) => stageOf(status) === 'open');
     if (open === undefined) continue;
     throw new Error(

@@ -24,8 +24,8 @@ import {
 /** MySQL's and PostgreSQL's codes for a table that does not exist. */
 const NO_TABLE: readonly unknown[] = ['ER_NO_SUCH_TABLE', '42P01'];
 const DUPLICATE: readonly unknown[] = ['ER_DUP_ENTRY', '23505'];
-const MARK_CATEGORY = 'assent';
-const MARK_TABLE = 'assent_kv';
+const MARKER_CATEGORY = 'assent';
+const MARKER_TABLE = 'assent_kv';
 
 function textOf(value: unknown): string {
   if (Buffer.isBuffer(value)) return value.toString();
@@ -41,24 +41,24 @@ export class SqlStore implements DtmStore {
   readonly #globals: string;
   readonly #branches: string;
   /** The name of dtm's transaction table, because several dtm deployments can share `kv`. */
-  readonly #markKey: string;
+  readonly #markerKey: string;
 
   constructor(db: Database, { globalTable, branchTable }: StoreSettings) {
     this.#db = db;
     this.#globals = db.table(globalTable);
     this.#branches = db.table(branchTable);
-    this.#markKey = globalTable.split('.').at(-1)?.toLowerCase() ?? '';
+    this.#markerKey = globalTable.split('.').at(-1)?.toLowerCase() ?? '';
   }
 
-  async mark(): Promise<StoreMarker | undefined> {
-    const { json } = await this.#findMark();
+  async readMarker(): Promise<StoreMarker | undefined> {
+    const { json } = await this.#findMarker();
     return json === undefined ? undefined : markerOf(json);
   }
 
-  async putMark(mark: StoreMarker, how: MarkerWriteMode): Promise<void> {
-    const found = await this.#findMark();
-    const table = this.#db.table(found.table ?? MARK_TABLE);
-    const values = [JSON.stringify(mark), MARK_CATEGORY, this.#markKey];
+  async writeMarker(marker: StoreMarker, how: MarkerWriteMode): Promise<void> {
+    const found = await this.#findMarker();
+    const table = this.#db.table(found.table ?? MARKER_TABLE);
+    const values = [JSON.stringify(marker), MARKER_CATEGORY, this.#markerKey];
     if (found.json !== undefined) {
       if (how === 'replace')
         await this.#db.query(`UPDATE ${table} SET v = ? WHERE cat = ? AND k = ?`, values);
@@ -77,13 +77,13 @@ export class SqlStore implements DtmStore {
   }
 
   /** Without a marker, `table` is where it would go. Undefined: neither table exists. */
-  async #findMark(): Promise<{ readonly table: string | undefined; readonly json?: string }> {
+  async #findMarker(): Promise<{ readonly table: string | undefined; readonly json?: string }> {
     let first: string | undefined;
-    for (const table of ['kv', MARK_TABLE]) {
+    for (const table of ['kv', MARKER_TABLE]) {
       try {
         const [row] = await this.#db.query(
           `SELECT v FROM ${this.#db.table(table)} WHERE cat = ? AND k = ?`,
-          [MARK_CATEGORY, this.#markKey],
+          [MARKER_CATEGORY, this.#markerKey],
         );
         if (row !== undefined) return { table, json: textOf(row['v']) };
         first ??= table;
@@ -102,7 +102,7 @@ export class SqlStore implements DtmStore {
   }
 
   /** Yields pages of transaction summaries, without their branches. */
-  async *heads(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
+  async *summaries(which: 'unfinished' | 'all'): AsyncGenerator<readonly TransactionSummary[]> {
     const statuses =
       which === 'all' ? [] : FENCE_STATUSES.flatMap(({ open, moving }) => [open, moving]);
     const sql = `SELECT id, gid, status, create_time, update_time, finish_time, rollback_time FROM ${this.#globals}

@@ -40,11 +40,11 @@ export type MarkerWriteMode = 'ifAbsent' | 'replace';
 /** dtm's database, as a migration reads and fences it. */
 export interface DtmStore {
   /** Reads the marker, if the store has one. */
-  mark(): Promise<StoreMarker | undefined>;
+  readMarker(): Promise<StoreMarker | undefined>;
   /** Writes the marker atomically and durably. */
-  putMark(mark: StoreMarker, how: MarkerWriteMode): Promise<void>;
+  writeMarker(marker: StoreMarker, how: MarkerWriteMode): Promise<void>;
   /** Yields summaries in pages of at most `PAGE`. `unfinished` means neither finished nor moved. */
-  heads(which: 'unfinished' | 'all'): AsyncIterable<readonly TransactionSummary[]>;
+  summaries(which: 'unfinished' | 'all'): AsyncIterable<readonly TransactionSummary[]>;
   /** Reads at most `PAGE` gids, and omits those that do not exist. */
   read(gids: readonly string[]): Promise<readonly StoredTransaction[]>;
   statusOf(gid: string): Promise<string | undefined>;

@@ -43,7 +43,7 @@ export class Transfer {
     for (const { record, problem } of gids.length === 0 ? [] : await this.#store.read(gids)) {
       const { gid, status, createMs } = record;
       const stage = stageOf(status);
-      if (createMs > Date.now() + AHEAD_MS_MAX) throw fromTheFuture(record);
+      if (createMs > Date.now() + AHEAD_MS_MAX) throw futureTimestampFailure(record);
       const blocker = problem ?? (stage === 'open' && !dryRun ? NOT_FENCED : undefined);
       if (blocker !== undefined) {
         problems.push({ gid, problem: blocker });
@@ -103,7 +103,7 @@ export class Transfer {
   }
 }
 
-function fromTheFuture({ gid, createMs }: DtmRecord): Failure {
+function futureTimestampFailure({ gid, createMs }: DtmRecord): Failure {
   return usageFailure(
     `${gid} would have been created at ${new Date(createMs).toISOString()}, which is in the future`,
     'Check the clock of this machine, and for MySQL the time zone of the dtm process (--time-zone).',

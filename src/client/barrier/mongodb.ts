@@ -9,12 +9,12 @@ import { isError } from '../realms.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import type { StoredRow } from './results.ts';
 import {
+  abortsMessage,
   type BarrierRow,
   type BarrierRows,
   checkBackResult,
   checkBackRow,
-  decidesMessage,
-  endedEarly,
+  endedEarlyError,
   REFUSED,
   refusalRows,
   skipReason,
@@ -78,14 +78,14 @@ function hasLabel(error: unknown, label: string): boolean {
 
 async function retrying<T>(
   isRetryable: (error: unknown) => boolean,
-  untilMs: number,
+  deadlineMs: number,
   attempt: () => Promise<T>,
 ): Promise<T> {
   for (let backoffMs = BACKOFF_MS_MIN; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
     try {
       return await attempt();
     } catch (error) {
-      if (!isRetryable(error) || performance.now() >= untilMs) throw error;
+      if (!isRetryable(error) || performance.now() >= deadlineMs) throw error;
     }
     await sleep(backoffMs * Math.random());
   }
@@ -96,10 +96,10 @@ function isTransient(error: unknown): boolean {
   return hasLabel(error instanceof CommitUnknownError ? error.cause : error, TRANSIENT);
 }
 
-async function commit(session: MongoSession, untilMs: number): Promise<void> {
+async function commit(session: MongoSession, deadlineMs: number): Promise<void> {
   try {
     const isUnknown = (error: unknown) => hasLabel(error, UNKNOWN_COMMIT);
-    await retrying(isUnknown, untilMs, () => session.commitTransaction());
+    await retrying(isUnknown, deadlineMs, () => session.commitTransaction());
   } catch (error) {
     throw new CommitUnknownError('the commit of the local transaction failed', error);
   }
@@ -145,13 +145,13 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   /** If `work` throws, ending the session aborts the transaction. */
   async #inTransaction<T>(work: (session: Session) => Promise<T>): Promise<T> {
     await this.#ensureIndex();
-    const untilMs = performance.now() + RETRY_MS_MAX;
-    return await retrying(isTransient, untilMs, async () => {
+    const deadlineMs = performance.now() + RETRY_MS_MAX;
+    return await retrying(isTransient, deadlineMs, async () => {
       const session = this.#client.startSession();
       try {
         session.startTransaction(TRANSACTION);
         const result = await work(session);
-        await commit(session, untilMs);
+        await commit(session, deadlineMs);
         return result;
       } finally {
         await session.endSession();
@@ -204,7 +204,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
         () => false,
       );
       // The driver refuses to abort a transaction that the handler has committed.
-      throw !wasOpen && decidesMessage(branch, error) ? endedEarly(error) : error;
+      throw !wasOpen && abortsMessage(branch, error) ? endedEarlyError(error) : error;
     }
   }
 

@@ -4,7 +4,7 @@ import { UsageError } from '../errors.ts';
 import { isError } from '../realms.ts';
 import type { Barrier } from './barrier.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
-import { type BarrierRow, endedEarly, SAVEPOINT } from './rules.ts';
+import { type BarrierRow, endedEarlyError, SAVEPOINT } from './rules.ts';
 import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
 import {
   type BarrierStatements,
@@ -147,7 +147,7 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
    * barrier row may then be lost while later statements are kept.
    */
   async commit(): Promise<void> {
-    if (!(await this.isStillOpen())) throw endedEarly();
+    if (!(await this.isStillOpen())) throw endedEarlyError();
     await this.connection.query('COMMIT');
   }
 

@@ -4,7 +4,7 @@ import { CommitUnknownError } from '../errors.ts';
 import { isError } from '../realms.ts';
 import type { Barrier } from './barrier.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
-import { type BarrierRow, endedEarly } from './rules.ts';
+import { type BarrierRow, endedEarlyError } from './rules.ts';
 import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
 import { barrierStatements, checkTable, DEFAULT_TABLE, insertValues, keyValues } from './table.ts';
 
@@ -120,7 +120,7 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
    * a warning. If the handler swallowed a failed statement, COMMIT returns the tag ROLLBACK.
    */
   async commit(): Promise<void> {
-    if (!(await this.isStillOpen())) throw endedEarly();
+    if (!(await this.isStillOpen())) throw endedEarlyError();
     const { command } = await this.connection.query('COMMIT');
     if (command === 'COMMIT') return;
     throw new CommitUnknownError(

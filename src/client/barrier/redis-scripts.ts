@@ -78,7 +78,7 @@ return redis.error_reply(type(problem) == 'table' and problem.err or problem)
  * Sets KEYS[2] to ARGV[3] if the key is absent, and returns the old value. An empty ARGV[3] only
  * reads.
  */
-export const CLAIM = `${PRELUDE}
+export const SET_IF_ABSENT = `${PRELUDE}
 local found = redis.call('GET', KEYS[2])
 if not found and ARGV[3] ~= '' then remember(KEYS[2], ARGV[3]) end
 return found

@@ -17,10 +17,10 @@ import type { Branch } from '../branch.ts';
 import { FailureError, messageOf, UsageError } from '../errors.ts';
 import {
   ADJUST,
-  CLAIM,
   EVICTION_REPLY_PREFIX,
   POINTER_PREFIX,
   RESULT_PREFIX,
+  SET_IF_ABSENT,
 } from './redis-scripts.ts';
 import { keyInSlot, slotOf } from './redis-slots.ts';
 import { resultText, storedResult } from './results.ts';
@@ -216,7 +216,11 @@ export class RedisBarrier {
     }
     const slot = this.#slotOf(key);
     const isSameSlot = this.#slotOf(name) === slot;
-    const found = await this.#eval(CLAIM, [name], [isSameSlot ? '' : `${POINTER_PREFIX}${slot}`]);
+    const found = await this.#eval(
+      SET_IF_ABSENT,
+      [name],
+      [isSameSlot ? '' : `${POINTER_PREFIX}${slot}`],
+    );
     const storedSlot = found === null ? slot : slotIn(found);
     if (storedSlot === undefined) return 'REPEATED';
     if (storedSlot === slot) {
@@ -226,15 +230,18 @@ export class RedisBarrier {
         argumentsOf(adjustment),
       );
     }
-    if ((await this.#eval(CLAIM, [keyInSlot(storedSlot, name)], [''])) !== null) return 'REPEATED';
+    if ((await this.#eval(SET_IF_ABSENT, [keyInSlot(storedSlot, name)], [''])) !== null)
+      return 'REPEATED';
     throw new UsageError(`${name} was first tried with a key in another hash slot than ${key}`);
   }
 
   /** Sets a row to `value` if it is absent. Returns the old value, or null. */
   async #setIfAbsent(name: string, value: string): Promise<unknown> {
-    const found = await this.#eval(CLAIM, [name], [value]);
+    const found = await this.#eval(SET_IF_ABSENT, [name], [value]);
     const slot = slotIn(found);
-    return slot === undefined ? found : await this.#eval(CLAIM, [keyInSlot(slot, name)], [value]);
+    return slot === undefined
+      ? found
+      : await this.#eval(SET_IF_ABSENT, [keyInSlot(slot, name)], [value]);
   }
 
   #slotOf(key: string): number {

@@ -108,7 +108,7 @@ export function refusalRows(own: BarrierRow): readonly [BarrierRow, ...BarrierRo
 }
 
 /** The error for a handler that has committed or rolled back the barrier's transaction itself. */
-export function endedEarly(cause?: unknown): CommitUnknownError {
+export function endedEarlyError(cause?: unknown): CommitUnknownError {
   return new CommitUnknownError('the transaction ended before the handler returned', cause);
 }
 
@@ -116,7 +116,7 @@ export function endedEarly(cause?: unknown): CommitUnknownError {
  * Whether the error is a FailureError from a two-phase message's local transaction. That aborts the
  * message without a check-back, so the caller must be certain that it has rolled back.
  */
-export function decidesMessage({ op }: Branch, error: unknown): boolean {
+export function abortsMessage({ op }: Branch, error: unknown): boolean {
   return op === MSG_OP && error instanceof FailureError;
 }
 

@@ -55,14 +55,15 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
     );
   }
   const failures = failuresByBranch.get(branch);
-  if (failures?.error !== undefined) throw failRequest(branch, afterError(failures.error.cause));
+  if (failures?.error !== undefined)
+    throw failRequest(branch, earlierFailureError(failures.error.cause));
   const rows = barrierRows(branch);
   const record = (error: unknown): void => {
     recordFailure(branch, error, () => call.storeRefusal(rows.own));
   };
   try {
     const storing = failures && storeRefusals(branch, failures);
-    if (storing !== undefined && call.isSynchronous) throw failRequest(branch, cannotWait());
+    if (storing !== undefined && call.isSynchronous) throw failRequest(branch, cannotWaitError());
     const result =
       storing === undefined ? call.transact(rows) : (storing.then(() => call.transact(rows)) as T);
     if (isPromise(result)) result.catch(record);
@@ -142,14 +143,14 @@ function failRequest(branch: Branch, error: Error): Error {
   return error;
 }
 
-function afterError(cause: unknown): UsageError {
+function earlierFailureError(cause: unknown): UsageError {
   return new UsageError(
     `a barrier call must not be retried or followed by another after an error. Let the error through, so that the request is repeated, or throw a FailureError to refuse: ${messageOf(cause)}`,
     cause,
   );
 }
 
-function cannotWait(): Error {
+function cannotWaitError(): Error {
   return new Error(
     'a SQLite barrier cannot wait until the refusal of an earlier call is stored. The repeated request goes on',
   );

@@ -6,12 +6,12 @@ import type { Branch } from '../branch.ts';
 import { CommitUnknownError } from '../errors.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import {
+  abortsMessage,
   type BarrierRow,
   type BarrierRows,
   checkBackResult,
   checkBackRow,
-  decidesMessage,
-  endedEarly,
+  endedEarlyError,
   REFUSED,
   refusalRows,
   skipReason,
@@ -68,8 +68,8 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
       try {
         return await work({ origin, own, why, rows: session });
       } catch (error) {
-        if (!decidesMessage(branch, error)) throw error;
-        throw (await session.isStillOpen().catch(() => false)) ? error : endedEarly(error);
+        if (!abortsMessage(branch, error)) throw error;
+        throw (await session.isStillOpen().catch(() => false)) ? error : endedEarlyError(error);
       }
     });
   }

@@ -13,13 +13,13 @@ import {
   withMissingColumnHint,
 } from './results.ts';
 import {
+  abortsMessage,
   type BarrierResult,
   type BarrierRow,
   type BarrierRows,
   checkBackResult,
   checkBackRow,
-  decidesMessage,
-  endedEarly,
+  endedEarlyError,
   REFUSED,
   refusalRows,
   SAVEPOINT,
@@ -140,13 +140,13 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       const inserted = { origin: originInserted, own: this.#insert(own) };
       if (!inserted.own) checkFoundRow(branch, own, this.#readReason(own));
       const result = work(skipReason(branch.op, inserted), { origin, own });
-      if (!this.#isStillOpen()) throw endedEarly();
+      if (!this.#isStillOpen()) throw endedEarlyError();
       this.#database.exec('COMMIT');
       return result;
     } catch (error) {
-      const hasEndedEarly = decidesMessage(branch, error) && !this.#isStillOpen();
+      const hasEndedEarly = abortsMessage(branch, error) && !this.#isStillOpen();
       rollBack(this.#database);
-      throw hasEndedEarly ? endedEarly(error) : error;
+      throw hasEndedEarly ? endedEarlyError(error) : error;
     }
   }
 

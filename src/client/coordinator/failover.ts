@@ -102,12 +102,12 @@ export class Failover {
     const { endpoints, totalTimeoutMs } = this.#options;
     const { clock } = this.#deps;
     const startedAtMs = clock.nowMs();
-    const giveUpAtMs = startedAtMs + totalTimeoutMs;
+    const deadlineMs = startedAtMs + totalTimeoutMs;
     const lastFailures = new Map<string, LastFailure>();
     let outcome: Outcome = 'none';
-    for (let tried = 1; ; tried += 1) {
+    for (let attemptCount = 1; ; attemptCount += 1) {
       throwIfCancelled(signal, outcome);
-      const remainingMs = Math.min(attemptTimeoutMs, Math.max(1, giveUpAtMs - clock.nowMs()));
+      const remainingMs = Math.min(attemptTimeoutMs, Math.max(1, deadlineMs - clock.nowMs()));
       const endpoint = this.current;
       const requestedAtMs = clock.nowMs();
       try {
@@ -123,20 +123,23 @@ export class Failover {
         // A response is more informative than a later connection error.
         if (error.isResponse || lastFailures.get(endpoint)?.isResponse !== true) {
           const { message, isResponse } = error;
-          const tookMs = isResponse ? clock.nowMs() - requestedAtMs : 0;
-          lastFailures.set(endpoint, { message, isResponse, tookMs });
+          const latencyMs = isResponse ? clock.nowMs() - requestedAtMs : 0;
+          lastFailures.set(endpoint, { message, isResponse, latencyMs });
         }
         if (error.outcome === 'unknown') outcome = 'unknown';
         throwIfCancelled(signal, outcome);
         // Concurrent failures at one endpoint advance only once.
         if (this.current === endpoint) this.#current += 1;
-        const pauseMs = tried % endpoints.length === 0 ? this.#backoffMs(tried) : 0;
+        const pauseMs = attemptCount % endpoints.length === 0 ? this.#backoffMs(attemptCount) : 0;
         // Gives up if less time is left than the next endpoint's last response took. A node without
         // a leader waits for one before it responds, so a shorter attempt would be cut off.
-        const neededMs = Math.max(LAST_ATTEMPT_MS_MIN, lastFailures.get(this.current)?.tookMs ?? 0);
-        if (clock.nowMs() + pauseMs + neededMs >= giveUpAtMs) {
-          const spentMs = Math.round(clock.nowMs() - startedAtMs);
-          const after = `${tried} attempts in ${spentMs} ms (totalTimeoutMs is ${totalTimeoutMs})`;
+        const neededMs = Math.max(
+          LAST_ATTEMPT_MS_MIN,
+          lastFailures.get(this.current)?.latencyMs ?? 0,
+        );
+        if (clock.nowMs() + pauseMs + neededMs >= deadlineMs) {
+          const elapsedMs = Math.round(clock.nowMs() - startedAtMs);
+          const after = `${attemptCount} attempts in ${elapsedMs} ms (totalTimeoutMs is ${totalTimeoutMs})`;
           const message = `no endpoint responded in ${after}: ${failuresText(lastFailures)}`;
           throw new UnavailableError(message, outcome, error);
         }
@@ -183,9 +186,9 @@ export class Failover {
   }
 
   /** Exponential backoff with equal jitter, so that clients do not retry in lockstep. */
-  #backoffMs(tried: number): number {
+  #backoffMs(attemptCount: number): number {
     const { endpoints, pauseMs, pauseMsMax } = this.#options;
-    const rounds = Math.min(Math.floor(tried / endpoints.length) - 1, 20);
+    const rounds = Math.min(Math.floor(attemptCount / endpoints.length) - 1, 20);
     const fullMs = Math.min(pauseMsMax, pauseMs * 2 ** rounds);
     return fullMs / 2 + (this.#deps.random() * fullMs) / 2;
   }
@@ -194,7 +197,7 @@ export class Failover {
 interface LastFailure {
   readonly message: string;
   readonly isResponse: boolean;
-  readonly tookMs: number;
+  readonly latencyMs: number;
 }
 
 /** Each endpoint's last response or error. */

@@ -31,7 +31,7 @@ import {
 } from './grpc-messages.ts';
 import { GrpcStatus } from './grpc-status.ts';
 import { type HeaderSource, type Token, withToken } from './identity.ts';
-import { type Change, gidUsedBefore, isOfEarlierCall, refusedOutcome } from './refusal.ts';
+import { gidUsedBefore, type Mutation, provesGidReuse, refusedOutcome } from './refusal.ts';
 
 const EMPTY = new Uint8Array();
 
@@ -65,30 +65,32 @@ type Refusal = Exclude<GrpcResponse, { readonly kind: 'ok' }>;
 
 /**
  * Whether a failed request may have taken effect. UNAVAILABLE without an Assent error code may
- * follow a request that was sent. With `waits` (`wait_result`), a rejection proves nothing either:
+ * follow a request that was sent. With `waitsForResult` (`wait_result`), a rejection proves nothing either:
  * dtm forwards a branch's status while the transaction continues (docs/protocol.md §3.3).
  */
-function outcomeOf({ code, details, assentCode }: Refusal, waits: boolean): Outcome {
+function outcomeOf({ code, details, assentCode }: Refusal, waitsForResult: boolean): Outcome {
   if (assentCode !== undefined) return OUTCOME_UNKNOWN.has(assentCode) ? 'unknown' : 'none';
   if (code === GrpcStatus.unavailable && NOT_SENT.test(details)) return 'none';
-  return (NO_EFFECT_STATUSES.has(code) && !waits) || TOO_LONG.test(details) ? 'none' : 'unknown';
+  return (NO_EFFECT_STATUSES.has(code) && !waitsForResult) || TOO_LONG.test(details)
+    ? 'none'
+    : 'unknown';
 }
 
 /** Whether the request was rejected as invalid or too large. */
-function isInvalid({ code, details, assentCode }: Refusal, waits: boolean): boolean {
+function isInvalid({ code, details, assentCode }: Refusal, waitsForResult: boolean): boolean {
   if (assentCode !== undefined) return INVALID.has(assentCode);
-  return (code === GrpcStatus.invalidArgument && !waits) || TOO_LONG.test(details);
+  return (code === GrpcStatus.invalidArgument && !waitsForResult) || TOO_LONG.test(details);
 }
 
 const METHODS = {
   prepare: 'Prepare',
   submit: 'Submit',
   abort: 'Abort',
-} as const satisfies Readonly<Record<Change, string>>;
+} as const satisfies Readonly<Record<Mutation, string>>;
 
 interface ErrorMapping {
   /** Whether the request waits for the transaction's result (`wait_result`). */
-  readonly waits?: boolean;
+  readonly waitsForResult?: boolean;
   /** Builds the error for ABORTED. */
   readonly refused?: (details: string, earlier: Outcome) => DtmError;
 }
@@ -138,15 +140,15 @@ export class GrpcCoordinator implements Coordinator {
   }
 
   async prepare(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#change('prepare', request, options);
+    await this.#mutate('prepare', request, options);
   }
 
   async submit(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#change('submit', request, options);
+    await this.#mutate('submit', request, options);
   }
 
   async abort(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#change('abort', request, options);
+    await this.#mutate('abort', request, options);
   }
 
   async registerBranch(
@@ -180,22 +182,29 @@ export class GrpcCoordinator implements Coordinator {
     this.#channels.close();
   }
 
-  async #change(change: Change, request: TransactionRequest, options: CallOptions): Promise<void> {
+  async #mutate(
+    mutation: Mutation,
+    request: TransactionRequest,
+    options: CallOptions,
+  ): Promise<void> {
     const { gid, transactionType } = request;
-    const waits = change === 'submit' && request.options.waitResult === true;
+    const waitsForResult = mutation === 'submit' && request.options.waitResult === true;
     const refused = (details: string, earlier: Outcome) =>
-      isOfEarlierCall(change, transactionType, details, earlier)
+      provesGidReuse(mutation, transactionType, details, earlier)
         ? gidUsedBefore(gid, details)
-        : new RefusedError(details, combineOutcomes(earlier, refusedOutcome(details, waits)));
-    const method = METHODS[change];
-    await this.#call(method, transactionMessage(request), options, { waits, refused });
+        : new RefusedError(
+            details,
+            combineOutcomes(earlier, refusedOutcome(details, waitsForResult)),
+          );
+    const method = METHODS[mutation];
+    await this.#call(method, transactionMessage(request), options, { waitsForResult, refused });
   }
 
   #call(
     name: string,
     message: Uint8Array,
     options: AttemptOptions,
-    { waits = false, refused = refusedCall }: ErrorMapping = {},
+    { waitsForResult = false, refused = refusedCall }: ErrorMapping = {},
   ): Promise<Uint8Array> {
     const metadata = withToken(this.#metadata, this.#token);
     return this.#failover.run(
@@ -207,14 +216,15 @@ export class GrpcCoordinator implements Coordinator {
         const { code, details } = result;
         if (code === GrpcStatus.failedPrecondition) throw new OngoingError(details);
         if (code === GrpcStatus.aborted) throw refused(details, earlierOutcome);
-        const outcome = outcomeOf(result, waits);
+        const outcome = outcomeOf(result, waitsForResult);
         if (FAILOVER_STATUSES.has(code) || result.assentCode === 'RATE_LIMITED') {
           const hint = details.includes('Protocol error') ? HTTP_PORT_HINT : '';
           const isResponse = result.assentCode !== undefined;
           const message = `${endpoint} ${name}: ${hint}${details}`;
           throw new AttemptError(message, outcome, undefined, isResponse);
         }
-        if (isInvalid(result, waits)) throw new InvalidRequestError(details, earlierOutcome);
+        if (isInvalid(result, waitsForResult))
+          throw new InvalidRequestError(details, earlierOutcome);
         throw new CoordinatorError(details, code, combineOutcomes(earlierOutcome, outcome));
       },
       { signal: options.signal, attemptTimeoutMs: options.attemptTimeoutMs },

@@ -30,7 +30,7 @@ import { registrationBody, transactionBody } from './http-body.ts';
 import { sendHttp, type Transport } from './http-request.ts';
 import { jsonOf, successText } from './http-response.ts';
 import { type HeaderSource, type Token, withToken } from './identity.ts';
-import { type Change, errorOfRefusal, refusedOutcome } from './refusal.ts';
+import { errorOfRefusal, type Mutation, refusedOutcome } from './refusal.ts';
 import { compareTransaction } from './same-transaction.ts';
 import { parseWorkflowRecord } from './workflow-record.ts';
 
@@ -54,7 +54,7 @@ interface RouteCall extends SendOptions {
    * The response includes stored data, which may contain dtm's keywords FAILURE or ONGOING. So
    * a 200 is a success, whatever its body says.
    */
-  readonly hasStoredTexts?: boolean;
+  readonly hasStoredData?: boolean;
   /** Sends with node:http, which is several times cheaper than fetch. */
   readonly avoidsFetch?: true;
 }
@@ -104,15 +104,15 @@ export class HttpCoordinator implements Coordinator {
   }
 
   async prepare(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#change('prepare', request, options);
+    await this.#mutate('prepare', request, options);
   }
 
   async submit(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#change('submit', request, options);
+    await this.#mutate('submit', request, options);
   }
 
   async abort(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#change('abort', request, options);
+    await this.#mutate('abort', request, options);
   }
 
   async registerBranch(
@@ -129,7 +129,7 @@ export class HttpCoordinator implements Coordinator {
   ): Promise<WorkflowRecord> {
     const body = transactionBody(request);
     const route = 'prepareWorkflow';
-    const call: RouteCall = { method: 'POST', route, body, hasStoredTexts: true, ...options };
+    const call: RouteCall = { method: 'POST', route, body, hasStoredData: true, ...options };
     const record = await this.#json(call);
     return parseWorkflowRecord(record) ?? Promise.reject(malformed('a reply without transaction'));
   }
@@ -173,7 +173,7 @@ export class HttpCoordinator implements Coordinator {
       route,
       retryRoute,
       body,
-      hasStoredTexts: true,
+      hasStoredData: true,
       avoidsFetch: true,
       signal,
       attemptTimeoutMs,
@@ -184,14 +184,18 @@ export class HttpCoordinator implements Coordinator {
     // Idle connections end by themselves, and do not keep the process alive.
   }
 
-  async #change(change: Change, request: TransactionRequest, options: CallOptions): Promise<void> {
-    const waits = change === 'submit' && request.options.waitResult === true;
+  async #mutate(
+    mutation: Mutation,
+    request: TransactionRequest,
+    options: CallOptions,
+  ): Promise<void> {
+    const waitsForResult = mutation === 'submit' && request.options.waitResult === true;
     const body = transactionBody(request);
     try {
-      await this.#expectSuccess({ method: 'POST', route: change, body, ...options });
+      await this.#expectSuccess({ method: 'POST', route: mutation, body, ...options });
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      const outcome = combineOutcomes(error.outcome, refusedOutcome(error.message, waits));
+      const outcome = combineOutcomes(error.outcome, refusedOutcome(error.message, waitsForResult));
       const refusal = new RefusedError(error.message, outcome, { cause: error });
       const found = await this.#recordOf(request.gid, options).catch((failed: unknown) => {
         // The query had no effect, but the change may have.
@@ -201,11 +205,11 @@ export class HttpCoordinator implements Coordinator {
         return undefined;
       });
       if (found === undefined) throw refusal;
-      const { record, shown } = found;
-      const comparison = compareTransaction(body, shown);
+      const { record, stored } = found;
+      const comparison = compareTransaction(body, stored);
       const refusalError = errorOfRefusal(
-        change,
-        waits,
+        mutation,
+        waitsForResult,
         { refusal, earlier: error.outcome },
         { record, comparison },
       );
@@ -216,15 +220,15 @@ export class HttpCoordinator implements Coordinator {
   async #recordOf(
     gid: string,
     options: CallOptions,
-  ): Promise<{ readonly record: TransactionRecord; readonly shown: JsonObject } | undefined> {
+  ): Promise<{ readonly record: TransactionRecord; readonly stored: JsonObject } | undefined> {
     const route = `query?gid=${encodeURIComponent(gid)}`;
-    const call: RouteCall = { method: 'GET', route, hasStoredTexts: true, ...options };
-    const { transaction: shown, branches } = await this.#json(call);
-    if (shown === null) return undefined;
-    const record = isJsonObject(shown) ? parseTransactionRecord(gid, shown, branches) : undefined;
-    if (record === undefined || !isJsonObject(shown))
+    const call: RouteCall = { method: 'GET', route, hasStoredData: true, ...options };
+    const { transaction: stored, branches } = await this.#json(call);
+    if (stored === null) return undefined;
+    const record = isJsonObject(stored) ? parseTransactionRecord(gid, stored, branches) : undefined;
+    if (record === undefined || !isJsonObject(stored))
       throw malformed('query without a transaction');
-    return { record, shown };
+    return { record, stored };
   }
 
   /**
@@ -244,7 +248,7 @@ export class HttpCoordinator implements Coordinator {
   }
 
   #text(call: RouteCall): Promise<string> {
-    const { method, body, hasStoredTexts = false } = call;
+    const { method, body, hasStoredData = false } = call;
     let { route } = call;
     const headers = withToken(this.#headers, this.#token);
     return this.#failover.run(
@@ -263,7 +267,7 @@ export class HttpCoordinator implements Coordinator {
           },
           this.#transport,
         );
-        if (hasStoredTexts && response.status === 200) return response.text;
+        if (hasStoredData && response.status === 200) return response.text;
         return successText(response, `${method} ${url}`, earlierOutcome);
       },
       {

@@ -136,7 +136,7 @@ function openRequest(
 }
 
 /** Without an agent it uses Node's global ones, which keep connections alive. */
-function sendByNode({
+function sendWithNodeHttp({
   method,
   url,
   body,
@@ -210,7 +210,7 @@ const NOT_CACHED = { next: { revalidate: 0 } };
 export async function sendOverNetwork(request: HttpRequest): Promise<HttpResponse> {
   const { agent, avoidsFetch, rawBytesMax } = request;
   if (agent !== undefined || avoidsFetch === true || rawBytesMax !== undefined)
-    return await sendByNode(request);
+    return await sendWithNodeHttp(request);
   const { method, url, body, headers, signal } = request;
   const response = await fetch(url, {
     method,

@@ -16,7 +16,7 @@ import {
 import type { Comparison } from './same-transaction.ts';
 
 /** A request that changes a transaction's status. */
-export type Change = 'prepare' | 'submit' | 'abort';
+export type Mutation = 'prepare' | 'submit' | 'abort';
 
 const HAS_STEPS: ReadonlySet<TransactionType> = new Set(['saga', 'msg']);
 
@@ -38,8 +38,8 @@ const OUTCOME_UNKNOWN =
  * if an earlier request with the same gid may have taken effect. With `wait_result` it is always
  * `unknown`.
  */
-export function refusedOutcome(message: string, waits: boolean): Outcome {
-  return waits || OUTCOME_UNKNOWN.test(message) ? 'unknown' : 'none';
+export function refusedOutcome(message: string, waitsForResult: boolean): Outcome {
+  return waitsForResult || OUTCOME_UNKNOWN.test(message) ? 'unknown' : 'none';
 }
 
 /** The gid already exists, and is not rolled back. */
@@ -50,14 +50,14 @@ const ALREADY_EXISTS = /^current status '(succeed|submitted)', cannot /;
  * prepare, which alone cannot get past `prepared`. It does for a saga, which starts with its
  * submit, if `earlier`, the outcome of this call's previous attempts, is `none`.
  */
-export function isOfEarlierCall(
-  change: Change,
+export function provesGidReuse(
+  mutation: Mutation,
   transactionType: TransactionType,
   message: string,
   earlier: Outcome,
 ): boolean {
   if (!ALREADY_EXISTS.test(message)) return false;
-  return change === 'prepare' || (transactionType === 'saga' && earlier === 'none');
+  return mutation === 'prepare' || (transactionType === 'saga' && earlier === 'none');
 }
 
 /** The error for a used gid whose content cannot be compared. */
@@ -87,22 +87,22 @@ export function gidTaken(
 }
 
 /** TCC and XA register their branches after the prepare, so it has no content to compare. */
-function isComparable(change: Change, { transactionType }: TransactionRecord): boolean {
-  return change !== 'prepare' || HAS_STEPS.has(transactionType);
+function isComparable(mutation: Mutation, { transactionType }: TransactionRecord): boolean {
+  return mutation !== 'prepare' || HAS_STEPS.has(transactionType);
 }
 
 /** Undefined if the request has in fact succeeded. */
 export function errorOfRefusal(
-  change: Change,
-  waits: boolean,
+  mutation: Mutation,
+  waitsForResult: boolean,
   { refusal, earlier }: { readonly refusal: RefusedError; readonly earlier: Outcome },
   { record, comparison }: RecordComparison,
 ): GidTakenError | RefusedError | undefined {
   if (comparison.kind === 'different') {
     return gidTaken(record.gid, record, comparison.field, { transaction: record, cause: refusal });
   }
-  const isSame = comparison.kind === 'same' && isComparable(change, record);
-  if (!isSame && isOfEarlierCall(change, record.transactionType, refusal.message, earlier)) {
+  const isSame = comparison.kind === 'same' && isComparable(mutation, record);
+  if (!isSame && provesGidReuse(mutation, record.transactionType, refusal.message, earlier)) {
     return gidUsedBefore(record.gid, refusal.message, { transaction: record, cause: refusal });
   }
   const refused = (outcome: Outcome) => {
@@ -110,14 +110,14 @@ export function errorOfRefusal(
   };
   switch (record.status) {
     case 'succeed':
-      if (change === 'abort') return refused('none');
-      return change === 'submit' && isSame ? undefined : refused('unknown');
+      if (mutation === 'abort') return refused('none');
+      return mutation === 'submit' && isSame ? undefined : refused('unknown');
     case 'submitted':
-      if (change === 'abort') return refused('none');
-      return change === 'submit' && isSame && !waits ? undefined : refused('unknown');
+      if (mutation === 'abort') return refused('none');
+      return mutation === 'submit' && isSame && !waitsForResult ? undefined : refused('unknown');
     case 'aborting':
     case 'failed':
-      if (change === 'abort' && isSame) return undefined;
+      if (mutation === 'abort' && isSame) return undefined;
       // A forced stop leaves earlier effects in place.
       return refused(record.notUndone.length > 0 ? 'unknown' : 'none');
     case 'prepared':

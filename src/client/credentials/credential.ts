@@ -20,7 +20,7 @@ export interface CallCredentials {
   /** The headers to add, by lowercase name. */
   readonly headers: Readonly<Record<string, string>>;
   /** The encodings in which a response may echo the secrets in `headers`. */
-  readonly spellings: readonly string[];
+  readonly encodings: readonly string[];
   readonly connections: Connections | undefined;
   /** Reports that the service has responded with 401 or UNAUTHENTICATED. */
   readonly rejected: () => void;
@@ -29,7 +29,7 @@ export interface CallCredentials {
 interface Header {
   readonly value: string;
   /** The encodings in which a response may echo the secret. */
-  readonly spellings: readonly string[];
+  readonly encodings: readonly string[];
 }
 
 export class Credential implements Scope {
@@ -75,7 +75,7 @@ export class Credential implements Scope {
     if (access !== undefined) all.push(['authorization', secretHeader('Bearer', access.token)]);
     return {
       headers: Object.fromEntries(all.map(([name, { value }]) => [name, value])),
-      spellings: all.flatMap(([, { spellings }]) => spellings),
+      encodings: all.flatMap(([, { encodings }]) => encodings),
       connections: this.#certificate?.get(),
       rejected: () => accessTokens?.rejected(access?.token ?? ''),
     };
@@ -94,7 +94,7 @@ function checked(secret: string): string {
 
 function secretHeader(prefix: string, secret: string): Header {
   const value = prefixed(prefix, secret);
-  return { value, spellings: encodingsOf(/^basic /i.test(value) ? [secret, value] : [secret]) };
+  return { value, encodings: encodingsOf(/^basic /i.test(value) ? [secret, value] : [secret]) };
 }
 
 function headerOf(
@@ -104,7 +104,7 @@ function headerOf(
 ): Pick<Secret<Header>, 'get'> {
   const { prefix = '', value }: { prefix?: string; value?: string } = source;
   if (value !== undefined)
-    return { get: () => ({ value: prefixed(prefix, value), spellings: [] }) };
+    return { get: () => ({ value: prefixed(prefix, value), encodings: [] }) };
   return new Secret(source, option, (text) => secretHeader(prefix, checked(text)), deps);
 }
 

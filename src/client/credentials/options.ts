@@ -4,8 +4,8 @@
 import { UsageError } from '../errors.ts';
 import {
   checkedEntry,
-  type Dialect,
   ENTRIES_MAX,
+  type EntryRules,
   ensure,
   GRPC_TARGET,
   InvalidEntryError,
@@ -13,7 +13,7 @@ import {
   type TargetCredentials,
 } from './shared/entry.ts';
 
-const WORKER_ENTRY_RULES: Dialect = {
+const WORKER_ENTRY_RULES: EntryRules = {
   moreFields: [],
   targetOf(text) {
     if (ORIGIN.test(text)) return URL.canParse(text) ? new URL(text).origin : undefined;

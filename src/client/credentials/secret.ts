@@ -7,7 +7,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { messageOf, UsageError } from '../errors.ts';
 import type { SecretSource } from './shared/entry.ts';
-import { shownVariable } from './shared/rules.ts';
+import { describeVariable } from './shared/rules.ts';
 
 export type { SecretSource };
 
@@ -41,7 +41,7 @@ export class Secret<T> {
     }
     const { file, env = '' }: { file?: unknown; env?: string } = source;
     this.#source = typeof file === 'string' ? { file } : { env };
-    this.#name = `${option} (${typeof file === 'string' ? file : shownVariable(env)})`;
+    this.#name = `${option} (${typeof file === 'string' ? file : describeVariable(env)})`;
     this.#parse = parse;
     this.#deps = deps;
     this.#readAtMs = deps.nowMs();

@@ -61,7 +61,7 @@ export class Targets {
       );
     }
     // A redirect may have passed a secret on, so the response after it is redacted too.
-    return grant === undefined ? response : withoutSecrets(response, grant.spellings);
+    return grant === undefined ? response : withoutSecrets(response, grant.encodings);
   }
 
   /**
@@ -77,9 +77,9 @@ export class Targets {
     const grant = await credentialIn(choice)?.grant();
     const metadata = grant === undefined ? call.metadata : merged(call.metadata, grant);
     const response = await send({ ...call, metadata }, grant?.connections?.channels);
-    if (response.kind === 'ok') return withoutSecretsInMessage(response, grant?.spellings ?? []);
+    if (response.kind === 'ok') return withoutSecretsInMessage(response, grant?.encodings ?? []);
     if (response.code !== UNAUTHENTICATED)
-      return { ...response, details: redacted(response.details, grant?.spellings ?? []) };
+      return { ...response, details: redacted(response.details, grant?.encodings ?? []) };
     grant?.rejected();
     throw rejection('answered UNAUTHENTICATED', choice);
   }
@@ -115,11 +115,11 @@ function rejection(what: string, choice: Choice<Credential>): CredentialsError {
  * Redacts the `encodings` in which the body may echo a secret. A raw body may be compressed, so
  * they are passed on for redaction after it is decoded.
  */
-function withoutSecrets(response: HttpResponse, spellings: readonly string[]): HttpResponse {
+function withoutSecrets(response: HttpResponse, encodings: readonly string[]): HttpResponse {
   if (response.raw !== undefined)
-    return { ...response, raw: { ...response.raw, secrets: spellings } };
+    return { ...response, raw: { ...response.raw, secrets: encodings } };
   // Latin-1 keeps every other byte as it is.
-  const text = redacted(Buffer.from(response.bytes).toString('latin1'), spellings);
+  const text = redacted(Buffer.from(response.bytes).toString('latin1'), encodings);
   const bytes = Buffer.from(text, 'latin1');
   return { ...response, bytes, text: bytes.toString() };
 }
@@ -127,9 +127,9 @@ function withoutSecrets(response: HttpResponse, spellings: readonly string[]): H
 /** Protobuf fields are length-prefixed, so a secret is overwritten in place. */
 function withoutSecretsInMessage(
   response: GrpcResponse & { kind: 'ok' },
-  spellings: readonly string[],
+  encodings: readonly string[],
 ): GrpcResponse {
   let text = Buffer.from(response.message).toString('latin1');
-  for (const spelling of spellings) text = text.replaceAll(spelling, '*'.repeat(spelling.length));
+  for (const spelling of encodings) text = text.replaceAll(spelling, '*'.repeat(spelling.length));
   return { kind: 'ok', message: Buffer.from(text, 'latin1') };
 }

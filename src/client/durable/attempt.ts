@@ -202,8 +202,16 @@ function withIdempotencyKey(http: HttpCall, key: IssuedIdempotencyKey | undefine
     if (!fixed.includes(header[0].toLowerCase())) headers.set(header[0].toLowerCase(), header);
   const sent = Object.fromEntries(headers.values());
   const field = key.outcome?.field;
-  const firstOnly = FIRST_ATTEMPT_ONLY_STATUSES.filter((status) => http.refusedBy.includes(status));
-  const rule = { refusedBy, firstOnly, field, trustAnyPage: false, isProvider: true } as const;
+  const firstAttemptOnly = FIRST_ATTEMPT_ONLY_STATUSES.filter((status) =>
+    http.refusedBy.includes(status),
+  );
+  const rule = {
+    refusedBy,
+    firstAttemptOnly,
+    field,
+    trustAnyPage: false,
+    isProvider: true,
+  } as const;
   return { ...request, headers: sent, ...rule };
 }
 
@@ -272,11 +280,11 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
 /** Explains why a status that looks like a result does not count as one. */
 function whyInconclusive(
   { status, text, redirection }: ServiceResponse,
-  { field, firstOnly }: HttpCall,
+  { field, firstAttemptOnly }: HttpCall,
 ): string {
   if (text === undefined) return ' with a body that is too large or cannot be decompressed';
   if (redirection !== undefined) return ' after a redirect';
-  if (status >= 300) return firstOnly?.includes(status) === true ? ONLY_FIRST_ATTEMPT : '';
+  if (status >= 300) return firstAttemptOnly?.includes(status) === true ? ONLY_FIRST_ATTEMPT : '';
   return field === undefined
     ? ' with an HTML page, like a login page'
     : ` without a listed value at ${field.path}`;

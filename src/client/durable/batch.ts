@@ -13,7 +13,7 @@ const CHARS_MAX = 256 * 1024;
  * Room for the events that are added even to a full batch: `started`, the `suspend` that follows a
  * `fail`, and the `reject` of an invalid signal, which follows the failed result of its wait.
  */
-const LAST_EVENTS_MAX = 3;
+const RESERVED_EVENT_SLOTS = 3;
 
 /** Collects the workflow events of one checkpoint request, up to its size limits. */
 export class Batch {
@@ -23,7 +23,7 @@ export class Batch {
   #childCount = 0;
 
   constructor(eventsMax: number) {
-    this.#eventsMax = Math.min(eventsMax, EVENTS_MAX - LAST_EVENTS_MAX);
+    this.#eventsMax = Math.min(eventsMax, EVENTS_MAX - RESERVED_EVENT_SLOTS);
   }
 
   get isFull(): boolean {

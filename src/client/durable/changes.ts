@@ -51,7 +51,7 @@ export function addedCompensationOf(
  * Why a rollback cannot tell whether a step now has a compensation, or undefined. `unreached` has
  * the steps without a recorded compensation that the replay has not reached.
  */
-export function unknownCompensationOf(
+export function unknownCompensationProblem(
   workflow: Workflow,
   unreached: readonly JournalRow[],
   broken: { readonly error: unknown } | undefined,
@@ -72,7 +72,7 @@ export function unknownCompensationOf(
  * run again, so only the type of a step matters. But an added compensation uses the current
  * payload, so that must be the one that was sent, whatever `changedSteps` says.
  */
-export function changeOf(
+export function stepMismatch(
   workflow: Workflow,
   step: Step,
   recorded: JournalRow,
@@ -82,7 +82,7 @@ export function changeOf(
   const was = recorded.op === 'action' ? 'step' : recorded.op;
   if (was !== begin.type)
     return `${name} is on record as a ${was}, but is now a ${begin.type}. Give the new one another name`;
-  if (begin.type === 'child' && !isRollingBack) return changeOfChild(workflow, step, recorded);
+  if (begin.type === 'child' && !isRollingBack) return childMismatch(workflow, step, recorded);
   if (begin.type !== 'step') return undefined;
   const hasAddedCompensation = addedCompensationOf(step, recorded) !== undefined;
   const isToRun = recorded.status === 'prepared' && !isRollingBack;
@@ -103,7 +103,7 @@ export function changeOf(
     : undefined;
 }
 
-function changeOfChild(workflow: Workflow, step: Step, recorded: JournalRow): string | undefined {
+function childMismatch(workflow: Workflow, step: Step, recorded: JournalRow): string | undefined {
   return !hasOtherContent(step, recorded) || isListedAsChanged(workflow, step.name)
     ? undefined
     : `step ${step.name} is on record with another workflow or input. If a random value or the time is used outside a step, that is the cause. ${REMEDY}`;
@@ -125,7 +125,7 @@ export function changedFanOutMessage(changed: string, next: string): string {
  * Detects a new step that replaces one of `unreached`, the recorded steps that the function has not
  * requested so far.
  */
-export function replacementBy(
+export function renamedStepProblem(
   workflow: Workflow,
   { name, begin }: Step,
   unreached: readonly JournalRow[],
@@ -146,7 +146,7 @@ export function replacementBy(
  * Rejects an insertion in strict mode. `next` is the first recorded step that the function has not
  * requested so far.
  */
-export function insertionOf(
+export function insertedStepProblem(
   workflow: Workflow,
   { name }: Step,
   next: JournalRow | undefined,
@@ -163,7 +163,7 @@ export function skippedStepMessage({ name }: JournalRow, newName: string | undef
 }
 
 /** Checks for recorded steps that the function has ended without. */
-export function missingOf(
+export function missingStepProblem(
   workflow: Workflow,
   unreached: readonly JournalRow[],
 ): string | undefined {

@@ -45,10 +45,12 @@ export async function decodedBody(
 }
 
 async function decode(bytes: Buffer, label: string, bytesMax: number): Promise<Buffer | undefined> {
-  const unpack = async ([decodeSync, inPool]: Compression): Promise<Buffer | undefined> => {
+  const unpack = async ([decodeSync, decodeAsync]: Compression): Promise<Buffer | undefined> => {
     try {
       const limit = { maxOutputLength: bytesMax };
-      return bytes.length <= SYNC_BYTES_MAX ? decodeSync(bytes, limit) : await inPool(bytes, limit);
+      return bytes.length <= SYNC_BYTES_MAX
+        ? decodeSync(bytes, limit)
+        : await decodeAsync(bytes, limit);
     } catch {
       return undefined;
     }

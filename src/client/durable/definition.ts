@@ -3,7 +3,7 @@
 import {
   checkFields,
   checkObject,
-  checkTexts,
+  checkStringMap,
   type FieldsOf,
   invalidOption,
 } from '../arguments.ts';
@@ -343,7 +343,7 @@ export function defineWorkflow<
     throw invalidOption('changedSteps', 'a list of names', changedSteps);
   if (typeof (definition.strict ?? false) !== 'boolean')
     throw invalidOption('strict', 'true or false', definition.strict);
-  checkTexts(definition.headers, 'headers');
+  checkStringMap(definition.headers, 'headers');
   return { ...definition };
 }
 

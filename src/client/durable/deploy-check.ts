@@ -2,7 +2,12 @@
 // new steps before it has reached all steps recorded in its journal, this decides whether the new
 // ones may run: an inserted step may, a renamed one would repeat work (changes.ts). Pure.
 
-import { insertionOf, isListedAsChanged, replacementBy, skippedStepMessage } from './changes.ts';
+import {
+  insertedStepProblem,
+  isListedAsChanged,
+  renamedStepProblem,
+  skippedStepMessage,
+} from './changes.ts';
 import type { Workflow } from './definition.ts';
 import type { Journal, Result } from './journal.ts';
 import { type Lookahead, skippedStep } from './lookahead.ts';
@@ -34,7 +39,7 @@ export class DeployCheck {
    * Returns why the `added` steps must not run before the recorded steps that the replay has not
    * reached (`notRequested`), or undefined. `hasMetPatch`: the replay has called `flow.patched()`.
    */
-  async changeBy(
+  async checkNewSteps(
     added: readonly Step[],
     notRequested: readonly JournalRow[],
     hasMetPatch: boolean,
@@ -48,8 +53,8 @@ export class DeployCheck {
     const isStrict = workflow.strict === true || hasPatch;
     for (const step of added) {
       const change =
-        replacementBy(workflow, step, unreached) ??
-        (isStrict ? insertionOf(workflow, step, unreached[0]) : undefined);
+        renamedStepProblem(workflow, step, unreached) ??
+        (isStrict ? insertedStepProblem(workflow, step, unreached[0]) : undefined);
       if (change !== undefined) return change;
     }
     if (added.length > 0 && added.every(({ name }) => this.#inserted.has(name))) return undefined;

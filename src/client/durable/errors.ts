@@ -2,11 +2,11 @@
 
 import { jsonOf } from '../coordinator/http-response.ts';
 import {
-  afterEffect,
+  extendInstanceOf,
   FailureError,
   InvalidRequestError,
+  markOutcomeUnknown,
   type Outcome,
-  recognize,
 } from '../errors.ts';
 
 /**
@@ -123,26 +123,26 @@ export class WorkflowFailedError extends FailureError {
     this.kind = isForced ? 'stopped' : ((prefixKind as WorkflowFailure | undefined) ?? defaultKind);
     this.step =
       prefixKind === 'refused' || prefixKind === 'exhausted' ? STEP.exec(reason)?.[1] : undefined;
-    if (isForced || extent !== '') afterEffect(this);
+    if (isForced || extent !== '') markOutcomeUnknown(this);
   }
 }
 
-recognize(
+extendInstanceOf(
   WorkflowNotFoundError,
   (value) =>
     value instanceof InvalidRequestError &&
     value.cause instanceof InvalidRequestError &&
     value.message.startsWith(NOT_FOUND),
 );
-recognize(
+extendInstanceOf(
   StepRefusedError,
   (value) => value instanceof FailureError && 'step' in value && 'body' in value,
 );
-recognize(
+extendInstanceOf(
   StepExhaustedError,
   (value) => value instanceof FailureError && 'step' in value && 'attempts' in value,
 );
-recognize(
+extendInstanceOf(
   WorkflowFailedError,
   (value) => value instanceof FailureError && 'gid' in value && 'kind' in value,
 );

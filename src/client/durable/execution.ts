@@ -18,15 +18,15 @@
 
 import { invalidOption } from '../arguments.ts';
 import { NondeterminismError, UsageError } from '../errors.ts';
-import { PromiseScope, untilBlocked } from '../promise-scope.ts';
+import { drainMicrotasks, PromiseScope } from '../promise-scope.ts';
 import { isPromise } from '../realms.ts';
 import type { Batch } from './batch.ts';
 import {
   addedCompensationOf,
-  changeOf,
   isListedAsChanged,
-  missingOf,
-  unknownCompensationOf,
+  missingStepProblem,
+  stepMismatch,
+  unknownCompensationProblem,
 } from './changes.ts';
 import { abandonedBranchError, addedCommitProblem, CommitPoints } from './commit-points.ts';
 import { type CommitOptions, checkName, type Flow, type Workflow } from './definition.ts';
@@ -62,12 +62,12 @@ export class Execution {
   readonly #requested = new Map<string, RequestedStep>();
   readonly #journal: Journal;
   readonly #clock: ReplayClock;
-  readonly #deploys: DeployCheck;
+  readonly #deployCheck: DeployCheck;
   readonly #freshResults: ResultEvent[] = [];
   /** Compensations that a deploy has added to recorded steps. */
   readonly #addedCompensations: WorkflowEvent[] = [];
   readonly #newCleanups: WorkflowEvent[] = [];
-  readonly #promises = new PromiseScope((error) => this.#host.leftBehind(error));
+  readonly #promises = new PromiseScope((error) => this.#host.onLateError(error));
   readonly #patches = new Map<string, boolean>();
   readonly #commits = new CommitPoints();
   #inputJson = '';
@@ -92,7 +92,7 @@ export class Execution {
     this.#host = host;
     this.#journal = journal;
     this.#clock = new ReplayClock(journal, () => host.wallMs());
-    this.#deploys = new DeployCheck(workflow, journal, (placeholder, endsAtInsertion) =>
+    this.#deployCheck = new DeployCheck(workflow, journal, (placeholder, endsAtInsertion) =>
       new Execution(workflow, gid, NO_HOST, journal.copy()).#lookAhead(
         this.#inputJson,
         placeholder,
@@ -176,7 +176,7 @@ export class Execution {
   /** Lets the function run as far as the known results take it, and adds the events to record. */
   async advance(batch: Batch): Promise<void> {
     this.#isAdvancing = true;
-    do await untilBlocked();
+    do await drainMicrotasks();
     while (
       (await this.#replayNext()) ||
       (await this.#deliverFresh(batch)) ||
@@ -200,9 +200,9 @@ export class Execution {
    * Returns the final ending, after checking for skipped steps and missing awaits. Call it when the
    * function has ended and no step is running.
    */
-  conclusion(ending: Ending): Ending {
+  finalEnding(ending: Ending): Ending {
     if (ending.kind === 'broken' || 'isEarly' in ending) return ending;
-    const missing = missingOf(this.#workflow, this.#unreached());
+    const missing = missingStepProblem(this.#workflow, this.#unreached());
     if (missing !== undefined)
       return { kind: 'broken', error: new NondeterminismError(this.#gid, missing) };
     const misuse = this.#commits.missingAwait();
@@ -218,8 +218,8 @@ export class Execution {
    * Call it after `advance`.
    */
   async predictedEnding(): Promise<Ending | undefined> {
-    if (this.#ending !== undefined) return this.conclusion(this.#ending);
-    const change = await this.#changeBy([]);
+    if (this.#ending !== undefined) return this.finalEnding(this.#ending);
+    const change = await this.#checkNewSteps([]);
     return change === undefined
       ? undefined
       : { kind: 'broken', error: new NondeterminismError(this.#gid, change) };
@@ -262,7 +262,11 @@ export class Execution {
     if (this.#unrecordable !== undefined) return this.#unrecordable;
     const broken = this.#ending?.kind === 'broken' ? this.#ending : undefined;
     if (broken !== undefined && this.#addedCompensations.length > 0) return broken.error;
-    const why = unknownCompensationOf(this.#workflow, this.#unreachedWithoutCompensation(), broken);
+    const why = unknownCompensationProblem(
+      this.#workflow,
+      this.#unreachedWithoutCompensation(),
+      broken,
+    );
     return why && new NondeterminismError(this.#gid, why);
   }
 
@@ -295,7 +299,7 @@ export class Execution {
   }
 
   async #replayAll(): Promise<void> {
-    do await untilBlocked();
+    do await drainMicrotasks();
     while (await this.#replayNext());
   }
 
@@ -364,8 +368,8 @@ export class Execution {
     for (const { step, isDelivered } of this.#requested.values())
       if (hasEffect(step) && !isDelivered) return this.#waitAtCommit(step);
     const unhandled = unhandledIn(this.#requested.values(), this.#promises);
-    const isReal = unhandled.length === 0 && this.#isLive;
-    const parallel = isReal ? this.#commits.parallelStep() : undefined;
+    const checksParallelSteps = unhandled.length === 0 && this.#isLive;
+    const parallel = checksParallelSteps ? this.#commits.parallelStep() : undefined;
     if (parallel !== undefined) return this.#stopAtCommit(parallel);
     this.#commits.settle(unhandled);
     return true;
@@ -473,7 +477,7 @@ export class Execution {
   #compare(step: Step, recorded: JournalRow): void {
     const { name } = step;
     const compensation = addedCompensationOf(step, recorded);
-    const change = changeOf(this.#workflow, step, recorded, this.#journal.isRollingBack);
+    const change = stepMismatch(this.#workflow, step, recorded, this.#journal.isRollingBack);
     if (compensation === undefined) {
       if (change !== undefined) throw new NondeterminismError(this.#gid, change);
       return;
@@ -605,7 +609,7 @@ export class Execution {
       return false;
     const added = [...this.#requested.values()].filter(({ isBegun }) => !isBegun);
     if (added.length === 0) return true;
-    const change = await this.#changeBy(added.map(({ step }) => step));
+    const change = await this.#checkNewSteps(added.map(({ step }) => step));
     if (change !== undefined) {
       this.end({ kind: 'broken', error: new NondeterminismError(this.#gid, change) });
       return false;
@@ -622,8 +626,8 @@ export class Execution {
     return this.#journal.isRollingBack ? undefined : this.#newCleanups.shift();
   }
 
-  #changeBy(added: readonly Step[]): Promise<string | undefined> {
-    return this.#deploys.changeBy(added, this.#unreached(), this.#patches.size > 0);
+  #checkNewSteps(added: readonly Step[]): Promise<string | undefined> {
+    return this.#deployCheck.checkNewSteps(added, this.#unreached(), this.#patches.size > 0);
   }
 
   /**

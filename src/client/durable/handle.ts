@@ -1,10 +1,10 @@
 // A client's view of one typed (durable) workflow: signal it, cancel it, and get its status or
 // result. A worker executes the workflow's function in runs, each under a lease from the cluster.
 
-import { checkText } from '../arguments.ts';
+import { checkString } from '../arguments.ts';
 import { type Clock, pause } from '../clock.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
-import { afterEffect, CancelledError, GidTakenError, UsageError } from '../errors.ts';
+import { CancelledError, GidTakenError, markOutcomeUnknown, UsageError } from '../errors.ts';
 import type { InputOf } from '../schema.ts';
 import { checkGid } from '../transaction.ts';
 import { type SignalOptions, type Signals, signalOf, type Workflow } from './definition.ts';
@@ -65,14 +65,14 @@ interface HandleDeps {
  * waited so far.
  */
 const PAUSE_AFTER_MS = 60_000;
-const PAUSE_SHARE = 0.02;
+const PAUSE_FRACTION = 0.02;
 const PAUSE_MS_MIN = 10;
 const PAUSE_MS_MAX = 5 * 60_000;
 /**
  * An overloaded node responds to a long poll at once. Each that returns sooner than this doubles
  * the backoff.
  */
-const HELD_MS_MIN = 1_000;
+const LONG_POLL_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 2_000;
 
 export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals> {
@@ -99,7 +99,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
   ): Promise<void> {
     const { wire, workflow, host, newId } = this.#deps;
     const { name, schema, isRepeatable } = signalOf(workflow, signal, options.key);
-    if (options.id !== undefined) checkText(options.id, 'id');
+    if (options.id !== undefined) checkString(options.id, 'id');
     if (options.id !== undefined && !isRepeatable)
       throw new UsageError(`the signal ${name} arrives only once, so it takes no id`);
     // A repeatable signal always gets an id, so that the cluster deduplicates our own retries.
@@ -124,7 +124,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
 
   /** Resolves when the rollback is decided. Throws a RefusedError if the workflow has succeeded. */
   async cancel(reason = '', options: CallOptions = {}): Promise<void> {
-    checkText(reason, 'reason');
+    checkString(reason, 'reason');
     const { status } = await this.#query(false, options);
     // Replays first, to record any new compensations: the cluster rolls back only what is recorded,
     // and may never call a worker.
@@ -155,17 +155,17 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
     for (let polls = 0; view?.status !== 'succeed'; polls += 1) {
       if (view?.status === 'failed') throw workflowFailure(this.gid, view);
       const ageMs = clock.nowMs() - startedMs;
-      const pauseMs = ageMs < PAUSE_AFTER_MS ? 0 : Math.min(PAUSE_MS_MAX, ageMs * PAUSE_SHARE);
+      const pauseMs = ageMs < PAUSE_AFTER_MS ? 0 : Math.min(PAUSE_MS_MAX, ageMs * PAUSE_FRACTION);
       if (polls > 0) await pause(clock, Math.max(pauseMs, backoffMs), options.signal, 'poll');
       const sentMs = clock.nowMs();
       view = await this.#query(true, options).catch((error: unknown) => {
         // A failed query has no effect, but the caller asks about the workflow, which goes on. So
         // the error's outcome is `unknown`, unless the workflow was never found.
         const isAbsent = error instanceof GidTakenError || error instanceof WorkflowNotFoundError;
-        throw isAbsent && view === undefined ? error : afterEffect(error);
+        throw isAbsent && view === undefined ? error : markOutcomeUnknown(error);
       });
-      const wasHeld = clock.nowMs() - sentMs >= HELD_MS_MIN;
-      backoffMs = wasHeld ? PAUSE_MS_MIN : Math.min(BACKOFF_MS_MAX, 2 * backoffMs);
+      const wasLongPoll = clock.nowMs() - sentMs >= LONG_POLL_MS_MIN;
+      backoffMs = wasLongPoll ? PAUSE_MS_MIN : Math.min(BACKOFF_MS_MAX, 2 * backoffMs);
     }
     return fromJson(view.result) as Result;
   }

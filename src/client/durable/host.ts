@@ -8,7 +8,7 @@ export interface ExecutionHost {
   isCodeRunning(): boolean;
   wallMs(): number;
   /** Work that the function did not await has failed after the execution was closed. */
-  leftBehind(error: unknown): void;
+  onLateError(error: unknown): void;
 }
 
 /** The host for a replay that only reads the recorded steps, and runs none. */
@@ -16,5 +16,5 @@ export const NO_HOST: ExecutionHost = {
   changed: () => undefined,
   isCodeRunning: () => false,
   wallMs: () => 0,
-  leftBehind: () => undefined,
+  onLateError: () => undefined,
 };

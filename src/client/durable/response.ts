@@ -43,7 +43,7 @@ export interface ResponseRule {
    * attempt, because the retry of a successful call can get them too.
    */
   readonly field?: FieldRule | undefined;
-  readonly firstOnly?: readonly number[];
+  readonly firstAttemptOnly?: readonly number[];
 }
 
 const DTM_RESULT_ONGOING = /"dtm_result\\?"\s*:\s*\\?"ONGOING\\?"/;

@@ -4,7 +4,7 @@
 // marker is recorded in its place, at which every replay stops. Markers are stored, so their format
 // must never change.
 
-import { afterEffect, messageOf, UsageError } from '../errors.ts';
+import { markOutcomeUnknown, messageOf, UsageError } from '../errors.ts';
 import { jsonText } from '../payload.ts';
 import { isUint8Array } from '../realms.ts';
 import { fromJson, type ResultEvent, toJson } from './wire.ts';
@@ -74,5 +74,5 @@ function unrecorded(why: string): string {
 
 export function unrecordedError(name: string, why: string): UsageError {
   const message = `step ${name} has succeeded and is not repeated, but its result could not be recorded: ${why}. List it in changedSteps to go on without the result, or cancel the workflow`;
-  return afterEffect(new UsageError(message));
+  return markOutcomeUnknown(new UsageError(message));
 }

@@ -58,7 +58,7 @@ const QUEUED_MS_MAX = 500;
 /** The cluster accepts a result of this length even if the workflow is over its size limits. */
 const DETAIL_CHARS_MAX = 100;
 /** The longest backoff that the protocol allows. */
-const UNTIL_RETRIED_MS = 3_650 * 86_400_000;
+const MANUAL_RETRY_DELAY_MS = 3_650 * 86_400_000;
 
 /** Drives a workflow under one lease: executes its steps, and checkpoints them to the cluster. */
 export class Run {
@@ -68,7 +68,11 @@ export class Run {
   /** The attempts that have started, until their end is added to a checkpoint. */
   readonly #running = new Map<
     string,
-    { readonly abort: AbortController; readonly isCode: boolean; readonly isKeyed: boolean }
+    {
+      readonly abort: AbortController;
+      readonly isCode: boolean;
+      readonly hasIdempotencyKey: boolean;
+    }
   >();
   readonly #ended: AttemptEnd[] = [];
   #eventsMax = EVENTS_MAX;
@@ -164,7 +168,7 @@ export class Run {
   #newExecution(): Execution {
     const { context, workflow, gid } = this.#deps;
     return new Execution(workflow, gid, {
-      leftBehind: (error) => context.onHiddenError(error, `work that workflow ${gid} left behind`),
+      onLateError: (error) => context.onHiddenError(error, `work that workflow ${gid} left behind`),
       changed: () => this.#notify(),
       isCodeRunning: () => [...this.#running.values()].some(({ isCode }) => isCode),
       wallMs: () => context.clock.wallMs(),
@@ -180,13 +184,13 @@ export class Run {
 
   async #runIteration(): Promise<void> {
     if (this.#sliceEndMs !== undefined && this.#now() >= this.#sliceEndMs) this.#isClosing = true;
-    const { events, holdsTimers } = await this.#nextBatch();
+    const { events, defersTimers } = await this.#nextBatch();
     if (this.#halted.signal.aborted) return;
     const isStale = this.#now() - this.#sentMs > this.#leaseMs / 2;
-    const timerMs = holdsTimers ? undefined : this.#view?.run?.timer_in_ms;
+    const timerMs = defersTimers ? undefined : this.#view?.run?.timer_in_ms;
     // An overdue timer must fire first, so checkpoint before starting any step.
     if (events.length > 0 || this.#mustCheckpoint || isStale || timerMs === 0)
-      return this.#checkpoint(events, holdsTimers);
+      return this.#checkpoint(events, defersTimers);
     await this.#startAttempts();
     const heartbeatMs = this.#leaseMs / HEARTBEATS_PER_LEASE;
     const waits = [...this.#open.values(), this.#view?.run?.compensation];
@@ -206,10 +210,10 @@ export class Run {
    */
   async #nextBatch(): Promise<{
     readonly events: readonly WorkflowEvent[];
-    readonly holdsTimers: boolean;
+    readonly defersTimers: boolean;
   }> {
     const batch = new Batch(this.#eventsMax);
-    const hasEnded = this.#ended.length > 0;
+    const hasNewEvents = this.#ended.length > 0;
     while (!batch.isFull) {
       const end = this.#ended.shift();
       if (end === undefined) break;
@@ -224,9 +228,9 @@ export class Run {
     this.#isNotified = this.#ended.length > 0;
     const hasStoppedEarly = batch.isFull || this.#execution.ending?.kind === 'broken';
     const isIdle = this.#running.size === 0 && !batch.isFull;
-    const last = isIdle ? await this.#lastEvents(hasEnded || batch.events.length > 0) : [];
-    const holdsTimers = hasStoppedEarly && this.#execution.hasPendingSignal();
-    return { events: [...batch.events, ...last], holdsTimers };
+    const last = isIdle ? await this.#terminalEvents(hasNewEvents || batch.events.length > 0) : [];
+    const defersTimers = hasStoppedEarly && this.#execution.hasPendingSignal();
+    return { events: [...batch.events, ...last], defersTimers };
   }
 
   #noteFailure({ name, op, detail, retry_in_ms }: AttemptEnd & { readonly type: 'attempt' }): void {
@@ -278,30 +282,31 @@ export class Run {
   }
 
   /** The events that end this run, if nothing is left to start (RU3). */
-  async #lastEvents(hasEnded: boolean): Promise<readonly WorkflowEvent[]> {
+  async #terminalEvents(hasNewEvents: boolean): Promise<readonly WorkflowEvent[]> {
     if ((this.#view?.status ?? 'prepared') !== 'prepared')
-      return this.#lastEventsOfCompensation(hasEnded);
-    return await this.#lastEventsOfSteps();
+      return this.#terminalEventsOfCompensation(hasNewEvents);
+    return await this.#terminalEventsOfSteps();
   }
 
-  async #lastEventsOfSteps(): Promise<readonly WorkflowEvent[]> {
+  async #terminalEventsOfSteps(): Promise<readonly WorkflowEvent[]> {
     const open = this.#execution.openSteps();
     const steps = open.filter(({ work }) => work !== undefined);
     for (const step of steps) this.#failIfExhausted(step);
     const { ending } = this.#execution;
     if (ending !== undefined && ending.kind !== 'returned')
-      return this.#eventsOf(this.#execution.conclusion(ending));
-    const undo = this.#view?.run?.compensation;
+      return this.#eventsOf(this.#execution.finalEnding(ending));
+    const compensation = this.#view?.run?.compensation;
     if (!this.#isClosing) {
       if (steps.some(({ name }) => this.#isDue(name)) || this.#pollsFor(open)) return [];
-      if (undo !== undefined && isDueSoon(undo)) return await this.#stopUnlessCompensable(undo);
+      if (compensation !== undefined && isDueSoon(compensation))
+        return await this.#stopUnlessCompensable(compensation);
     }
     // Do not end the workflow while steps or compensations are open. After continue-as-new the
     // function would lack a compensation's code, and a child workflow that has returned gets no
     // callback.
-    const mustWait = open.some(hasEffect) || undo !== undefined;
+    const mustWait = open.some(hasEffect) || compensation !== undefined;
     if (ending !== undefined && !mustWait)
-      return this.#eventsOf(this.#execution.conclusion(ending));
+      return this.#eventsOf(this.#execution.finalEnding(ending));
     return open.length > 0 || mustWait || this.#isClosing
       ? [this.#suspension(this.#earliestRetries(steps))]
       : this.#stopIfBlocked();
@@ -334,11 +339,11 @@ export class Run {
    * The events that end this run while the workflow compensates. The cluster declines an unforced
    * suspension while a compensation that the worker must run is due.
    */
-  async #lastEventsOfCompensation(hasEnded: boolean): Promise<readonly WorkflowEvent[]> {
+  async #terminalEventsOfCompensation(hasNewEvents: boolean): Promise<readonly WorkflowEvent[]> {
     const due = this.#view?.run?.compensation;
     if (this.#isClosing) return [{ ...this.#suspension(), force: true }];
     if (due === undefined && this.#mayStillReachSteps()) return [];
-    if (hasEnded || due === undefined || !isDueSoon(due)) {
+    if (hasNewEvents || due === undefined || !isDueSoon(due)) {
       // `checkCompensations` may advance the function, and compensation code must not see that
       // state. So force the suspension, which leaves any compensation to a new run.
       const force = this.#execution.mayLackCompensation() ? { force: true as const } : {};
@@ -479,7 +484,7 @@ export class Run {
     const abort = new AbortController();
     const isCode = task.op === 'action' && typeof task.action === 'function';
     this.#blockedSinceMs = undefined;
-    this.#running.set(task.name, { abort, isCode, isKeyed: task.key !== undefined });
+    this.#running.set(task.name, { abort, isCode, hasIdempotencyKey: task.key !== undefined });
     const waitedMs = Math.max(
       this.#now() - this.#sentMs,
       context.clock.wallMs() - this.#sentWallMs,
@@ -496,10 +501,12 @@ export class Run {
     for (const { abort } of this.#running.values()) abort.abort(new Error('the run has ended'));
   }
 
-  async #checkpoint(events: readonly WorkflowEvent[], holdsTimers: boolean): Promise<void> {
+  async #checkpoint(events: readonly WorkflowEvent[], defersTimers: boolean): Promise<void> {
     try {
       // Reporting zero known journal rows keeps the cluster from firing a timer ahead of a signal.
-      this.#applyResponse(await this.#send(events, holdsTimers ? 0 : (this.#view?.run?.rows ?? 0)));
+      this.#applyResponse(
+        await this.#send(events, defersTimers ? 0 : (this.#view?.run?.rows ?? 0)),
+      );
     } catch (error) {
       const isRejected =
         error instanceof InvalidRequestError && !(error instanceof WorkflowNotFoundError);
@@ -571,8 +578,8 @@ export class Run {
     // In a rollback, abort only code steps without an idempotency key. An HTTP call must finish, so
     // that it does not arrive after its compensation. The rollback needs the result of a code step
     // with a key.
-    for (const { abort, isCode, isKeyed } of this.#running.values())
-      if (isCode && !isKeyed) abort.abort(new Error('the workflow is being rolled back'));
+    for (const { abort, isCode, hasIdempotencyKey } of this.#running.values())
+      if (isCode && !hasIdempotencyKey) abort.abort(new Error('the workflow is being rolled back'));
   }
 
   /** Waits for a notification. If the time is up first, a checkpoint is due. */
@@ -626,7 +633,7 @@ function substituteFor(end: AttemptEnd, { message }: InvalidRequestError): reado
       outcome: 'unknown',
       detail: `has ended, but that cannot be recorded, and a retry repeats it: ${message}`,
       duration_ms: 0,
-      retry_in_ms: UNTIL_RETRIED_MS,
+      retry_in_ms: MANUAL_RETRY_DELAY_MS,
     },
   ];
 }

@@ -32,7 +32,7 @@ const BEGIN_EVENT_TYPES: readonly string[] = [
 ];
 
 /** `events` are the events of the rejected request. Any other error is returned unchanged. */
-export function inTermsOfStep(
+export function toStepError(
   error: unknown,
   events: readonly { readonly type: string; readonly name?: string }[],
 ): unknown {

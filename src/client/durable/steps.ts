@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import {
   checkFields,
   checkObject,
-  checkTexts,
+  checkStringMap,
   type FieldsOf,
   invalidOption,
 } from '../arguments.ts';
@@ -127,7 +127,7 @@ export function callStep(
     throw invalidOption('method', `one of ${METHODS.join(', ')}`, method);
   checkRefusals(refusedBy, options.idempotency !== undefined);
   if (result !== undefined) checkSchema(result, 'result');
-  checkTexts(headers, 'headers');
+  checkStringMap(headers, 'headers');
   const body = bodyOf(options);
   // The host and the query are left out, because they differ between environments and hold
   // credentials.
@@ -359,7 +359,7 @@ function compensationOf(
       "method, encoding, inputs and outcome of compensate need a call with idempotency: 'key'",
     );
   }
-  checkTexts(inputs, 'compensate.inputs');
+  checkStringMap(inputs, 'compensate.inputs');
   const idempotency = { ...keyed.idempotency, lookup: undefined };
   return { url, payload, idempotency, method, encoding, inputs, outcome, headers: keyed.headers };
 }

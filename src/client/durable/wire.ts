@@ -19,7 +19,7 @@ import { isUint8Array } from '../realms.ts';
 import type { TransactionRequest } from '../transaction.ts';
 import { type FailedView, WorkflowNotFoundError } from './errors.ts';
 import type { TraceFields } from './stack-trace.ts';
-import { inTermsOfStep } from './step-errors.ts';
+import { toStepError } from './step-errors.ts';
 
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
 
@@ -281,7 +281,7 @@ export class WorkflowWire {
         options,
       );
     } catch (error) {
-      if (!(error instanceof RefusedError)) throw inTermsOfStep(error, events);
+      if (!(error instanceof RefusedError)) throw toStepError(error, events);
       const message = `gid ${request.gid} belongs to another transaction, or to this workflow with another input. Nothing was started`;
       throw new GidTakenError(message, { cause: error });
     }
@@ -292,7 +292,7 @@ export class WorkflowWire {
     const knows = checkpoint.seq === 0 ? { knows_generations: true } : undefined;
     const body = { gid, ...checkpoint, ...knows, events: events.map(eventOnWire) };
     return this.#send('checkpointWorkflow', body, options).catch((error: unknown) => {
-      throw inTermsOfStep(error, events);
+      throw toStepError(error, events);
     });
   }
 

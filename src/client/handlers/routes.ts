@@ -62,11 +62,11 @@ const PATH = /^\/[\w.~/-]*$/;
 const UTF8 = new TextDecoder('utf-8', { fatal: true });
 
 export function checkPath(path: string, what: string): string {
-  if (PATH.test(path)) return withoutEndSlash(path);
+  if (PATH.test(path)) return withoutTrailingSlash(path);
   throw invalidOption(what, "a path of letters, digits and _.~-/, such as '/reserve'", path);
 }
 
-function withoutEndSlash(path: string): string {
+function withoutTrailingSlash(path: string): string {
   return path.endsWith('/') ? path.slice(0, -1) : path;
 }
 
@@ -117,7 +117,7 @@ export class Router {
   }
 
   find(method: string | undefined, path: string): Route | undefined {
-    return METHODS.includes(method ?? '') ? this.routes.get(withoutEndSlash(path)) : undefined;
+    return METHODS.includes(method ?? '') ? this.routes.get(withoutTrailingSlash(path)) : undefined;
   }
 
   /** Drains an oversized body, because aborting would close the connection before the response. */

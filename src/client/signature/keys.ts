@@ -86,8 +86,8 @@ export function parseVerifyingKeys(source: unknown): readonly Key[] {
 }
 
 function checkDistinct(keys: readonly Key[]): void {
-  const twice = keys.find(({ kid }, at) => keys.findIndex((key) => key.kid === kid) !== at);
-  if (twice !== undefined) throw new Error(`two keys have the kid "${twice.kid}"`);
+  const duplicate = keys.find(({ kid }, at) => keys.findIndex((key) => key.kid === kid) !== at);
+  if (duplicate !== undefined) throw new Error(`two keys have the kid "${duplicate.kid}"`);
 }
 
 function jsonOf(text: string): unknown {

@@ -5,7 +5,7 @@
 // Source: docs/protocol.md §10.5, §5.10, §3.5 (the callback over gRPC).
 
 import { randomUUID } from 'node:crypto';
-import { checkText } from '../arguments.ts';
+import { checkString } from '../arguments.ts';
 import {
   branchFromMetadata,
   branchFromQuery,
@@ -21,13 +21,13 @@ import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import { jsonOf } from '../coordinator/http-response.ts';
 import { gidTaken } from '../coordinator/refusal.ts';
 import {
-  afterEffect,
   CancelledError,
   DtmError,
   FailureError,
   failureIn,
   failureText,
   GidTakenError,
+  markOutcomeUnknown,
   messageOf,
   OngoingError,
   RefusedError,
@@ -83,7 +83,7 @@ export class WorkflowEngine {
   readonly #running = new Set<string>();
 
   constructor(context: Context, { callback }: WorkflowEngineOptions) {
-    checkText(callback, 'callback', 'the URL at which the coordinator resumes workflows');
+    checkString(callback, 'callback', 'the URL at which the coordinator resumes workflows');
     this.#context = context;
     const grpc = context.coordinator.protocol === 'grpc';
     this.#queryPrepared = grpc && !callback.includes('/') ? callback + EXECUTE_METHOD : callback;
@@ -110,17 +110,17 @@ export class WorkflowEngine {
   ): Promise<Uint8Array> {
     const bytes = data === undefined ? undefined : stepBytes(data);
     const { clock } = this.#context;
-    const giveUpAtMs = clock.nowMs() + WAIT_MS_MAX;
+    const deadlineMs = clock.nowMs() + WAIT_MS_MAX;
     const { signal } = options;
     let hasWaited = false;
     for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
       const result = await this.#runIfFree(name, gid, bytes, options).catch((error: unknown) => {
         // The other run may have effects, so a failed poll reports its outcome as unknown.
-        throw hasWaited && !(error instanceof FailureError) ? afterEffect(error) : error;
+        throw hasWaited && !(error instanceof FailureError) ? markOutcomeUnknown(error) : error;
       });
       if (result !== undefined) return result;
       hasWaited = true;
-      if (clock.nowMs() >= giveUpAtMs) throw busy(gid);
+      if (clock.nowMs() >= deadlineMs) throw busy(gid);
       await pause(clock, pauseMs, signal);
       if (signal?.aborted === true) {
         throw new CancelledError('cancelled by the caller', 'unknown', signal.reason);
@@ -285,8 +285,9 @@ export class WorkflowEngine {
     } catch (error) {
       if (lease.lost.aborted) throw lease.lost.reason;
       // Unless it was rolled back or is another transaction, the workflow exists and is resumed.
-      const isSettled = error instanceof FailureError || (error instanceof GidTakenError && !isOwn);
-      throw isSettled ? error : afterEffect(error);
+      const isOutcomeKnown =
+        error instanceof FailureError || (error instanceof GidTakenError && !isOwn);
+      throw isOutcomeKnown ? error : markOutcomeUnknown(error);
     } finally {
       await lease.release();
     }
@@ -405,7 +406,7 @@ function checkIsOwn({ gid, customData = '' }: TransactionRequest, record: Workfl
 function endedResult(record: WorkflowRecord): Uint8Array | undefined {
   if (record.status === 'failed') {
     const error = new FailureError(record.rollbackReason);
-    throw record.rollbackReason.startsWith(FORCED) ? afterEffect(error) : error;
+    throw record.rollbackReason.startsWith(FORCED) ? markOutcomeUnknown(error) : error;
   }
   return record.status === 'succeed' ? record.result : undefined;
 }

@@ -70,7 +70,7 @@ export class Replay {
    * After the function has ended: checks for unvisited recorded steps, and that the record has not
    * begun the opposite of `phase`.
    */
-  leftOver(phase: 'commit' | 'rollback'): string | undefined {
+  mismatchAtEnd(phase: 'commit' | 'rollback'): string | undefined {
     for (const [branchId, recorded] of this.#progress.started) {
       if (this.#visited.has(branchId)) continue;
       const what = recorded === undefined ? '' : ` as ${describeStep(recorded)}`;

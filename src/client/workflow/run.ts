@@ -9,11 +9,11 @@
 
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
-import { checkText } from '../arguments.ts';
+import { checkString } from '../arguments.ts';
 import { Branch } from '../branch.ts';
 import { type BranchCall, type BranchCaller, BranchReply } from '../branch-caller.ts';
 import { isHttpUrl } from '../branch-url.ts';
-import { Calls } from '../calls.ts';
+import { CallTracker } from '../calls.ts';
 import type { Clock } from '../clock.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import {
@@ -91,7 +91,7 @@ export class WorkflowRun {
    * The steps that the function must wait for.
    * @internal
    */
-  readonly calls = new Calls();
+  readonly calls = new CallTracker();
   readonly #ids = new BranchIds();
   readonly #items: Record<Phase2, Phase2Item[]> = { commit: [], rollback: [] };
   readonly #failedBranches = new Set<string>();
@@ -117,7 +117,7 @@ export class WorkflowRun {
 
   /** Create branches in the same order on every run, because their ids are sequential. */
   newBranch({ name }: BranchOptions = {}): WorkflowBranch {
-    if (name !== undefined) checkText(name, 'name');
+    if (name !== undefined) checkString(name, 'name');
     if (this.#phase !== 'action') throw new UsageError('no new branch in the second phase');
     return new WorkflowBranch(this, this.#ids.next(), name);
   }
@@ -253,7 +253,7 @@ export class WorkflowRun {
    * whose action failed, unless it is XA or in doubt, or `compensateFailedBranch` is set.
    */
   async finish(phase: Phase2): Promise<void> {
-    this.#stopOn(this.#replay.leftOver(phase));
+    this.#stopOn(this.#replay.mismatchAtEnd(phase));
     this.#phase = phase;
     const { progress, options } = this.context;
     const hasFailed = ({ branchId, always }: Phase2Item): boolean =>

@@ -25,12 +25,12 @@ const OLDER_ENGINE = new RegExp(`${PROBE.name}\\W+is not registered`);
  * How long to wait while callbacks fail: enough for three, because one may reach an instance that
  * is shutting down.
  */
-const FAILING_MS_MAX = 8_000;
+const TIMEOUT_WITH_ERROR_MS = 8_000;
 /**
  * How long to wait while no error is reported, as during a leader election, on a slow disk, or
  * while an operator has paused calls to the service.
  */
-const SILENT_MS_MAX = 30_000;
+const TIMEOUT_WITHOUT_ERROR_MS = 30_000;
 const QUERY_INTERVAL_MS = 100;
 /**
  * gRPC has no query method, so it polls with prepareWorkflow. Each such request postpones the
@@ -53,8 +53,11 @@ export async function callbackProblem(
       : await coordinator.prepareWorkflow(probe, {});
     const error = record?.lastError;
     if (record?.status === 'succeed' || OLDER_ENGINE.test(error ?? '')) return undefined;
-    if (clock.nowMs() - startedMs >= (error === undefined ? SILENT_MS_MAX : FAILING_MS_MAX)) {
-      const silent = `no callback reached a workflow engine within ${SILENT_MS_MAX / 1000} s`;
+    if (
+      clock.nowMs() - startedMs >=
+      (error === undefined ? TIMEOUT_WITHOUT_ERROR_MS : TIMEOUT_WITH_ERROR_MS)
+    ) {
+      const silent = `no callback reached a workflow engine within ${TIMEOUT_WITHOUT_ERROR_MS / 1000} s`;
       return error?.replace(/^callback of the workflow: /, '') ?? silent;
     }
   }

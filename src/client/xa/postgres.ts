@@ -7,7 +7,7 @@ import {
   type PgPool,
   type PostgresSession,
 } from '../barrier/postgres.ts';
-import { type BarrierRow, endedEarly, xaRow } from '../barrier/rules.ts';
+import { type BarrierRow, endedEarlyError, xaRow } from '../barrier/rules.ts';
 import { committedReason } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
 import { CommitUnknownError, FailureError, UsageError } from '../errors.ts';
@@ -60,7 +60,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
           throw new FailureError(`the branch ${xidOf(branch)} was executed or rolled back before`);
         }
         const value = await handler(connection);
-        if (!(await session.isStillOpen())) throw endedEarly();
+        if (!(await session.isStillOpen())) throw endedEarlyError();
         const { command } = await connection.query(`PREPARE TRANSACTION ${xid}`);
         // As with COMMIT, a swallowed statement error turns this into a rollback.
         if (command === 'ROLLBACK') throw new CommitUnknownError('PostgreSQL did not prepare');

@@ -11,7 +11,7 @@ import {
   IncompleteTransactionError,
   isIndexKey,
   type Key,
-  readNow,
+  readTransactionSync,
   recordKeysOf,
   stateKey,
 } from '../state/index.ts';
@@ -49,7 +49,7 @@ export function refusalOfDiscard(
 ): AdminOutcome<never> | undefined {
   const quotedGid = JSON.stringify(gid);
   try {
-    if (readNow(state, gid, 'withPayloads') !== undefined) {
+    if (readTransactionSync(state, gid, 'withPayloads') !== undefined) {
       return refuse(
         'NOT_POSSIBLE',
         `transaction ${quotedGid} is intact; only one that lacks records can be discarded`,

@@ -120,7 +120,7 @@ export const migrateHistory = adminCommand({
         if (!(error instanceof IncompleteTransactionError)) throw error;
       }
       after = key;
-      if (table.hasReadEnough) break;
+      if (table.isReadBudgetSpent) break;
     }
     HISTORY_MIGRATION.put(state, 'migration', { after, version });
     return { kind: 'done', result: null };

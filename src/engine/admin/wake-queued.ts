@@ -36,7 +36,7 @@ export const wakeQueuedWorkflows = adminCommand({
     const { state, table } = context;
     for (const target of targets) {
       const limiter = new StepLimiter(state, target, context);
-      for (let examined = 0; examined < EXAMINED_MAX && !table.hasReadEnough; examined += 1) {
+      for (let examined = 0; examined < EXAMINED_MAX && !table.isReadBudgetSpent; examined += 1) {
         const queue = limiter.nextQueue();
         if (queue === undefined) break;
         wakeFirst(context, limiter, queue);
@@ -72,7 +72,7 @@ function wakeFirst(context: AdminContext, limiter: StepLimiter, queue: Queue): v
   if (isSuspended && stored.state.status === 'prepared') draft.planCallback(timeMs);
   table.save(stored, draft.transaction);
   if (stored.state.parked === undefined && !isWorkerFailing(stored))
-    limiter.calledBack(gid, queue, invited);
+    limiter.recordWakeup(gid, queue, invited);
 }
 
 /** One damaged workflow must not block the queue. */

@@ -48,7 +48,8 @@ export function advancedAlert(
     delivery: 'pending',
   });
   const cleared = { ...alert, count: 0, gids: [], updatedMs: nowMs, summary: endSummary(alert) };
-  if (nowMs - group.causeMs >= quietMs) return withMessage('end', { ...cleared, endedMs: nowMs });
+  if (nowMs - group.lastFiringMs >= quietMs)
+    return withMessage('end', { ...cleared, endedMs: nowMs });
   const isStale = count !== alert.count && nowMs - alert.updatedMs >= REFRESH_MS;
   if (count === 0) return isStale ? cleared : undefined;
   const hasChanged = count !== message.count || delivery === 'failed';

@@ -23,7 +23,7 @@ import { Notifier } from './notifier.ts';
 import { type Group, Tally } from './tally.ts';
 import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
 
-const REVIEW_INTERVAL_MS = 250;
+const EVALUATION_INTERVAL_MS = 250;
 const ALERTS_PER_COMMAND_MAX = 16;
 /**
  * A target service that is down for this long raises an alert. Calls to it are throttled, so they
@@ -39,7 +39,10 @@ interface AlertManagerDeps {
   readonly sender: AlertSender | undefined;
   readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
   readonly rpc: Pick<PeerRpc, 'handleAsLeader' | 'callLeader'>;
-  readonly scheduler: () => { readonly throttle: TargetThrottle; readonly hasSeenAll: boolean };
+  readonly scheduler: () => {
+    readonly throttle: TargetThrottle;
+    readonly isRecoveryScanComplete: boolean;
+  };
 }
 
 export class AlertManager {
@@ -56,7 +59,7 @@ export class AlertManager {
   #term: number | undefined;
   #openedCount = 0;
   #isRecording = false;
-  #cancelReview: Cancel | undefined;
+  #cancelEvaluation: Cancel | undefined;
 
   constructor(deps: AlertManagerDeps, config: AlertsConfig) {
     const { clock, sender } = deps;
@@ -87,16 +90,17 @@ export class AlertManager {
     this.#term = term;
     for (const alert of this.#readRecorded()) {
       this.#alerts.set(alert.id, alert);
-      if (alert.endedMs === null) this.#tally.groupOf(alert, alert.id).causeMs = this.#deps.nowMs();
+      if (alert.endedMs === null)
+        this.#tally.groupOf(alert, alert.id).lastFiringMs = this.#deps.nowMs();
       if (alert.delivery === 'pending' && this.#notifier === undefined) this.#put(alert);
     }
-    if (this.#alerts.size > 0) this.#scheduleReview();
+    if (this.#alerts.size > 0) this.#scheduleEvaluation();
   }
 
   stopLeading(): void {
     this.#term = undefined;
-    this.#cancelReview?.();
-    this.#cancelReview = undefined;
+    this.#cancelEvaluation?.();
+    this.#cancelEvaluation = undefined;
     this.#tally.clear();
     for (const id of this.#alerts.keys()) this.#forget(id);
   }
@@ -104,7 +108,7 @@ export class AlertManager {
   /** Call on the leader with the newest state of each transaction that changed or was read. */
   observe(transaction: Transaction): void {
     this.#tally.observe(transaction);
-    if (!this.#tally.isEmpty) this.#scheduleReview();
+    if (!this.#tally.isEmpty) this.#scheduleEvaluation();
   }
 
   stats(): AlertStats {
@@ -124,32 +128,32 @@ export class AlertManager {
     return this.#recorded;
   }
 
-  #scheduleReview(): void {
-    this.#cancelReview ??= this.#deps.clock.after(REVIEW_INTERVAL_MS, () => {
-      this.#cancelReview = undefined;
+  #scheduleEvaluation(): void {
+    this.#cancelEvaluation ??= this.#deps.clock.after(EVALUATION_INTERVAL_MS, () => {
+      this.#cancelEvaluation = undefined;
       const nowMs = Math.round(this.#deps.nowMs());
-      for (const group of this.#tally.groups()) this.#review(group, nowMs);
+      for (const group of this.#tally.groups()) this.#evaluate(group, nowMs);
       this.#deliver();
       void this.#record();
-      if (!this.#tally.isEmpty || this.#unrecorded.size > 0) this.#scheduleReview();
+      if (!this.#tally.isEmpty || this.#unrecorded.size > 0) this.#scheduleEvaluation();
     });
   }
 
-  #review(group: Group, nowMs: number): void {
-    const { throttle, hasSeenAll } = this.#deps.scheduler();
+  #evaluate(group: Group, nowMs: number): void {
+    const { throttle, isRecoveryScanComplete } = this.#deps.scheduler();
     const isConnectionError =
       isConnectFailure(group.errorKind) || group.errorKind === 'connection_lost';
     const queue = isConnectionError ? throttle.queues.get(group.target) : undefined;
     const isDown = queue?.isDown === true;
     const count = Math.max(group.members.size, isDown ? queue.waitingCount : 0);
     const isDownForLong = isDown && count > 0 && nowMs - queue.reachability.sinceMs >= DOWN_MS_MAX;
-    const hasCause = group.persistent.size > 0 || isDownForLong;
-    if (hasCause || !hasSeenAll) group.causeMs = nowMs;
+    const isFiring = group.persistent.size > 0 || isDownForLong;
+    if (isFiring || !isRecoveryScanComplete) group.lastFiringMs = nowMs;
     const before = this.#alerts.get(group.alertId ?? '');
     let alert: Alert | undefined;
     if (before !== undefined) {
-      if (hasSeenAll) alert = advancedAlert(before, group, count, nowMs, this.#config);
-    } else if (hasCause) {
+      if (isRecoveryScanComplete) alert = advancedAlert(before, group, count, nowMs, this.#config);
+    } else if (isFiring) {
       this.#openedCount += 1;
       alert = openedAlert(`${nowMs.toString(36)}-${this.#openedCount}`, group, count, nowMs);
     }
@@ -204,7 +208,7 @@ export class AlertManager {
     }
     this.#put({ ...alert, delivery: outcome.delivered ? 'delivered' : 'failed' });
     void this.#record();
-    this.#scheduleReview();
+    this.#scheduleEvaluation();
   }
 
   async #record(): Promise<void> {

@@ -19,7 +19,7 @@ interface Delivery {
   readonly alert: Alert;
   attemptCount: number;
   isReady: boolean;
-  cancelPause?: Cancel;
+  cancelRetry?: Cancel;
 }
 
 export class Notifier {
@@ -45,7 +45,7 @@ export class Notifier {
 
   /** An attempt in flight is not cancelled, but its result is ignored. */
   forget(id: string): void {
-    this.#deliveries.get(id)?.cancelPause?.();
+    this.#deliveries.get(id)?.cancelRetry?.();
     this.#deliveries.delete(id);
   }
 
@@ -79,7 +79,7 @@ export class Notifier {
     const { attemptsMax, retryDelayMs } = this.#config;
     if (!outcome.delivered && attemptCount < attemptsMax) {
       const doubledMs = backoffMs(attemptCount - 1, retryDelayMs, BACKOFF_MS_MAX);
-      delivery.cancelPause = this.#deps.clock.after(Math.max(retryDelayMs, doubledMs), () => {
+      delivery.cancelRetry = this.#deps.clock.after(Math.max(retryDelayMs, doubledMs), () => {
         delivery.isReady = true;
         this.#sendNext();
       });

@@ -47,7 +47,7 @@ export interface Group {
   /** The id of the group's open alert. */
   alertId: string | undefined;
   /** The last time at which the group met the condition for an alert. */
-  causeMs: number;
+  lastFiringMs: number;
 }
 
 type Cause = Pick<Group, 'target' | 'errorKind' | 'example'>;
@@ -89,7 +89,7 @@ export class Tally {
       persistent: new Set(),
       example,
       alertId,
-      causeMs: 0,
+      lastFiringMs: 0,
     };
     this.#groups.set(key, group);
     return group;

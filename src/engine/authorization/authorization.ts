@@ -106,8 +106,8 @@ function runCommandIfAllowed(
   commands: AdminCommands,
 ): OperationResult {
   // A note on work that is already done is recorded even if the token was revoked meanwhile.
-  const isNote = request.name === 'note' && !announcesWork(request.input);
-  if (!isNote && !isAuthenticated(context, request.actor)) return UNAUTHENTICATED;
+  const isAfterTheFactNote = request.name === 'note' && !announcesWork(request.input);
+  if (!isAfterTheFactNote && !isAuthenticated(context, request.actor)) return UNAUTHENTICATED;
   const denial = denialOfCommand(request, commands);
   if (denial !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: denial };
   return runAdminCommand(context, request, commands);

@@ -4,7 +4,7 @@
 // (docs/operations/restore.md).
 
 import { isParked } from '../execution/index.ts';
-import { createPatterns, type NextActions, NO_UNCOMMITTED_RESULTS } from '../patterns/index.ts';
+import { createPatterns, type NextActions, NO_UNCOMMITTED_PROGRESS } from '../patterns/index.ts';
 import type { Transaction, TransactionStatus, TransactionType } from '../transaction/index.ts';
 
 /** What a restored cluster will first do with an unfinished transaction once it is released. */
@@ -23,7 +23,7 @@ export function forecastOf(transaction: Transaction, nowMs: number): Forecast {
   const { gid, type, status } = transaction.state;
   const next = isParked(transaction, nowMs)
     ? undefined
-    : PATTERNS[type]?.next(transaction, nowMs, NO_UNCOMMITTED_RESULTS);
+    : PATTERNS[type]?.next(transaction, nowMs, NO_UNCOMMITTED_PROGRESS);
   return { gid, type, status, ...describeNext(transaction, next, nowMs) };
 }
 

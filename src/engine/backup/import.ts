@@ -91,7 +91,7 @@ export async function importCluster(
 class Sorter implements MutableState {
   pendingBytes = 0;
   readonly #kv: OrderedKv;
-  readonly #written = new PairSum();
+  readonly #written = new PairChecksum();
   #pending: { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }[] = [];
 
   constructor(kv: OrderedKv) {
@@ -124,7 +124,7 @@ class Sorter implements MutableState {
   }
 
   async *sorted(): AsyncGenerator<StatePair, void> {
-    const read = new PairSum();
+    const read = new PairChecksum();
     const page = { lt: Uint8Array.of(0xff), limit: PAGE_KEYS_MAX, bytesMax: BATCH_BYTES };
     for (let gte: Uint8Array = Uint8Array.of(1); ; ) {
       const pairs = await this.#kv.range({ ...page, gte });
@@ -147,7 +147,7 @@ class Sorter implements MutableState {
 }
 
 /** An order-independent checksum of pairs. */
-class PairSum {
+class PairChecksum {
   count = 0;
   checksum = 0;
 

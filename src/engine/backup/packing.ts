@@ -128,16 +128,16 @@ async function* decrypted(
       throw new BackupError('DATA_REFUSED', `${path} ${why}`);
     },
   });
-  let bytesLeft = AGE_HEADER_BYTES_MAX;
+  let remainingBytes = AGE_HEADER_BYTES_MAX;
   async function* bounded(): AsyncGenerator<Uint8Array, void> {
     for await (const piece of pieces) {
-      bytesLeft -= piece.length;
-      if (bytesLeft < 0) throw new Error('the header does not end');
+      remainingBytes -= piece.length;
+      if (remainingBytes < 0) throw new Error('the header does not end');
       yield piece;
     }
   }
   const content = await decrypter.decrypt(webStreamOf(bounded()));
-  bytesLeft = Number.POSITIVE_INFINITY;
+  remainingBytes = Number.POSITIVE_INFINITY;
   yield* content;
 }
 

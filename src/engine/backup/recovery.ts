@@ -288,7 +288,7 @@ export class Recovery {
     return {
       index: snapshot.meta.index,
       pieces: encodeBackup({ ...header, pairs: () => snapshot.pairs() }),
-      incremental: (series) => encodeIncremental(header, snapshot.divided(), series),
+      incremental: (series) => encodeIncremental(header, snapshot.split(), series),
       close,
     };
   }

@@ -35,10 +35,10 @@ export interface Blocker {
 }
 
 /** Whether calls to a path of a target are known to be throttled by a pause, outage or limit. */
-export type IsHeld = (target: string, path: string) => boolean;
+export type IsThrottled = (target: string, path: string) => boolean;
 
 /** The time that a result may take to be recorded, beyond the timeout of its call. */
-const RECORDING_MS = 1_000;
+const RESULT_COMMIT_GRACE_MS = 1_000;
 
 /** The rows to call next: first the failed ones, then those that are next in order. */
 export function awaitedRows(transaction: Transaction, nowMs: number): readonly number[] {
@@ -107,7 +107,7 @@ export function pathOfRow({ definition }: Transaction, row: number): string {
 export function blockersOf(
   transaction: Transaction,
   nowMs: number,
-  isHeld?: IsHeld,
+  isThrottled?: IsThrottled,
   countMax = Number.POSITIVE_INFINITY,
 ): readonly Blocker[] {
   const { branches, parked } = transaction.state;
@@ -130,7 +130,7 @@ export function blockersOf(
       continue;
     }
     overdue ??= overdueRows(transaction, nowMs);
-    if (overdue.has(row) || isHeld?.(target, path) === true) {
+    if (overdue.has(row) || isThrottled?.(target, path) === true) {
       const errorKind = 'not_called';
       blockers.push({ row, target, path, errorKind, attemptCount, nextTryMs: undefined });
     }
@@ -146,7 +146,9 @@ export function blockersOf(
 export function overdueAtMs({ definition, state }: Transaction): number {
   const { timeoutsMs } = headerOptionsOf(definition.options.branchHeaders);
   const longestMs = timeoutsMs === undefined ? 0 : Math.max(...timeoutsMs.values());
-  return state.updateTimeMs + Math.max(definition.requestTimeoutMs, longestMs) + RECORDING_MS;
+  return (
+    state.updateTimeMs + Math.max(definition.requestTimeoutMs, longestMs) + RESULT_COMMIT_GRACE_MS
+  );
 }
 
 function overdueRows(transaction: Transaction, nowMs: number): ReadonlySet<number> {
@@ -160,7 +162,7 @@ function overdueRows(transaction: Transaction, nowMs: number): ReadonlySet<numbe
 export function blockerOf(
   transaction: Transaction,
   nowMs: number,
-  isHeld?: IsHeld,
+  isThrottled?: IsThrottled,
 ): Blocker | undefined {
-  return blockersOf(transaction, nowMs, isHeld, 1)[0];
+  return blockersOf(transaction, nowMs, isThrottled, 1)[0];
 }

@@ -36,7 +36,7 @@ const COMMITTED_ONLY = {
   drivenSinceAccepted: true,
   started: new Set<number>(),
   inflight: new Set<number>(),
-  held: new Map<number, never>(),
+  uncommittedResults: new Map<number, never>(),
   commitEachResult: false,
 };
 
@@ -146,15 +146,17 @@ export interface LastError {
  */
 export function lastError({ definition, state }: Transaction): LastError | undefined {
   if (state.status === 'succeed') return undefined;
-  let latest: { readonly row: number; readonly atMs: number; readonly holds: boolean } | undefined;
+  let latest:
+    | { readonly row: number; readonly atMs: number; readonly isBlocking: boolean }
+    | undefined;
   for (const [row, progress] of state.branches.entries()) {
     const last = lastAttempt(progress);
     if (progress.status !== 'prepared' || last === undefined || last.outcome === 'success')
       continue;
-    const holds = blocksTransaction(state.status, definition.branches[row], progress);
+    const isBlocking = blocksTransaction(state.status, definition.branches[row], progress);
     const isLater = latest === undefined || last.atMs >= latest.atMs;
-    if (latest?.holds === holds ? isLater : holds || latest === undefined) {
-      latest = { row, atMs: last.atMs, holds };
+    if (latest?.isBlocking === isBlocking ? isLater : isBlocking || latest === undefined) {
+      latest = { row, atMs: last.atMs, isBlocking };
     }
   }
   if (latest === undefined) return undefined;

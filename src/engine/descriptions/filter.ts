@@ -9,7 +9,7 @@ import {
   type TransactionStatus,
   type TransactionType,
 } from '../transaction/index.ts';
-import { awaitedRows, blockersOf, type IsHeld, pathOfRow, targetOfRow } from './blockers.ts';
+import { awaitedRows, blockersOf, type IsThrottled, pathOfRow, targetOfRow } from './blockers.ts';
 
 /** All given conditions must hold. A filter can be written as JSON. */
 export interface TransactionFilter {
@@ -41,13 +41,13 @@ export function matches(
   filter: TransactionFilter,
   transaction: Transaction,
   nowMs: number,
-  isHeld?: IsHeld,
+  isThrottled?: IsThrottled,
 ): boolean {
   if (!matchesState(filter, transaction) || !matchesNames(filter, transaction)) return false;
   const { target, path = '/', errorKind, stuck } = filter;
-  if (stuck === false && blockersOf(transaction, nowMs, isHeld).length > 0) return false;
+  if (stuck === false && blockersOf(transaction, nowMs, isThrottled).length > 0) return false;
   if (stuck === true || errorKind !== undefined) {
-    return blockersOf(transaction, nowMs, isHeld).some(
+    return blockersOf(transaction, nowMs, isThrottled).some(
       (one) =>
         one.target === (target ?? one.target) &&
         hasPrefix(one.path, path) &&

@@ -6,7 +6,7 @@ export {
   type Blocker,
   blockerOf,
   blockersOf,
-  type IsHeld,
+  type IsThrottled,
   isFailing,
   isRunByWorker,
   overdueAtMs,

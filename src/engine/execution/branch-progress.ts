@@ -23,19 +23,19 @@ interface AttemptRetention {
   readonly firstMax: number;
   readonly lastMax: number;
   readonly detailBytesMax: number;
-  readonly keepsTexts: boolean;
+  readonly keepsOlderDetails: boolean;
 }
 const FULL_RETENTION: AttemptRetention = {
   firstMax: 2,
   lastMax: 5,
   detailBytesMax: DETAIL_BYTES_MAX,
-  keepsTexts: true,
+  keepsOlderDetails: true,
 };
 const SHORT_RETENTION: AttemptRetention = {
   firstMax: 0,
   lastMax: 3,
   detailBytesMax: 256,
-  keepsTexts: false,
+  keepsOlderDetails: false,
 };
 /** A transaction with more rows than this uses `SHORT_RETENTION`. */
 const FULL_RETENTION_ROWS_MAX = 16;
@@ -78,7 +78,7 @@ export function recordResult(
   const attempt = withResponseOf(bare, result, recording.dropsValues === true);
   const { firstAttempts, lastAttempts } = progress;
   const early = firstAttempts.length < retention.firstMax;
-  const earlier = retention.keepsTexts ? lastAttempts : lastAttempts.map(withoutText);
+  const earlier = retention.keepsOlderDetails ? lastAttempts : lastAttempts.map(withoutDetail);
   const recorded: BranchProgress = {
     status: ended ?? 'prepared',
     createTimeMs: progress.createTimeMs,
@@ -103,12 +103,12 @@ function withResponseOf(bare: Attempt, { status, values }: Attempt, dropsValues:
   return values === undefined || dropsValues ? bare : { values, ...bare };
 }
 
-function withoutText(attempt: Attempt): Attempt {
+function withoutDetail(attempt: Attempt): Attempt {
   return { ...attempt, detail: '' };
 }
 
-function notBefore(plannedMs: number | undefined, leasedMs: number | undefined) {
-  return leasedMs === undefined ? plannedMs : Math.max(leasedMs, plannedMs ?? leasedMs);
+function notBefore(plannedMs: number | undefined, leaseEndMs: number | undefined) {
+  return leaseEndMs === undefined ? plannedMs : Math.max(leaseEndMs, plannedMs ?? leaseEndMs);
 }
 
 function isRepeated(progress: BranchProgress, result: BranchResult): boolean {

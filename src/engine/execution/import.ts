@@ -6,7 +6,7 @@ import { isLarge, type MutableState } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { ReadBudget } from './read-budget.ts';
 import { PartsCache } from './transaction-parts.ts';
-import { RunningTransactions, type TableDeps, TransactionTable } from './transaction-table.ts';
+import { type TableDeps, TransactionCache, TransactionTable } from './transaction-table.ts';
 
 /** Gids must be new to `state`. A transaction without a due time gets one as of `timeMs`. */
 export function transactionWriter(
@@ -17,7 +17,7 @@ export function transactionWriter(
     patterns: createPatterns(),
     isLarge,
     partsCache: new PartsCache(),
-    running: new RunningTransactions(),
+    transactionCache: new TransactionCache(),
     statusListeners: [],
     budget: new ReadBudget(),
   };

@@ -25,7 +25,7 @@ export { gidsOf, runOperation } from './operations.ts';
 export { guardPatterns, isParked, PatternFault, parkedUntilMs, unparked } from './parking.ts';
 export { gidAt, lengthOf, type Queue, shift } from './permits/queue.ts';
 export { setThrottle, throttleOf } from './permits/rows.ts';
-export { PERMIT_ACCOUNTS, PERMIT_QUEUES, StepLimiter } from './permits/step-limiter.ts';
+export { LIMITER_STATES, PERMIT_QUEUES, StepLimiter } from './permits/step-limiter.ts';
 export { ReadBudget } from './read-budget.ts';
 export { decodeResult, encodeResult, Sessions, sessionBootOf } from './sessions.ts';
 export {
@@ -56,7 +56,7 @@ export {
   TopicTable,
 } from './topics.ts';
 export { type IsLarge, PartsCache } from './transaction-parts.ts';
-export { RunningTransactions, type TableDeps, TransactionTable } from './transaction-table.ts';
+export { type TableDeps, TransactionCache, TransactionTable } from './transaction-table.ts';
 export {
   isFromClient,
   isHeld,

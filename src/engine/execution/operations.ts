@@ -52,7 +52,7 @@ import { forceStopped } from './force-stop.ts';
 import { principalsWithActor, subscribingPrincipal, withAuthorRecorded } from './principals.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
-import { HELD_BACK, isHeld } from './uncertain.ts';
+import { HELD_ERROR, isHeld } from './uncertain.ts';
 
 export const BRANCH_ID_BYTES_MAX = 1024;
 
@@ -118,7 +118,7 @@ function prepare(
 ): OperationResult {
   const stored = load(context, input.gid);
   if (stored === undefined) return create(context, input, defaults, false);
-  if (isHeld(stored)) return HELD_BACK;
+  if (isHeld(stored)) return HELD_ERROR;
   const differsIn = differingWork(input, stored.definition);
   if (stored.state.status !== 'prepared' || differsIn !== undefined) {
     return cannotPrepare(stored, differsIn);
@@ -154,7 +154,7 @@ function submit(
   }: Extract<OperationRequest, { readonly kind: 'prepare' | 'submit' }>,
 ): OperationResult {
   const stored = load(context, input.gid);
-  if (stored !== undefined && isHeld(stored) && requester?.isRescue !== true) return HELD_BACK;
+  if (stored !== undefined && isHeld(stored) && requester?.isRescue !== true) return HELD_ERROR;
   const strict = defaults.strictResubmit;
   if (input.type === 'workflow' || stored?.definition.type === 'workflow') {
     const { timeMs } = context;
@@ -298,7 +298,7 @@ function tryAgain(context: OperationContext, stored: Transaction): OperationResu
 function abort(context: OperationContext, request: Request<'abort'>): OperationResult {
   const stored = load(context, request.gid);
   if (stored === undefined) return unknownGid(request.gid);
-  if (isHeld(stored) && request.requester?.isRescue !== true) return HELD_BACK;
+  if (isHeld(stored) && request.requester?.isRescue !== true) return HELD_ERROR;
   const { definition, state } = stored;
   // The type must match: a client of another transaction with the same gid must not abort a message
   // whose sender may have committed.
@@ -323,7 +323,7 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
       : textProblem('branch_id', branchId, BRANCH_ID_BYTES_MAX);
   if (problem !== undefined) return error(problem);
   const stored = load(context, gid);
-  if (stored !== undefined && isHeld(stored)) return HELD_BACK;
+  if (stored !== undefined && isHeld(stored)) return HELD_ERROR;
   const pattern =
     stored?.definition.type === registration.kind ? context.patterns[registration.kind] : undefined;
   const outcome =
@@ -347,7 +347,7 @@ function prepareWorkflow(
 ): OperationResult {
   const stored = load(context, input.gid);
   if (stored !== undefined) {
-    if (isHeld(stored)) return HELD_BACK;
+    if (isHeld(stored)) return HELD_ERROR;
     const differsIn = isDurable(stored) ? 'trans_type' : differingWork(input, stored.definition);
     if (differsIn !== undefined) return cannotPrepare(stored, differsIn);
     return applyOutcome(context, stored, startWorkflow(stored, input.workflowRun, context));

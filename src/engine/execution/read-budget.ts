@@ -15,7 +15,7 @@ export class ReadBudget {
   }
 
   /** Resets the budget for the next command. */
-  renew(): void {
+  reset(): void {
     this.#bytes = 0;
   }
 

@@ -32,7 +32,7 @@ const JUMPS_MAX = 64;
  * A confirmation period is extended by at least this much, or not at all. Otherwise every log entry
  * would write to the state while cluster time is ahead of the wall clocks.
  */
-const PROBATION_EXTENSION_MS_MIN = 500;
+const CONFIRMATION_EXTENSION_MS_MIN = 500;
 
 export function timeJumpsOf(state: ReadableState): readonly TimeJump[] {
   return CLOCK.get(state, 'jumps') ?? [];
@@ -58,7 +58,7 @@ export function recordClockCheck(state: MutableState, timeMs: number, check: Clo
   if (wasConfirmed && !check.isConfirmed) UNCONFIRMED.put(state, 'time', { sinceMs: timeMs });
   const isConfirmedAgain = !wasConfirmed && check.isConfirmed;
   if (isConfirmedAgain) UNCONFIRMED.delete(state, 'time');
-  if (isConfirmedAgain || check.wasAheadOfWall) restartProbation(state, check.countsFromMs);
+  if (isConfirmedAgain || check.wasAheadOfWall) restartConfirmation(state, check.countsFromMs);
 }
 
 /**
@@ -76,10 +76,10 @@ export function recordAheadOfWall(state: MutableState, timeMs: number): void {
 }
 
 /** Restarts the confirmation period of all outages: wall clocks that jump confirm nothing. */
-function restartProbation(state: MutableState, countsFromMs: number): void {
+function restartConfirmation(state: MutableState, countsFromMs: number): void {
   const jumps = timeJumpsOf(state);
   const isDue = ({ outage }: TimeJump): boolean =>
-    outage !== undefined && outage.countsFromMs < countsFromMs - PROBATION_EXTENSION_MS_MIN;
+    outage !== undefined && outage.countsFromMs < countsFromMs - CONFIRMATION_EXTENSION_MS_MIN;
   if (!jumps.some(isDue)) return;
   const restarted = jumps.map((jump) =>
     jump.outage === undefined ? jump : { ...jump, outage: { ...jump.outage, countsFromMs } },

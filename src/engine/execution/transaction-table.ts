@@ -78,7 +78,7 @@ export interface TableDeps {
   readonly patterns: Patterns;
   readonly isLarge: IsLarge;
   readonly partsCache: PartsCache;
-  readonly running: RunningTransactions;
+  readonly transactionCache: TransactionCache;
   readonly statusListeners: readonly StatusListener[];
   readonly budget: ReadBudget;
 }
@@ -120,7 +120,7 @@ const CACHE_OVERHEAD_BYTES = 6 * 1024;
 const CACHE_BLOCKS_MAX = CACHE_BYTES_MAX / SHARED_BLOCK_BYTES;
 
 /** A cache of decoded unfinished transactions, so that not every call result has to decode one. */
-export class RunningTransactions {
+export class TransactionCache {
   readonly #byGid = new SlotMap<string, CacheEntry>();
   #bytes = 0;
   #blockNumber = 0;
@@ -192,7 +192,7 @@ export class TransactionTable {
   /**
    * Whether the command has used up its read budget. One that scans transactions must then stop.
    */
-  get hasReadEnough(): boolean {
+  get isReadBudgetSpent(): boolean {
     return this.#deps.budget.isSpent;
   }
 
@@ -201,7 +201,7 @@ export class TransactionTable {
     if (stored === undefined) return undefined;
     const { definition, state } = stored;
     if (isInParts(state)) return this.#parts.load(gid, definition, state);
-    const known = this.#deps.running.get(gid);
+    const known = this.#deps.transactionCache.get(gid);
     return known?.state === state && known.definition === definition
       ? known.transaction
       : decodeTransaction(definition, state);
@@ -230,7 +230,7 @@ export class TransactionTable {
 
   #keysOf(gid: string): RecordKeys {
     if (this.#lastKeys?.gid !== gid) {
-      const known = this.#deps.running.get(gid)?.keys;
+      const known = this.#deps.transactionCache.get(gid)?.keys;
       this.#lastKeys = known ?? { gid, definition: definitionKey(gid), state: stateKey(gid) };
     }
     return this.#lastKeys;
@@ -386,7 +386,7 @@ export class TransactionTable {
     this.#state.put(historyKey(keys.gid), record, true);
     const present = before === undefined ? [] : this.#indexesOf(before);
     this.#state.reindex(gidBytes(keys.gid), present, historyIndexesOf(after));
-    this.#deps.running.delete(keys.gid);
+    this.#deps.transactionCache.delete(keys.gid);
   }
 
   #isInParts(before: Transaction | undefined, { definition }: Transaction): boolean {
@@ -408,15 +408,15 @@ export class TransactionTable {
   }
 
   #cache(transaction: Transaction, keys: RecordKeys, state: Uint8Array): void {
-    const { running } = this.#deps;
+    const { transactionCache } = this.#deps;
     const isFinished = isFinal(transaction.state.status);
     const definition = isFinished ? undefined : this.#state.get(keys.definition);
     if (definition === undefined) {
-      running.delete(keys.gid);
+      transactionCache.delete(keys.gid);
       return;
     }
     const blockNumber = sharedBlockNumber();
-    running.set(keys.gid, { keys, definition, state, transaction, blockNumber });
+    transactionCache.set(keys.gid, { keys, definition, state, transaction, blockNumber });
   }
 
   remove(transaction: Transaction): void {

@@ -82,7 +82,7 @@ export const QUARANTINED: OperationResult = {
 };
 
 /** The error that a client gets for a held transaction (U2). */
-export const HELD_BACK: OperationResult = {
+export const HELD_ERROR: OperationResult = {
   kind: 'error',
   code: 'QUARANTINED',
   message:

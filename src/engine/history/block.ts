@@ -36,13 +36,13 @@ export function encodeBlock(kind: BlockKind, content: Uint8Array): Buffer {
  * Compression to more than this fraction is not worth the CPU time. Random bytes in base64 shrink
  * to three quarters.
  */
-const DEFLATED_SHARE_MAX = 0.7;
+const DEFLATE_RATIO_MAX = 0.7;
 const SKIPPED_BLOCKS_MAX = 32;
 /** A smaller block hardly shrinks, whatever it holds, so it does not trigger the backoff. */
 const SAMPLE_BYTES_MIN = 4096;
 
 /** Deflates blocks of records. While they hardly shrink, it skips that with exponential backoff. */
-export class RecordBlocks {
+export class RecordBlockEncoder {
   #backoffCount = 0;
   #skipCount = 0;
 
@@ -53,7 +53,7 @@ export class RecordBlocks {
     }
     const block = encodeBlock('deflatedPairs', content);
     const compressesPoorly =
-      content.length >= SAMPLE_BYTES_MIN && block.length > DEFLATED_SHARE_MAX * content.length;
+      content.length >= SAMPLE_BYTES_MIN && block.length > DEFLATE_RATIO_MAX * content.length;
     this.#skipCount = compressesPoorly ? this.#backoffCount : 0;
     this.#backoffCount = compressesPoorly
       ? Math.min(SKIPPED_BLOCKS_MAX, 2 * this.#backoffCount + 1)

@@ -22,7 +22,7 @@ import {
   contentOfBlock,
   encodeBlock,
   PairsBuilder,
-  RecordBlocks,
+  RecordBlockEncoder,
 } from './block.ts';
 import { addToBloom, newBloom } from './bloom.ts';
 import { deflatedBytesMax, type HistoryConfig } from './config.ts';
@@ -36,7 +36,7 @@ export class FileWriter {
   readonly #bloom: Uint8Array;
   readonly #hash = new KeyHash();
   readonly #pairs = new PairsBuilder();
-  readonly #records = new RecordBlocks();
+  readonly #records = new RecordBlockEncoder();
   readonly #blocks: BlockStats[] = [];
   readonly #stats = { transactionCount: 0, firstExpiryMs: 2 ** 48 - 1, lastExpiryMs: 0 };
   /** The first key of the block that is being filled. */

@@ -245,10 +245,10 @@ export class History {
     onGap?: (gap: KeyRange) => void,
   ): Promise<Omit<ReadablePairs, 'gaps'>> {
     const pairs: Pair[] = [];
-    let bytesLeft = bytesMax;
-    const isCut = (): boolean => pairs.length >= limit || bytesLeft <= 0;
+    let remainingBytes = bytesMax;
+    const isCut = (): boolean => pairs.length >= limit || remainingBytes <= 0;
     const take = (key: Key, value: Uint8Array): boolean => {
-      bytesLeft -= key.length + value.length;
+      remainingBytes -= key.length + value.length;
       pairs.push([key, value]);
       return !isCut();
     };

@@ -15,7 +15,7 @@ export {
   type PageBounds,
 } from './history.ts';
 export type { HistoryFiles } from './history-file.ts';
-export { backlogCount, settledFiles } from './merge-policy.ts';
+export { backlogCount, stableFiles } from './merge-policy.ts';
 export { HistoryReceiver, indexBlocksOf, isPieceKey, pieceKeyAt, piecesOf } from './pieces.ts';
 export { byKey, indexPairsOf, type Pair } from './records.ts';
 export type { RecordPage } from './repair.ts';

@@ -30,7 +30,7 @@ const FILE_BLOCKS_MAX = 32_768;
 /** A bucket's width is at most the time until it begins, divided by this number. */
 const BUCKETS_PER_DOUBLING = 16;
 /** A file counts as stable when this many times `mergeCount` newer ones were written. */
-const SETTLED_MERGES = 8;
+const STABLE_AFTER_MERGES = 8;
 
 /**
  * The end of the bucket of `expiryMs`. Buckets are aligned, and their widths are `fileSpanMs` times
@@ -70,12 +70,12 @@ export function backlogCount(
 }
 
 /** The files that are unlikely to be merged again. */
-export function settledFiles<File extends Mergeable>(
+export function stableFiles<File extends Mergeable>(
   files: readonly File[],
   config: HistoryConfig,
 ): readonly File[] {
   const newest = files.reduce((max, { entry }) => Math.max(max, entry.number), 0);
-  const oldBelow = newest - SETTLED_MERGES * config.mergeCount;
+  const oldBelow = newest - STABLE_AFTER_MERGES * config.mergeCount;
   return files.filter((file) => isHalfFull(file, config) || file.entry.number < oldBelow);
 }
 

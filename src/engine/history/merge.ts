@@ -6,7 +6,7 @@ import { HISTORY_INDEXES, isKeyByGid } from '../state/index.ts';
 import type { HistoryConfig } from './config.ts';
 import type { FileWriter } from './file-writer.ts';
 import type { HistoryFile } from './history-file.ts';
-import { type Cursor, Cursors } from './scan.ts';
+import { type Cursor, CursorQueue } from './scan.ts';
 
 export interface Merge {
   readonly inputs: readonly HistoryFile[];
@@ -22,7 +22,7 @@ export async function mergeInto(
   { inputs, watermarkMs, pause }: Merge,
   config: HistoryConfig,
 ): Promise<void> {
-  const cursors = new Cursors(inputs, {
+  const cursors = new CursorQueue(inputs, {
     ...HISTORY_INDEXES,
     watermarkMs,
     ioChunkBytes: config.ioChunkBytes,

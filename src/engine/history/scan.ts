@@ -97,7 +97,7 @@ export class Cursor {
 }
 
 /** A priority queue of cursors, ordered by their heads. */
-export class Cursors {
+export class CursorQueue {
   /** Descending, so that the first is at the end. */
   readonly #sorted: Cursor[];
 
@@ -143,7 +143,7 @@ export async function scanFiles(
   visit: (key: Key, value: Uint8Array) => boolean,
   onGap?: (gap: KeyRange) => void,
 ): Promise<void> {
-  const cursors = new Cursors(files, scan);
+  const cursors = new CursorQueue(files, scan);
   let lastKey: Key | undefined;
   for (let cursor = cursors.first(); cursor !== undefined; cursor = cursors.first()) {
     const { head = '', stored } = cursor;

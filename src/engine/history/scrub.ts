@@ -78,11 +78,11 @@ export class HistoryScrub {
       if (clock.monotonicMs() < this.#nextPassMs) return;
       this.#unscrubbed = this.#history.files.toReversed();
     }
-    let bytesLeft = this.#pace.scrubBytesMax;
-    for (let file = this.#unscrubbed.at(-1); file && bytesLeft > 0 && !this.#isStopped; ) {
-      const bytes = await this.#scrubNextBlocks(file, bytesLeft);
+    let remainingBytes = this.#pace.scrubBytesMax;
+    for (let file = this.#unscrubbed.at(-1); file && remainingBytes > 0 && !this.#isStopped; ) {
+      const bytes = await this.#scrubNextBlocks(file, remainingBytes);
       if (bytes === undefined) await this.#endFile();
-      bytesLeft -= bytes ?? 0;
+      remainingBytes -= bytes ?? 0;
       file = this.#unscrubbed.at(-1);
     }
     this.#nextPassMs = clock.monotonicMs() + this.#pace.scrubPauseMs;

@@ -62,7 +62,7 @@ export interface BatchHeader {
   readonly previousChain: number;
   readonly endChain: number;
   /** The lowest log index that the batch writes or truncates, or 0. */
-  readonly touchesFrom: LogIndex;
+  readonly lowestTouchedIndex: LogIndex;
 }
 
 export interface PlacedRecord {
@@ -144,7 +144,7 @@ export class BatchEncoder {
       nearZeroSectors: countNearZeroSectors(bytes.subarray(SECTOR_BYTES)),
       previousChain,
       endChain,
-      touchesFrom: lowestIndexTouched(records),
+      lowestTouchedIndex: lowestIndexTouched(records),
     });
     return { bytes, endChain, placed };
   }
@@ -161,7 +161,7 @@ export class BatchEncoder {
     bytes.writeUInt32BE(header.nearZeroSectors, 36);
     bytes.writeUInt32BE(header.previousChain, 40);
     bytes.writeUInt32BE(header.endChain, 44);
-    writeUint(bytes, header.touchesFrom, 48);
+    writeUint(bytes, header.lowestTouchedIndex, 48);
     bytes.writeUInt32BE(crc32(bytes.subarray(4, HEADER_BYTES), this.#seed), 0);
   }
 
@@ -216,7 +216,7 @@ export function parseBatchHeader(
     nearZeroSectors: buffer.readUInt32BE(36),
     previousChain: buffer.readUInt32BE(40),
     endChain: buffer.readUInt32BE(44),
-    touchesFrom: readUint(buffer, 48),
+    lowestTouchedIndex: readUint(buffer, 48),
   };
 }
 

@@ -60,11 +60,11 @@ export async function inspectLog(
       await scanSegments({ files, directory, identity, slotFields, logger: SILENT }),
       context,
     );
-    const rest = all.verdict.kind === 'damage' ? await readAfterDamage(all, context) : undefined;
+    const rest = all.condition.kind === 'damage' ? await readAfterDamage(all, context) : undefined;
     const { replay } = rest ?? all;
     // Segments left by earlier damage may precede a renamed log, so a gap there is not damage.
-    const { verdict } = formerGeneration === undefined ? all : (rest ?? all);
-    const damage = verdict.kind === 'damage' ? verdict.damage : undefined;
+    const { condition } = formerGeneration === undefined ? all : (rest ?? all);
+    const damage = condition.kind === 'damage' ? condition.damage : undefined;
     const lostFromIndex = replay?.state.recovering?.lostFromIndex;
     const problems = [
       slots.damaged && 'One of the two copies of term and vote is damaged.',

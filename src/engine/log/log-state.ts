@@ -77,7 +77,7 @@ export class LogState {
    * The state machine's data is durable up to this index, as a recorded flush or an installed
    * snapshot proves.
    */
-  get provenIndex(): LogIndex {
+  get durableStateIndex(): LogIndex {
     return Math.max(this.flushMark?.appliedIndex ?? 0, this.installed?.meta.index ?? 0);
   }
 

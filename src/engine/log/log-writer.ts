@@ -52,7 +52,7 @@ export function invalidateBases(
   else if (record.kind !== 'installed') return;
   else if (state.keepsEntriesAfter(record.meta)) return;
   else from = record.meta.index + 1;
-  for (const segment of segments) if (segment.base.index >= from) segment.baseIsLive = false;
+  for (const segment of segments) if (segment.base.index >= from) segment.isBaseValid = false;
 }
 
 export class LogWriter {
@@ -144,11 +144,11 @@ export class LogWriter {
   async dropBefore(first: Segment): Promise<void> {
     const { files, directory, slots, logger } = this.#context;
     assertThat(
-      this.#segments.includes(first) && first.baseIsLive,
+      this.#segments.includes(first) && first.isBaseValid,
       'the log can start at the segment',
     );
     assertThat(
-      first.base.index <= this.state.provenIndex,
+      first.base.index <= this.state.durableStateIndex,
       'only flushed entries are deleted (LG3)',
     );
     await slots.writeBoth({ firstSegment: first.sequence });

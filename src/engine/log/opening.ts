@@ -28,7 +28,7 @@ import { type BlankSegment, fillWithZeroes, SegmentSupply } from './segment-supp
 import { type LogMarks, SegmentedLog } from './segmented-log.ts';
 import { newerHardState, SlotFile } from './slots.ts';
 import { SpaceWatch } from './space.ts';
-import type { Verdict } from './tail.ts';
+import type { LogCondition } from './tail.ts';
 
 export interface OpenLogOptions {
   readonly files: Files;
@@ -122,7 +122,7 @@ async function begin(options: OpenLogOptions): Promise<OpenContext> {
   };
   await opening.space.start();
   // On a full disk, delete the ballast file: the state store needs space to open and to compact.
-  if (opening.space.belowFloor) await opening.space.releaseBallast();
+  if (opening.space.isSpaceLow) await opening.space.releaseBallast();
   return opening;
 }
 
@@ -138,11 +138,11 @@ async function read({ options, config, seed, writer }: OpenContext): Promise<Rea
     await scanSegments({ files, directory, identity, slotFields, logger }),
     context,
   );
-  if (all.verdict.kind !== 'damage' || slots.damaged || options.startOver === true) return all;
+  if (all.condition.kind !== 'damage' || slots.damaged || options.startOver === true) return all;
   const rest = await readAfterDamage(all, context);
   if (rest === undefined) return all;
   logger.warn(
-    { ...all.verdict.damage },
+    { ...all.condition.damage },
     'an old log file is damaged; the state has its entries, so the log now begins behind it',
   );
   return rest;
@@ -150,18 +150,19 @@ async function read({ options, config, seed, writer }: OpenContext): Promise<Rea
 
 async function continueLog(
   opening: OpenContext,
-  verdict: Verdict,
+  condition: LogCondition,
   scan: SegmentScan,
   replay: Replay | undefined,
 ): Promise<LogWriter> {
   if (opening.options.startOver === true) return startOver(opening, scan, replay);
-  if (verdict.kind === 'damage' || replay === undefined) {
-    if (verdict.kind !== 'damage') throw new LogError('LOG_INVARIANT', 'no segment and no damage');
-    return recoverFromDamage(opening, verdict.damage, scan, replay);
+  if (condition.kind === 'damage' || replay === undefined) {
+    if (condition.kind !== 'damage')
+      throw new LogError('LOG_INVARIANT', 'no segment and no damage');
+    return recoverFromDamage(opening, condition.damage, scan, replay);
   }
   const { handle, sequence } = replay.stop.segment;
-  if (verdict.kind === 'torn') {
-    const { from, to } = verdict;
+  if (condition.kind === 'torn') {
+    const { from, to } = condition;
     opening.options.logger.info(
       { file: segmentName(sequence), from, to },
       'removed the end of the log, which had not been written completely',
@@ -204,11 +205,11 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   const opening = await begin(options);
   const { config, space, writer: writerContext } = opening;
   const { slots, identity } = writerContext;
-  const { scan, replay, tail, verdict } = await read(opening);
+  const { scan, replay, tail, condition } = await read(opening);
   const wasRecovering =
     replay?.state.recovering !== undefined ||
     scan.unlinked.some(({ parsed }) => parsed?.header.recovering !== undefined);
-  const writer = await continueLog(opening, verdict, scan, replay);
+  const writer = await continueLog(opening, condition, scan, replay);
   const { state } = writer;
   state.adoptHardState(slots.fields.hardState);
   state.generation = Math.max(state.generation, slots.fields.generation);

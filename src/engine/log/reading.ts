@@ -8,14 +8,14 @@ import { errorCode } from './errors.ts';
 import { type Replay, Replayer, TailWindow } from './replay.ts';
 import { Segment } from './segment.ts';
 import type { SegmentFile, SegmentScan } from './segment-scan.ts';
-import { classifyLog, type Verdict } from './tail.ts';
+import { classifyLog, type LogCondition } from './tail.ts';
 
 export interface ReadResult {
   readonly scan: SegmentScan;
   /** Undefined when the first segment cannot be read. */
   readonly replay: Replay | undefined;
   readonly tail: TailWindow;
-  readonly verdict: Verdict;
+  readonly condition: LogCondition;
 }
 
 interface ReadingContext {
@@ -32,7 +32,7 @@ export async function readLog(scan: SegmentScan, context: ReadingContext): Promi
   const first = scan.path[0];
   const replay =
     first === undefined ? undefined : await new Replayer(first, seed, tail).run(scan.path);
-  return { scan, replay, tail, verdict: await classifyLog(scan, replay, seed) };
+  return { scan, replay, tail, condition: await classifyLog(scan, replay, seed) };
 }
 
 /**
@@ -54,11 +54,13 @@ export async function readAfterDamage(
     const kept = new Set(path.map((segment) => segment.sequence));
     const unlinked = files.filter((file) => !kept.has(file.sequence));
     const reading = await tryToRead({ ...scan, path, unlinked, brokenAt: undefined }, context);
-    if (reading?.replay !== undefined && reading.verdict.kind !== 'damage') {
-      const { provenIndex, recovering } = reading.replay.state;
+    if (reading?.replay !== undefined && reading.condition.kind !== 'damage') {
+      const { durableStateIndex, recovering } = reading.replay.state;
       // A recovering node (one that may have lost acknowledged entries) has no vote to keep, and
       // the index up to which its state is on disk may refer to lost entries.
-      return recovering === undefined && first.base.index <= provenIndex ? reading : undefined;
+      return recovering === undefined && first.base.index <= durableStateIndex
+        ? reading
+        : undefined;
     }
     stoppedIn = reading?.replay?.stop.segment.sequence ?? first.sequence;
   }

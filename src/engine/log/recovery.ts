@@ -37,7 +37,7 @@ function filesAfterStop(scan: SegmentScan, replay: Replay | undefined): readonly
 }
 
 /** Salvages what it can from after the corruption into `state`, and returns what may be lost. */
-async function assess(
+async function salvageAndAssessLoss(
   damage: Damage,
   state: LogState,
   scan: SegmentScan,
@@ -47,12 +47,15 @@ async function assess(
   const salvage = new Salvage(seed);
   if (replay !== undefined) {
     const { segment, offset, header } = replay.stop;
-    salvage.touches(header?.touchesFrom ?? 0);
+    salvage.recordTouchedIndex(header?.lowestTouchedIndex ?? 0);
     const file = { sequence: segment.sequence, handle: segment.handle, parsed: undefined };
     await salvage.collect(file, offset);
   }
   for (const file of filesAfterStop(scan, replay)) await salvage.collect(file, 0);
-  let lostFromIndex = Math.min(state.lastIndex + 1, salvage.touchesFrom ?? state.lastIndex + 1);
+  let lostFromIndex = Math.min(
+    state.lastIndex + 1,
+    salvage.lowestTouchedIndex ?? state.lastIndex + 1,
+  );
   state.adoptHardState(salvage.hardState);
   const { installed, flushMark } = salvage;
   if (installed !== undefined && installed.generation > state.generation) {
@@ -111,7 +114,7 @@ export async function recoverFromDamage(
     throw new LogError('IDENTITY_LOST', `${location} and a slot are damaged: votes unknown`);
   }
   const state = replay?.state ?? emptyState(context.writer);
-  const info = await assess(damage, state, scan, replay, context.seed);
+  const info = await salvageAndAssessLoss(damage, state, scan, replay, context.seed);
   logger.error(
     { ...info },
     'the log is damaged: this node does not vote until the other nodes have repaired it',

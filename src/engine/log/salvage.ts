@@ -20,7 +20,7 @@ export class Salvage {
   flushMark: FlushMark | undefined;
   installed: InstalledSnapshot | undefined;
   /** Lowest index that a lost batch wrote or invalidated; undefined when none is known. */
-  touchesFrom: number | undefined;
+  lowestTouchedIndex: number | undefined;
   readonly #seed: number;
 
   constructor(seed: number) {
@@ -37,7 +37,7 @@ export class Salvage {
       const header = parseBatchHeader(sector, { segment: file.sequence, offset: at }, this.#seed);
       if (header === undefined) return;
       starts.push(at);
-      this.touches(header.touchesFrom);
+      this.recordTouchedIndex(header.lowestTouchedIndex);
     });
     for (const start of starts) {
       const reading = await readBatch(context, start);
@@ -46,8 +46,8 @@ export class Salvage {
     }
   }
 
-  touches(index: number): void {
-    if (index !== 0) this.touchesFrom = Math.min(index, this.touchesFrom ?? index);
+  recordTouchedIndex(index: number): void {
+    if (index !== 0) this.lowestTouchedIndex = Math.min(index, this.lowestTouchedIndex ?? index);
   }
 
   #header(header: SegmentHeader): void {

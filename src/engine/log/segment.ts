@@ -20,7 +20,7 @@ export class Segment {
    * Whether compaction may make this the log's first segment. False if a truncation or snapshot
    * invalidated its base entry (the last entry before the segment).
    */
-  baseIsLive = true;
+  isBaseValid = true;
   #readers = 0;
   #closing = false;
 

@@ -51,7 +51,7 @@ export interface LogStats {
   readonly lastIndex: LogIndex;
   readonly liveBytes: number;
   /** Free disk space is below the minimum, so new transactions are refused. */
-  readonly belowFloor: boolean;
+  readonly isSpaceLow: boolean;
 }
 
 export interface SegmentedLogDeps {
@@ -140,7 +140,7 @@ export class SegmentedLog implements LogStorage {
       firstIndex: writer.state.base.index + 1,
       lastIndex: writer.state.lastIndex,
       liveBytes: writer.segments.reduce((bytes, segment) => bytes + segment.endOffset, 0),
-      belowFloor: space.belowFloor,
+      isSpaceLow: space.isSpaceLow,
     };
   }
 
@@ -163,7 +163,7 @@ export class SegmentedLog implements LogStorage {
     return this.#job(async () => {
       const { writer } = this.#deps;
       const { state } = writer;
-      const durableStateIndex = state.provenIndex;
+      const durableStateIndex = state.durableStateIndex;
       if (index > durableStateIndex) {
         throw new LogError(
           'LOG_INVARIANT',
@@ -171,7 +171,7 @@ export class SegmentedLog implements LogStorage {
         );
       }
       const first = writer.segments.findLast(
-        (segment) => segment.baseIsLive && segment.base.index <= index,
+        (segment) => segment.isBaseValid && segment.base.index <= index,
       );
       if (first !== undefined && first !== writer.segments[0]) await writer.dropBefore(first);
       return { index: state.base.index, term: state.base.term };
@@ -205,12 +205,12 @@ export class SegmentedLog implements LogStorage {
 
   admissionOpen(): boolean {
     const { supply, space, writer } = this.#deps;
-    if (this.#status !== 'open' || space.belowFloor) return false;
+    if (this.#status !== 'open' || space.isSpaceLow) return false;
     return supply.available || (supply.isFilling && writer.hasHeadroom);
   }
 
   isSpaceLow(): boolean {
-    return this.#deps.space.belowFloor;
+    return this.#deps.space.isSpaceLow;
   }
 
   isPreallocating(): boolean {
@@ -235,19 +235,19 @@ export class SegmentedLog implements LogStorage {
   }
 
   /** How far to compact to meet the size limit. Undefined if no segment must or can go. */
-  surplusIndex(indexMax: LogIndex): LogIndex | undefined {
+  compactionIndex(indexMax: LogIndex): LogIndex | undefined {
     const { writer, config, space } = this.#deps;
     const { trailingBytesMax, segmentBytes } = config;
     // Keeps one segment even on a nearly full disk, so a slightly lagging follower needs no
     // snapshot.
-    const keptBytes = space.belowFloor
+    const keptBytes = space.isSpaceLow
       ? Math.min(segmentBytes, trailingBytesMax)
       : trailingBytesMax;
-    const upTo = Math.min(indexMax, writer.state.provenIndex);
+    const upTo = Math.min(indexMax, writer.state.durableStateIndex);
     let bytes = 0;
-    for (const { endOffset, base, baseIsLive } of writer.segments.slice(1).reverse()) {
+    for (const { endOffset, base, isBaseValid } of writer.segments.slice(1).reverse()) {
       bytes += endOffset;
-      if (bytes >= keptBytes && baseIsLive && base.index <= upTo) return base.index;
+      if (bytes >= keptBytes && isBaseValid && base.index <= upTo) return base.index;
     }
     return undefined;
   }

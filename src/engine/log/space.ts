@@ -24,7 +24,7 @@ export class SpaceWatch {
   }
 
   /** Whether free disk space is below the configured minimum. */
-  get belowFloor(): boolean {
+  get isSpaceLow(): boolean {
     return this.#freeBytes < this.#config.freeSpaceFloorBytes;
   }
 
@@ -79,7 +79,7 @@ export class SpaceWatch {
     try {
       const freeBytes = await files.freeBytes(directory);
       const below = freeBytes < freeSpaceFloorBytes;
-      if (below !== this.belowFloor) {
+      if (below !== this.isSpaceLow) {
         logger.warn(
           { freeBytes, freeBytesMin: freeSpaceFloorBytes },
           below ? 'the disk is nearly full' : 'space again',

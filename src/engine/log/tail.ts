@@ -100,7 +100,7 @@ export interface Damage {
   readonly offset: number;
 }
 
-export type Verdict =
+export type LogCondition =
   | { readonly kind: 'intact' }
   /** `[from, to)` of the last segment was only partly written, and was never acknowledged. */
   | { readonly kind: 'torn'; readonly from: number; readonly to: number }
@@ -111,16 +111,16 @@ export async function classifyLog(
   scan: SegmentScan,
   replay: Replay | undefined,
   seed: number,
-): Promise<Verdict> {
+): Promise<LogCondition> {
   // The number of a segment that should continue the log, but is missing or unreadable.
   const missing = scan.brokenAt;
-  const atBreak = (): Verdict => {
+  const atBreak = (): LogCondition => {
     const file = segmentName(missing ?? 0);
     return { kind: 'damage', damage: { reason: 'damaged', file, offset: 0 } };
   };
   if (replay === undefined) return atBreak();
   const { segment, offset, reader, header, chainBroken } = replay.stop;
-  const here = (reason: Damage['reason']): Verdict => {
+  const here = (reason: Damage['reason']): LogCondition => {
     return { kind: 'damage', damage: { reason, file: segmentName(segment.sequence), offset } };
   };
   if (replay.beforeEnd || chainBroken) return here('damaged');

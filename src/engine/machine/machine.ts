@@ -35,13 +35,13 @@ import {
   purge,
   QUARANTINED,
   ReadBudget,
-  RunningTransactions,
   recordAheadOfWall,
   recordClockCheck,
   recordTimeJump,
   Sessions,
   type TableDeps,
   TopicTable,
+  TransactionCache,
   TransactionTable,
   timeJumpsOf,
 } from '../execution/index.ts';
@@ -79,7 +79,7 @@ export class Machine {
       patterns: guardPatterns(options.patterns ?? createPatterns()),
       isLarge: options.isLarge ?? isLarge,
       partsCache: new PartsCache(),
-      running: new RunningTransactions(),
+      transactionCache: new TransactionCache(),
       statusListeners: features.flatMap(({ statusListener }) => statusListener?.() ?? []),
       budget: new ReadBudget(),
     };
@@ -87,7 +87,7 @@ export class Machine {
 
   /** Drops the caches, because another leader executes from now on. */
   forget(): void {
-    this.#deps.running.clear();
+    this.#deps.transactionCache.clear();
     forgetCaches(this.#deps);
   }
 
@@ -145,7 +145,7 @@ export class Execution {
   }
 
   run(command: Command): void {
-    this.#deps.budget.renew();
+    this.#deps.budget.reset();
     switch (command.kind) {
       case 'openSession': {
         const { nodeId, bootId } = command;
@@ -215,7 +215,7 @@ export class Execution {
     if (hasArchive(this.#state)) return;
     const jumps = timeJumpsOf(this.#state);
     for (const gid of gids) {
-      if (this.#table.hasReadEnough) return;
+      if (this.#table.isReadBudgetSpent) return;
       this.#try(gid, () => purge(this.#context, gid, jumps));
     }
   }

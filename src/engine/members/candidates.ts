@@ -49,7 +49,7 @@ export interface Poll {
   readonly zone: string;
   readonly voters: readonly Voter[];
   /** The leader's applied index at the previous poll. */
-  readonly earlierIndex: LogIndex;
+  readonly previousAppliedIndex: LogIndex;
   readonly nowMs: MonotonicMs;
   readonly eligibleMsMin: number;
 }
@@ -85,10 +85,10 @@ export function choose(poll: Poll, candidates: readonly Candidate[]): Choice {
   return { reason: reasons.join(', and ') || 'no voter of that zone responds' };
 }
 
-function ineligibilityOf(voter: Voter, { zone, earlierIndex }: Poll): string | undefined {
+function ineligibilityOf(voter: Voter, { zone, previousAppliedIndex }: Poll): string | undefined {
   if (voter.preferredZone !== zone) return 'has another cluster.preferredLeaderZone';
   if (voter.unfitness !== undefined) return voter.unfitness;
-  if (Math.min(voter.matchIndex, voter.appliedIndex) < earlierIndex) return 'is behind';
+  if (Math.min(voter.matchIndex, voter.appliedIndex) < previousAppliedIndex) return 'is behind';
   if (Math.abs(voter.clockOffsetMs ?? 0) > CLOCK_AGREEMENT_MS) return 'has a clock that differs';
   return undefined;
 }

@@ -32,7 +32,10 @@ export interface LeaderMoverDeps {
   /** How long a voter must stay eligible before it is chosen. */
   readonly eligibleMsMin?: number | undefined;
   /** Transfers leadership. `isStillWanted` is checked once the calls to services have drained. */
-  readonly handOver: (to: NodeId, isStillWanted: () => Promise<boolean>) => Promise<boolean>;
+  readonly transferLeadership: (
+    to: NodeId,
+    isStillWanted: () => Promise<boolean>,
+  ) => Promise<boolean>;
 }
 
 export interface PreferenceStatus {
@@ -48,7 +51,7 @@ export class LeaderMover {
   readonly #deps: LeaderMoverDeps;
   #candidates: readonly Candidate[] = [];
   /** This node's applied index at the previous poll, which a candidate must have reached. */
-  #earlierIndex: LogIndex;
+  #previousAppliedIndex: LogIndex;
   /** The outcome of the last poll. */
   #last: PreferenceStatus | undefined;
   #cancelPoll: Cancel | undefined;
@@ -56,7 +59,7 @@ export class LeaderMover {
 
   constructor(deps: LeaderMoverDeps) {
     this.#deps = deps;
-    this.#earlierIndex = deps.raft.appliedIndex;
+    this.#previousAppliedIndex = deps.raft.appliedIndex;
     this.#schedulePoll();
   }
 
@@ -93,7 +96,7 @@ export class LeaderMover {
     if (choice === undefined) this.#last = undefined;
     else if ('reason' in choice) this.#last = { zone, reason: choice.reason };
     else await this.#move(zone, choice.to);
-    this.#earlierIndex = appliedIndex;
+    this.#previousAppliedIndex = appliedIndex;
   }
 
   /** Returns undefined if this node need not transfer leadership for `zone`. */
@@ -108,7 +111,13 @@ export class LeaderMover {
     const { current, committed } = raft.members.view();
     if (current !== committed || isJoint(current)) return { reason: 'the members are changing' };
     const nowMs = clock.monotonicMs();
-    const poll = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, eligibleMsMin };
+    const poll = {
+      zone,
+      voters,
+      previousAppliedIndex: this.#previousAppliedIndex,
+      nowMs,
+      eligibleMsMin,
+    };
     this.#candidates = candidatesOf(poll, earlier);
     return choose(poll, this.#candidates);
   }
@@ -130,7 +139,7 @@ export class LeaderMover {
   }
 
   async #move(zone: string, to: NodeId): Promise<void> {
-    const { nodeId: leaderId, admin, nowMs, logger, handOver } = this.#deps;
+    const { nodeId: leaderId, admin, nowMs, logger, transferLeadership } = this.#deps;
     const move = { leaderId, zone, to };
     const waitReason = whyMoveMustWait(admin.state, move, nowMs());
     this.#last = { zone, reason: waitReason ?? `node ${to} is about to take over` };
@@ -138,7 +147,7 @@ export class LeaderMover {
     const recorded = await admin.propose(recordLeaderMove, move, { actor: CLUSTER_ACTOR });
     if (recorded.kind !== 'done' || this.#isStopped) return;
     logger.info({ to, zone }, 'the leader hands over to a node of the preferred zone');
-    if (await handOver(to, () => this.#isStillEligible(zone, to))) return;
+    if (await transferLeadership(to, () => this.#isStillEligible(zone, to))) return;
     logger.warn({ to, zone }, 'the node of the preferred zone has not taken over');
   }
 
@@ -150,7 +159,13 @@ export class LeaderMover {
     const { clock, zones } = this.#deps;
     const voters = await this.#pollVoters([to]);
     const nowMs = clock.monotonicMs();
-    const poll = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, eligibleMsMin: 0 };
+    const poll = {
+      zone,
+      voters,
+      previousAppliedIndex: this.#previousAppliedIndex,
+      nowMs,
+      eligibleMsMin: 0,
+    };
     const isSame = candidatesOf(poll, this.#candidates).some((candidate) =>
       this.#candidates.includes(candidate),
     );

@@ -49,12 +49,12 @@ export interface LeaderStepsDeps {
   readonly electionTimeoutMs: number;
   /** Polls these members for their status. */
   readonly pollStatus: (ids: readonly NodeId[]) => Promise<readonly MemberDescription[]>;
-  readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
+  readonly transferLeadership: (to: NodeId | undefined) => Promise<boolean>;
   readonly isStopped: () => boolean;
 }
 
 interface StepContext {
-  readonly leftMs: number;
+  readonly remainingMs: number;
   readonly isStillValid: () => boolean;
 }
 
@@ -95,7 +95,7 @@ export class LeaderSteps {
    */
   async step(
     request: MembershipRequest,
-    leftMs: number,
+    remainingMs: number,
     isCurrent: (configuration: Configuration) => boolean = () => true,
   ): Promise<MembershipOutcome> {
     const { raft, electionTimeoutMs } = this.#deps;
@@ -104,7 +104,7 @@ export class LeaderSteps {
     const isStillValid = (): boolean =>
       this.#isStillValid(configuration) && isCurrent(configuration);
     if (isJoint(configuration) || !isStillValid()) return AWAITING_COMMIT;
-    const outcome = await this.#execute(request, configuration, { leftMs, isStillValid });
+    const outcome = await this.#execute(request, configuration, { remainingMs, isStillValid });
     if (outcome.kind === 'refused') return outcome;
     return { ...outcome, id: subjectOf(request, configuration) };
   }
@@ -131,18 +131,18 @@ export class LeaderSteps {
         return AWAITING_COMMIT;
       case 'finalize':
         return this.#finalize(step, configuration);
-      case 'handOver':
-        return this.#handOver(step.to, configuration);
+      case 'transferLeadership':
+        return this.#transferLeadership(step.to, configuration);
     }
   }
 
   async #change(
     roles: RolesChange,
     configuration: Configuration,
-    { leftMs, isStillValid }: StepContext,
+    { remainingMs, isStillValid }: StepContext,
   ): Promise<MembershipOutcome> {
-    const { raft, nodeId, electionTimeoutMs, pollStatus, handOver } = this.#deps;
-    const catchUpMsMax = Math.ceil(Math.min(leftMs, CATCH_UP_TIMEOUTS * electionTimeoutMs));
+    const { raft, nodeId, electionTimeoutMs, pollStatus, transferLeadership } = this.#deps;
+    const catchUpMsMax = Math.ceil(Math.min(remainingMs, CATCH_UP_TIMEOUTS * electionTimeoutMs));
     const change = { ...roles, catchUpMsMax };
     const waiting =
       roles.promote.length > 0
@@ -164,7 +164,8 @@ export class LeaderSteps {
       // only if every learner to promote is already healthy.
       if (members.some(({ role, state }) => role === 'learner' && state !== 'well')) return waiting;
       const successor = leaving.includes(nodeId) ? members.find(canLead) : undefined;
-      if (successor !== undefined && (await handOver(successor.id))) return AWAITING_ELECTION;
+      if (successor !== undefined && (await transferLeadership(successor.id)))
+        return AWAITING_ELECTION;
     }
     if (!isStillValid()) return AWAITING_COMMIT;
     const result = raft.members.change(change);
@@ -203,8 +204,11 @@ export class LeaderSteps {
   }
 
   /** A transfer briefly stalls all transactions, so it is tried only if needed, and only once. */
-  async #handOver(to: NodeId | undefined, { voters }: Configuration): Promise<MembershipOutcome> {
-    const { nodeId, pollStatus, handOver } = this.#deps;
+  async #transferLeadership(
+    to: NodeId | undefined,
+    { voters }: Configuration,
+  ): Promise<MembershipOutcome> {
+    const { nodeId, pollStatus, transferLeadership } = this.#deps;
     const members = await pollStatus(
       to === undefined ? voters.filter((id) => id !== nodeId) : [to],
     );
@@ -215,7 +219,7 @@ export class LeaderSteps {
     }
     // If all can lead, the Raft core chooses the best one.
     const successor = eligible.length === members.length ? to : eligible[0]?.id;
-    if (await handOver(successor)) return AWAITING_ELECTION;
+    if (await transferLeadership(successor)) return AWAITING_ELECTION;
     return refused('no other node has taken over within an election timeout');
   }
 

@@ -30,7 +30,7 @@ export interface MembersDeps {
   readonly clock: Clock;
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
-  readonly facts: () => NodeDetails;
+  readonly details: () => NodeDetails;
   /**
    * Whether the node runs on a copied data directory that is not yet verified (replica/copies.ts).
    * Its voting is restricted, so it is reported as recovering.
@@ -38,7 +38,7 @@ export interface MembersDeps {
   readonly isUnverifiedCopy?: () => boolean;
   /** The addresses in the settings, which are used until the Raft configuration has its own. */
   readonly addresses: ReadonlyMap<NodeId, string>;
-  readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
+  readonly transferLeadership: (to: NodeId | undefined) => Promise<boolean>;
 }
 
 /** A request is retried this many times per election timeout. */
@@ -66,10 +66,10 @@ export class Members {
     });
     this.#rpc = deps.rpc;
     this.#rpc.handle('report', () => this.#report());
-    // The peer RPC's field names are fixed: `wish` is the request, `leftMs` its remaining time.
-    this.#rpc.handle('step', ({ wish: request, leftMs }) =>
-      isMembershipRequest(request) && typeof leftMs === 'number'
-        ? this.#steps.step(request, leftMs)
+    // The peer RPC's field names are fixed: `wish` is the request, `remainingMs` its remaining time.
+    this.#rpc.handle('step', ({ wish: request, leftMs: remainingMs }) =>
+      isMembershipRequest(request) && typeof remainingMs === 'number'
+        ? this.#steps.step(request, remainingMs)
         : undefined,
     );
   }
@@ -142,7 +142,7 @@ export class Members {
     return this.#steps.step(request, STEP_TIMEOUTS * this.#deps.electionTimeoutMs, isCurrent);
   }
 
-  async #sendToLeader(request: MembershipRequest, leftMs: number): Promise<MembershipOutcome> {
+  async #sendToLeader(request: MembershipRequest, remainingMs: number): Promise<MembershipOutcome> {
     const { raft, electionTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
     if (leaderId === undefined) return { kind: 'unfinished', message: 'no leader is known' };
@@ -159,7 +159,7 @@ export class Members {
       return { kind: 'done', leaderId, clusterVersion: 1, voters, learners };
     }
     const timeoutMs = STEP_TIMEOUTS * electionTimeoutMs;
-    const rpcRequest = { kind: 'step', wish: request, leftMs };
+    const rpcRequest = { kind: 'step', wish: request, leftMs: remainingMs };
     const outcome = (await this.#rpc.call(leaderId, rpcRequest, timeoutMs)) as
       | MembershipOutcome
       | undefined;
@@ -169,9 +169,9 @@ export class Members {
   }
 
   #report(): SelfReport {
-    const { raft, clusterVersionMax, facts } = this.#deps;
+    const { raft, clusterVersionMax, details } = this.#deps;
     const isRecovering = raft.leadership().recovering || this.#deps.isUnverifiedCopy?.() === true;
-    return { clusterVersionMax, appliedIndex: raft.appliedIndex, isRecovering, ...facts() };
+    return { clusterVersionMax, appliedIndex: raft.appliedIndex, isRecovering, ...details() };
   }
 
   /** Polls these members for their status. */

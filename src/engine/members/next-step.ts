@@ -23,7 +23,7 @@ export type Step =
   | { readonly kind: 'change'; readonly change: RolesChange }
   | { readonly kind: 'amend'; readonly amendment: Amendment }
   | Finalization
-  | { readonly kind: 'handOver'; readonly to: NodeId | undefined }
+  | { readonly kind: 'transferLeadership'; readonly to: NodeId | undefined }
   | RefusedOutcome;
 
 /** From this cluster version on, the members can change, and nodes report their status. */
@@ -141,12 +141,12 @@ function lead(
   const { voters } = configuration;
   if (kind === 'resign') {
     if (id !== leaderId) return NONE;
-    if (voters.length > 1) return { kind: 'handOver', to: undefined };
+    if (voters.length > 1) return { kind: 'transferLeadership', to: undefined };
     return refused(`node ${id} is the only voter, so no other node can lead`);
   }
   if (id === leaderId) return NONE;
   if (!isMember(configuration, id)) return noSuchMember(configuration, id);
-  if (voters.includes(id)) return { kind: 'handOver', to: id };
+  if (voters.includes(id)) return { kind: 'transferLeadership', to: id };
   return refused(`node ${id} is a learner, and only the voters ${voters.join(', ')} can lead`);
 }
 

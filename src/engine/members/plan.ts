@@ -159,9 +159,9 @@ function replacement(
   }
   const last = declaration.replacements.find((one) => one.address === address);
   if (last !== undefined && last.birthId !== birthId) {
-    const leftMs = last.timeMs + timing.replaceIntervalMs - nowMs;
-    if (leftMs > 0) {
-      const when = `in ${Math.ceil(leftMs / 60_000)} min, or by "assent member replace ${id}"`;
+    const remainingMs = last.timeMs + timing.replaceIntervalMs - nowMs;
+    if (remainingMs > 0) {
+      const when = `in ${Math.ceil(remainingMs / 60_000)} min, or by "assent member replace ${id}"`;
       return { reason: `${lost} soon after the last replacement, and is replaced ${when}` };
     }
   }

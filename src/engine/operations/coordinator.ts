@@ -11,7 +11,7 @@ import {
   PROVIDERS_VERSION,
 } from '../commands/index.ts';
 import { IncompleteTransactionError, type TopicPage } from '../state/index.ts';
-import { isHistoryDamaged, isStateLost, StoreError } from '../store/index.ts';
+import { isHistoryDamaged, isStateDamaged, StoreError } from '../store/index.ts';
 import {
   ADDED_COMPENSATION_VERSION,
   COMMIT_POINT_VERSION,
@@ -249,7 +249,7 @@ export class LocalCoordinator implements Coordinator {
 
   /** Read-your-writes after `execute`, which needs no ReadIndex. */
   readBack(gid: string): Promise<ReadOutcome<Transaction | undefined>> {
-    return this.readHere(() => this.#deps.reads.load(gid));
+    return this.readLocal(() => this.#deps.reads.load(gid));
   }
 
   list(filter: ListFilter): Promise<ReadOutcome<ListPage>> {
@@ -285,11 +285,11 @@ export class LocalCoordinator implements Coordinator {
         retryAfterMs: 1000,
       };
     }
-    return this.readHere(load);
+    return this.readLocal(load);
   }
 
   /** Reads locally, so `load` may see stale data. */
-  async readHere<T>(load: () => Promise<T>): Promise<Read<T>> {
+  async readLocal<T>(load: () => Promise<T>): Promise<Read<T>> {
     try {
       return { kind: 'value', value: await load() };
     } catch (error) {
@@ -369,7 +369,7 @@ function readRefusal(error: unknown): {
   readonly code: RefusalCode;
   readonly message: string;
 } {
-  if (isStateLost(error)) {
+  if (isStateDamaged(error)) {
     return {
       code: 'RECOVERING',
       message: 'the state of this node is damaged and will be rebuilt; ask another node',

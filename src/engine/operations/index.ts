@@ -15,5 +15,5 @@ export {
 export { PeerRpc } from './peer-rpc.ts';
 export type * from './types.ts';
 export type { Consensus } from './types.ts';
-export { unfinishedBecause } from './wait-rule.ts';
+export { unfinishedReasonOf } from './wait-rule.ts';
 export { RemoteWaits } from './waits.ts';

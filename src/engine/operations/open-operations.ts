@@ -26,12 +26,12 @@ import type { Consensus, OperationOutcome, OperationsConfig, RefusalCode } from 
 interface OpenOperation {
   readonly seq: number;
   readonly request: OperationRequest;
-  readonly isHeldBack: (() => boolean) | undefined;
+  readonly isQuarantined: (() => boolean) | undefined;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
   readonly done: (outcome: OperationOutcome) => void;
-  /** `handedOver`: sent to a leader, which has not replied yet. */
-  state: 'waiting' | 'handedOver' | 'appended';
+  /** `forwarded`: sent to a leader, which has not replied yet. */
+  state: 'waiting' | 'forwarded' | 'appended';
   /** The current attempt. A reply to an earlier one only says whether it may be in a log. */
   attempt: number;
   /** The term in which it was proposed. In a new term it must be proposed again. */
@@ -108,7 +108,7 @@ export class OpenOperations {
   execute(
     request: OperationRequest,
     timeoutMs: number,
-    isHeldBack?: () => boolean,
+    isQuarantined?: () => boolean,
   ): Promise<OperationOutcome> {
     if (this.#stopped) {
       return Promise.resolve(refused('DRAINING', 'this node is stopping'));
@@ -126,7 +126,7 @@ export class OpenOperations {
       const operation: OpenOperation = {
         seq: this.#nextSeq,
         request,
-        isHeldBack,
+        isQuarantined,
         startedAtMs: now,
         deadlineMs: now + timeoutMs,
         done: resolve,
@@ -254,13 +254,13 @@ export class OpenOperations {
   }
 
   #dispatch(operation: OpenOperation): void {
-    if (operation.attempt === 0 && operation.isHeldBack?.() === true) {
+    if (operation.attempt === 0 && operation.isQuarantined?.() === true) {
       this.#finish(operation.seq, refused('QUARANTINED', QUARANTINED));
       return;
     }
     const { leaderId, term } = this.#consensus.leadership();
     if (leaderId === undefined) return;
-    operation.state = 'handedOver';
+    operation.state = 'forwarded';
     operation.proposedTerm = term;
     operation.attempt += 1;
     const { attempt } = operation;
@@ -341,8 +341,8 @@ export class OpenOperations {
    * session to open, sets no timer.
    */
   #sweepWhileNeeded(): void {
-    const isSettled = this.#session === 'open' || this.#session === 'ended';
-    if (this.#stopped || (isSettled && this.#open.size === 0)) return;
+    const isOpenOrEnded = this.#session === 'open' || this.#session === 'ended';
+    if (this.#stopped || (isOpenOrEnded && this.#open.size === 0)) return;
     this.#cancelSweep ??= this.#clock.after(SWEEP_MS, () => {
       this.#cancelSweep = undefined;
       this.#sweep();
@@ -367,7 +367,7 @@ export class OpenOperations {
   }
 
   #expired(operation: OpenOperation): OperationOutcome {
-    if (operation.maybeAppended || operation.state === 'handedOver') {
+    if (operation.maybeAppended || operation.state === 'forwarded') {
       return unknown('the operation was handed to a leader and not confirmed in time');
     }
     if (this.#consensus.leadership().recovering) {

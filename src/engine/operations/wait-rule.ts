@@ -12,7 +12,7 @@ import {
   createPatterns,
   isDelayed,
   isDurable,
-  type UncommittedResults,
+  type UncommittedProgress,
 } from '../patterns/index.ts';
 import { type Attempt, awaitsOperator, type Transaction } from '../transaction/index.ts';
 
@@ -24,11 +24,11 @@ const IDLE_MS_MIN = 500;
  * No uncommitted results: the client waits for what is recorded, not for what an earlier leader may
  * have called.
  */
-const COMMITTED_ONLY: UncommittedResults = {
+const COMMITTED_ONLY: UncommittedProgress = {
   drivenSinceAccepted: true,
   started: new Set(),
   inflight: new Set(),
-  held: new Map(),
+  uncommittedResults: new Map(),
   commitEachResult: false,
 };
 
@@ -66,7 +66,7 @@ export type UnfinishedReason =
   /** No call has ended without success. */
   | { readonly kind: 'running' };
 
-export function unfinishedBecause(transaction: Transaction): UnfinishedReason {
+export function unfinishedReasonOf(transaction: Transaction): UnfinishedReason {
   if (isDelayed(transaction)) {
     return { kind: 'delayed' };
   }

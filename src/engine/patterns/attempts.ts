@@ -13,7 +13,7 @@ import {
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
-import type { Pattern, UncommittedResults } from './types.ts';
+import type { Pattern, UncommittedProgress } from './types.ts';
 
 /** The row's final status after this outcome. Undefined: it stays open, and is called again. */
 export function finalRowStatus(
@@ -93,31 +93,35 @@ export function retryNow({ definition, state }: Transaction, nowMs: number): Tra
 // other result is proposed at once, so that a new leader knows when to retry (docs/architecture.md
 // §Transactions, "Held successes").
 
-const HOLD_MS = 20;
+const BATCH_DELAY_MS = 20;
 
 /** The uncommitted results whose rows are still open, sorted by row. */
-export function heldResults(
+export function uncommittedResultsOf(
   { state }: Transaction,
-  pending: UncommittedResults,
+  pending: UncommittedProgress,
 ): readonly BranchResult[] {
-  const held: BranchResult[] = [];
+  const uncommittedResults: BranchResult[] = [];
   let isSorted = true;
   let isReversed = true;
-  for (const result of pending.held.values()) {
+  for (const result of pending.uncommittedResults.values()) {
     if (state.branches[result.row]?.status !== 'prepared') continue;
-    const last = held.at(-1);
+    const last = uncommittedResults.at(-1);
     isSorted &&= last === undefined || result.row > last.row;
     isReversed &&= last === undefined || result.row < last.row;
-    held.push(result);
+    uncommittedResults.push(result);
   }
   // `sort` allocates a kilobyte, and rows are nearly always called forwards or backwards.
-  if (isSorted) return held;
-  return isReversed ? held.reverse() : held.sort((a, b) => a.row - b.row);
+  if (isSorted) return uncommittedResults;
+  return isReversed
+    ? uncommittedResults.reverse()
+    : uncommittedResults.sort((a, b) => a.row - b.row);
 }
 
 /** The uncommitted results with truncated texts, as a command carries them. */
-export function recordedResults(held: readonly BranchResult[]): readonly BranchResult[] {
-  return held.map((result) => {
+export function recordedResults(
+  uncommittedResults: readonly BranchResult[],
+): readonly BranchResult[] {
+  return uncommittedResults.map((result) => {
     const detail = truncateText(result.detail, DETAIL_BYTES_MAX);
     return detail === result.detail ? result : { ...result, detail };
   });
@@ -127,15 +131,15 @@ export function recordedResults(held: readonly BranchResult[]): readonly BranchR
  * The cluster time (the log's clock) by which the results must be proposed. Setting a clock
  * back only makes it earlier.
  */
-export function heldResultsDeadlineMs(
-  held: readonly BranchResult[],
-  pending: UncommittedResults,
+export function proposalDeadlineMs(
+  uncommittedResults: readonly BranchResult[],
+  pending: UncommittedProgress,
 ): number {
   if (pending.commitEachResult) return Number.NEGATIVE_INFINITY;
   let earliestMs = Number.POSITIVE_INFINITY;
-  for (const { outcome, atMs, durationMs } of held) {
+  for (const { outcome, atMs, durationMs } of uncommittedResults) {
     if (outcome !== 'success') return Number.NEGATIVE_INFINITY;
-    earliestMs = Math.min(earliestMs, atMs + durationMs + HOLD_MS);
+    earliestMs = Math.min(earliestMs, atMs + durationMs + BATCH_DELAY_MS);
   }
   return earliestMs;
 }

@@ -37,7 +37,7 @@ import {
   UNTIL_RETRIED_MS,
   withRows,
 } from '../transaction/index.ts';
-import { CALLBACK_ROW, earliest, heldResults, recordedResults } from './attempts.ts';
+import { CALLBACK_ROW, earliest, recordedResults, uncommittedResultsOf } from './attempts.ts';
 import { hasOpenJoins, joinsToNotify } from './children.ts';
 import {
   awaitsReplay,
@@ -55,7 +55,7 @@ import {
 } from './journal.ts';
 import { withActionsResolvedFirst } from './keyed-steps.ts';
 import { freshProgress } from './new-transaction.ts';
-import type { NextActions, Pattern, RequestOutcome, UncommittedResults } from './types.ts';
+import type { NextActions, Pattern, RequestOutcome, UncommittedProgress } from './types.ts';
 import { callbackOf } from './workflow-input.ts';
 import { leasedUntilMs } from './workflow-lease.ts';
 
@@ -93,7 +93,7 @@ export function asDurable({ definition, state }: Transaction): Transaction {
   return { definition: withRows(definition, rows, definition.payloads), state: draft };
 }
 
-function next(transaction: Transaction, nowMs: number, pending: UncommittedResults): NextActions {
+function next(transaction: Transaction, nowMs: number, pending: UncommittedProgress): NextActions {
   const actions = nextSequentialActions(transaction, nowMs, pending);
   const standalone = standaloneCompensations(transaction, 'compensate');
   if (standalone.length === 0 || actions.record !== undefined) return actions;
@@ -111,10 +111,10 @@ function next(transaction: Transaction, nowMs: number, pending: UncommittedResul
 function nextSequentialActions(
   transaction: Transaction,
   nowMs: number,
-  pending: UncommittedResults,
+  pending: UncommittedProgress,
 ): NextActions {
   const { status } = transaction.state;
-  const results = recordedResults(heldResults(transaction, pending)).map(asRecorded);
+  const results = recordedResults(uncommittedResultsOf(transaction, pending)).map(asRecorded);
   const decision = results.length === 0 ? decisionOf(transaction, nowMs) : undefined;
   if (results.length > 0 || decision !== undefined || hasParentOrChildWork(transaction, nowMs)) {
     const record = { results, decision, retries: 0 };
@@ -221,7 +221,7 @@ function waitText(transaction: Transaction, nowMs: number): string {
 function callAtMs(transaction: Transaction): number | undefined {
   const { branches } = transaction.state;
   const plannedMs = branches[CALLBACK_ROW]?.retryAtMs;
-  const leasedMs = leasedUntilMs(transaction);
+  const leaseEndMs = leasedUntilMs(transaction);
   if (isCompensating(transaction.state)) {
     const nextUndo = nextCompensation(transaction);
     const awaitsChildren =
@@ -232,10 +232,10 @@ function callAtMs(transaction: Transaction): number | undefined {
     // a step, which no longer runs.
     const isCalledBack = needsWorker(transaction) && replayWaitEndMs(transaction) === undefined;
     const backsOff = isCalledBack && isWorkerFailing(transaction);
-    return Math.max(retryMs, leasedMs, (backsOff && plannedMs) || 0);
+    return Math.max(retryMs, leaseEndMs, (backsOff && plannedMs) || 0);
   }
   if (!isRunning(transaction.state)) return undefined;
-  if (leasedMs > 0 || isWorkerFailing(transaction)) return Math.max(leasedMs, plannedMs ?? 0);
+  if (leaseEndMs > 0 || isWorkerFailing(transaction)) return Math.max(leaseEndMs, plannedMs ?? 0);
   return earliest([plannedMs, openTimers(transaction)[0]?.endMs]);
 }
 

@@ -75,7 +75,7 @@ export {
   SHORT_RESULT_BYTES_MAX,
 } from './registered-rows.ts';
 export { rowOrderOf } from './row-order.ts';
-export { compensationsOfAnyLeader, NO_UNCOMMITTED_RESULTS } from './saga-compensation.ts';
+export { compensationsOfAnyLeader, NO_UNCOMMITTED_PROGRESS } from './saga-compensation.ts';
 export { sagaOrderOf } from './saga-input.ts';
 export {
   canTakeInputs,

@@ -29,7 +29,7 @@ import {
   type Transaction,
 } from '../transaction/index.ts';
 import { isCompensation } from './journal.ts';
-import type { NextActions, UncommittedResults } from './types.ts';
+import type { NextActions, UncommittedProgress } from './types.ts';
 import { leasedUntilMs } from './workflow-lease.ts';
 
 /** A wait of ten years, which in practice only an operator ends. */
@@ -100,7 +100,7 @@ export function rowToCall(transaction: Transaction, row: number): number {
 /** Replaces each planned compensation with its action, if that has an unknown outcome (IK2). */
 export function withActionsResolvedFirst(
   transaction: Transaction,
-  { inflight, held }: UncommittedResults,
+  { inflight, uncommittedResults }: UncommittedProgress,
   actions: NextActions,
 ): NextActions {
   const rows = actions.call.map((row) => rowToCall(transaction, row));
@@ -109,7 +109,7 @@ export function withActionsResolvedFirst(
   const branchId = transaction.definition.branches[resolved]?.branchId;
   return {
     ...actions,
-    call: rows.filter((row) => !inflight.has(row) && !held.has(row)),
+    call: rows.filter((row) => !inflight.has(row) && !uncommittedResults.has(row)),
     waitingFor: () => `the outcome of action ${branchId}, before it is compensated`,
   };
 }

@@ -15,30 +15,34 @@ import {
 import {
   CALLBACK_ROW,
   earliest,
-  heldResults,
-  heldResultsDeadlineMs,
+  proposalDeadlineMs,
   recordedResults,
+  uncommittedResultsOf,
 } from './attempts.ts';
 import { deliverAtMs } from './msg-input.ts';
 
-import type { NextActions, UncommittedResults } from './types.ts';
+import type { NextActions, UncommittedProgress } from './types.ts';
 
 interface MsgView {
   readonly transaction: Transaction;
-  readonly pending: UncommittedResults;
+  readonly pending: UncommittedProgress;
   /**
    * The results that the leader has in memory and the log lacks, for unfinished rows.
    * Sorted by row.
    */
-  readonly held: readonly BranchResult[];
+  readonly uncommittedResults: readonly BranchResult[];
 }
 
 export function nextMsg(
   transaction: Transaction,
   nowMs: number,
-  pending: UncommittedResults,
+  pending: UncommittedProgress,
 ): NextActions {
-  const view = { transaction, pending, held: heldResults(transaction, pending) };
+  const view = {
+    transaction,
+    pending,
+    uncommittedResults: uncommittedResultsOf(transaction, pending),
+  };
   switch (transaction.state.status) {
     case 'prepared':
       return nextPrepared(view, nowMs);
@@ -50,7 +54,7 @@ export function nextMsg(
       // Late results are recorded, as after a forced stop (docs/protocol.md §12.25).
       return {
         call: [],
-        record: view.held.length === 0 ? undefined : recordOf(view, undefined),
+        record: view.uncommittedResults.length === 0 ? undefined : recordOf(view, undefined),
         waitUntilMs: undefined,
         waitingFor: () => 'nothing: it is finished',
       };
@@ -77,7 +81,8 @@ function nextPrepared(view: MsgView, nowMs: number): NextActions {
   const checkBack = effectiveStatus(view, CALLBACK_ROW);
   if (checkBack === 'succeed') return decide(view, { to: 'submitted' });
   if (checkBack === 'failed') return decide(view, { to: 'failed', reason: checkBackReason(view) });
-  if (view.held.length > 0) return waiting('the commit of results', recordOf(view, undefined));
+  if (view.uncommittedResults.length > 0)
+    return waiting('the commit of results', recordOf(view, undefined));
   if (pending.inflight.has(CALLBACK_ROW)) return waiting('the response of query_prepared');
   const atMs = checkBackAtMs(transaction);
   if (nowMs < atMs) {
@@ -88,7 +93,10 @@ function nextPrepared(view: MsgView, nowMs: number): NextActions {
 
 function nextSubmitted(view: MsgView, nowMs: number): NextActions {
   const { transaction, pending } = view;
-  const proposeMs = view.held.length === 0 ? undefined : heldResultsDeadlineMs(view.held, pending);
+  const proposeMs =
+    view.uncommittedResults.length === 0
+      ? undefined
+      : proposalDeadlineMs(view.uncommittedResults, pending);
   const deliverMs = deliverAtMs(transaction);
   if (deliverMs !== undefined && nowMs < deliverMs) {
     const record = isDue(proposeMs, nowMs) ? recordOf(view, undefined) : undefined;
@@ -100,13 +108,13 @@ function nextSubmitted(view: MsgView, nowMs: number): NextActions {
   const call: number[] = [];
   const times: (number | undefined)[] = [];
   for (const row of blocked ? [] : open) {
-    if (pending.inflight.has(row) || pending.held.has(row)) continue;
+    if (pending.inflight.has(row) || pending.uncommittedResults.has(row)) continue;
     const retryAtMs = transaction.state.branches[row]?.retryAtMs;
     if (retryAtMs === undefined || retryAtMs <= nowMs) call.push(row);
     else times.push(retryAtMs);
   }
   let record: NextActions['record'];
-  if (view.held.length > 0 && (blocked || isDue(proposeMs, nowMs))) {
+  if (view.uncommittedResults.length > 0 && (blocked || isDue(proposeMs, nowMs))) {
     record = recordOf(view, undefined);
   } else {
     times.push(proposeMs);
@@ -143,7 +151,7 @@ function openRows(view: MsgView): { readonly open: readonly number[]; readonly b
 function effectiveStatus({ transaction, pending }: MsgView, row: number): BranchStatus {
   const committed = transaction.state.branches[row]?.status ?? 'prepared';
   if (committed !== 'prepared') return committed;
-  const outcome = pending.held.get(row)?.outcome;
+  const outcome = pending.uncommittedResults.get(row)?.outcome;
   if (outcome === 'success') return 'succeed';
   return outcome === 'failure' && row === CALLBACK_ROW ? 'failed' : committed;
 }
@@ -151,7 +159,7 @@ function effectiveStatus({ transaction, pending }: MsgView, row: number): Branch
 function checkBackReason({ transaction, pending }: MsgView): string {
   const progress = transaction.state.branches[CALLBACK_ROW];
   const recorded = progress?.lastAttempts.at(-1) ?? progress?.firstAttempts.at(-1);
-  const attempt = pending.held.get(CALLBACK_ROW) ?? recorded;
+  const attempt = pending.uncommittedResults.get(CALLBACK_ROW) ?? recorded;
   return attempt?.outcome === 'failure'
     ? actionFailedReason(transaction.definition.queryPrepared, attempt.detail)
     : FAIL_MESSAGE_LOST;
@@ -161,8 +169,8 @@ function isDue(timeMs: number | undefined, nowMs: number): boolean {
   return timeMs !== undefined && timeMs <= nowMs;
 }
 
-function recordOf({ held }: MsgView, decision: Decision | undefined) {
-  return { results: recordedResults(held), decision, retries: 0 };
+function recordOf({ uncommittedResults }: MsgView, decision: Decision | undefined) {
+  return { results: recordedResults(uncommittedResults), decision, retries: 0 };
 }
 
 function decide(view: MsgView, decision: Decision): NextActions {
@@ -183,5 +191,7 @@ function describeWait(view: MsgView, open: readonly number[], call: readonly num
   const named =
     rows.length > 1 ? `action ${branchId} and ${rows.length - 1} more` : `action ${branchId}`;
   if (running.length > 0) return `the response of ${named}`;
-  return view.held.length > 0 ? 'the commit of results' : `the next attempt of ${named}`;
+  return view.uncommittedResults.length > 0
+    ? 'the commit of results'
+    : `the next attempt of ${named}`;
 }

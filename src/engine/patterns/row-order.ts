@@ -35,12 +35,12 @@ export function rowOrderOf(definition: TransactionDefinition): OrderOfRow {
 }
 
 function sagaOrder(definition: TransactionDefinition): OrderOfRow {
-  const { predecessors, followers } = graphOf(definition);
+  const { predecessors, successors } = graphOf(definition);
   return (row) => {
     const step = stepOfRow(row);
     return isActionRow(row)
       ? { after: (predecessors[step] ?? []).map(actionRow) }
-      : { after: (followers[step] ?? []).map(compensateRow), compensates: actionRow(step) };
+      : { after: (successors[step] ?? []).map(compensateRow), compensates: actionRow(step) };
   };
 }
 

@@ -25,14 +25,14 @@ import {
   type SagaView,
   viewOf,
 } from './saga-view.ts';
-import type { UncommittedResults } from './types.ts';
+import type { UncommittedProgress } from './types.ts';
 
 /** A leader has no uncommitted results for a transaction that it takes over. */
-export const NO_UNCOMMITTED_RESULTS: UncommittedResults = {
+export const NO_UNCOMMITTED_PROGRESS: UncommittedProgress = {
   drivenSinceAccepted: false,
   started: new Set(),
   inflight: new Set(),
-  held: new Map(),
+  uncommittedResults: new Map(),
   commitEachResult: false,
 };
 
@@ -44,8 +44,8 @@ export function requiredCompensations(view: SagaView): readonly number[] {
   const rows: number[] = [];
   for (let step = 0; step < view.stepCount; step += 1) {
     const row = actionRow(step);
-    const { started, inflight, held } = view.pending;
-    const ran = mayHaveRun(progressOf(view, row)) || held.has(row);
+    const { started, inflight, uncommittedResults } = view.pending;
+    const ran = mayHaveRun(progressOf(view, row)) || uncommittedResults.has(row);
     if (ran || started.has(row) || inflight.has(row) || inherited.has(step)) {
       rows.push(compensateRow(step));
     }
@@ -58,7 +58,7 @@ export function requiredCompensations(view: SagaView): readonly number[] {
  * must assume every call that was possible (SA3).
  */
 export function compensationsOfAnyLeader(transaction: Transaction): readonly number[] {
-  return requiredCompensations(viewOf(transaction, NO_UNCOMMITTED_RESULTS));
+  return requiredCompensations(viewOf(transaction, NO_UNCOMMITTED_PROGRESS));
 }
 
 /** SA3: steps that a leader before this one may have started without a trace in the log. */

@@ -28,7 +28,7 @@ import {
   retryLimitReason,
   timeoutReason,
 } from '../transaction/index.ts';
-import { earliest, heldResultsDeadlineMs, recordedResults } from './attempts.ts';
+import { earliest, proposalDeadlineMs, recordedResults } from './attempts.ts';
 
 import { requiredCompensations } from './saga-compensation.ts';
 import { awaitedResult } from './saga-results.ts';
@@ -38,8 +38,8 @@ import {
   compensateRow,
   effectiveStatus,
   everyAction,
+  hasUncommittedResult,
   isActionRow,
-  isHeld,
   isRunnable,
   progressOf,
   type SagaView,
@@ -89,7 +89,7 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
     needsNoCompensation(step) || effectiveStatus(view, compensateRow(step)) === 'succeed';
   const isCommitted = (step: number): boolean =>
     needsNoCompensation(step) || progressOf(view, compensateRow(step)).status === 'succeed';
-  const { followers } = view;
+  const { successors } = view;
   const candidates: number[] = [];
   let open = 0;
   for (let step = 0; step < view.stepCount; step += 1) {
@@ -97,16 +97,16 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
     open += 1;
     // If an operator has edited a payload, the action's result decides which payload is
     // compensated, so it must be committed first (execution/late-results.ts).
-    const awaitsResultCommit = repairs !== undefined && isHeld(view, actionRow(step));
+    const awaitsResultCommit = repairs !== undefined && hasUncommittedResult(view, actionRow(step));
     const ownActionEnded = !view.pending.inflight.has(actionRow(step)) && !awaitsResultCommit;
-    if (ownActionEnded && (followers[step] ?? []).every(isRolledBack)) {
+    if (ownActionEnded && (successors[step] ?? []).every(isRolledBack)) {
       candidates.push(compensateRow(step));
     }
   }
   if (open === 0) return decide(view, { to: 'failed', reason: '' });
   return drive(view, nowMs, {
     candidates,
-    adjacency: followers,
+    adjacency: successors,
     isCommitted,
     deadlineMs: undefined,
   });
@@ -114,7 +114,7 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
 
 /** A finished saga only records late results, as after a forced stop (docs/protocol.md §12.25). */
 export function nextFinished(view: SagaView): NextActions {
-  const record = view.held.length === 0 ? undefined : recordOf(view, undefined);
+  const record = view.uncommittedResults.length === 0 ? undefined : recordOf(view, undefined);
   return { call: [], record, waitUntilMs: undefined, waitingFor: () => 'nothing: it is finished' };
 }
 
@@ -124,7 +124,7 @@ function abortReason(view: SagaView, nowMs: number): string | undefined {
   for (let step = 0; step < view.stepCount; step += 1) {
     const row = actionRow(step);
     if (effectiveStatus(view, row) !== 'failed') continue;
-    const attempt = view.pending.held.get(row) ?? lastAttempt(progressOf(view, row));
+    const attempt = view.pending.uncommittedResults.get(row) ?? lastAttempt(progressOf(view, row));
     return attempt?.outcome === 'failure'
       ? actionFailedReason(definition.branches[row]?.url ?? '', attempt.detail)
       : FAIL_MESSAGE_LOST;
@@ -157,7 +157,7 @@ function drive(view: SagaView, nowMs: number, direction: Direction): NextActions
   const hasStepOptions = transaction.definition.options.extensions?.steps !== undefined;
   let blocked = false;
   for (const row of direction.candidates) {
-    if (pending.inflight.has(row) || isHeld(view, row)) continue;
+    if (pending.inflight.has(row) || hasUncommittedResult(view, row)) continue;
     if (uncommittedLevels(stepOfRow(row)) > uncommittedLevelsMax) {
       blocked = true;
       continue;
@@ -172,8 +172,8 @@ function drive(view: SagaView, nowMs: number, direction: Direction): NextActions
     else times.push(atMs);
   }
   let record: NextActions['record'];
-  if (view.held.length > 0) {
-    const proposeMs = blocked ? nowMs : heldResultsDeadlineMs(view.held, pending);
+  if (view.uncommittedResults.length > 0) {
+    const proposeMs = blocked ? nowMs : proposalDeadlineMs(view.uncommittedResults, pending);
     if (proposeMs <= nowMs) record = recordOf(view, undefined);
     else times.push(proposeMs);
   }
@@ -182,7 +182,7 @@ function drive(view: SagaView, nowMs: number, direction: Direction): NextActions
 }
 
 function recordOf(view: SagaView, decision: Decision | undefined) {
-  const results: readonly BranchResult[] = recordedResults(view.held);
+  const results: readonly BranchResult[] = recordedResults(view.uncommittedResults);
   const forward = view.transaction.state.status === 'submitted';
   return { results, decision, retries: forward ? retriesOf(view).retries : 0 };
 }
@@ -208,7 +208,7 @@ function describeWait(
   // This runs lazily, so the rows in `call` may be in flight by now.
   const running = [...new Set([...call, ...view.pending.inflight])];
   if (running.length > 0) return `the response of ${rowNames(view, running)}`;
-  if (view.held.length > 0) return 'the commit of results';
+  if (view.uncommittedResults.length > 0) return 'the commit of results';
   const retried: number[] = [];
   const forward = view.transaction.state.status === 'submitted';
   for (const [row, progress] of view.transaction.state.branches.entries()) {

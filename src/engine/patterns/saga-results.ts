@@ -36,8 +36,8 @@ import {
 } from '../transaction/index.ts';
 import {
   actionRow,
+  hasUncommittedResult,
   isActionRow,
-  isHeld,
   progressOf,
   type SagaView,
   stepOfRow,
@@ -247,7 +247,7 @@ export function awaitedResult(view: SagaView, row: number): 'running' | 'commit'
   for (const { source } of inputsOf(view.transaction.definition).get(step) ?? []) {
     const from = actionRow(source);
     if (from === row || progressOf(view, from).status !== 'prepared') continue;
-    if (isHeld(view, from)) return 'commit';
+    if (hasUncommittedResult(view, from)) return 'commit';
     if (isActionRow(row) || view.pending.inflight.has(from)) awaited = 'running';
   }
   return awaited;

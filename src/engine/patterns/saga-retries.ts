@@ -57,7 +57,7 @@ export function retriesOf(view: SagaView): {
   const { definition, state } = view.transaction;
   if (!hasRetryLimit(view.transaction)) return { retries: 0, exceeded: false };
   let count = endedWithoutResult(view.transaction);
-  for (const { row, outcome } of view.held) {
+  for (const { row, outcome } of view.uncommittedResults) {
     if (isActionRow(row) && (outcome === 'ongoing' || outcome === 'unknown')) count += 1;
   }
   const limit = definition.options.retryLimit;

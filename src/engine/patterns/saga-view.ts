@@ -10,27 +10,27 @@ import type {
   Transaction,
   TransactionDefinition,
 } from '../transaction/index.ts';
-import { heldResults } from './attempts.ts';
-import type { UncommittedResults } from './types.ts';
+import { uncommittedResultsOf } from './attempts.ts';
+import type { UncommittedProgress } from './types.ts';
 
 /** A saga's committed state, together with the leader's uncommitted results. */
 export interface SagaView {
   readonly transaction: Transaction;
-  readonly pending: UncommittedResults;
+  readonly pending: UncommittedProgress;
   readonly stepCount: number;
   readonly predecessors: readonly (readonly number[])[];
   /** For each step, the steps that wait for it. */
-  readonly followers: readonly (readonly number[])[];
+  readonly successors: readonly (readonly number[])[];
   /** The uncommitted results of the rows that are still `prepared`, sorted by row. */
-  readonly held: readonly BranchResult[];
+  readonly uncommittedResults: readonly BranchResult[];
 }
 
-export function viewOf(transaction: Transaction, pending: UncommittedResults): SagaView {
+export function viewOf(transaction: Transaction, pending: UncommittedProgress): SagaView {
   const { definition } = transaction;
   const stepCount = definition.branches.length >> 1;
-  const { predecessors, followers } = graphOf(definition);
-  const held = heldResults(transaction, pending);
-  return { transaction, pending, stepCount, predecessors, followers, held };
+  const { predecessors, successors } = graphOf(definition);
+  const uncommittedResults = uncommittedResultsOf(transaction, pending);
+  return { transaction, pending, stepCount, predecessors, successors, uncommittedResults };
 }
 
 export function progressOf(view: SagaView, row: number): BranchProgress {
@@ -40,16 +40,17 @@ export function progressOf(view: SagaView, row: number): BranchProgress {
 }
 
 /** Whether the row is unfinished in the log, but the leader has an uncommitted result for it. */
-export function isHeld(view: SagaView, row: number): boolean {
-  return view.pending.held.has(row) && progressOf(view, row).status === 'prepared';
+export function hasUncommittedResult(view: SagaView, row: number): boolean {
+  return view.pending.uncommittedResults.has(row) && progressOf(view, row).status === 'prepared';
 }
 
 /** A row's status once the uncommitted results are recorded. Only an action can fail. */
 export function effectiveStatus(view: SagaView, row: number): BranchStatus {
   const committed = progressOf(view, row).status;
-  const held = committed === 'prepared' ? view.pending.held.get(row) : undefined;
-  if (held?.outcome === 'success') return 'succeed';
-  return held?.outcome === 'failure' && isActionRow(row) ? 'failed' : committed;
+  const uncommittedResults =
+    committed === 'prepared' ? view.pending.uncommittedResults.get(row) : undefined;
+  if (uncommittedResults?.outcome === 'success') return 'succeed';
+  return uncommittedResults?.outcome === 'failure' && isActionRow(row) ? 'failed' : committed;
 }
 
 /** Whether every predecessor of a step has succeeded, as far as `succeeded` knows. */
@@ -96,7 +97,7 @@ type Adjacency = readonly (readonly number[])[];
 
 interface Graph {
   readonly predecessors: Adjacency;
-  readonly followers: Adjacency;
+  readonly successors: Adjacency;
 }
 
 const SHARED_STEPS_MAX = 16;
@@ -128,7 +129,7 @@ function sharedGraphs(concurrent: boolean): readonly Graph[] {
 
 function makeGraph(saga: Parameters<typeof predecessorsOf>[0]): Graph {
   const predecessors = predecessorsOf(saga);
-  return { predecessors, followers: followersOf(predecessors) };
+  return { predecessors, successors: successorsOf(predecessors) };
 }
 
 /** For each step, the steps that must have succeeded before it starts. No duplicates. */
@@ -148,12 +149,12 @@ export function predecessorsOf(saga: {
 }
 
 /** For each step, the steps that wait for it. */
-function followersOf(predecessors: Adjacency): Adjacency {
-  const followers = predecessors.map((): number[] => []);
+function successorsOf(predecessors: Adjacency): Adjacency {
+  const successors = predecessors.map((): number[] => []);
   for (const [step, before] of predecessors.entries()) {
-    for (const number of before) followers[number]?.push(step);
+    for (const number of before) successors[number]?.push(step);
   }
-  return followers;
+  return successors;
 }
 
 /**

@@ -144,13 +144,13 @@ function arePrerequisitesDone(
   row: number,
   forward: boolean,
 ): boolean {
-  const { predecessors, followers } = graphOf(definition);
+  const { predecessors, successors } = graphOf(definition);
   const step = stepOfRow(row);
   if (forward) {
     const before = predecessors[step] ?? [];
     return before.every((number) => state.branches[actionRow(number)]?.status === 'succeed');
   }
-  return (followers[step] ?? []).every((number) => {
+  return (successors[step] ?? []).every((number) => {
     const progress = state.branches[compensateRow(number)];
     return progress?.isUndoRequired !== true || progress.status === 'succeed';
   });

@@ -11,23 +11,24 @@
 //        its second-phase call anyway, so it does not matter what an earlier leader has started.
 
 import type { BranchResult, Decision, Transaction } from '../transaction/index.ts';
-import { earliest, heldResults, heldResultsDeadlineMs, recordedResults } from './attempts.ts';
+import { earliest, proposalDeadlineMs, recordedResults, uncommittedResultsOf } from './attempts.ts';
 import { rowsInOrder, type TwoPhase, timeoutOf } from './two-phase-rows.ts';
-import type { NextActions, UncommittedResults } from './types.ts';
+import type { NextActions, UncommittedProgress } from './types.ts';
 
 export interface TwoPhaseView {
   readonly phases: TwoPhase;
   readonly transaction: Transaction;
-  readonly pending: UncommittedResults;
+  readonly pending: UncommittedProgress;
 }
 
 export function nextTwoPhase(view: TwoPhaseView, nowMs: number): NextActions {
   const { transaction, pending } = view;
-  const held = heldResults(transaction, pending);
+  const uncommittedResults = uncommittedResultsOf(transaction, pending);
   switch (transaction.state.status) {
     case 'prepared': {
       const { atMs, reason } = timeoutOf(transaction);
-      if (nowMs >= atMs) return decide(held, { to: 'aborting', reason, compensate: [] });
+      if (nowMs >= atMs)
+        return decide(uncommittedResults, { to: 'aborting', reason, compensate: [] });
       return {
         call: [],
         record: undefined,
@@ -37,13 +38,14 @@ export function nextTwoPhase(view: TwoPhaseView, nowMs: number): NextActions {
     }
     case 'submitted':
     case 'aborting':
-      return drive(view, held, nowMs);
+      return drive(view, uncommittedResults, nowMs);
     case 'succeed':
     case 'failed':
       // Late results are recorded, as after a forced stop (docs/protocol.md §12.25).
       return {
         call: [],
-        record: held.length === 0 ? undefined : recordOf(held, undefined),
+        record:
+          uncommittedResults.length === 0 ? undefined : recordOf(uncommittedResults, undefined),
         waitUntilMs: undefined,
         waitingFor: () => 'nothing: it is finished',
       };
@@ -51,43 +53,52 @@ export function nextTwoPhase(view: TwoPhaseView, nowMs: number): NextActions {
 }
 
 /** Calls the next row in order. When none is left, ends the transaction. */
-function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number): NextActions {
+function drive(
+  view: TwoPhaseView,
+  uncommittedResults: readonly BranchResult[],
+  nowMs: number,
+): NextActions {
   const { pending, transaction } = view;
   const { state } = transaction;
   const { nextRow, uncommitted, withoutUrl } = findNextRow(view);
   if (nextRow === undefined) {
     const forward = state.status === 'submitted';
-    return decide(held, forward ? { to: 'succeed' } : { to: 'failed', reason: '' });
+    return decide(uncommittedResults, forward ? { to: 'succeed' } : { to: 'failed', reason: '' });
   }
   // One call at a time. This leader's call may still be in flight although a result from another
   // leader has already ended its row.
   const [running] = pending.inflight;
   const blocked = uncommitted > (pending.commitEachResult ? 0 : 1);
-  const canCall = running === undefined && !blocked && !pending.held.has(nextRow);
+  const canCall = running === undefined && !blocked && !pending.uncommittedResults.has(nextRow);
   const retryAtMs = state.branches[nextRow]?.retryAtMs;
   const isDue = retryAtMs === undefined || retryAtMs <= nowMs;
   const call = canCall && isDue ? [nextRow, ...withoutUrl] : [];
   const times: (number | undefined)[] = canCall && !isDue ? [retryAtMs] : [];
   let record: NextActions['record'];
-  if (held.length > 0) {
-    const proposeMs = blocked ? nowMs : heldResultsDeadlineMs(held, pending);
-    if (proposeMs <= nowMs) record = recordOf(held, undefined);
+  if (uncommittedResults.length > 0) {
+    const proposeMs = blocked ? nowMs : proposalDeadlineMs(uncommittedResults, pending);
+    if (proposeMs <= nowMs) record = recordOf(uncommittedResults, undefined);
     else times.push(proposeMs);
   }
   const waitingFor = () =>
-    describeWait(transaction, nextRow, { running: running ?? call[0], held });
+    describeWait(transaction, nextRow, { running: running ?? call[0], uncommittedResults });
   return { call, record, waitUntilMs: earliest(times), waitingFor };
 }
 
 function describeWait(
   { definition }: Transaction,
   nextRow: number,
-  now: { readonly running: number | undefined; readonly held: readonly BranchResult[] },
+  now: {
+    readonly running: number | undefined;
+    readonly uncommittedResults: readonly BranchResult[];
+  },
 ): string {
   const branch = definition.branches[now.running ?? nextRow];
   const name = `${branch?.op ?? 'row'} ${branch?.branchId ?? nextRow}`;
   if (now.running !== undefined) return `the response of ${name}`;
-  return now.held.length > 0 ? 'the commit of results' : `the next attempt of ${name}`;
+  return now.uncommittedResults.length > 0
+    ? 'the commit of results'
+    : `the next attempt of ${name}`;
 }
 
 /**
@@ -109,7 +120,7 @@ function findNextRow({ phases, transaction, pending }: TwoPhaseView): {
   for (const row of rows) {
     const hasUrl = definition.branches[row]?.url !== '';
     if (state.branches[row]?.status === 'succeed') continue;
-    if (pending.held.get(row)?.outcome === 'success') {
+    if (pending.uncommittedResults.get(row)?.outcome === 'success') {
       if (nextRow === undefined && hasUrl) uncommitted += 1;
       continue;
     }
@@ -120,15 +131,15 @@ function findNextRow({ phases, transaction, pending }: TwoPhaseView): {
   return { nextRow, uncommitted, withoutUrl };
 }
 
-function decide(held: readonly BranchResult[], decision: Decision): NextActions {
+function decide(uncommittedResults: readonly BranchResult[], decision: Decision): NextActions {
   return {
     call: [],
-    record: recordOf(held, decision),
+    record: recordOf(uncommittedResults, decision),
     waitUntilMs: undefined,
     waitingFor: () => `the commit of its decision: ${decision.to}`,
   };
 }
 
-function recordOf(held: readonly BranchResult[], decision: Decision | undefined) {
-  return { results: recordedResults(held), decision, retries: 0 };
+function recordOf(uncommittedResults: readonly BranchResult[], decision: Decision | undefined) {
+  return { results: recordedResults(uncommittedResults), decision, retries: 0 };
 }

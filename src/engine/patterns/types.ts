@@ -19,7 +19,7 @@ import type {
 import type { CreationContext } from './new-transaction.ts';
 
 /** What the leader knows and the log does not contain yet. */
-export interface UncommittedResults {
+export interface UncommittedProgress {
   /** This leader has driven the transaction in its own term since it was accepted. */
   readonly drivenSinceAccepted: boolean;
   /** Rows this leader has called since loading it. Never shrinks (docs/protocol.md §12.20). */
@@ -27,7 +27,7 @@ export interface UncommittedResults {
   /** Rows with a call in flight. */
   readonly inflight: ReadonlySet<number>;
   /** Results that arrived and are not committed, by row. */
-  readonly held: ReadonlyMap<number, BranchResult>;
+  readonly uncommittedResults: ReadonlyMap<number, BranchResult>;
   /** `UpdateBranchSync: 1`: every result is committed before the next step starts. */
   readonly commitEachResult: boolean;
 }
@@ -69,7 +69,7 @@ export interface Pattern {
   validate(input: TransactionInput): OperationResult | undefined;
   /** A new transaction from a prepare or a submit. */
   create(input: TransactionInput, defaults: TransactionDefaults, at: CreationContext): Transaction;
-  next(transaction: Transaction, nowMs: number, pending: UncommittedResults): NextActions;
+  next(transaction: Transaction, nowMs: number, pending: UncommittedProgress): NextActions;
   /**
    * Whether the outcome `failure` ends a row of this op; else it is retried as an unknown error.
    */

@@ -69,8 +69,9 @@ export function postponeCallback(
   const row = state.branches[CALLBACK_ROW];
   if (row === undefined) throw new Error(`workflow ${definition.gid} has no callback row`);
   const intervalMs = sign === 'progress' ? definition.baseIntervalMs : row.intervalMs;
-  const leasedMs = nowMs + intervalMs;
-  const retryAtMs = sign === 'progress' ? leasedMs : Math.max(leasedMs, row.retryAtMs ?? 0);
+  const postponedUntilMs = nowMs + intervalMs;
+  const retryAtMs =
+    sign === 'progress' ? postponedUntilMs : Math.max(postponedUntilMs, row.retryAtMs ?? 0);
   const draft = draftOf(state);
   draft.intervalMs = intervalMs;
   // A workflow without a callback URL expires, counting from `updateTimeMs` (workflow.ts WF1).
@@ -126,9 +127,9 @@ export function registerStep(
   if (!isRunning(stored)) {
     return { result: error(`no trans with gid: ${request.gid} status: prepared found`) };
   }
-  const leased = postponeCallback(stored, timeMs, 'progress');
+  const postponed = postponeCallback(stored, timeMs, 'progress');
   const isExempt = clusterVersion >= STEP_END_VERSION && endsStartedStep(stored, request, op);
-  return (isExempt ? appendRows : addRows)(leased, request, [{ op, url: '', status }], timeMs);
+  return (isExempt ? appendRows : addRows)(postponed, request, [{ op, url: '', status }], timeMs);
 }
 
 /** Whether the request ends a step whose start, its `business` row, is recorded (WR3). */

@@ -20,11 +20,11 @@ import type {
   TransactionDefaults,
   TransactionInput,
 } from '../transaction/index.ts';
-import { CALLBACK_ROW, callbackRow, heldResults, recordedResults } from './attempts.ts';
+import { CALLBACK_ROW, callbackRow, recordedResults, uncommittedResultsOf } from './attempts.ts';
 import { DURABLE } from './durable.ts';
 import { isDurable } from './journal.ts';
 import { type CreationContext, NO_ORDERS, newTransaction } from './new-transaction.ts';
-import type { NextActions, Pattern, UncommittedResults } from './types.ts';
+import type { NextActions, Pattern, UncommittedProgress } from './types.ts';
 import { callbackOf, validateWorkflow } from './workflow-input.ts';
 import { acquireLease, leasedUntilMs } from './workflow-lease.ts';
 import { postponeCallback, registerStep } from './workflow-requests.ts';
@@ -82,12 +82,13 @@ function createWorkflow(
 function nextWorkflow(
   transaction: Transaction,
   nowMs: number,
-  pending: UncommittedResults,
+  pending: UncommittedProgress,
 ): NextActions {
   // Callback results that the leader has in memory and the log lacks.
-  const held = heldResults(transaction, pending);
-  const results = recordedResults(held);
-  const record = held.length === 0 ? undefined : { results, decision: undefined, retries: 0 };
+  const uncommittedResults = uncommittedResultsOf(transaction, pending);
+  const results = recordedResults(uncommittedResults);
+  const record =
+    uncommittedResults.length === 0 ? undefined : { results, decision: undefined, retries: 0 };
   const { definition, state } = transaction;
   if (state.status !== 'prepared') {
     return actions({ record, waitingFor: () => 'nothing: it is finished' });

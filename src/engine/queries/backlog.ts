@@ -61,7 +61,7 @@ const STATUSES = TRANSACTION_STATUSES.filter((status) => !isFinal(status));
  * or an internal error.
  */
 const CAUSES = ['parked', 'failing', 'not_called', 'ongoing'];
-const READS_AT_ONCE = 16;
+const READ_CONCURRENCY = 16;
 const PACE = { workMs: 4, pauseMs: 16 };
 
 /** Counts by status and transaction type. Reads only index keys, not the transactions. */
@@ -113,7 +113,7 @@ export async function collectStuckStats(source: UnfinishedSource): Promise<Stuck
   for await (const transaction of unfinished(source)) {
     const now = source.queryContext();
     const { status, createTimeMs } = transaction.state;
-    const causes = blockersOf(transaction, now.nowMs, now.isHeld).map(causeOf);
+    const causes = blockersOf(transaction, now.nowMs, now.isThrottled).map(causeOf);
     const group = stuck.find(
       ({ labels }) => labels.status === status && causes.includes(labels.cause),
     );
@@ -142,7 +142,7 @@ function overdueMs(transaction: Transaction, now: QueryContext): number {
   if (planned?.call.length === 0 && planned.record === undefined) return 0;
   const isHeldOnPurpose = (row: number): boolean => {
     const [target, path] = [targetOfRow(transaction, row), pathOfRow(transaction, row)];
-    return now.isHeld(target, path) || now.isLimited?.(target, path) === true;
+    return now.isThrottled(target, path) || now.isLimited?.(target, path) === true;
   };
   return awaitedRows(transaction, now.nowMs).some(isHeldOnPurpose) ? 0 : lateMs;
 }
@@ -159,8 +159,8 @@ async function* unfinished(source: UnfinishedSource): AsyncGenerator<Transaction
     const isOfKind = (one: Transaction | undefined): one is Transaction =>
       one?.state.status === kind.status && one.state.type === kind.type;
     for await (const gids of candidatesOf(source, kind, timeSlice)) {
-      for (let at = 0; at < gids.length; at += READS_AT_ONCE) {
-        const found = await Promise.all(gids.slice(at, at + READS_AT_ONCE).map(read));
+      for (let at = 0; at < gids.length; at += READ_CONCURRENCY) {
+        const found = await Promise.all(gids.slice(at, at + READ_CONCURRENCY).map(read));
         yield* found.filter(isOfKind);
         await timeSlice.yieldIfOver();
       }

@@ -78,16 +78,16 @@ async function candidatesByTerms(
   const read = Number.isFinite(startMs) ? indexes : [[]];
   const pages = await Promise.all(read.map((ranges) => sortKeysIn(reader, ranges, limit)));
   if (!pages.every((page) => page !== undefined)) return undefined;
-  const { orders, isLast } = intersection(pages, limit);
+  const { sortKeys, isLast } = intersection(pages, limit);
   const indexCount = read.length;
-  if (!isLast) return { entries: orders.map(listEntryOf), isLast, indexCount };
-  const capacity = limit - orders.length;
+  if (!isLast) return { entries: sortKeys.map(listEntryOf), isLast, indexCount };
+  const capacity = limit - sortKeys.length;
   const before = { ...query, createdToMs: Math.min(createdToMs, startMs - 1) };
   const unindexed = Number.isFinite(startMs) ? before : query;
   const older = await sortKeysIn(reader, listingRangesOf(unindexed), capacity);
   if (older === undefined) return undefined;
   return {
-    entries: [...orders, ...older].map(listEntryOf),
+    entries: [...sortKeys, ...older].map(listEntryOf),
     isLast: older.length < capacity,
     indexCount,
   };
@@ -101,18 +101,18 @@ async function candidatesByTerms(
 function intersection(
   pages: readonly (readonly string[])[],
   limit: number,
-): { readonly orders: readonly string[]; readonly isLast: boolean } {
+): { readonly sortKeys: readonly string[]; readonly isLast: boolean } {
   const ended = pages.filter(({ length }) => length < limit).sort((a, b) => a.length - b.length);
   const lastOf = (page: readonly string[]): string => page.at(-1) ?? '';
   const rarest = ended[0] ?? pages.reduce((a, b) => (lastOf(a) >= lastOf(b) ? a : b));
   const isLast = ended.length > 0;
   const others = pages.map((page) => ({ has: new Set(page), end: page[limit - 1] }));
-  const orders = rarest.filter(
+  const sortKeys = rarest.filter(
     (sortKey) =>
       (!isLast && sortKey === lastOf(rarest)) ||
       others.every(({ has, end }) => has.has(sortKey) || (end !== undefined && sortKey > end)),
   );
-  return { orders, isLast };
+  return { sortKeys, isLast };
 }
 
 function listingRangesOf(query: Query): readonly (KeyRange | undefined)[] {

@@ -34,7 +34,7 @@ const STEP_MS = 10_000;
 const SPAN_MS_MAX = 86_400_000;
 const POINTS_MAX = 360;
 /** A log entry is timestamped before it commits, so the latest seconds' counts may still grow. */
-const UNSETTLED_SECONDS = 3;
+const INCOMPLETE_SECONDS = 3;
 /** After a sample, the next one waits this many times as long as it took. */
 const COOLDOWN_FACTOR = 9;
 
@@ -61,7 +61,7 @@ export class DayStatistics {
       const nowMs = deps.nowMs();
       if (!(await deps.isCurrent()) || isStopped) return;
       this.#countedMs = Math.max(this.#countedMs, deps.nowMs() - this.#uptimeMs());
-      this.#addSeconds(deps.seconds(nowMs).slice(0, -UNSETTLED_SECONDS));
+      this.#addSeconds(deps.seconds(nowMs).slice(0, -INCOMPLETE_SECONDS));
       await this.#sample(deps);
     };
     const startedMs = deps.clock.monotonicMs();

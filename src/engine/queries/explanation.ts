@@ -11,7 +11,7 @@ import {
   awaitedRows,
   type Blocker,
   blockersOf,
-  type IsHeld,
+  type IsThrottled,
   isRunByWorker,
   pathOfRow,
   plannedActions,
@@ -47,9 +47,9 @@ export interface QueryContext {
   readonly isQuarantined: boolean;
   readonly holdOf: (target: string, path: string) => Hold | undefined;
   /** Whether a pause, an outage or the quarantine holds back calls to a target's path. */
-  readonly isHeld: IsHeld;
+  readonly isThrottled: IsThrottled;
   /** Whether an operator has limited the rate or the concurrency of a target or path. */
-  readonly isLimited?: IsHeld;
+  readonly isLimited?: IsThrottled;
   /** The path prefixes for which an operator has set rules. */
   readonly prefixesOf?: (target: string) => readonly string[];
   /** The leader's queues in which the transaction's calls wait for a rate or concurrency limit. */
@@ -113,7 +113,7 @@ function endText(transaction: Transaction, nowMs: number): string {
 }
 
 function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
-  const { nowMs, isQuarantined, holdOf, isHeld } = queryContext;
+  const { nowMs, isQuarantined, holdOf, isThrottled } = queryContext;
   if (isQuarantined) {
     return {
       cause: 'quarantine',
@@ -130,7 +130,7 @@ function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
       unblock: 'an operator compares it with the services, and runs "assent txn release"',
     };
   }
-  const [blocker, ...others] = blockersOf(transaction, nowMs, isHeld);
+  const [blocker, ...others] = blockersOf(transaction, nowMs, isThrottled);
   if (blocker === undefined)
     return queuedWait(transaction, queryContext) ?? ordinaryWait(transaction, queryContext);
   const call = callName(transaction, blocker.row ?? 0, others.length);

@@ -49,7 +49,7 @@ export class StateQueries implements TransactionReads {
     const keys = pages.map((pairs) => pairs.map(([key]) => key));
     const { gids, nextPosition } = mergeListing(keys, filter.limit);
     let from = 0;
-    const { values, isCut } = await readBounded(filter, async (length) => {
+    const { values, isTruncated } = await readBounded(filter, async (length) => {
       await timeSlice.yieldIfOver();
       const slice = gids.slice(from, from + length);
       from += length;
@@ -59,7 +59,7 @@ export class StateQueries implements TransactionReads {
     const last = transactions.at(-1);
     return {
       transactions,
-      nextPosition: isCut && last !== undefined ? positionAfter(last.state) : nextPosition,
+      nextPosition: isTruncated && last !== undefined ? positionAfter(last.state) : nextPosition,
     };
   }
 
@@ -89,16 +89,19 @@ export class StateQueries implements TransactionReads {
     let range = topicPageRange(position);
     if (range === undefined) return undefined;
     const timeSlice = new TimeSlice(this.#clock, REQUEST_PACE);
-    const { values, isCut } = await readBounded({ limit: limit + 1, bytesMax }, async (length) => {
-      await timeSlice.yieldIfOver();
-      if (range === undefined) return [];
-      const { lt } = range;
-      const pairs = await this.#reader().range({ ...range, limit: length });
-      const last = pairs.at(-1);
-      range = last === undefined ? undefined : { gte: `${last[0]}\x00`, lt };
-      return pairs.map((pair) => ({ value: pair, bytes: pair[1].length }));
-    });
-    return topicPage(values, isCut ? values.length : limit, isCut);
+    const { values, isTruncated } = await readBounded(
+      { limit: limit + 1, bytesMax },
+      async (length) => {
+        await timeSlice.yieldIfOver();
+        if (range === undefined) return [];
+        const { lt } = range;
+        const pairs = await this.#reader().range({ ...range, limit: length });
+        const last = pairs.at(-1);
+        range = last === undefined ? undefined : { gte: `${last[0]}\x00`, lt };
+        return pairs.map((pair) => ({ value: pair, bytes: pair[1].length }));
+      },
+    );
+    return topicPage(values, isTruncated ? values.length : limit, isTruncated);
   }
 
   async #topic(name: string): Promise<TopicPage> {
@@ -128,7 +131,7 @@ interface SizedValue<T> {
 async function readBounded<T>(
   { limit, bytesMax }: { readonly limit: number; readonly bytesMax: number },
   next: (length: number) => Promise<readonly SizedValue<T>[]>,
-): Promise<{ readonly values: readonly T[]; readonly isCut: boolean }> {
+): Promise<{ readonly values: readonly T[]; readonly isTruncated: boolean }> {
   const values: T[] = [];
   let bytes = 0;
   let length = 1;
@@ -136,13 +139,13 @@ async function readBounded<T>(
     const requested = Math.min(length, limit - values.length);
     const slice = await next(requested);
     for (const one of slice) {
-      if (bytes >= bytesMax) return { values, isCut: true };
+      if (bytes >= bytesMax) return { values, isTruncated: true };
       values.push(one.value);
       bytes += one.bytes;
     }
-    if (slice.length < requested) return { values, isCut: false };
+    if (slice.length < requested) return { values, isTruncated: false };
     const lengthThatFits = Math.floor((SLICE_BYTES * values.length) / Math.max(1, bytes));
     length = Math.max(1, Math.min(2 * length, SLICE_LENGTH_MAX, lengthThatFits));
   }
-  return { values, isCut: false };
+  return { values, isTruncated: false };
 }

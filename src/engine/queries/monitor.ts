@@ -25,7 +25,7 @@ interface MonitorDeps {
   /** In post-restore quarantine, the cluster calls no service. */
   readonly isQuarantined: () => boolean;
   /** A target service's pauses, rate and concurrency limits, and whether it is down. */
-  readonly conditionOf: (target: string) => TargetRecord | undefined;
+  readonly recordOf: (target: string) => TargetRecord | undefined;
 }
 
 /**
@@ -38,7 +38,7 @@ export class Monitor {
   /** The statistics of the last 24 hours. Empty unless the node records them. */
   readonly dayStatistics = new DayStatistics();
   readonly #deps: MonitorDeps;
-  #flow: ThroughputCounter;
+  #throughput: ThroughputCounter;
   #workflows: OpenWorkflows;
   #counter: UnfinishedCounter | undefined;
   #lastUsedMs = 0;
@@ -50,7 +50,7 @@ export class Monitor {
 
   constructor(deps: MonitorDeps) {
     this.#deps = deps;
-    this.#flow = new ThroughputCounter(deps.store.apply.appliedTimeMs);
+    this.#throughput = new ThroughputCounter(deps.store.apply.appliedTimeMs);
     this.#workflows = new OpenWorkflows(() => deps.store.reader);
   }
 
@@ -62,26 +62,26 @@ export class Monitor {
     const nowMs = this.#deps.nowMs();
     const isQuarantined = this.#deps.isQuarantined();
     const holdOf = (target: string, path: string): Hold | undefined =>
-      isQuarantined ? { kind: 'quarantine' } : holdBy(this.#deps.conditionOf(target), path);
+      isQuarantined ? { kind: 'quarantine' } : holdBy(this.#deps.recordOf(target), path);
     const isLimited = (target: string, path: string): boolean => {
-      const targetRecord = this.#deps.conditionOf(target);
+      const targetRecord = this.#deps.recordOf(target);
       const rules = targetRecord === undefined ? [] : allRulesOf(targetRecord, path);
       return rules.some(({ limits }) => (limits.callsPerSecond ?? limits.concurrency) !== null);
     };
     const prefixesOf = (target: string): readonly string[] =>
-      this.#deps.conditionOf(target)?.paths?.map(({ path }) => path) ?? [];
+      this.#deps.recordOf(target)?.paths?.map(({ path }) => path) ?? [];
     return {
       nowMs,
       isQuarantined,
       holdOf,
       isLimited,
       prefixesOf,
-      isHeld: (target, path) => holdOf(target, path) !== undefined,
+      isThrottled: (target, path) => holdOf(target, path) !== undefined,
     };
   }
 
   perSecond(untilMs: number): ReturnType<ThroughputCounter['perSecond']> {
-    return this.#flow.perSecond(untilMs);
+    return this.#throughput.perSecond(untilMs);
   }
 
   count(): Promise<Count> {
@@ -108,7 +108,7 @@ export class Monitor {
   ): void {
     this.#workflows.reindexed(name, before, after);
     const status = statusOfIndexes(after);
-    this.#flow.count(statusOfIndexes(before), status, timeMs);
+    this.#throughput.count(statusOfIndexes(before), status, timeMs);
     if (this.#counter === undefined) return;
     if (status === undefined || isFinal(status)) this.#ended.add(gidOfBytes(name));
     else this.#ended.delete(gidOfBytes(name));
@@ -125,7 +125,7 @@ export class Monitor {
   }
 
   snapshotInstalled(): void {
-    this.#flow = new ThroughputCounter(this.#deps.store.apply.appliedTimeMs);
+    this.#throughput = new ThroughputCounter(this.#deps.store.apply.appliedTimeMs);
     this.#workflows = new OpenWorkflows(() => this.#deps.store.reader);
     this.#dropCounter();
   }

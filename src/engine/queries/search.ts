@@ -8,7 +8,7 @@
 //        more follow.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
-import { type IsHeld, matches, type TransactionFilter } from '../descriptions/index.ts';
+import { type IsThrottled, matches, type TransactionFilter } from '../descriptions/index.ts';
 import type { Key, ListEntry, StateReader } from '../state/index.ts';
 import { readListed } from '../store/index.ts';
 import { isFinal, type Transaction } from '../transaction/index.ts';
@@ -21,7 +21,7 @@ export interface Search {
   readonly limit: number;
   readonly nowMs: number;
   /** Whether calls to a service are held back, by a pause, an outage or the quarantine. */
-  readonly isHeld?: IsHeld;
+  readonly isThrottled?: IsThrottled;
   readonly timeSlice?: TimeSlice;
 }
 
@@ -41,8 +41,8 @@ const KEYS_MAX = 10_000;
  */
 const SCANNED_MAX = 500;
 const BYTES_MAX = 8 * 1024 * 1024;
-const CANDIDATES_AT_ONCE = 500;
-const READS_AT_ONCE = 16;
+const CANDIDATES_PER_PAGE = 500;
+const READ_CONCURRENCY = 16;
 
 /**
  * `reader` is called for each read, because installing a snapshot replaces the reader. Returns
@@ -52,7 +52,7 @@ export async function searchTransactions(
   reader: () => StateReader,
   search: Search,
 ): Promise<SearchPage | undefined> {
-  const { filter, limit, nowMs, isHeld, timeSlice } = search;
+  const { filter, limit, nowMs, isThrottled, timeSlice } = search;
   const transactions: Transaction[] = [];
   let { cursor } = search;
   let scanned = 0;
@@ -63,7 +63,7 @@ export async function searchTransactions(
     return value;
   };
   for (let keyCount = 0; keyCount < KEYS_MAX; ) {
-    const length = keyCount === 0 ? Math.min(limit + 1, CANDIDATES_AT_ONCE) : CANDIDATES_AT_ONCE;
+    const length = keyCount === 0 ? Math.min(limit + 1, CANDIDATES_PER_PAGE) : CANDIDATES_PER_PAGE;
     const page = await candidatesAfter(reader, filter, cursor, length);
     if (page === undefined) return undefined;
     const { entries, isLast, indexCount } = page;
@@ -77,10 +77,10 @@ export async function searchTransactions(
       );
       if (capacity <= 0 || bytes >= BYTES_MAX) return { transactions, cursor, scanned };
       await timeSlice?.yieldIfOver();
-      const slice = wanted.splice(0, Math.min(capacity, READS_AT_ONCE));
+      const slice = wanted.splice(0, Math.min(capacity, READ_CONCURRENCY));
       const read = await Promise.all(slice.map(({ gid }) => readListed({ get }, gid)));
       const found = read.filter((one) => one !== undefined);
-      transactions.push(...found.filter((one) => matches(filter, one, nowMs, isHeld)));
+      transactions.push(...found.filter((one) => matches(filter, one, nowMs, isThrottled)));
       scanned += slice.length;
       cursor = slice.at(-1)?.position ?? cursor;
     }
@@ -103,12 +103,12 @@ export async function countTransactions(
   let count = 0;
   let cursor: string | undefined = '';
   // Each page does bounded work (SE2), so a limit on pages bounds the whole count.
-  const pagesMax = needsNoReads ? keysMax / CANDIDATES_AT_ONCE : scannedMax / SCANNED_MAX;
+  const pagesMax = needsNoReads ? keysMax / CANDIDATES_PER_PAGE : scannedMax / SCANNED_MAX;
   for (let pages = 0; pages < pagesMax && cursor !== undefined; pages += 1) {
     await search.timeSlice?.yieldIfOver();
     if (needsNoReads) {
       const entries: readonly ListEntry[] =
-        (await candidatesAfter(reader, search.filter, cursor, CANDIDATES_AT_ONCE))?.entries ?? [];
+        (await candidatesAfter(reader, search.filter, cursor, CANDIDATES_PER_PAGE))?.entries ?? [];
       count += entries.filter(({ gid }) => gid.startsWith(search.filter.gidPrefix ?? '')).length;
       cursor = entries.at(-1)?.position;
     } else {

@@ -34,9 +34,9 @@ const BOUNDS = {
   soonMax: 200,
 };
 const SOON_MS = 3_600_000;
-const KEYS_AT_ONCE = 1_000;
+const KEYS_PER_PAGE = 1_000;
 /** Small, because reads that complete together are decoded without yielding. */
-const READS_AT_ONCE = 4;
+const READ_CONCURRENCY = 4;
 const PACE = { workMs: 4, pauseMs: 16 };
 
 export async function sampleStuck(source: BacklogSource, bounds = BOUNDS): Promise<StuckSample> {
@@ -50,14 +50,14 @@ export async function sampleStuck(source: BacklogSource, bounds = BOUNDS): Promi
     gidOf: (key: Key) => { readonly gid: string },
     max: number,
   ): Promise<boolean> => {
-    for (let { gte } = range, keyCount = 0; keyCount < bounds.keysMax; keyCount += KEYS_AT_ONCE) {
-      const pairs = await source.reader().range({ gte, lt: range.lt, limit: KEYS_AT_ONCE });
+    for (let { gte } = range, keyCount = 0; keyCount < bounds.keysMax; keyCount += KEYS_PER_PAGE) {
+      const pairs = await source.reader().range({ gte, lt: range.lt, limit: KEYS_PER_PAGE });
       for (const { gid } of pairs.map(([key]) => gidOf(key))) {
         if (stuckIndexGids.has(gid)) continue;
         if (gids.size >= max) return false;
         gids.add(gid);
       }
-      const last = pairs[KEYS_AT_ONCE - 1];
+      const last = pairs[KEYS_PER_PAGE - 1];
       if (last === undefined) return true;
       gte = `${last[0]}\x00`;
       await timeSlice.yieldIfOver();
@@ -82,12 +82,12 @@ async function countStuck(
   timeSlice: TimeSlice,
 ): Promise<number> {
   let count = 0;
-  for (let at = 0; at < gids.length; at += READS_AT_ONCE) {
-    const slice = gids.slice(at, at + READS_AT_ONCE);
+  for (let at = 0; at < gids.length; at += READ_CONCURRENCY) {
+    const slice = gids.slice(at, at + READ_CONCURRENCY);
     const read = await Promise.all(slice.map((gid) => readListed(source.reader(), gid)));
-    const { nowMs, isHeld } = source.queryContext();
+    const { nowMs, isThrottled } = source.queryContext();
     for (const one of read) {
-      if (one && blockerOf(one, nowMs, isHeld)) count += 1;
+      if (one && blockerOf(one, nowMs, isThrottled)) count += 1;
       await timeSlice.yieldIfOver();
     }
   }

@@ -93,7 +93,7 @@ export function summaryOf(transaction: Transaction, nowMs: number): Summary | un
 
 export function tallyOf(
   summaries: ReadonlyMap<string, Summary>,
-  { isHeld, prefixesOf }: Pick<QueryContext, 'isHeld' | 'prefixesOf'>,
+  { isThrottled, prefixesOf }: Pick<QueryContext, 'isThrottled' | 'prefixesOf'>,
 ): Tally {
   const byStatus = { prepared: 0, submitted: 0, aborting: 0, succeed: 0, failed: 0 };
   const byTarget = new Map<string, TargetGroups>();
@@ -106,7 +106,7 @@ export function tallyOf(
     const all =
       ifHeld === NONE
         ? blockers
-        : blockers.concat(ifHeld.filter(({ target, path }) => isHeld(target, path)));
+        : blockers.concat(ifHeld.filter(({ target, path }) => isThrottled(target, path)));
     if (all.length === 0) continue;
     stuckCount += 1;
     oldestStuckMs = Math.min(oldestStuckMs, createdMs);

@@ -19,7 +19,7 @@ import {
   activeRange,
   IncompleteTransactionError,
   type ReadableState,
-  readNow,
+  readTransactionSync,
   type StateReader,
 } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
@@ -248,7 +248,7 @@ function weightOf({ blockers, ifHeld }: Summary): number {
 /** Returns undefined for a transaction of which some stored records are missing. */
 function readSync(state: ReadableState, gid: string): Transaction | undefined {
   try {
-    return readNow(state, gid, 'withoutPayloads');
+    return readTransactionSync(state, gid, 'withoutPayloads');
   } catch (error) {
     if (error instanceof IncompleteTransactionError) return undefined;
     throw error;

@@ -87,7 +87,7 @@ export function planRelease(stored: Transaction, context: RepairContext): Plan {
 /**
  * Refuses unless the transaction is unfinished, and still on hold or in quarantine after a restore.
  */
-function refusalUnlessInherited(
+function refusalUnlessRestored(
   stored: Transaction,
   { state }: RepairContext,
 ): RefusedRepair | undefined {
@@ -98,7 +98,7 @@ function refusalUnlessInherited(
 }
 
 export function planAddBranch(stored: Transaction, lost: LostBranch, context: RepairContext): Plan {
-  const refused = refusalUnlessInherited(stored, context);
+  const refused = refusalUnlessRestored(stored, context);
   if (refused !== undefined) return refused;
   const { gid, type, status } = stored.state;
   const { branchId, registration, payloadBase64 = '' } = lost;
@@ -139,7 +139,7 @@ export function planReverse(stored: Transaction, context: RepairContext): Plan {
   // A request that is repeated must not reverse it back.
   if (stored.state.repairs?.some(({ action }) => action === 'reverse') === true)
     return unchanged(stored, 'its decision was reversed already');
-  const refused = refusalUnlessInherited(stored, context);
+  const refused = refusalUnlessRestored(stored, context);
   if (refused !== undefined) return refused;
   const { type, status } = stored.state;
   if (type === 'workflow') return impossible('the rollback of a workflow cannot be reversed');

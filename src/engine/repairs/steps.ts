@@ -46,15 +46,15 @@ export function hasStepOutcomes({ clusterVersion = 0 }: RepairContext): boolean 
 export function openStepRows(transaction: Transaction): readonly number[] {
   const { definition, state } = transaction;
   if (!isDurable(transaction) || isFinal(state.status)) return [];
-  const isSettled = (op: string, row: number): boolean =>
+  const hasEnded = (op: string, row: number): boolean =>
     op === 'result' ||
     ((op === 'compensate' || op === 'rollback') && state.branches[row]?.status !== 'prepared');
-  const settled = new Set(
-    definition.branches.flatMap(({ op, branchId }, row) => (isSettled(op, row) ? [branchId] : [])),
+  const endedBranchIds = new Set(
+    definition.branches.flatMap(({ op, branchId }, row) => (hasEnded(op, row) ? [branchId] : [])),
   );
   return definition.branches.flatMap(({ op, branchId }, row) => {
     const { status, key, attemptCount } = state.branches[row] ?? {};
-    const isOpen = op === 'action' && status === 'prepared' && !settled.has(branchId);
+    const isOpen = op === 'action' && status === 'prepared' && !endedBranchIds.has(branchId);
     const isUnsent =
       key?.sinceMs === undefined && attemptCount === 0 && state.status === 'prepared';
     return isOpen && (key === undefined || isUnsent) ? [row] : [];

@@ -73,7 +73,7 @@ export class Copies {
   readonly #deps: CopiesDeps;
   readonly #reports = new Map<NodeId, Copy & { readonly atMs: number }>();
   /** The term in which this leader found no quarantine to be needed, or has applied it. */
-  #settledTerm: Term | undefined;
+  #checkedTerm: Term | undefined;
   #pending: { readonly term: Term; readonly index: number } | undefined;
   #cancelRetry: Cancel | undefined;
 
@@ -90,12 +90,12 @@ export class Copies {
   get withholdsReads(): boolean {
     if (this.#reports.size === 0) return this.isPending;
     const { isLeader, term } = this.#deps.consensus.leadership();
-    if (!isLeader || term === this.#settledTerm) return false;
+    if (!isLeader || term === this.#checkedTerm) return false;
     return this.isPending || areQuorum([...this.#reports.values()], this.#configuration);
   }
 
   /** Records a report that these nodes are copies. */
-  note(copies: readonly Copy[]): void {
+  recordReport(copies: readonly Copy[]): void {
     const atMs = this.#deps.clock.monotonicMs();
     for (const { nodeId, bootId } of copies) {
       const isOutdated = bootId < (this.#reports.get(nodeId)?.bootId ?? 0);
@@ -116,7 +116,7 @@ export class Copies {
       areQuorum([...this.#reports.values()], configuration) &&
       clusterVersionOf(configuration) >= COPY_QUARANTINE_VERSION;
     if (!needsQuarantine) {
-      this.#settledTerm = term;
+      this.#checkedTerm = term;
       return undefined;
     }
     this.#pending = { term, index };
@@ -129,7 +129,7 @@ export class Copies {
     const pending = this.#pending;
     if (pending === undefined || restorePointOf(this.#deps.store.apply)?.index !== pending.index)
       return;
-    this.#settledTerm = pending.term;
+    this.#checkedTerm = pending.term;
     this.stopLeading();
   }
 

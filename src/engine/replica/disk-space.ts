@@ -52,7 +52,7 @@ export function manageDiskSpace(
     // The flush mark is the log's record of how far the state is on disk. While the state is being
     // rebuilt, the last one still describes the previous state, so no segment may be deleted.
     const isFlushMarkCurrent = (log.marks().flushMark?.appliedIndex ?? 0) <= store.flushedIndex;
-    const index = isFlushMarkCurrent ? log.surplusIndex(store.flushedIndex) : undefined;
+    const index = isFlushMarkCurrent ? log.compactionIndex(store.flushedIndex) : undefined;
     if (index !== undefined) {
       await compact(index);
     } else if (store.appliedIndex > store.flushedIndex) {

@@ -27,7 +27,7 @@ export interface HistoryPeersDeps {
   readonly rpc: PeerRpc;
   readonly clock: Clock;
   /** Transfers leadership. Does nothing unless this node leads. */
-  readonly handOverTo: (id: NodeId) => void;
+  readonly transferLeadership: (id: NodeId) => void;
 }
 
 /** The wire format. Each record is a key and a value in base64. */
@@ -78,7 +78,7 @@ export class HistoryPeers {
    * union of their pages.
    */
   async fetch(range: KeyRange, index: number): Promise<RecordPage | undefined> {
-    const { nodeId, store, handOverTo } = this.#deps;
+    const { nodeId, store, transferLeadership } = this.#deps;
     const peers = memberIds(store.apply.configuration).filter((id) => id !== nodeId);
     peers.sort((a, b) => Number(b === this.#lastSupplier) - Number(a === this.#lastSupplier));
     const partial: HistoryResponse[] = [];
@@ -92,7 +92,7 @@ export class HistoryPeers {
       this.#lastSupplier = id;
       // Transfer leadership: with a history file lost, this node cannot tell whether a gid is new,
       // so as leader it would refuse every new gid until the repair ends.
-      if (store.hasLostHistoryFile && !response.hasLostFile) handOverTo(id);
+      if (store.hasLostHistoryFile && !response.hasLostFile) transferLeadership(id);
       return { records: recordsOf(response), end: response.end, isComplete: true };
     }
     return partial.length === 0 ? undefined : unionOf(partial);

@@ -42,7 +42,7 @@ interface CheckedReplica {
   readonly rpc: PeerRpc;
   readonly raft: Pick<RaftNode, 'status' | 'readIndex' | 'durableIndex'>;
   readonly coordinator: { start(): void };
-  handOverLeadership(settleTimeoutMs: number, to?: NodeId): Promise<boolean>;
+  transferLeadership(drainTimeoutMs: number, to?: NodeId): Promise<boolean>;
 }
 
 interface IntegrityDeps {
@@ -109,7 +109,8 @@ export function integrityChecks(
     lostRecords: new LostRecordCheck({ ...shared, rebuild }),
     historyPeers: new HistoryPeers({
       ...shared,
-      handOverTo: (id) => void replica.handOverLeadership(config.raft.electionTimeoutMs, id),
+      transferLeadership: (id) =>
+        void replica.transferLeadership(config.raft.electionTimeoutMs, id),
     }),
     comparison: new StateComparison(
       {

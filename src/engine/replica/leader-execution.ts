@@ -39,10 +39,10 @@ export interface LeaderExecutionLimits {
    * How long the nodes' wall clocks must confirm the length of a full-cluster outage before it
    * counts towards retention (execution/time-jumps.ts).
    */
-  readonly outageProbationMs?: number | undefined;
+  readonly outageConfirmationMs?: number | undefined;
 }
 
-const OUTAGE_PROBATION_MS = 120_000;
+const OUTAGE_CONFIRMATION_MS = 120_000;
 
 /** An entry as this leader executed it. */
 export interface ExecutedEntry {
@@ -129,7 +129,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const startedMs = this.#clock.monotonicMs();
     const view = this.#view;
     view.begin(at.index);
-    const { index, term, timeMs, aheadOfWallMs = 0, evidence } = at;
+    const { index, term, timeMs, aheadOfWallMs = 0, skew: clockSkew } = at;
     const fullTargets = this.#fullTargets?.();
     const timeJump = this.#timeJumpOf(at);
     const clockCheck = this.#takeClockCheck(at);
@@ -141,8 +141,8 @@ export class LeaderExecution implements EntryBuilder<Command> {
       term,
       timeMs,
       aheadOfWallMs,
-      aheadOfWallUntilMs: evidence?.aheadOfWallUntilMs || undefined,
-      behindMs: evidence?.behindMs ?? 0,
+      aheadOfWallUntilMs: clockSkew?.aheadOfWallUntilMs || undefined,
+      behindMs: clockSkew?.behindMs ?? 0,
       fullTargets,
       timeJump,
       clockCheck,
@@ -171,7 +171,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     if (jump === undefined) return undefined;
     const { byMs, outageSinceMs: sinceMs } = jump;
     if (sinceMs === undefined) return { toMs, byMs };
-    return { toMs, byMs, outage: { sinceMs, countsFromMs: this.#afterProbation(toMs) } };
+    return { toMs, byMs, outage: { sinceMs, countsFromMs: this.#confirmationEndMs(toMs) } };
   }
 
   #takeClockCheck(at: EntryPosition): CommandEntry['clockCheck'] {
@@ -179,11 +179,11 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const isConfirmed = !isUnconfirmed;
     if (this.#isTimeConfirmed === isConfirmed && !wasAheadOfWall) return undefined;
     this.#isTimeConfirmed = isConfirmed;
-    return { isConfirmed, wasAheadOfWall, countsFromMs: this.#afterProbation(timeMs) };
+    return { isConfirmed, wasAheadOfWall, countsFromMs: this.#confirmationEndMs(timeMs) };
   }
 
-  #afterProbation(timeMs: number): number {
-    return timeMs + (this.#limits.outageProbationMs ?? OUTAGE_PROBATION_MS);
+  #confirmationEndMs(timeMs: number): number {
+    return timeMs + (this.#limits.outageConfirmationMs ?? OUTAGE_CONFIRMATION_MS);
   }
 
   /** The entry, if this leader executed and still has it. Otherwise the caller decodes it. */

@@ -13,7 +13,7 @@ import {
 import type { Admin, LocalCoordinator, PeerRpc } from '../operations/index.ts';
 import type { Store } from '../store/index.ts';
 import { diskStats } from './disk-space.ts';
-import type { HandOver } from './hand-over.ts';
+import type { LeadershipTransfer } from './leadership-transfer.ts';
 import type { ReplicaConfig, ReplicaDeps } from './ports.ts';
 import type { StartCheck } from './start-check.ts';
 
@@ -28,7 +28,7 @@ interface ReplicaComponents {
   readonly startCheck: StartCheck;
   /** Created after the other components, so it must be read lazily. */
   readonly coordinator: LocalCoordinator;
-  readonly handOver: HandOver;
+  readonly leadershipTransfer: LeadershipTransfer;
 }
 
 const NO_PROBE: ProbeResult = { kind: 'other', reason: 'the leader cannot probe addresses' };
@@ -52,7 +52,7 @@ export function membership(
     ...shared,
     nodeId: identity.nodeId,
     clusterVersionMax: CLUSTER_VERSION_MAX,
-    facts: () => ({
+    details: () => ({
       version: config.version,
       disk: diskStats(log),
       damagedFileCount: store.historyDamage().length,
@@ -60,7 +60,7 @@ export function membership(
     }),
     isUnverifiedCopy: () => startCheck.isUnverifiedCopy,
     addresses: config.addresses ?? new Map(),
-    handOver: (to) => replica.handOver.run(electionTimeoutMs / 2, to),
+    transferLeadership: (to) => replica.leadershipTransfer.run(electionTimeoutMs / 2, to),
   });
   const management = new Management({
     ...shared,
@@ -83,7 +83,8 @@ export function membership(
     logger,
     eligibleMsMin: config.candidateEligibleMsMin,
     whyCannotLead: () => whyCannotLead(replica),
-    handOver: (to, isStillWanted) => replica.handOver.run(electionTimeoutMs, to, isStillWanted),
+    transferLeadership: (to, isStillWanted) =>
+      replica.leadershipTransfer.run(electionTimeoutMs, to, isStillWanted),
   });
   return { members, management, preference };
 }

@@ -138,7 +138,10 @@ export async function openStorage(
     await clearMarker(files, directory, REBUILD_MARKER);
   if (result?.kind === 'stale' && !canRebuild) {
     await opened.log.close();
-    throw new OnlyCopyDamaged(generationPath(directory, opened.marks.generation), result.detail);
+    throw new OnlyCopyDamagedError(
+      generationPath(directory, opened.marks.generation),
+      result.detail,
+    );
   }
   let wasStateDamaged = false;
   if (result?.kind !== 'open') {
@@ -185,7 +188,7 @@ async function discardState(
   return opened;
 }
 
-class OnlyCopyDamaged extends Error {
+class OnlyCopyDamagedError extends Error {
   readonly code = 'DATA_REFUSED';
 
   constructor(path: string, detail: string) {
@@ -219,7 +222,7 @@ async function withSpaceFreed<T>({ log }: OpenedSegmentedLog, open: () => Promis
     return await open();
   } catch (error) {
     const { firstIndex, lastIndex } = log.stats();
-    const index = log.surplusIndex(lastIndex);
+    const index = log.compactionIndex(lastIndex);
     const isFull = error instanceof StoreError && error.code === 'STATE_NO_SPACE';
     if (!isFull || firstIndex === 1 || index === undefined) throw error;
     await log.compact(index);

@@ -80,7 +80,7 @@ export interface ReplicaConfig extends StorageConfig {
    * How long wall-clock time must confirm the length of a full-cluster outage before it counts
    * towards retention. For the simulator, whose runs are shorter than the default.
    */
-  readonly outageProbationMs?: number;
+  readonly outageConfirmationMs?: number;
   /**
    * For the simulator: finished transactions do not move to immutable history files, as below
    * cluster version 6.

@@ -48,7 +48,7 @@ import {
 import { COPY_QUARANTINE_VERSION } from '../state/index.ts';
 import {
   isHistoryDamaged,
-  isStateLost,
+  isStateDamaged,
   type LostRecord,
   type Store,
   StoreError,
@@ -60,12 +60,12 @@ import { manageDiskSpace } from './disk-space.ts';
 import { requireNotDiverged, stopAsDiverged } from './diverged.ts';
 import { engineTasks } from './engine-tasks.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';
-import { HandOver } from './hand-over.ts';
 import type { HistoryPeers } from './history-peers.ts';
 import { historyTask } from './history-task.ts';
 import { integrityChecks } from './integrity.ts';
 import { LeaderExecution } from './leader-execution.ts';
 import { LeaderTasks, type LoggingPart } from './leader-tasks.ts';
+import { LeadershipTransfer } from './leadership-transfer.ts';
 import type { LostRecordCheck } from './lost-record-check.ts';
 import { REBUILD_MARKER, restartWith } from './markers.ts';
 import { membership } from './membership.ts';
@@ -100,7 +100,7 @@ export class LocalReplica {
   readonly startCheck: StartCheck;
   /** Watches the move of finished transactions from LevelDB to immutable history files. */
   readonly migration: MigrationWatch;
-  readonly handOver: HandOver = new HandOver(this);
+  readonly leadershipTransfer: LeadershipTransfer = new LeadershipTransfer(this);
   readonly #deps: ReplicaDeps;
   readonly #config: ReplicaConfig;
   readonly #execution: LeaderExecution;
@@ -228,8 +228,8 @@ export class LocalReplica {
    * True if this node does not lead, or once another node has taken over. Calls in flight get
    * `drainTimeoutMs` to end, so that the new leader need not repeat them.
    */
-  handOverLeadership(settleTimeoutMs: number, to?: NodeId): Promise<boolean> {
-    return this.handOver.run(settleTimeoutMs, to);
+  transferLeadership(drainTimeoutMs: number, to?: NodeId): Promise<boolean> {
+    return this.leadershipTransfer.run(drainTimeoutMs, to);
   }
 
   /** Ends every wait, then closes what is open. Repeated calls join the first. */
@@ -274,7 +274,7 @@ export class LocalReplica {
 
   /** For a damaged state or a diverged log, first writes a marker file for the next start. */
   #fatal(error: Error, context: Readonly<Record<string, unknown>>): void {
-    if (isStateLost(error))
+    if (isStateDamaged(error))
       restartWith(REBUILD_MARKER, this.#deps, this.#config.directory, context);
     else if (error instanceof DivergedLogError)
       stopAsDiverged(this.#deps, this.#config.directory, error);
@@ -356,9 +356,9 @@ export class LocalReplica {
   #followConsensus(): void {
     const { electionTimeoutMs } = this.#config.raft;
     this.raft.onRole((change) => this.#roleChanged(change));
-    this.raft.onHandOver((to, reason) => {
+    this.raft.onTransferRequested((to, reason) => {
       // With a hung disk, waiting for calls is useless: their results cannot be recorded.
-      void this.handOverLeadership(reason === 'diskHangs' ? 0 : electionTimeoutMs, to);
+      void this.transferLeadership(reason === 'diskHangs' ? 0 : electionTimeoutMs, to);
     });
     this.raft.onInstalled(() => {
       this.admin.changed();
@@ -434,12 +434,12 @@ export class LocalReplica {
       clock: this.#deps.clock,
       nowMs: () => this.raft.logTimeNowMs(),
       isQuarantined: () => this.quarantine.isActive,
-      conditionOf: (target) => this.targets.conditionOf(target),
+      recordOf: (target) => this.targets.recordOf(target),
     });
   }
 
   #makeExecution(): LeaderExecution {
-    const { raft, outageProbationMs } = this.#config;
+    const { raft, outageConfirmationMs } = this.#config;
     return new LeaderExecution(
       new Machine({ features: this.#deps.features ?? [] }),
       {
@@ -455,7 +455,7 @@ export class LocalReplica {
         entryBytesMax: raft.entryBytesMax,
         sliceMsMax: raft.appendSliceMsMax,
         unappliedBytesMax: raft.uncommittedBytesMax,
-        outageProbationMs,
+        outageConfirmationMs,
       },
     );
   }
@@ -505,7 +505,7 @@ export class LocalReplica {
         patterns: createPatterns(),
         lease: () => this.raft.leaseValid(),
         aheadOfWallMs: () => this.raft.aheadOfWallMs(),
-        clockEvidence: () => this.raft.clockEvidence(),
+        clockSkew: () => this.raft.clockSkew(),
         recordedAheadOfWallUntilMs: () => aheadOfWallUntilMsOf(this.admin.state),
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         forwardResult: (gid, result) => {

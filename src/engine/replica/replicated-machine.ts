@@ -154,7 +154,7 @@ export class ReplicatedMachine implements StateMachine {
     if (content === undefined) throw new Error(`entry ${index} is empty`);
     const { apply } = this.#deps.store;
     const changedGids: string[] = [];
-    apply.takeEntry(content.length);
+    apply.countEntryBytes(content.length);
     const outcomes = applyEffects(
       content,
       apply,

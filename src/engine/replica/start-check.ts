@@ -42,7 +42,7 @@ export interface StartCheckDeps {
   readonly bootId: number;
   /** The directory has the marker file that identifies it as a copy. */
   readonly isCopy: boolean;
-  readonly copies: Pick<Copies, 'note' | 'withholdsReads'>;
+  readonly copies: Pick<Copies, 'recordReport' | 'withholdsReads'>;
   readonly log: LeaderLog['log'];
   /** The last entry of the log when it was opened. */
   readonly lastEntry: EntryId | undefined;
@@ -107,7 +107,7 @@ export class StartCheck {
    * The ReadIndex up to which this node must catch up. It is requested only once, because under
    * load a slow disk would never reach the newest one.
    */
-  #caughtUpTo: number | undefined;
+  #catchUpIndex: number | undefined;
   #cancel: Cancel | undefined;
 
   constructor(deps: StartCheckDeps) {
@@ -238,7 +238,7 @@ export class StartCheck {
     if (this.#phase !== 'checking') return;
     const { clock, raft } = this.#deps;
     const { configuration, leaderId } = raft().status();
-    this.#deps.copies.note(this.#copies());
+    this.#deps.copies.recordReport(this.#copies());
     for (const id of this.#otherVoters(configuration)) void this.#query(id);
     if (leaderId !== undefined) void this.#catchUp();
     this.#cancel = clock.after(RETRY_MS, () => this.#poll());
@@ -271,7 +271,7 @@ export class StartCheck {
       reportedCopies,
     });
     if (this.#phase !== 'checking') return;
-    this.#deps.copies.note(this.#copies());
+    this.#deps.copies.recordReport(this.#copies());
     if (mustCompare) this.#onLogComparison(response['comparison']);
   }
 
@@ -297,12 +297,12 @@ export class StartCheck {
       return;
     }
     this.#isReading = true;
-    this.#caughtUpTo ??= await raft()
+    this.#catchUpIndex ??= await raft()
       .readIndex(electionTimeoutMs)
       .catch(() => undefined);
     this.#isReading = false;
-    if (this.#mustWaitForQuarantine()) this.#caughtUpTo = undefined;
-    const index = this.#caughtUpTo;
+    if (this.#mustWaitForQuarantine()) this.#catchUpIndex = undefined;
+    const index = this.#catchUpIndex;
     if (index === undefined || raft().durableIndex < index || this.#phase !== 'checking') return;
     try {
       const sessionBoot = sessionBootOf(store.apply, nodeId);
@@ -343,7 +343,7 @@ export class StartCheck {
   async #respond({ nodeId, copies: listed, lastEntry }: Fields): Promise<object | undefined> {
     if (typeof nodeId !== 'number') return undefined;
     const { bootId, copies, raft, store } = this.#deps;
-    copies.note(parseCopies(listed));
+    copies.recordReport(parseCopies(listed));
     const comparison = await this.#compare(parseEntryId(lastEntry));
     try {
       const sessionBoot = sessionBootOf(store.apply, nodeId);

@@ -155,9 +155,9 @@ export class Calls {
 
   /** Whether the transaction may start one more call to the target (CL2). */
   #hasCapacity(run: Run, target: string): boolean {
-    const inflightCount = run.callsAt.get(target)?.count ?? 0;
-    const leftCount = this.#config.callsPerTransactionMax - run.inflight.size;
-    return inflightCount === 0 || inflightCount < leftCount;
+    const inflightCount = run.callsByTarget.get(target)?.count ?? 0;
+    const remainingCount = this.#config.callsPerTransactionMax - run.inflight.size;
+    return inflightCount === 0 || inflightCount < remainingCount;
   }
 
   /**
@@ -166,7 +166,7 @@ export class Calls {
    */
   #isDeferred(run: Run, target: string, route: Route, nowMs: number): boolean {
     if ((run.deferred?.get(target) ?? 0) > nowMs) return true;
-    if (run.callsAt.has(target)) return false;
+    if (run.callsByTarget.has(target)) return false;
     const free = this.#events.capacity();
     if (this.#slots.hasCapacity(target, free)) return false;
     if (isLowLoadRoute(route.inflight, run.memoryBytes, free)) return false;
@@ -175,14 +175,14 @@ export class Calls {
   }
 
   #isAdmitted(run: Run, route: Route, nowMs: number): boolean {
-    if (run.heldBackAt?.has(route) === true) return false;
+    if (run.throttledRoutes?.has(route) === true) return false;
     const { target } = route.target.record;
     if (!this.#isDeferred(run, target, route, nowMs)) {
       const verdict = this.#throttle.admit(route, run.gid, run.stalledSinceMs, nowMs);
       if (verdict === 'start') return true;
       this.#deps.observer?.heldBack(run.gid, target);
       if (verdict === 'heldBack') {
-        run.heldBackAt = (run.heldBackAt ?? new Set<Route>()).add(route);
+        run.throttledRoutes = (run.throttledRoutes ?? new Set<Route>()).add(route);
         return false;
       }
       this.#defer(run, target, QUEUE_FULL_DELAY_MS);
@@ -287,7 +287,7 @@ export class Calls {
         if (verdictOf(run.transaction, row, at) !== 'call' && !call.mayBeSent) return false;
         call.mayBeSent = true;
         call.keyMayHaveExpired = keyMayHaveExpired(key, at, false);
-        call.continuousSinceMs = this.#deps.clockEvidence?.()?.continuousSinceMs;
+        call.continuousSinceMs = this.#deps.clockSkew?.()?.continuousSinceMs;
       }
       call.atMs = writtenMs;
       return true;
@@ -297,10 +297,10 @@ export class Calls {
   #began(run: Run, row: number, target: string): void {
     this.#inflightCount += 1;
     run.inflight.add(row);
-    const calls = run.callsAt.get(target);
+    const calls = run.callsByTarget.get(target);
     if (calls === undefined) {
       const bytes = run.memoryBytes;
-      run.callsAt.set(target, { count: 1, bytes });
+      run.callsByTarget.set(target, { count: 1, bytes });
       this.#slots.take(target, bytes);
     } else {
       calls.count += 1;
@@ -310,11 +310,11 @@ export class Calls {
   #finished(run: Run, row: number, target: string, current: boolean): void {
     this.#inflightCount -= 1;
     run.inflight.delete(row);
-    const calls = run.callsAt.get(target);
+    const calls = run.callsByTarget.get(target);
     if (calls === undefined) return;
     calls.count -= 1;
     if (calls.count > 0) return;
-    run.callsAt.delete(target);
+    run.callsByTarget.delete(target);
     if (current) this.#slots.release(target, calls.bytes);
   }
 

@@ -172,15 +172,15 @@ export class Driver {
   /** Buffers a call's result from any node. A success or failure is never replaced. */
   accept(run: Run, result: BranchResult): void {
     if (mayBeResponseToRetry(run.transaction, result, this.#term)) return;
-    const before = run.held.get(result.row)?.outcome;
+    const before = run.uncommittedResults.get(result.row)?.outcome;
     const ended = before === 'success' || before === 'failure';
     if (!ended && !needsNoRecording(run.transaction, result)) {
-      run.held.set(result.row, result);
+      run.uncommittedResults.set(result.row, result);
     }
   }
 
   #evaluate(run: Run): void {
-    run.heldBackAt = undefined;
+    run.throttledRoutes = undefined;
     run.isDeferred = false;
     if (run.isFinal && run.isIdle) {
       this.#throttle.evaluated(run.gid);
@@ -194,7 +194,7 @@ export class Driver {
     }
     // A run that waits for the dispatch lease (the leader's right to call services) keeps its
     // reservation at the throttle. Otherwise all queued transactions would be woken one by one.
-    if (!run.waitsForLease) this.#throttle.evaluated(run.gid, run.heldBackAt, run.isDeferred);
+    if (!run.waitsForLease) this.#throttle.evaluated(run.gid, run.throttledRoutes, run.isDeferred);
     if (run.isIdle) {
       this.#postpone(run, wakeMs, nowMs);
     }
@@ -214,14 +214,14 @@ export class Driver {
       return undefined;
     }
     if (isParked(run.transaction, nowMs)) {
-      return earliest(run.transaction.state.parked?.untilMs, this.#recordHeld(run, nowMs));
+      return earliest(run.transaction.state.parked?.untilMs, this.#recordUncommitted(run, nowMs));
     }
     const earlyMs = earlyByMs(run.transaction, nowMs, this.#deps.aheadOfWallMs?.() ?? 0);
     if (earlyMs > 0) {
       const ageMs = Math.max(DATE_RECHECK_MS_MIN, nowMs - run.transaction.state.createTimeMs);
       return earliest(
         nowMs + Math.min(earlyMs, ageMs, DATE_RECHECK_MS_MAX),
-        this.#recordHeld(run, nowMs),
+        this.#recordUncommitted(run, nowMs),
       );
     }
     const actions = this.#nextActions(run, pattern, nowMs);
@@ -238,7 +238,7 @@ export class Driver {
     // afterwards, a call that was never made would count as possibly sent.
     for (const row of gate?.sendIntents ?? NO_ROWS) checkInputs(run.transaction, row);
     const changesKeys = gate !== undefined && gate.sendIntents.length + gate.unsent.length > 0;
-    const record = actions.record ?? (changesKeys ? heldRecord(run) : undefined);
+    const record = actions.record ?? (changesKeys ? recordOfUncommitted(run) : undefined);
     const recordMs = record === undefined ? undefined : this.#record(run, record, nowMs, gate);
     const callMs = run.isDeciding
       ? undefined
@@ -268,7 +268,10 @@ export class Driver {
       for (const row of ended) {
         const resultOf = hasNoUrl(row) ? emptyUrlResult : notRepeatedResult;
         run.started.add(row);
-        run.held.set(row, resultOf(run.transaction, row, this.#clockReadingsAt(nowMs)));
+        run.uncommittedResults.set(
+          row,
+          resultOf(run.transaction, row, this.#clockReadingsAt(nowMs)),
+        );
       }
     }
   }
@@ -291,18 +294,18 @@ export class Driver {
   #park(run: Run, reason: string, nowMs: number): number | undefined {
     if (run.isFinal) {
       // Only the results that have arrived are still to be recorded.
-      return this.#recordHeld(run, nowMs);
+      return this.#recordUncommitted(run, nowMs);
     }
     const untilMs = Math.round(parkedUntilMs(run.transaction.state.parked?.count, nowMs));
     return this.#propose(run, { kind: 'park', gid: run.gid, reason, untilMs }, nowMs);
   }
 
   /** Records results that have arrived, without asking the pattern what follows from them. */
-  #recordHeld(run: Run, nowMs: number): number | undefined {
-    if (run.held.size === 0) {
+  #recordUncommitted(run: Run, nowMs: number): number | undefined {
+    if (run.uncommittedResults.size === 0) {
       return undefined;
     }
-    return this.#record(run, heldRecord(run), nowMs);
+    return this.#record(run, recordOfUncommitted(run), nowMs);
   }
 
   // ------------------------------------------------------------------------------- proposals
@@ -339,7 +342,7 @@ export class Driver {
    * full.
    */
   #postpone(run: Run, wakeMs: number | undefined, nowMs: number): void {
-    if (run.heldBackAt !== undefined) return;
+    if (run.throttledRoutes !== undefined) return;
     const { status, dueMs } = run.transaction.state;
     const isOverdue = dueMs !== undefined && dueMs <= nowMs;
     if (
@@ -411,7 +414,7 @@ export class Driver {
       run.refusedCount = 0;
     } else if (run.isFinal) {
       // A finished transaction that refuses a result now will refuse it later, too.
-      run.held.clear();
+      run.uncommittedResults.clear();
     } else {
       this.#backOff(run);
     }
@@ -425,8 +428,12 @@ export class Driver {
   }
 }
 
-function heldRecord({ held }: Run): RecordAction {
-  return { results: recordedResults([...held.values()]), decision: undefined, retries: 0 };
+function recordOfUncommitted({ uncommittedResults }: Run): RecordAction {
+  return {
+    results: recordedResults([...uncommittedResults.values()]),
+    decision: undefined,
+    retries: 0,
+  };
 }
 
 function tookEffect(command: LeaderCommand, transaction: Transaction): boolean {

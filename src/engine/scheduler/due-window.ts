@@ -58,7 +58,7 @@ export class DueWindow {
   readonly #driven = new DueHeap();
   /** The idle transactions, which only wait. */
   readonly #idle = new DueHeap();
-  readonly #heldBack = new DueHeap();
+  readonly #throttled = new DueHeap();
   #open = false;
   #hasRefilled = false;
   /** The horizon: all transactions that are due before this time are in memory. */
@@ -135,7 +135,7 @@ export class DueWindow {
     this.#readId += 1;
     this.#driven.clear();
     this.#idle.clear();
-    this.#heldBack.clear();
+    this.#throttled.clear();
     this.#cursor = undefined;
     this.#readingToMs = Number.NEGATIVE_INFINITY;
     this.#rereadAtMs = undefined;
@@ -157,7 +157,7 @@ export class DueWindow {
    */
   sleep(gid: string, atMs: number | undefined, dueMs: number | undefined): void {
     this.#driven.delete(gid);
-    this.#heldBack.delete(gid);
+    this.#throttled.delete(gid);
     if (
       atMs === undefined ||
       (dueMs !== undefined && atMs >= dueMs && this.#willRefillFind(dueMs))
@@ -177,24 +177,24 @@ export class DueWindow {
    * Tracks a transaction that is unloaded until its target service can take its call (DU4). `atMs`
    * is its timeout, or the time of another of its calls.
    */
-  holdBack(gid: string, atMs = Number.POSITIVE_INFINITY): void {
+  markThrottled(gid: string, atMs = Number.POSITIVE_INFINITY): void {
     this.forget(gid);
-    this.#heldBack.set({ gid, atMs, dueMs: undefined });
+    this.#throttled.set({ gid, atMs, dueMs: undefined });
     this.#arm();
   }
 
   forget(gid: string): void {
-    if (this.#heldBack.size > 0) this.#heldBack.delete(gid);
+    if (this.#throttled.size > 0) this.#throttled.delete(gid);
     this.#driven.delete(gid);
     this.#idle.delete(gid);
   }
 
   #get(gid: string): HeapEntry | undefined {
-    return this.#driven.get(gid) ?? this.#idle.get(gid) ?? this.#heldBack.get(gid);
+    return this.#driven.get(gid) ?? this.#idle.get(gid) ?? this.#throttled.get(gid);
   }
 
   #first(): HeapEntry | undefined {
-    return earlier(earlier(this.#driven.first(), this.#idle.first()), this.#heldBack.first());
+    return earlier(earlier(this.#driven.first(), this.#idle.first()), this.#throttled.first());
   }
 
   /** Whether a later refill will find an entry with this due time. */

@@ -35,7 +35,7 @@ export type Explanation =
       /** Branch rows (one op of one branch) whose call is in flight or queued. */
       readonly inflight: readonly number[];
       /** Branch rows whose results are not yet committed to the Raft log. */
-      readonly held: readonly number[];
+      readonly uncommittedResults: readonly number[];
       /** Services whose queue or circuit breaker refused a call, and when to try them again. */
       readonly deferred: readonly { readonly target: string; readonly untilMs: number }[];
       readonly proposing: boolean;
@@ -49,7 +49,7 @@ export function explainRun(run: Run, lease: boolean): Explanation {
     wakeAtMs: run.wakeAtMs,
     lease,
     inflight: [...run.inflight].sort((a, b) => a - b),
-    held: [...run.held.keys()].sort((a, b) => a - b),
+    uncommittedResults: [...run.uncommittedResults.keys()].sort((a, b) => a - b),
     deferred: [...(run.deferred ?? [])].map(([target, untilMs]) => ({ target, untilMs })),
     proposing: run.outstanding !== undefined,
   };

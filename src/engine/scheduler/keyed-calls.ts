@@ -28,7 +28,7 @@ import type { LeaderCommand, Run } from './run.ts';
 export type AdvanceCommand = Extract<LeaderCommand, { readonly kind: 'advance' }>;
 
 export function clockReadingsOf(deps: SchedulerDeps, term: number, nowMs: number): ClockReadings {
-  const { behindMs = 0, aheadOfWallUntilMs = 0 } = deps.clockEvidence?.() ?? {};
+  const { behindMs = 0, aheadOfWallUntilMs = 0 } = deps.clockSkew?.() ?? {};
   return {
     term,
     nowMs,

@@ -2,7 +2,7 @@
 // implement it, too.
 
 import type { Clock, Fatal, Random } from '../../base/ports.ts';
-import type { ClockEvidence } from '../../raft/index.ts';
+import type { ClockSkew } from '../../raft/index.ts';
 import type { AlertManager } from '../alerts/index.ts';
 import type { Command } from '../commands/index.ts';
 import type { Patterns } from '../patterns/index.ts';
@@ -64,7 +64,7 @@ export interface SchedulerDeps {
   /** How far cluster time is ahead of wall-clock time. The default is zero. */
   readonly aheadOfWallMs?: () => number;
   /** What this leader knows of the nodes' wall clocks. By default they agree with cluster time. */
-  readonly clockEvidence?: () => ClockEvidence | undefined;
+  readonly clockSkew?: () => ClockSkew | undefined;
   /** Until when cluster time was ahead of wall-clock time, according to the log. */
   readonly recordedAheadOfWallUntilMs?: () => number;
   /** Sends the new leader the result of a call that ended after this node stopped leading. */

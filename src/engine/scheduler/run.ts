@@ -9,7 +9,7 @@
 // (docs/architecture.md §Transactions, "What may have run").
 
 import type { Command } from '../commands/index.ts';
-import { isSuperseded, type NextActions, type UncommittedResults } from '../patterns/index.ts';
+import { isSuperseded, type NextActions, type UncommittedProgress } from '../patterns/index.ts';
 import type { Route } from '../targets/index.ts';
 import {
   type Attempt,
@@ -45,7 +45,7 @@ export interface PendingCommand {
 }
 
 /** A transaction that the leader has loaded, with its calls in flight and uncommitted results. */
-export class Run implements UncommittedResults {
+export class Run implements UncommittedProgress {
   readonly gid: string;
   transaction: Transaction;
   readonly drivenSinceAccepted: boolean;
@@ -55,21 +55,21 @@ export class Run implements UncommittedResults {
   readonly started = new Set<number>();
   readonly inflight = new Set<number>();
   /** Results that have arrived and are not committed yet, by row. */
-  readonly held = new Map<number, BranchResult>();
+  readonly uncommittedResults = new Map<number, BranchResult>();
 
   outstanding: PendingCommand | undefined;
   /** Nothing is proposed before this time: the last proposal was refused. */
   proposeNotBeforeMs = Number.NEGATIVE_INFINITY;
   refusedCount = 0;
   /** By target: the calls in progress, and the memory that this transaction is charged there. */
-  readonly callsAt = new Map<string, { count: number; readonly bytes: number }>();
+  readonly callsByTarget = new Map<string, { count: number; readonly bytes: number }>();
   /** Targets that did not accept a call, and when to try them again. */
   deferred: Map<string, number> | undefined;
   /**
    * The routes (URL paths of a target) at which a pause, an outage or a limit delayed a call in the
    * last evaluation. The throttle wakes the run when its turn comes.
    */
-  heldBackAt: Set<Route> | undefined;
+  throttledRoutes: Set<Route> | undefined;
   /** In the last evaluation, a call had to wait because its target is in `deferred`. */
   isDeferred = false;
   /**
@@ -151,7 +151,7 @@ export class Run implements UncommittedResults {
    * uncommitted result.
    */
   get stalledSinceMs(): number {
-    if (this.held.size > 0) return Number.POSITIVE_INFINITY;
+    if (this.uncommittedResults.size > 0) return Number.POSITIVE_INFINITY;
     const { definition, state } = this.transaction;
     // Subtract the base retry interval: `dueMs` is that far ahead even for a transaction that could
     // continue at once.
@@ -166,19 +166,23 @@ export class Run implements UncommittedResults {
   get isIdle(): boolean {
     // A faulted run may have lost a result, so it stays in memory until it is parked.
     const isToBeParked = this.fault !== undefined && !this.isFinal;
-    return this.isSettled && !this.waitsForLease && !isToBeParked;
+    return this.isDrained && !this.waitsForLease && !isToBeParked;
   }
 
   /** No call or command is in flight, and all results are committed. */
-  get isSettled(): boolean {
-    return this.inflight.size === 0 && this.held.size === 0 && this.outstanding === undefined;
+  get isDrained(): boolean {
+    return (
+      this.inflight.size === 0 &&
+      this.uncommittedResults.size === 0 &&
+      this.outstanding === undefined
+    );
   }
 
   /** Drops the buffered results that have been committed or superseded, or whose row has ended. */
   forgetRecorded(): void {
-    for (const [row, result] of this.held) {
+    for (const [row, result] of this.uncommittedResults) {
       if (needsNoRecording(this.transaction, result)) {
-        this.held.delete(row);
+        this.uncommittedResults.delete(row);
       }
     }
   }

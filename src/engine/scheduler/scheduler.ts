@@ -41,7 +41,7 @@ import { Takeover } from './takeover.ts';
 import type { Capacity } from './target-slots.ts';
 
 const RAMP_STEP_MS = 10;
-const SETTLE_POLL_MS = 5;
+const DRAIN_POLL_MS = 5;
 /** A transaction with missing stored records is read again after this time. */
 const INCOMPLETE_RETRY_MS = 60_000;
 /** If a due transaction finds the queue full, it is evaluated again after this time. */
@@ -78,7 +78,7 @@ export class Scheduler {
    * that changed and could not go into `#ready`.
    */
   readonly #toLoad = new GidQueue();
-  readonly #resume = new GidQueue();
+  readonly #toResume = new GidQueue();
   /** Call results from a former leader, for transactions that are not loaded yet. */
   // eslint-disable-next-line no-restricted-syntax -- Filled only after a change of leader.
   readonly #forwarded = new Map<string, BranchResult[]>();
@@ -89,7 +89,7 @@ export class Scheduler {
   #cancelRamp: (() => void) | undefined;
   #pumping = false;
   /** By this time, the due window has read the transactions that the takeover scan skipped. */
-  #seenAllMs = 0;
+  #recoveryScanEndMs = 0;
 
   constructor(deps: SchedulerDeps, config: SchedulerConfig) {
     this.#deps = deps;
@@ -132,8 +132,9 @@ export class Scheduler {
   }
 
   /** Whether this leader has read every unfinished transaction, or has seen it change. */
-  get hasSeenAll(): boolean {
-    if (this.#takeover !== undefined || this.#deps.logTimeNowMs() < this.#seenAllMs) return false;
+  get isRecoveryScanComplete(): boolean {
+    if (this.#takeover !== undefined || this.#deps.logTimeNowMs() < this.#recoveryScanEndMs)
+      return false;
     return ![...this.#loading.values()].some(({ resumed }) => resumed);
   }
 
@@ -164,15 +165,15 @@ export class Scheduler {
    * running ones have ended and their results are committed, so that the next leader repeats none
    * of them. Returns false if some were still in progress after `timeoutMs`.
    */
-  settle(timeoutMs: number): Promise<boolean> {
+  drain(timeoutMs: number): Promise<boolean> {
     this.#driver.pauseCalls(true);
     const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + timeoutMs;
     return new Promise((resolve) => {
       const poll = (): void => {
-        const isSettled = [...this.#runs.values()].every((run) => run.isSettled);
-        if (isSettled || clock.monotonicMs() >= endMs) resolve(isSettled);
-        else clock.after(SETTLE_POLL_MS, poll);
+        const isDrained = [...this.#runs.values()].every((run) => run.isDrained);
+        if (isDrained || clock.monotonicMs() >= endMs) resolve(isDrained);
+        else clock.after(DRAIN_POLL_MS, poll);
       };
       poll();
     });
@@ -204,13 +205,13 @@ export class Scheduler {
     this.#loading.clear();
     this.#ready.clear();
     this.#toLoad.clear();
-    this.#resume.clear();
+    this.#toResume.clear();
     this.#forwarded.clear();
     this.#forwardedCount = 0;
     this.#resumedCount = 0;
     this.#memoryBytes = 0;
     for (const run of runs) {
-      for (const result of run.held.values()) {
+      for (const result of run.uncommittedResults.values()) {
         this.#deps.forwardResult(run.gid, result);
       }
     }
@@ -301,7 +302,7 @@ export class Scheduler {
       leaseWaitingCount: this.#driver.leaseWaitingCount,
       loadingCount: this.#loading.size,
       readyCount: this.#ready.size + this.#toLoad.size,
-      resumingCount: this.#resume.size + this.#resumedCount,
+      resumingCount: this.#toResume.size + this.#resumedCount,
       takingOver: this.#takeover !== undefined,
       dueEntryCount: this.#window.size,
       dueHorizonMs: this.#window.horizonMs,
@@ -315,7 +316,7 @@ export class Scheduler {
       this.#loading.has(gid) ||
       this.#ready.has(gid) ||
       this.#toLoad.has(gid) ||
-      this.#resume.has(gid)
+      this.#toResume.has(gid)
     );
   }
 
@@ -338,7 +339,7 @@ export class Scheduler {
           : withPayloadsOf(after, latest);
       return;
     }
-    this.#resume.delete(gid);
+    this.#toResume.delete(gid);
     if (after === undefined || isFinal(after)) {
       this.#ready.delete(gid);
       this.#toLoad.delete(gid);
@@ -414,7 +415,7 @@ export class Scheduler {
       }
       const due = this.#hasCapacity() && this.#takeFrom(this.#toLoad, false);
       const resumed =
-        this.#hasCapacity() && this.#mayResume() && this.#takeFrom(this.#resume, true);
+        this.#hasCapacity() && this.#mayResume() && this.#takeFrom(this.#toResume, true);
       took = ready !== undefined || due || resumed;
     }
     this.#pumping = false;
@@ -424,7 +425,7 @@ export class Scheduler {
   #mayResume(): boolean {
     const allowance = this.#takeover?.allowance(this.#deps.clock.monotonicMs());
     const may = allowance === undefined || this.#resumedCount < allowance;
-    if (!may && this.#resume.size > 0) {
+    if (!may && this.#toResume.size > 0) {
       this.#waitForRamp();
     }
     return may;
@@ -447,7 +448,7 @@ export class Scheduler {
 
   #readTakeover(): void {
     const takeover = this.#takeover;
-    if (takeover === undefined || takeover.isReading || this.#resume.size > 0) {
+    if (takeover === undefined || takeover.isReading || this.#toResume.size > 0) {
       return;
     }
     if (takeover.isDone) {
@@ -462,11 +463,11 @@ export class Scheduler {
         }
         for (const gid of gids) {
           if (!this.#isKnown(gid) && this.#window.wakeAtMs(gid) === undefined) {
-            this.#resume.add(gid);
+            this.#toResume.add(gid);
           }
         }
         if (this.#window.hasRefilled)
-          this.#seenAllMs = this.#deps.logTimeNowMs() + this.#config.dueHorizonMs;
+          this.#recoveryScanEndMs = this.#deps.logTimeNowMs() + this.#config.dueHorizonMs;
         this.#pump();
       },
       (error: unknown) => this.#failed(error, 'reading what to resume'),
@@ -570,8 +571,8 @@ export class Scheduler {
     this.#resumedCount -= run.resumed ? 1 : 0;
     if (run.isFinal) {
       this.#window.forget(run.gid);
-    } else if (run.heldBackAt !== undefined) {
-      this.#window.holdBack(run.gid, wakeMs);
+    } else if (run.throttledRoutes !== undefined) {
+      this.#window.markThrottled(run.gid, wakeMs);
     } else {
       this.#window.sleep(run.gid, wakeMs, run.transaction.state.dueMs);
     }

@@ -149,7 +149,7 @@ export {
   endedMs,
   endedMsOfState,
   readingOf,
-  readNow,
+  readTransactionSync,
   statusOfState,
   type WithPayloads,
 } from './reading.ts';

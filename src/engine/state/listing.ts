@@ -177,15 +177,15 @@ export function topicPageRange(position: string): KeyRange | undefined {
   }
 }
 
-/** `isCut`: reading ended early, so more topics may follow. */
+/** `isTruncated`: reading ended early, so more topics may follow. */
 export function topicPage(
   pairs: readonly (readonly [Key, Uint8Array])[],
   limit: number,
-  isCut = false,
+  isTruncated = false,
 ): TopicPage {
   const topics = pairs.slice(0, limit).map(([key, bytes]) => decodeTopic(nameOf(key), bytes));
   const last = topics.at(-1);
-  const more = (isCut || pairs.length > limit) && last !== undefined;
+  const more = (isTruncated || pairs.length > limit) && last !== undefined;
   return { topics, nextPosition: more ? positionAfterTopic(last) : '' };
 }
 

@@ -76,7 +76,7 @@ export function* readingOf(
     const joined = yield* joinParts(gid, definition, state);
     const isEnough = joined === undefined || payloads === 'withoutPayloads';
     const read = isEnough ? joined : yield* joinPayloads(joined);
-    if (yield* hasContinued(gid, definition, state)) {
+    if (yield* hasContinuedAsNew(gid, definition, state)) {
       revisionBefore = undefined;
       continue;
     }
@@ -96,7 +96,7 @@ function belongTogether({ definition, state }: Transaction): boolean {
 }
 
 /** Whether continue-as-new has replaced the parts since the heads were read. */
-function* hasContinued(
+function* hasContinuedAsNew(
   gid: string,
   definition: Uint8Array,
   state: Uint8Array,
@@ -133,7 +133,7 @@ function detached(payload: Payload, part: number): Payload {
 }
 
 /** Synchronous, so no entry is applied meanwhile. @throws {IncompleteTransactionError} */
-export function readNow(
+export function readTransactionSync(
   state: Pick<MutableState, 'get'>,
   gid: string,
   payloads: WithPayloads,

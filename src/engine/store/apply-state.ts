@@ -19,10 +19,10 @@ import {
   WATERMARK_KEY,
 } from '../state/index.ts';
 import type { HistoryReader } from './history-reader.ts';
-import type { KvLease } from './kv-lease.ts';
 import { type AppliedPosition, KEY_BYTES_MAX, KEYS_FROM } from './layout.ts';
 import type { LostRecords } from './lost-records.ts';
 import type { RecordFilter } from './record-filter.ts';
+import type { SharedKv } from './shared-kv.ts';
 import { StateDigest } from './state-digest.ts';
 import type { StateLayers } from './state-layers.ts';
 import type { VerifyingReader } from './verifying-reader.ts';
@@ -33,7 +33,7 @@ export interface ApplyTarget extends MutableState {
    * Counts the memory of a log entry of this size. The values that are put next are views into its
    * buffer, and keep it in memory.
    */
-  takeEntry(bytes: number): void;
+  countEntryBytes(bytes: number): void;
   /** Ends an entry. Call it even without changes, so that the digest is known at each index. */
   commitBatch(applied: {
     readonly index: number;
@@ -60,7 +60,7 @@ export interface ApplyStart {
 
 export class ApplyState implements ApplyTarget {
   readonly #layers: StateLayers;
-  readonly #lease: KvLease;
+  readonly #sharedKv: SharedKv;
   readonly #reader: VerifyingReader;
   readonly #records: Pick<RecordFilter, 'mayHave'>;
   readonly #lost: LostRecords;
@@ -78,7 +78,7 @@ export class ApplyState implements ApplyTarget {
   constructor(
     deps: {
       readonly layers: StateLayers;
-      readonly lease: KvLease;
+      readonly sharedKv: SharedKv;
       readonly reader: VerifyingReader;
       readonly records: Pick<RecordFilter, 'mayHave'>;
       readonly lost: LostRecords;
@@ -88,7 +88,7 @@ export class ApplyState implements ApplyTarget {
     overlayBytesMax: number,
   ) {
     this.#layers = deps.layers;
-    this.#lease = deps.lease;
+    this.#sharedKv = deps.sharedKv;
     this.#reader = deps.reader;
     this.#records = deps.records;
     this.#lost = deps.lost;
@@ -132,8 +132,8 @@ export class ApplyState implements ApplyTarget {
     return this.#records.mayHave(key) ? this.#read(key) : undefined;
   }
 
-  takeEntry(bytes: number): void {
-    this.#layers.takeEntry(bytes);
+  countEntryBytes(bytes: number): void {
+    this.#layers.countEntryBytes(bytes);
   }
 
   /** The store keeps `value`: it must not be changed afterwards. */
@@ -191,7 +191,7 @@ export class ApplyState implements ApplyTarget {
   /**
    * Ends the backpressure: the overlay that takes writes is empty again, or the store is closing.
    */
-  admit(): void {
+  endBackpressure(): void {
     this.#capacity?.resolve();
     this.#capacity = undefined;
   }
@@ -215,7 +215,7 @@ export class ApplyState implements ApplyTarget {
 
   #read(key: Key): Uint8Array | undefined {
     this.#diskReadCount += 1;
-    const kv = this.#lease.acquire();
+    const kv = this.#sharedKv.acquire();
     try {
       const value = this.#reader.read(kv, key);
       if (value === undefined) this.#lost.missed(key);
@@ -224,7 +224,7 @@ export class ApplyState implements ApplyTarget {
     } catch (error) {
       throw error instanceof IncompleteTransactionError ? error : this.#reader.failure(error, key);
     } finally {
-      this.#lease.release();
+      this.#sharedKv.release();
     }
   }
 }

@@ -47,7 +47,7 @@ export class StoreError extends Error {
 }
 
 /** Whether a read failed because the state on disk is damaged. Then the replica is rebuilt. */
-export function isStateLost(error: unknown): boolean {
+export function isStateDamaged(error: unknown): boolean {
   return error instanceof StoreError && error.code === 'STATE_DAMAGED';
 }
 

@@ -21,7 +21,6 @@ import type { History, Manifest } from '../history/index.ts';
 import type { ApplyState } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
 import type { FlushLog } from './flush-log.ts';
-import type { KvLease } from './kv-lease.ts';
 import {
   type AppliedPosition,
   batchBytes,
@@ -35,6 +34,7 @@ import {
 import type { Overlay } from './overlay.ts';
 import type { FlushMark, KvOperation } from './ports.ts';
 import type { ShadowSums } from './shadow-sums.ts';
+import type { SharedKv } from './shared-kv.ts';
 import type { StateLayers } from './state-layers.ts';
 
 export interface FlusherDeps {
@@ -49,7 +49,7 @@ export interface FlusherComponents {
   readonly layers: StateLayers;
   readonly apply: ApplyState;
   /** A reference-counted handle on LevelDB. */
-  readonly lease: KvLease;
+  readonly sharedKv: SharedKv;
   /** Numbers the flushes, so that a lost batch is detected. */
   readonly flushLog: FlushLog;
   /** Checksums under separate keys, which reveal a stale value. */
@@ -160,8 +160,8 @@ export class Flusher {
     this.#cancelTimer = undefined;
     this.#wake?.();
     await this.#running;
-    this.#settleWaiters({ postponed: true });
-    this.#components.apply.admit();
+    this.#resolveWaiters({ postponed: true });
+    this.#components.apply.endBackpressure();
   }
 
   #applied(): void {
@@ -182,7 +182,7 @@ export class Flusher {
     this.#cancelTimer = undefined;
     this.#running = this.#run().then(() => {
       this.#running = undefined;
-      this.#settleWaiters();
+      this.#resolveWaiters();
       if (this.#status !== 'open' || !this.#isDirty()) return;
       // What was applied meanwhile waits for the next interval, unless a flush was requested.
       if (this.#waiters.length > 0) this.#start();
@@ -197,7 +197,7 @@ export class Flusher {
         // Yields first, because an entry may be in the middle of being applied.
         await this.#nextIteration();
         while (this.#isOpen() && this.#deps.spaceLow()) {
-          this.#settleWaiters({ postponed: true });
+          this.#resolveWaiters({ postponed: true });
           await this.#sleep(this.#config.flushIntervalMs);
         }
         if (this.#isOpen()) await this.#flushOnce();
@@ -215,7 +215,7 @@ export class Flusher {
     const startedMs = this.#deps.clock.monotonicMs();
     const { watermarkMs } = layers;
     const frozen = layers.freeze();
-    apply.admit();
+    apply.endBackpressure();
     const historyBytes =
       frozen.records.size === 0
         ? 0
@@ -245,7 +245,7 @@ export class Flusher {
       digest: applied.digest,
     };
     await this.#deps.recordFlushMark(mark);
-    this.#settleWaiters();
+    this.#resolveWaiters();
     if (history.hasRetired) await history.deleteRetired(manifest);
     this.#components.onFlushed();
   }
@@ -266,7 +266,7 @@ export class Flusher {
     const stamp = this.#components.sums.stamp(meta.flushSeq);
     const bookkeeping = [...operations, stamp, ...metaPuts({ ...meta, history })];
     this.#batchInFlight = true;
-    await this.#components.lease.use(async (kv) => {
+    await this.#components.sharedKv.use(async (kv) => {
       await kv.batch([...batch.operations, ...bookkeeping], { sync: true });
     });
     this.#batchInFlight = false;
@@ -338,7 +338,7 @@ export class Flusher {
   }
 
   /** Resolves the waiters whose index is now flushed. With `postponed`, it resolves all. */
-  #settleWaiters(options: { readonly postponed?: boolean } = {}): void {
+  #resolveWaiters(options: { readonly postponed?: boolean } = {}): void {
     const waiters = this.#waiters;
     this.#waiters = waiters.filter(({ index, done }) => {
       const isFlushed = index <= this.#flushed.index;
@@ -351,7 +351,7 @@ export class Flusher {
     // A closing log may refuse the flush mark while the store stops. Nothing depends on it then.
     if (this.#status === 'stopping') return;
     this.#status = 'failed';
-    this.#settleWaiters({ postponed: true });
+    this.#resolveWaiters({ postponed: true });
     for (const { reject } of this.#betweenBatches) reject(error);
     this.#betweenBatches = [];
     this.#deps.fatal(error, {

@@ -22,13 +22,13 @@ import { StoreError } from './errors.ts';
 import { FlushLog } from './flush-log.ts';
 import { Flusher, type FlusherDeps, type FlushMetrics } from './flusher.ts';
 import { HistoryReader } from './history-reader.ts';
-import { KvLease } from './kv-lease.ts';
 import { KEYS_FROM, type StateMeta, toKey } from './layout.ts';
 import { type LostRecord, LostRecords } from './lost-records.ts';
 import type { OrderedKv } from './ports.ts';
 import { RecordFilter } from './record-filter.ts';
 import { Scrub, type ScrubMetrics } from './scrub.ts';
 import type { ShadowSums } from './shadow-sums.ts';
+import { SharedKv } from './shared-kv.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { StateDigest } from './state-digest.ts';
 import { StateLayers } from './state-layers.ts';
@@ -85,7 +85,7 @@ export class Generation {
   readonly reader: StateReader;
   readonly #config: StoreConfig;
   readonly #spaceLow: () => boolean;
-  readonly #lease: KvLease;
+  readonly #sharedKv: SharedKv;
   readonly #verifyingReader: VerifyingReader;
   readonly #records: RecordFilter;
   readonly #lost: LostRecords;
@@ -106,15 +106,15 @@ export class Generation {
     this.number = start.number;
     this.#config = config;
     this.#spaceLow = () => deps.spaceLow();
-    this.#lease = new KvLease(start.kv);
+    this.#sharedKv = new SharedKv(start.kv);
     this.#verifyingReader = new VerifyingReader(start.sums, deps);
-    const disk = { lease: this.#lease, reader: this.#verifyingReader };
+    const disk = { sharedKv: this.#sharedKv, reader: this.#verifyingReader };
     this.#records = new RecordFilter(deps.clock, disk, config, (key) => lost.checkListed(key));
     this.#layers = new StateLayers(config.readCacheBytesMax, this.#records);
     const lost: LostRecords = new LostRecords(
       this.#layers,
       this.#records,
-      () => this.#lease.peek(),
+      () => this.#sharedKv.peek(),
       deps.onLostRecord,
     );
     this.#lost = lost;
@@ -146,7 +146,7 @@ export class Generation {
       {
         layers: this.#layers,
         apply: this.#apply,
-        lease: this.#lease,
+        sharedKv: this.#sharedKv,
         flushLog: this.#flushLog,
         sums: start.sums,
         history: start.history,
@@ -239,7 +239,7 @@ export class Generation {
     const mayContinue = async (): Promise<boolean> =>
       !this.#spaceLow() && (await this.#flusher.flush()) && !this.#isClosing;
     const compaction = { from: gte.charCodeAt(0), to: lt.charCodeAt(0), tag };
-    const done = this.#lease.use(async (kv) => kv.compactOnce?.(compaction, mayContinue));
+    const done = this.#sharedKv.use(async (kv) => kv.compactOnce?.(compaction, mayContinue));
     this.#compaction = { tag, done };
     return done;
   }
@@ -253,18 +253,18 @@ export class Generation {
       const { index, term, timeMs, digest } = this.#flusher.flushed;
       if (index === 0) throw new StoreError('SNAPSHOT_EMPTY', 'nothing has been applied yet');
       const configuration = this.#flusher.flushedConfiguration;
-      const kv = this.#lease.acquire();
+      const kv = this.#sharedKv.acquire();
       const history = this.#history.view();
       const image = await kv.checkpoint().catch(async (error: unknown) => {
         await history.close();
-        this.#lease.release();
+        this.#sharedKv.release();
         throw this.#verifyingReader.failure(error, KEYS_FROM);
       });
       return new SnapshotSender(
         { meta: { index, term, timeMs, configuration }, digest },
         { kv, image, history, reader: this.#verifyingReader },
         this.#config,
-        () => this.#lease.release(),
+        () => this.#sharedKv.release(),
       );
     });
   }
@@ -277,7 +277,7 @@ export class Generation {
     const historyStopped = Promise.all([this.#compactor.stop(), this.#historyScrub.stop()]);
     await this.#flusher.stop();
     await historyStopped;
-    await this.#lease.retire().finally(() => this.#history.close());
+    await this.#sharedKv.retire().finally(() => this.#history.close());
   }
 
   metrics(): GenerationMetrics {

@@ -20,7 +20,7 @@ import {
   type Key,
   type KeyRange,
 } from '../state/index.ts';
-import type { KvLease } from './kv-lease.ts';
+import type { SharedKv } from './shared-kv.ts';
 import type { StateLayers } from './state-layers.ts';
 import type { VerifyingReader } from './verifying-reader.ts';
 
@@ -34,20 +34,20 @@ export class HistoryReader {
   readonly #history: History;
   readonly #layers: StateLayers;
   /** A reference count on LevelDB. It also keeps the history files open, as they close with it. */
-  readonly #lease: KvLease;
+  readonly #sharedKv: SharedKv;
   readonly #reader: VerifyingReader;
 
   constructor(
     history: History,
     deps: {
       readonly layers: StateLayers;
-      readonly lease: KvLease;
+      readonly sharedKv: SharedKv;
       readonly reader: VerifyingReader;
     },
   ) {
     this.#history = history;
     this.#layers = deps.layers;
-    this.#lease = deps.lease;
+    this.#sharedKv = deps.sharedKv;
     this.#reader = deps.reader;
   }
 
@@ -60,7 +60,7 @@ export class HistoryReader {
     const record = this.#layers.record(key);
     if (record !== undefined) return this.#unlessExpired(record);
     // Throws if the store is closed.
-    this.#lease.peek();
+    this.#sharedKv.peek();
     try {
       return this.#history.getSync(key, this.#layers.watermarkMs);
     } catch (error) {
@@ -72,7 +72,7 @@ export class HistoryReader {
     const record = this.#layers.record(key);
     if (record !== undefined) return this.#unlessExpired(record);
     try {
-      return await this.#lease.use(() => this.#history.get(key, this.#layers.watermarkMs));
+      return await this.#sharedKv.use(() => this.#history.get(key, this.#layers.watermarkMs));
     } catch (error) {
       throw this.#failure(error, key);
     }
@@ -83,7 +83,7 @@ export class HistoryReader {
     const { watermarkMs } = this.#layers;
     const recent = this.#layers.indexPairs(page).filter(([, value]) => this.#unlessExpired(value));
     try {
-      const stored = await this.#lease.use(() => this.#history.range(page, watermarkMs));
+      const stored = await this.#sharedKv.use(() => this.#history.range(page, watermarkMs));
       return merged(stored, recent);
     } catch (error) {
       throw this.#reader.failure(error, page.gte);
@@ -98,7 +98,7 @@ export class HistoryReader {
   async records(range: KeyRange, except?: DamagedFile): Promise<RecordPage> {
     const { watermarkMs } = this.#layers;
     const recent = this.#layers.indexPairs(range).filter(([, value]) => this.#unlessExpired(value));
-    const { pairs, isCut, gaps } = await this.#lease
+    const { pairs, isCut, gaps } = await this.#sharedKv
       .use(() => this.#history.readable({ ...range, ...RECORD_PAGE }, watermarkMs, except))
       .catch((error: unknown) => {
         throw this.#reader.failure(error, range.gte);

@@ -1,5 +1,5 @@
 export { DEFAULT_STORE_CONFIG, RECORD_BYTES_MAX, type StoreConfig } from './config.ts';
-export { isHistoryDamaged, isStateLost, StoreError } from './errors.ts';
+export { isHistoryDamaged, isStateDamaged, StoreError } from './errors.ts';
 export type { FetchHistory } from './generation.ts';
 export { LevelKvOpener } from './level-kv.ts';
 export { lockFile } from './level-lock.ts';

@@ -37,12 +37,12 @@ export async function mergeRange(
   if (range.limit <= 0 || range.gte >= range.lt) return results;
   const overlay = mergeOverlays(layers.overlays, range);
   const disk = new DiskCursor(layers.snapshot, range, bounds);
-  let bytesLeft = range.bytesMax ?? Number.POSITIVE_INFINITY;
+  let remainingBytes = range.bytesMax ?? Number.POSITIVE_INFINITY;
   const add = (key: Key, value: Uint8Array): void => {
     results.push([key, value]);
-    bytesLeft -= key.length + value.length;
+    remainingBytes -= key.length + value.length;
   };
-  const isWithinLimits = (): boolean => results.length < range.limit && bytesLeft > 0;
+  const isWithinLimits = (): boolean => results.length < range.limit && remainingBytes > 0;
   let overlayHead = nextOf(overlay);
   let diskHead = await disk.next();
   while (isWithinLimits() && (overlayHead !== undefined || diskHead !== undefined)) {

@@ -23,8 +23,8 @@ import {
 } from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
 import { FingerprintSet } from './fingerprint-set.ts';
-import type { KvLease } from './kv-lease.ts';
 import { toBytes, toKey } from './layout.ts';
+import type { SharedKv } from './shared-kv.ts';
 import type { VerifyingReader } from './verifying-reader.ts';
 
 /** Sleeps this multiple of each page's read time, to leave the disk to others. */
@@ -36,7 +36,7 @@ const RETRY_MS = 60_000;
 /** A Bloom filter over the transaction records in LevelDB, which saves reads for new gids. */
 export class RecordFilter {
   readonly #clock: Clock;
-  readonly #lease: KvLease;
+  readonly #sharedKv: SharedKv;
   readonly #reader: VerifyingReader;
   readonly #config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>;
   readonly #onListed: ((key: Key) => void) | undefined;
@@ -61,13 +61,13 @@ export class RecordFilter {
    */
   constructor(
     clock: Clock,
-    deps: { readonly lease: KvLease; readonly reader: VerifyingReader },
+    deps: { readonly sharedKv: SharedKv; readonly reader: VerifyingReader },
     config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>,
     onListed?: (key: Key) => void,
   ) {
     this.#onListed = onListed;
     this.#clock = clock;
-    this.#lease = deps.lease;
+    this.#sharedKv = deps.sharedKv;
     this.#reader = deps.reader;
     this.#config = config;
   }
@@ -161,7 +161,7 @@ export class RecordFilter {
     const { pageKeysMax: limit, pageBytesMax: bytesMax } = this.#config;
     const range = { gte: toBytes(from), lt: toBytes(lt), limit, bytesMax };
     try {
-      const page = await this.#lease.use((kv) => kv.range(range));
+      const page = await this.#sharedKv.use((kv) => kv.range(range));
       return page.map(([key]) => toKey(key));
     } catch (error) {
       throw this.#reader.failure(error, from);

@@ -5,8 +5,8 @@
 import type { Clock } from '../../base/ports.ts';
 import type { Key } from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
-import type { KvLease } from './kv-lease.ts';
 import { KEYS_FROM, toBytes, toKey } from './layout.ts';
+import type { SharedKv } from './shared-kv.ts';
 import type { VerifyingReader } from './verifying-reader.ts';
 
 export interface ScrubMetrics {
@@ -27,7 +27,7 @@ const NO_KEY: Key = '';
 
 export class Scrub {
   readonly #clock: Clock;
-  readonly #sharedKv: KvLease;
+  readonly #sharedKv: SharedKv;
   readonly #reader: VerifyingReader;
   readonly #config: StoreConfig;
   #position: Key;
@@ -43,12 +43,12 @@ export class Scrub {
 
   constructor(
     clock: Clock,
-    deps: { readonly lease: KvLease; readonly reader: VerifyingReader },
+    deps: { readonly sharedKv: SharedKv; readonly reader: VerifyingReader },
     position: Key | undefined,
     config: StoreConfig,
   ) {
     this.#clock = clock;
-    this.#sharedKv = deps.lease;
+    this.#sharedKv = deps.sharedKv;
     this.#reader = deps.reader;
     this.#config = config;
     this.#position = position ?? KEYS_FROM;

@@ -6,7 +6,7 @@
 // one key-value pair.
 
 import type { SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
-import { HistoryDamage, type HistoryView, piecesOf, settledFiles } from '../history/index.ts';
+import { HistoryDamage, type HistoryView, piecesOf, stableFiles } from '../history/index.ts';
 import type { Key } from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
@@ -102,12 +102,12 @@ export class SnapshotSender implements SnapshotSource, StateImage {
     return this.#pairsWith(this.#history.files);
   }
 
-  divided(): SplitImage {
+  split(): SplitImage {
     const { watermarkMs } = this.#history;
     // Skips files that have expired, as one can during a merge. Stored as a separate part of a
     // backup, such a file would be deleted while the backup still refers to it.
     const files = this.#history.files.filter(({ index }) => index.lastExpiryMs > watermarkMs);
-    const settled = settledFiles(files, this.#config.history);
+    const settled = stableFiles(files, this.#config.history);
     return {
       watermarkMs,
       pairs: () => this.#pairsWith(files.filter((file) => !settled.includes(file))),

@@ -88,7 +88,7 @@ export class StateLayers {
   }
 
   /** Accounts for a log entry of `bytes` bytes, whose values are about to be put (LY2). */
-  takeEntry(bytes: number): void {
+  countEntryBytes(bytes: number): void {
     this.#entryBytes += bytes;
   }
 

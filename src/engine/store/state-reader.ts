@@ -22,12 +22,12 @@ import type { Transaction } from '../transaction/index.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
 import type { HistoryReader } from './history-reader.ts';
-import type { KvLease } from './kv-lease.ts';
 import { KEYS_FROM, toBytes } from './layout.ts';
 import type { LostRecords } from './lost-records.ts';
 import type { OrderedKv } from './ports.ts';
 import { type KeyRange, mergeRange } from './range-merge.ts';
 import type { RecordFilter } from './record-filter.ts';
+import type { SharedKv } from './shared-kv.ts';
 import type { StateLayers } from './state-layers.ts';
 import type { VerifyingReader } from './verifying-reader.ts';
 
@@ -37,7 +37,7 @@ const LARGE_VALUE_BYTES = 128 * 1024;
 export class LayeredReader implements StateReader {
   readonly #layers: StateLayers;
   /** A reference-counted handle to LevelDB. */
-  readonly #lease: KvLease;
+  readonly #sharedKv: SharedKv;
   /** Verifies and strips the checksum of each stored value. */
   readonly #reader: VerifyingReader;
   readonly #lost: LostRecords;
@@ -50,7 +50,7 @@ export class LayeredReader implements StateReader {
   constructor(
     deps: {
       readonly layers: StateLayers;
-      readonly lease: KvLease;
+      readonly sharedKv: SharedKv;
       readonly reader: VerifyingReader;
       readonly lost: LostRecords;
       readonly records: Pick<RecordFilter, 'mayHave'>;
@@ -61,7 +61,7 @@ export class LayeredReader implements StateReader {
   ) {
     this.#clock = clock;
     this.#layers = deps.layers;
-    this.#lease = deps.lease;
+    this.#sharedKv = deps.sharedKv;
     this.#reader = deps.reader;
     this.#lost = deps.lost;
     this.#records = deps.records;
@@ -80,7 +80,7 @@ export class LayeredReader implements StateReader {
     this.#lost.requireNotBlocked(key);
     if (this.#hasLeftLiveState(key)) return undefined;
     try {
-      return await this.#lease.use((kv) => this.#read(kv, key));
+      return await this.#sharedKv.use((kv) => this.#read(kv, key));
     } catch (error) {
       throw error instanceof IncompleteTransactionError ? error : this.#reader.failure(error, key);
     }
@@ -130,16 +130,16 @@ export class LayeredReader implements StateReader {
       this.#history.range(range),
     ]);
     assertThat(range.reverse !== true || history.length === 0, 'the history is read forwards');
-    let bytesLeft = range.bytesMax ?? Number.POSITIVE_INFINITY;
+    let remainingBytes = range.bytesMax ?? Number.POSITIVE_INFINITY;
     return [...live, ...history].slice(0, range.limit).filter(([key, value]) => {
-      const isWithinLimits = bytesLeft > 0;
-      bytesLeft -= key.length + value.length;
+      const isWithinLimits = remainingBytes > 0;
+      remainingBytes -= key.length + value.length;
       return isWithinLimits;
     });
   }
 
   async #liveRange(range: KeyRange): Promise<readonly Pair[]> {
-    const kv = this.#lease.acquire();
+    const kv = this.#sharedKv.acquire();
     const snapshot = kv.snapshot();
     try {
       return await mergeRange(
@@ -155,7 +155,7 @@ export class LayeredReader implements StateReader {
       throw this.#reader.failure(error, range.gte);
     } finally {
       await snapshot.close();
-      this.#lease.release();
+      this.#sharedKv.release();
     }
   }
 }

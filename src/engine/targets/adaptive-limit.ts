@@ -10,7 +10,7 @@
 const UNLIMITED = Number.POSITIVE_INFINITY;
 /** More than one, so that a single call that hangs does not block all calls to its URL path. */
 export const LIMIT_MIN = 3;
-const OVERLOAD_SHARE = 0.1;
+const OVERLOAD_RATE_MIN = 0.1;
 const OVERLOAD_COUNT_MIN = 5;
 /**
  * Overloads are counted per window. A window ends after this many calls (or the peak concurrency,
@@ -24,7 +24,7 @@ const FIRST_STEP = 0.03;
  * The capacity counts as found if a call succeeded at this fraction of the concurrency that caused
  * the overload.
  */
-const CAPACITY_FOUND_SHARE = 0.75;
+const CAPACITY_FOUND_RATIO = 0.75;
 /**
  * The next probe waits for this many successes per overloaded call. After a collapse, it also waits
  * this many times the duration of the failed call.
@@ -73,7 +73,7 @@ export interface CallResult {
    * The call is a retry. The error may be specific to its transaction, so an overload does not
    * lower the capacity.
    */
-  readonly isSuspect: boolean;
+  readonly isRetry: boolean;
 }
 
 export class AdaptiveLimit {
@@ -156,7 +156,7 @@ export class AdaptiveLimit {
     this.#successesDue = Math.ceil(this.#capacity / 2);
   }
 
-  #overloaded(permit: Permit, { durationMs, isSuspect }: CallResult, nowMs: number): void {
+  #overloaded(permit: Permit, { durationMs, isRetry }: CallResult, nowMs: number): void {
     this.#limit = Math.max(LIMIT_MIN, this.#limit - 1);
     if (permit.epoch !== this.#epoch) {
       const hasCollapsed = this.#limit <= Math.max(LIMIT_MIN, this.#capacity / 2);
@@ -164,11 +164,11 @@ export class AdaptiveLimit {
       const factor =
         PROBE_DELAY_FACTOR * 2 ** Math.min(PROBE_DELAY_DOUBLINGS_MAX, this.#foundCount - 1);
       this.#nextProbeAtMs = nowMs + Math.min(PROBE_DELAY_MS_MAX, factor * durationMs);
-    } else if (!isSuspect) {
+    } else if (!isRetry) {
       this.#overloadCount += 1;
       // Calls that still run count as healthy, because a rejection comes sooner than a success.
       const callCount = Math.max(this.#begunCount, this.#inflightMax);
-      if (this.#overloadCount >= Math.max(OVERLOAD_COUNT_MIN, OVERLOAD_SHARE * callCount))
+      if (this.#overloadCount >= Math.max(OVERLOAD_COUNT_MIN, OVERLOAD_RATE_MIN * callCount))
         this.#decrease(nowMs);
     }
   }
@@ -177,7 +177,7 @@ export class AdaptiveLimit {
     const tried = Math.min(this.#capacity, this.#inflightMax);
     const proven = Math.min(this.#successInflightMax, tried);
     const wasLimited = this.#capacity !== UNLIMITED;
-    const isFound = wasLimited && proven > 0 && proven + 1 >= CAPACITY_FOUND_SHARE * tried;
+    const isFound = wasLimited && proven > 0 && proven + 1 >= CAPACITY_FOUND_RATIO * tried;
     this.#foundCount = isFound ? this.#foundCount + 1 : 0;
     // Without any success it is an outage, which says nothing about the capacity.
     if (proven > 0 || !wasLimited)

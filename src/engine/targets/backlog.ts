@@ -30,7 +30,7 @@ export class TargetBacklog {
   readonly #usages = new Map<string, TargetUsage>();
   readonly #byGid = new Map<
     string,
-    { readonly shares: readonly TargetUsage[]; readonly bytes: number }
+    { readonly usages: readonly TargetUsage[]; readonly bytes: number }
   >();
   /**
    * The full targets. The set is replaced, never mutated, because a log entry keeps a reference to
@@ -78,16 +78,16 @@ export class TargetBacklog {
     if (this.#byGid.size >= FULL_TARGETS_MAX * this.#config.unfinishedMax) return;
     let bytes = definition.customData.length;
     for (const { length } of definition.payloads) bytes += length;
-    const shares = [...targets].map((target) => this.#usageOf(target));
-    this.#byGid.set(gid, { shares, bytes });
-    for (const usage of shares) this.#add(usage, 1, bytes);
+    const usages = [...targets].map((target) => this.#usageOf(target));
+    this.#byGid.set(gid, { usages, bytes });
+    for (const usage of usages) this.#add(usage, 1, bytes);
   }
 
   forget(gid: string): void {
     const counted = this.#byGid.size === 0 ? undefined : this.#byGid.get(gid);
     if (counted === undefined) return;
     this.#byGid.delete(gid);
-    for (const usage of counted.shares) this.#add(usage, -1, -counted.bytes);
+    for (const usage of counted.usages) this.#add(usage, -1, -counted.bytes);
   }
 
   clear(): void {

@@ -13,9 +13,9 @@ export class Gate {
   inflight = 0;
   /** The capacity reserved for queued calls that were woken, and have not started yet. */
   reservedCount = 0;
-  readonly rate = new Bucket();
+  readonly rate = new TokenBucket();
   /** Paces the backlog after a pause or an outage, so that it does not flood the service. */
-  readonly release = new Bucket();
+  readonly release = new TokenBucket();
 
   constructor(rules: CallRules) {
     this.rules = rules;
@@ -43,7 +43,7 @@ export class Gate {
 }
 
 /** A token bucket whose rate may change at any time. */
-class Bucket {
+class TokenBucket {
   #tokens = NEVER;
   #filledMs = 0;
 

@@ -14,7 +14,7 @@ const KINDS_MAX = 8;
 interface Slice {
   readonly startMs: number;
   /** The number of calls in each bucket of the latency histogram. */
-  readonly steps: Uint32Array;
+  readonly histogram: Uint32Array;
   readonly errors: Map<string, number>;
   longestMs: number;
 }
@@ -41,7 +41,7 @@ export class Health {
     if (slice === undefined || nowMs >= slice.startMs + SLICE_MS) {
       slice = {
         startMs: nowMs,
-        steps: new Uint32Array(BUCKET_COUNT),
+        histogram: new Uint32Array(BUCKET_COUNT),
         errors: new Map(),
         longestMs: 0,
       };
@@ -49,7 +49,7 @@ export class Health {
     }
     const doublings = Math.log2(Math.max(1, durationMs));
     const bucket = Math.min(BUCKET_COUNT - 1, Math.ceil(BUCKETS_PER_DOUBLING * doublings));
-    slice.steps[bucket] = (slice.steps[bucket] ?? 0) + 1;
+    slice.histogram[bucket] = (slice.histogram[bucket] ?? 0) + 1;
     slice.longestMs = Math.max(slice.longestMs, durationMs);
     if (errorKind === undefined) {
       this.#lastResponseMs = nowMs;
@@ -65,7 +65,7 @@ export class Health {
     const cumulativeCounts: number[] = [];
     let calls = 0;
     for (let bucket = 0; bucket < BUCKET_COUNT; bucket += 1) {
-      for (const { steps } of slices) calls += steps[bucket] ?? 0;
+      for (const { histogram } of slices) calls += histogram[bucket] ?? 0;
       cumulativeCounts.push(calls);
     }
     for (const [kind, count] of slices.flatMap(({ errors }) => [...errors]))

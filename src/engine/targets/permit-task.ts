@@ -5,7 +5,7 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { wakeQueuedWorkflows } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
-import { PERMIT_ACCOUNTS, PERMIT_QUEUES, StepLimiter, TARGETS } from '../execution/index.ts';
+import { LIMITER_STATES, PERMIT_QUEUES, StepLimiter, TARGETS } from '../execution/index.ts';
 import type { Admin } from '../operations/index.ts';
 
 interface PermitTaskDeps {
@@ -16,7 +16,7 @@ interface PermitTaskDeps {
   readonly watch: (collection: { readonly name: string }, listener: () => void) => void;
 }
 
-const TARGETS_AT_ONCE_MAX = 16;
+const TARGETS_PER_COMMAND_MAX = 16;
 /** The minimum delay between polls, which bounds the rate of commands and reads. */
 const POLL_GAP_MS = 2;
 const POLL_GAP_MS_PER_TARGET = 0.5;
@@ -43,7 +43,7 @@ export class PermitTask {
       ];
       this.#pollSoon();
     });
-    for (const collection of [PERMIT_ACCOUNTS, TARGETS])
+    for (const collection of [LIMITER_STATES, TARGETS])
       deps.watch(collection, () => this.#pollSoon());
   }
 
@@ -72,7 +72,7 @@ export class PermitTask {
       const limiter = new StepLimiter(admin.state, target, { timeMs, term });
       if (limiter.isOfEarlierTerm || limiter.nextQueue() !== undefined) ready.push(target);
       else nextMs = Math.min(nextMs, limiter.nextChangeMs());
-      if (ready.length === TARGETS_AT_ONCE_MAX) break;
+      if (ready.length === TARGETS_PER_COMMAND_MAX) break;
     }
     this.#state = ready.length > 0 ? 'proposing' : 'idle';
     if (ready.length > 0) void this.#wake(ready);

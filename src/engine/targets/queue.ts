@@ -109,7 +109,7 @@ export class TargetQueue {
   /** Returns infinity if the route has no adaptive limit. */
   adaptiveLimitOf(route: Route): number {
     return this.#config.limits.adaptiveConcurrency
-      ? Math.min(route.adaptive.limit, route.first.adaptive.limit)
+      ? Math.min(route.adaptive.limit, route.firstAttemptQueue.adaptive.limit)
       : NEVER;
   }
 
@@ -133,9 +133,9 @@ export class TargetQueue {
 
   /** A transaction that is already queued keeps its position. */
   enqueue(route: Route, gid: string, sinceMs: number, nowMs: number): void {
-    if (route.backlog.has(gid) || route.line.has(gid)) return;
+    if (route.backlog.has(gid) || route.limitQueue.has(gid)) return;
     const isPaced = route.reservations.get(gid) === true || this.#isBacklog(route, sinceMs, nowMs);
-    (isPaced ? route.backlog : route.line).add(gid);
+    (isPaced ? route.backlog : route.limitQueue).add(gid);
     if (route.held.has(gid)) return;
     route.held.set(gid, nowMs);
     this.#waitingCount += 1;
@@ -147,7 +147,7 @@ export class TargetQueue {
     route.endReservation(gid);
     if (stillWaits || !route.held.delete(gid)) return;
     route.backlog.delete(gid);
-    route.line.delete(gid);
+    route.limitQueue.delete(gid);
     this.#waitingCount -= 1;
     if (route.held.size === 0) this.#waitingRoutes.delete(route);
   }
@@ -157,7 +157,7 @@ export class TargetQueue {
     const gids: string[] = [];
     for (let route = this.#next(nowMs); route !== undefined; route = this.#next(nowMs)) {
       const isFromBacklog = this.#wakeInMs(route, route.backlog, nowMs) === 0;
-      gids.push(route.reserve(isFromBacklog ? route.backlog : route.line));
+      gids.push(route.reserve(isFromBacklog ? route.backlog : route.limitQueue));
       this.#waitingRoutes.delete(route);
       this.#waitingRoutes.add(route);
     }
@@ -191,15 +191,15 @@ export class TargetQueue {
    * last counts, or one bad URL would block everyone's calls.
    */
   circuitRefused(url: string, retryAfterMs: number, nowMs: number): void {
-    if (!this.#isDown && !this.isUsualSpelling(url)) return;
+    if (!this.#isDown && !this.matchesLastRespondingAuthority(url)) return;
     if (!this.#isDown && nowMs - this.#upMs >= DEBOUNCE_MS) this.#downMs = nowMs;
-    if (!this.#isDown) for (const route of this.#waitingRoutes) route.moveLineToBacklog();
+    if (!this.#isDown) for (const route of this.#waitingRoutes) route.moveLimitQueueToBacklog();
     this.#isDown = true;
     this.#probeAtMs = nowMs + Math.max(retryAfterMs, this.#config.probeGapMs());
   }
 
-  isUsualSpelling(url: string): boolean {
-    return spellingOf(url) === spellingOf(this.lastRespondingUrl ?? url);
+  matchesLastRespondingAuthority(url: string): boolean {
+    return authorityOf(url) === authorityOf(this.lastRespondingUrl ?? url);
   }
 
   /** A call has reached the target, so it is up again. */
@@ -224,7 +224,7 @@ export class TargetQueue {
 
   /** Whether others wait ahead of the transaction, on its route or on one that shares a limit. */
   #mustQueue(route: Route, gid: string, isPaced: boolean): boolean {
-    if (route.line.size > 0 || route.backlog.has(gid)) return true;
+    if (route.limitQueue.size > 0 || route.backlog.has(gid)) return true;
     const shared = route.gates.filter(
       (gate, at) => gate.isLimited || (at === 0 && this.#isContended),
     );
@@ -232,7 +232,8 @@ export class TargetQueue {
     if (shared.length === 0 && releasing === undefined) return false;
     for (const other of this.#waitingRoutes) {
       if (other.backlog.size > 0 && other.releasingGate === releasing) return true;
-      if (other.line.size > 0 && shared.some((gate) => other.gates.includes(gate))) return true;
+      if (other.limitQueue.size > 0 && shared.some((gate) => other.gates.includes(gate)))
+        return true;
     }
     return false;
   }
@@ -244,7 +245,7 @@ export class TargetQueue {
       const competes =
         this.#isContended ||
         route.gates.some(hasConcurrency) ||
-        this.adaptiveLimitOf(route.first) < NEVER;
+        this.adaptiveLimitOf(route.firstAttemptQueue) < NEVER;
       const load = competes ? route.inflight + route.reservations.size : 0;
       if (load >= leastLoad || this.#nextWakeOfRouteInMs(route, nowMs) > 0) continue;
       next = route;
@@ -256,7 +257,7 @@ export class TargetQueue {
   #nextWakeOfRouteInMs(route: Route, nowMs: number): number {
     return Math.min(
       this.#wakeInMs(route, route.backlog, nowMs),
-      this.#wakeInMs(route, route.line, nowMs),
+      this.#wakeInMs(route, route.limitQueue, nowMs),
     );
   }
 
@@ -313,6 +314,6 @@ function hasConcurrency({ rules }: Gate): boolean {
 }
 
 /** The host and the port as they are written. */
-function spellingOf(url: string): string | undefined {
+function authorityOf(url: string): string | undefined {
   return /^(?:https?:\/\/)?(?:[^/?#]*@)?([^/?#]*)/.exec(url)?.[1];
 }

@@ -46,7 +46,7 @@ export class RouteQueue<Target> {
   readonly target: Target;
   readonly route: string;
   /** The queue of first attempts, which may be this one. */
-  readonly first: RouteQueue<Target>;
+  readonly firstAttemptQueue: RouteQueue<Target>;
   /** The queue of retries. Only the queue of first attempts has one, after the first retry. */
   retries: RouteQueue<Target> | undefined;
   /**
@@ -63,7 +63,7 @@ export class RouteQueue<Target> {
   /** The gids that built up during a pause or an outage. They drain at the release rate. */
   readonly backlog = new GidQueue();
   /** The gids that wait only for a rate or concurrency limit. */
-  readonly line = new GidQueue();
+  readonly limitQueue = new GidQueue();
   /** The woken transactions, which have a slot reserved. True if the release rate applies. */
   readonly reservations = new Map<string, boolean>();
   /** Since when each queued or woken transaction has waited, the oldest first. */
@@ -73,24 +73,29 @@ export class RouteQueue<Target> {
   /** Since when each call has waited in its transport for a connection. */
   readonly unsent = new Map<string, number>();
 
-  constructor(target: Target, route: string, gates: readonly Gate[], first?: RouteQueue<Target>) {
+  constructor(
+    target: Target,
+    route: string,
+    gates: readonly Gate[],
+    firstAttemptQueue?: RouteQueue<Target>,
+  ) {
     this.target = target;
     this.route = route;
-    this.first = first ?? this;
+    this.firstAttemptQueue = firstAttemptQueue ?? this;
     this.gates = gates;
   }
 
   get isOfRetries(): boolean {
-    return this.first !== this;
+    return this.firstAttemptQueue !== this;
   }
 
   /** How many more calls the adaptive limits allow. The flag also counts reserved slots as used. */
   adaptiveHeadroom(countsReserved: boolean): number {
-    const { first } = this;
+    const { firstAttemptQueue } = this;
     const own = this.#load(countsReserved);
-    const sibling = this.isOfRetries ? first : this.retries;
+    const sibling = this.isOfRetries ? firstAttemptQueue : this.retries;
     const other = sibling === undefined ? 0 : sibling.#load(countsReserved);
-    const shared = first.adaptive.limit - own - other;
+    const shared = firstAttemptQueue.adaptive.limit - own - other;
     return this.isOfRetries
       ? Math.min(this.adaptive.limit - own, shared)
       : Math.max(LIMIT_MIN - own, shared);
@@ -98,7 +103,7 @@ export class RouteQueue<Target> {
 
   liftUnusedLimits(nowMs: number): void {
     if (this.held.size === 0) this.adaptive.liftIfUnused(nowMs);
-    if (this.isOfRetries) this.first.liftUnusedLimits(nowMs);
+    if (this.isOfRetries) this.firstAttemptQueue.liftUnusedLimits(nowMs);
   }
 
   get isIdle(): boolean {
@@ -120,7 +125,7 @@ export class RouteQueue<Target> {
   began(): Permits {
     this.#addInflight(1);
     return {
-      routePermit: this.first.adaptive.began(this.#routeInflight),
+      routePermit: this.firstAttemptQueue.adaptive.began(this.#routeInflight),
       retryPermit: this.isOfRetries ? this.adaptive.began(this.inflight) : undefined,
     };
   }
@@ -134,19 +139,20 @@ export class RouteQueue<Target> {
     this.#addInflight(-1);
     if (end === undefined) return;
     const { errorKind, durationMs } = end;
-    const { first } = this;
+    const { firstAttemptQueue } = this;
     const inflight = this.#routeInflight;
-    const demand = inflight + 1 + first.held.size + (first.retries?.held.size ?? 0);
-    const isSuspect = this.isOfRetries;
-    first.adaptive.ended(
+    const demand =
+      inflight + 1 + firstAttemptQueue.held.size + (firstAttemptQueue.retries?.held.size ?? 0);
+    const isRetry = this.isOfRetries;
+    firstAttemptQueue.adaptive.ended(
       routePermit,
-      { errorKind, durationMs, demand, isSuspect },
+      { errorKind, durationMs, demand, isRetry },
       inflight,
       nowMs,
     );
     if (errorKind === undefined) this.retries?.adaptive.raise(RETRY_RAISE, RETRY_RAISE_MAX);
     if (retryPermit === undefined) return;
-    const own = { ...end, demand: this.inflight + 1 + this.held.size, isSuspect: false };
+    const own = { ...end, demand: this.inflight + 1 + this.held.size, isRetry: false };
     this.adaptive.ended(retryPermit, own, this.inflight, nowMs);
   }
 
@@ -167,13 +173,13 @@ export class RouteQueue<Target> {
    * Puts `limitQueue` under the release rate, so that its calls do not all start at once after a
    * pause or an outage, or when its limits are removed.
    */
-  moveLineToBacklog(): void {
-    for (let gid = this.line.take(); gid !== undefined; gid = this.line.take())
+  moveLimitQueueToBacklog(): void {
+    for (let gid = this.limitQueue.take(); gid !== undefined; gid = this.limitQueue.take())
       this.backlog.add(gid);
   }
 
   get #routeInflight(): number {
-    return this.first.inflight + (this.first.retries?.inflight ?? 0);
+    return this.firstAttemptQueue.inflight + (this.firstAttemptQueue.retries?.inflight ?? 0);
   }
 
   #load(countsReserved: boolean): number {

@@ -32,9 +32,9 @@ export class RouteTable<Target> {
   }
 
   get all(): RouteQueue<Target>[] {
-    return [...this.#byName.values()].flatMap((first) => [
-      first,
-      ...(first.retries ? [first.retries] : []),
+    return [...this.#byName.values()].flatMap((firstAttemptQueue) => [
+      firstAttemptQueue,
+      ...(firstAttemptQueue.retries ? [firstAttemptQueue.retries] : []),
     ]);
   }
 
@@ -44,14 +44,19 @@ export class RouteTable<Target> {
 
   find(path: string, isRetry: boolean, nowMs: number): RouteQueue<Target> {
     const name = this.#nameOfPath.get(path) ?? this.#name(path, nowMs);
-    let first = this.#byName.get(name);
-    if (first === undefined) {
-      first = new RouteQueue(this.#target, name, this.#gatesOf(name));
-      this.#byName.set(name, first);
+    let firstAttemptQueue = this.#byName.get(name);
+    if (firstAttemptQueue === undefined) {
+      firstAttemptQueue = new RouteQueue(this.#target, name, this.#gatesOf(name));
+      this.#byName.set(name, firstAttemptQueue);
     }
-    if (!isRetry) return first;
-    first.retries ??= new RouteQueue(this.#target, name, first.gates, first);
-    return first.retries;
+    if (!isRetry) return firstAttemptQueue;
+    firstAttemptQueue.retries ??= new RouteQueue(
+      this.#target,
+      name,
+      firstAttemptQueue.gates,
+      firstAttemptQueue,
+    );
+    return firstAttemptQueue.retries;
   }
 
   /**
@@ -77,9 +82,10 @@ export class RouteTable<Target> {
         // Slots that are reserved for woken transactions whose calls have not started yet.
         gate.reservedCount += route.reservations.size;
       }
-      if (route.gates.some(({ pausedUntilMs }) => pausedUntilMs > nowMs)) route.moveLineToBacklog();
+      if (route.gates.some(({ pausedUntilMs }) => pausedUntilMs > nowMs))
+        route.moveLimitQueueToBacklog();
     }
-    for (const route of limited) if (!route.isLimited) route.moveLineToBacklog();
+    for (const route of limited) if (!route.isLimited) route.moveLimitQueueToBacklog();
   }
 
   #gatesOf(route: string): readonly Gate[] {

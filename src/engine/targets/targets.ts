@@ -25,7 +25,7 @@ import {
 import { DEBOUNCE_MS } from './queue.ts';
 import type { TargetThrottle } from './throttle.ts';
 
-const CHANGES_AT_ONCE_MAX = 16;
+const CHANGES_PER_COMMAND_MAX = 16;
 const TARGETS_QUERIED_MAX = 8;
 
 interface TargetsDeps {
@@ -85,7 +85,7 @@ export class Targets {
   }
 
   /** Returns the target's record as of now, from this node's cache, or undefined if it has none. */
-  conditionOf(target: string): TargetRecord | undefined {
+  recordOf(target: string): TargetRecord | undefined {
     const record = this.records().get(target);
     return record === undefined ? undefined : targetAsOf(record, this.#deps.nowMs());
   }
@@ -166,7 +166,7 @@ export class Targets {
     const changes = unrecorded()
       .map((queue) => queue.reachability)
       .filter(({ sinceMs }) => nowMs() - sinceMs >= DEBOUNCE_MS / 2)
-      .slice(0, CHANGES_AT_ONCE_MAX);
+      .slice(0, CHANGES_PER_COMMAND_MAX);
     if (changes.length > 0 && admin.isAvailable) {
       const { kind } = await admin.propose(
         recordReachability,

@@ -61,7 +61,7 @@ export class TargetThrottle {
   readonly #queues = new Map<string, TargetQueue>();
   readonly #timers = new Map<TargetQueue, { readonly atMs: number; readonly cancel: Cancel }>();
   readonly #routesOfGid = new Map<string, readonly Route[]>();
-  readonly #deferredAt = new Map<string, Route>();
+  readonly #deferredRoutes = new Map<string, Route>();
   #records: ReadonlyMap<string, TargetRecord> = new Map();
   #heldBackCount = 0;
   #rulesVersion = 0;
@@ -108,7 +108,7 @@ export class TargetThrottle {
     this.#timers.clear();
     this.#queues.clear();
     this.#routesOfGid.clear();
-    this.#deferredAt.clear();
+    this.#deferredRoutes.clear();
     this.#heldBackCount = 0;
   }
 
@@ -138,20 +138,21 @@ export class TargetThrottle {
 
   /** Only for statistics: the scheduler has no capacity for the call, and wakes it by itself. */
   deferred(route: Route, gid: string, nowMs: number): void {
-    if (this.#deferredAt.has(gid) || this.#deferredAt.size >= this.#config.heldBackMax) return;
-    this.#deferredAt.set(gid, route);
+    if (this.#deferredRoutes.has(gid) || this.#deferredRoutes.size >= this.#config.heldBackMax)
+      return;
+    this.#deferredRoutes.set(gid, route);
     route.deferred.set(gid, nowMs);
   }
 
   /** Call after each evaluation of a transaction, with the routes that held it back this time. */
-  evaluated(gid: string, heldBackAt?: ReadonlySet<Route>, isDeferred = false): void {
-    if (!isDeferred && this.#deferredAt.size > 0) {
-      this.#deferredAt.get(gid)?.deferred.delete(gid);
-      this.#deferredAt.delete(gid);
+  evaluated(gid: string, throttledRoutes?: ReadonlySet<Route>, isDeferred = false): void {
+    if (!isDeferred && this.#deferredRoutes.size > 0) {
+      this.#deferredRoutes.get(gid)?.deferred.delete(gid);
+      this.#deferredRoutes.delete(gid);
     }
     const routes = this.#heldBackCount === 0 ? undefined : this.#routesOfGid.get(gid);
     if (routes === undefined) return;
-    const stillWaits = (route: Route): boolean => heldBackAt?.has(route) === true;
+    const stillWaits = (route: Route): boolean => throttledRoutes?.has(route) === true;
     for (const route of routes) {
       route.target.evaluated(route, gid, stillWaits(route));
       this.#arm(route.target);
@@ -191,7 +192,7 @@ export class TargetThrottle {
       const errorKind = kind === 'unknown' ? errorKindOf({ outcome: kind, detail }) : undefined;
       queue.health.count(nowMs, durationMs, errorKind);
       if (errorKind === undefined) queue.lastRespondingUrl = url;
-      if (!isConnectFailure(errorKind) || queue.isUsualSpelling(url))
+      if (!isConnectFailure(errorKind) || queue.matchesLastRespondingAuthority(url))
         end = { errorKind, durationMs };
       if (wasDown && !isConnectFailure(errorKind)) queue.reached(nowMs);
     }

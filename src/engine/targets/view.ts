@@ -22,8 +22,8 @@ export const HEALTH_STATES = [
 ] as const;
 
 /** Thresholds for the fraction of the last minute's calls that got no usable response. */
-const FAILING_SHARE = 0.5;
-const DEGRADED_SHARE = 0.01;
+const FAILING_ERROR_RATE = 0.5;
+const DEGRADED_ERROR_RATE = 0.01;
 
 /** The concurrency limits that no operator has set. A wait below `THROTTLED_MS` is not reported. */
 const AUTOMATIC_LIMITS: readonly WaitLimit[] = ['adaptive', 'connections', 'node'];
@@ -119,9 +119,10 @@ function healthOf(
 
 function healthOfCalls(live: LiveTarget): Verdict {
   const { calls, errors, errorsByKind, lastAnswerMs, lastErrorMs } = live;
-  if (errors > 0 && errors >= DEGRADED_SHARE * calls) {
+  if (errors > 0 && errors >= DEGRADED_ERROR_RATE * calls) {
     const [kind = ''] = Object.keys(errorsByKind);
-    const isFailing = errors >= FAILING_SHARE * calls && (lastErrorMs ?? 0) >= (lastAnswerMs ?? 0);
+    const isFailing =
+      errors >= FAILING_ERROR_RATE * calls && (lastErrorMs ?? 0) >= (lastAnswerMs ?? 0);
     const statusText = `failed in ${errors} of ${calls} calls of the last minute, mostly with ${kind}`;
     return [isFailing ? 'failing' : 'degraded', statusText];
   }

@@ -25,7 +25,7 @@ export const SENDER = {
 } as const;
 
 /** A safety margin for network delay and the provider's clock skew. */
-const MARGIN_SHARE = 0.1;
+const MARGIN_RATIO = 0.1;
 const MARGIN_MS_MAX = 60 * 60_000;
 /**
  * The slowest rate of cluster time (the time in log entries), relative to real time, while it is
@@ -40,7 +40,7 @@ const SLEWED_RATE = 0.9;
 export function keyExpiresMs({ call, sinceMs, behindMs = 0 }: IdempotencyKey): number {
   if (sinceMs === undefined) return Number.POSITIVE_INFINITY;
   const { lifetimeMs = KEY_LIFETIME_MS } = call;
-  const usableMs = lifetimeMs - Math.min(MARGIN_SHARE * lifetimeMs, MARGIN_MS_MAX);
+  const usableMs = lifetimeMs - Math.min(MARGIN_RATIO * lifetimeMs, MARGIN_MS_MAX);
   return sinceMs + Math.floor(SLEWED_RATE * usableMs) - behindMs;
 }
 

@@ -21,7 +21,7 @@ import { Catalog, type ReadableState } from '../../engine/state/index.ts';
 import { hashPayload } from '../../engine/transaction/index.ts';
 
 /** The kind of export: the archive of expired transactions, or scheduled backups. */
-export type ExportUse = 'archive' | 'backup';
+export type ExportKind = 'archive' | 'backup';
 
 /** The replicated progress of one kind of export. */
 export interface ExportRecord {
@@ -49,13 +49,13 @@ export type ArchivedRef = readonly [gid: string, stateHash: string];
 /** `safekeeping` is the stored name for exports, here and in the command `recordSafekeeping`. */
 const RECORDS = new Catalog<ExportRecord>('safekeeping', 2);
 
-export function exportRecordOf(state: ReadableState, use: ExportUse): ExportRecord {
+export function exportRecordOf(state: ReadableState, use: ExportKind): ExportRecord {
   return RECORDS.get(state, use) ?? { last: null, begun: null, problem: null };
 }
 
 interface RecordExportInput {
   readonly term: number;
-  readonly use: ExportUse;
+  readonly use: ExportKind;
   readonly change: Partial<ExportRecord>;
 }
 
@@ -85,7 +85,7 @@ export const purgeArchived = adminCommand({
     const jumps = timeJumpsOf(context.state);
     let count = 0;
     for (const [gid, stateHash] of archived) {
-      if (context.table.hasReadEnough) break;
+      if (context.table.isReadBudgetSpent) break;
       const stored = context.table.readState(gid);
       if (stored !== undefined && hashPayload(stored) === stateHash) purge(context, gid, jumps);
       count += 1;

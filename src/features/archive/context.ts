@@ -7,7 +7,7 @@ import type { AdminCommand } from '../../engine/admin/index.ts';
 import type { BackupKey, Recovery } from '../../engine/backup/index.ts';
 import { CLUSTER_ACTOR } from '../../engine/commands/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import { type ExportRecord, type ExportUse, exportRecordOf, recordExport } from './commands.ts';
+import { type ExportKind, type ExportRecord, exportRecordOf, recordExport } from './commands.ts';
 import { type Destination, folderOfCluster, type StoredFile } from './destination.ts';
 import type { ExportConfig } from './status.ts';
 
@@ -24,7 +24,7 @@ export interface ExportIo {
 
 export interface ExportDeps {
   /** Which exporter this is: `archive` or `backup`. */
-  readonly use: ExportUse;
+  readonly use: ExportKind;
   readonly term: number;
   readonly config: ExportConfig;
   readonly signal: AbortSignal;

@@ -2,7 +2,7 @@
 // S3 (docs/operations/archive.md). In the code, both are called exports.
 
 import { systemClock } from '../../base/system.ts';
-import { opened } from '../../server/admin/call.ts';
+import { requireStarted } from '../../server/admin/call.ts';
 import type { Feature, FeatureDeps } from '../../server/admin/feature.ts';
 import { archiveEngine } from './engine.ts';
 import { registerExportMetrics } from './metrics.ts';
@@ -13,15 +13,15 @@ export function archive(deps: FeatureDeps): Feature {
   registerExportMetrics(registry, systemClock, async () => {
     const open = replica();
     const read = await open?.coordinator
-      .readHere(() => exportStatus(open, settings.current))
+      .readLocal(() => exportStatus(open, settings.current))
       .catch(() => undefined);
     return read?.kind === 'value' ? read.value : undefined;
   });
   return {
     ...archiveEngine({
       config: () => settings.current,
-      replica: () => opened(replica()),
-      backup: () => opened(recovery()).backup(),
+      replica: () => requireStarted(replica()),
+      backup: () => requireStarted(recovery()).backup(),
       logger: deps.logger.of('storage'),
       // Only a leader that has a destination loads the S3 client.
       loadIo: async () => (await import('./io.ts')).systemIo(settings, egress),

@@ -26,8 +26,8 @@ export async function runExportLoop(deps: ExportDeps): Promise<void> {
     try {
       // The read is linearizable, because a new leader may not have applied yet what the previous
       // one recorded.
-      const hold = await replica.coordinator.readNewest(async () => exportBlockerOf(replica));
-      if (hold.kind === 'value' && hold.value === null) {
+      const blocker = await replica.coordinator.readNewest(async () => exportBlockerOf(replica));
+      if (blocker.kind === 'value' && blocker.value === null) {
         waitMs = Math.min(await STEPS[use](context, needsProbe), POLL_MS_MAX);
         if (context.recorded.problem !== null) await context.record({ problem: null });
         needsProbe = false;

@@ -4,7 +4,7 @@
 import { Gauge, type Registry } from 'prom-client';
 import type { Clock } from '../../base/ports.ts';
 import type { ResponseOf } from '../../contract/index.ts';
-import { LastResult } from '../../server/metrics/last-result.ts';
+import { StaleWhileRevalidate } from '../../server/metrics/stale-while-revalidate.ts';
 
 type Status = ResponseOf<'GET /v1/backup/status'>;
 type Read = (of: NonNullable<Status['archive' | 'backup']>, nowMs: number) => number | null;
@@ -28,7 +28,7 @@ export function registerExportMetrics(
   clock: Clock,
   readStatus: () => Promise<Status | undefined>,
 ): void {
-  const last = new LastResult(clock, readStatus);
+  const last = new StaleWhileRevalidate(clock, readStatus);
   const register = (name: string, help: string, read: Read): Gauge<'use'> =>
     new Gauge({
       name,

@@ -81,9 +81,10 @@ export class RoleCredentials {
    */
   async get(): Promise<Credentials> {
     const nowMs = this.#wallMs();
-    const leftMs = (this.#cached?.expiration?.getTime() ?? nowMs) - nowMs;
-    const valid = leftMs > 0 ? this.#cached : undefined;
-    if (valid && (leftMs > RENEW_BEFORE_MS || nowMs - this.#triedMs < RENEW_RETRY_MS)) return valid;
+    const remainingMs = (this.#cached?.expiration?.getTime() ?? nowMs) - nowMs;
+    const valid = remainingMs > 0 ? this.#cached : undefined;
+    if (valid && (remainingMs > RENEW_BEFORE_MS || nowMs - this.#triedMs < RENEW_RETRY_MS))
+      return valid;
     this.#triedMs = nowMs;
     try {
       this.#cached = await SOURCES[this.#source](this.#region, this.#egress);
@@ -100,7 +101,7 @@ export class RoleCredentials {
   }
 
   /** Call this when S3 has rejected the credentials, perhaps because the role was replaced. */
-  forget(): void {
+  invalidate(): void {
     this.#cached = undefined;
   }
 }

@@ -105,7 +105,7 @@ export function s3Requests(config: Config['s3'], bucket: string, egress: Egress)
       const headers = Object.fromEntries((await signer.sign()).headers);
       const response = await send(url, { ...request, headers }, egress, signal);
       if (!(response instanceof DestinationError)) return response;
-      if (response.status === 400 || response.status === 403) role?.forget();
+      if (response.status === 400 || response.status === 403) role?.invalidate();
       const delayMs = RETRY_DELAYS_MS[attempt];
       if (response.code === 'REFUSED' || delayMs === undefined) throw response;
       await delay(delayMs, undefined, { signal });

@@ -32,16 +32,20 @@ export async function archiveDueMs(
   { archive }: ExportConfig,
 ): Promise<number | null> {
   const { store, raft } = replica;
-  const liveMs = await firstExpiryMs(store.reader, await replica.expiryHorizonMs());
+  const liveExpiryMs = await firstExpiryMs(store.reader, await replica.expiryHorizonMs());
   const now = { timeMs: raft.logTimeNowMs(), aheadOfWallMs: raft.aheadOfWallMs() };
-  const historyMs = await firstExpiredMs(store, now);
-  if (historyMs !== null) return Math.min(historyMs, liveMs ?? historyMs) + archive.intervalMs;
-  if (liveMs === null) return null;
+  const historyExpiryMs = await firstExpiredMs(store, now);
+  if (historyExpiryMs !== null)
+    return Math.min(historyExpiryMs, liveExpiryMs ?? historyExpiryMs) + archive.intervalMs;
+  if (liveExpiryMs === null) return null;
   // A finished transaction can have a record in the history (immutable files) and a newer copy in
   // LevelDB, which is not deleted before the record (state/history.ts HR1). A clock jump may delay
   // the record's expiry. Nothing is due then, or the copy would be archived again and again.
-  const expiredRecords = await store.reader.range({ ...historyExpiryRange(liveMs), limit: 1 });
-  return expiredRecords.length > 0 ? null : liveMs + archive.intervalMs;
+  const expiredRecords = await store.reader.range({
+    ...historyExpiryRange(liveExpiryMs),
+    limit: 1,
+  });
+  return expiredRecords.length > 0 ? null : liveExpiryMs + archive.intervalMs;
 }
 
 export function backupDueMs({ backup }: ExportConfig, lastMs: number): number {

@@ -5,7 +5,7 @@
 // that hangs blocks at most two of the node's threads.
 
 import type { Leader, LeaderTask, LocalReplica, RunningTask } from '../../engine/replica/index.ts';
-import type { ExportUse } from './commands.ts';
+import type { ExportKind } from './commands.ts';
 import type { ExportDeps, ExportIo } from './context.ts';
 import { runExportLoop } from './loop.ts';
 import type { ExportConfig } from './status.ts';
@@ -28,13 +28,13 @@ interface LastRun {
   ended: Promise<void> | undefined;
 }
 
-export function exportTask(use: ExportUse, deps: ExportTaskDeps): LeaderTask {
+export function exportTask(use: ExportKind, deps: ExportTaskDeps): LeaderTask {
   const lastRun: LastRun = { ended: undefined };
   return { start: (leader) => new ExportTask(use, deps, leader, lastRun) };
 }
 
 class ExportTask implements RunningTask {
-  readonly #use: ExportUse;
+  readonly #use: ExportKind;
   readonly #deps: ExportTaskDeps;
   readonly #leader: Leader;
   readonly #lastRun: LastRun;
@@ -43,7 +43,7 @@ class ExportTask implements RunningTask {
   #settingsKey = '';
   #end: AbortController | undefined;
 
-  constructor(use: ExportUse, deps: ExportTaskDeps, leader: Leader, lastRun: LastRun) {
+  constructor(use: ExportKind, deps: ExportTaskDeps, leader: Leader, lastRun: LastRun) {
     this.#use = use;
     this.#deps = deps;
     this.#leader = leader;
@@ -58,9 +58,9 @@ class ExportTask implements RunningTask {
     const config = this.#deps.config();
     if (config === this.#config) return;
     this.#config = config;
-    const basis = JSON.stringify([config[this.#use], config.retention.purgeBatchMax]);
-    if (basis === this.#settingsKey) return;
-    this.#settingsKey = basis;
+    const settingsKey = JSON.stringify([config[this.#use], config.retention.purgeBatchMax]);
+    if (settingsKey === this.#settingsKey) return;
+    this.#settingsKey = settingsKey;
     this.stop();
     if (config[this.#use].destination === '') return;
     this.#end = new AbortController();

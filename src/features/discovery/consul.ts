@@ -15,9 +15,9 @@ import {
   instanceAt,
   instanceOn,
   jsonIn,
-  type Listing,
   listOf,
   type Registry,
+  type RegistryEntry,
   RegistryError,
 } from './registry.ts';
 import { type RegistryResponse, Transport, type TransportDeps } from './transport.ts';
@@ -63,30 +63,30 @@ export class Consul implements Registry {
     });
   }
 
-  listing(own: OwnRegistry): Listing {
+  ownEntry(own: OwnRegistry): RegistryEntry {
     const endpoints = endpointsIn(own.endpoint);
     const { host, port } = endpoints[0] ?? { host: '', port: 0 };
     const id = `${own.service}-${host}-${port}`;
     const named = encodeURIComponent(id);
     const entry = { ID: id, Name: own.service, Address: host, Port: port, Check: CHECK };
     const body = JSON.stringify({ ...entry, ...metadataOf(own.framework, endpoints) });
-    let mayBeListed = false;
+    let mayBeRegistered = false;
     let isWritten = false;
     return {
-      keep: async (isWanted) => {
+      renewOrRegister: async (isWanted) => {
         // Depending on its version, an agent that has lost the check responds 404 or 500.
         const isRenewed = isWritten && (await this.#put(`check/pass/service:${named}`, [404, 500]));
         if (isRenewed || !isWanted()) return false;
         try {
           isWritten = await this.#put('service/register', [], body);
         } finally {
-          mayBeListed = true;
+          mayBeRegistered = true;
         }
         return true;
       },
-      withdraw: async () => {
-        if (!mayBeListed) return false;
-        [mayBeListed, isWritten] = [false, false];
+      deregister: async () => {
+        if (!mayBeRegistered) return false;
+        [mayBeRegistered, isWritten] = [false, false];
         await this.#put(`service/deregister/${named}`, [404]);
         return true;
       },

@@ -15,7 +15,7 @@ export class Discovery implements Directory {
   readonly #deps: LookupDeps;
   #loading: Promise<Lookups> | undefined;
   #registration: Registration | undefined;
-  #hasWithdrawn = false;
+  #hasDeregistered = false;
 
   constructor(config: Config, deps: LookupDeps) {
     this.#config = config;
@@ -39,16 +39,16 @@ export class Discovery implements Directory {
   async register(isReady: () => boolean): Promise<void> {
     const own = ownRegistryOf(this.#config);
     if (own === undefined || own.service === '') return;
-    const listing = (await this.#lookups()).listing();
+    const ownEntry = (await this.#lookups()).ownEntry();
     const { Registration } = await import('./registration.ts');
-    if (listing === undefined || this.#hasWithdrawn) return;
-    this.#registration = new Registration({ ...this.#deps, listing, own, isReady });
+    if (ownEntry === undefined || this.#hasDeregistered) return;
+    this.#registration = new Registration({ ...this.#deps, ownEntry, own, isReady });
     this.#registration.start();
   }
 
   /** Deregisters the node. Lookups keep working, for the calls that a stopping node makes. */
-  async withdraw(): Promise<void> {
-    this.#hasWithdrawn = true;
+  async deregister(): Promise<void> {
+    this.#hasDeregistered = true;
     await this.#registration?.stop();
   }
 

@@ -18,7 +18,7 @@ export function discovery(deps: FeatureDeps): Feature {
   return {
     directory,
     opened: () => directory.register(isReady),
-    drain: () => directory.withdraw(),
+    drain: () => directory.deregister(),
     close: () => directory.close(),
   };
 }

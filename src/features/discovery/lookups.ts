@@ -14,9 +14,9 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { RegistryKind, ServiceUrl } from '../../engine/transaction/index.ts';
 import {
   type Config,
+  configuredRegistryHostsOf,
   defaultNamespacesOf,
   type OwnRegistry,
-  ownHostsOf,
   ownRegistryOf,
 } from '../../server/config/index.ts';
 import type { Egress } from '../../server/egress/index.ts';
@@ -28,7 +28,13 @@ import { Etcd } from './etcd/etcd.ts';
 import { Kubernetes } from './kubernetes.ts';
 import type { DiscoveryMetrics } from './metrics.ts';
 import { Nacos } from './nacos.ts';
-import { distinct, instanceAt, type Listing, type Registry, RegistryError } from './registry.ts';
+import {
+  distinct,
+  instanceAt,
+  type Registry,
+  type RegistryEntry,
+  RegistryError,
+} from './registry.ts';
 
 export interface LookupDeps {
   readonly egress: Egress;
@@ -79,8 +85,8 @@ export class Lookups {
   }
 
   /** This node's entry in its own registry. Undefined if it has no registry. */
-  listing(): Listing | undefined {
-    return this.#settings && this.#own?.listing(this.#settings);
+  ownEntry(): RegistryEntry | undefined {
+    return this.#settings && this.#own?.ownEntry(this.#settings);
   }
 
   /** @throws RegistryError */
@@ -111,7 +117,7 @@ export class Lookups {
   #hostsOf(url: ServiceUrl): readonly string[] {
     const { members } = url;
     if (members.length > 0) return this.#deps.dockerHost ? members.map(outsideContainer) : members;
-    const hosts = ownHostsOf(url, this.#config);
+    const hosts = configuredRegistryHostsOf(url, this.#config);
     if (typeof hosts === 'string') throw new RegistryError(hosts);
     return hosts;
   }

@@ -24,8 +24,8 @@ export class DiscoveryMetrics {
     for (const purpose of PURPOSES) this.#operations.inc({ purpose, outcome: 'failed' }, 0);
   }
 
-  registered(isListed: boolean): void {
-    this.#registered.set(Number(isListed));
+  registered(isRegistered: boolean): void {
+    this.#registered.set(Number(isRegistered));
   }
 
   countRequest(purpose: (typeof PURPOSES)[number], hasWorked: boolean): void {

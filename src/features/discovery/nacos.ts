@@ -14,9 +14,9 @@ import {
   fieldsOf,
   instanceOn,
   jsonIn,
-  type Listing,
   listOf,
   type Registry,
+  type RegistryEntry,
   textOf,
 } from './registry.ts';
 import {
@@ -102,13 +102,13 @@ export class Nacos implements Registry {
     });
   }
 
-  listing(own: OwnRegistry): Listing {
+  ownEntry(own: OwnRegistry): RegistryEntry {
     const entries = entriesOf(own);
     const isPersistent = own.nacos?.isPersistent === true;
     const written = new Set<Parameters>();
-    let mayBeListed = false;
+    let mayBeRegistered = false;
     return {
-      keep: async (isWanted) => {
+      renewOrRegister: async (isWanted) => {
         let hasWritten = false;
         for (const entry of entries) {
           if (written.has(entry) && (isPersistent || (await this.#change('beat', entry)))) continue;
@@ -116,16 +116,16 @@ export class Nacos implements Registry {
           try {
             await this.#change('register', entry);
           } finally {
-            mayBeListed = true;
+            mayBeRegistered = true;
           }
           written.add(entry);
           hasWritten = true;
         }
         return hasWritten;
       },
-      withdraw: async () => {
-        if (!mayBeListed) return false;
-        mayBeListed = false;
+      deregister: async () => {
+        if (!mayBeRegistered) return false;
+        mayBeRegistered = false;
         written.clear();
         for (const entry of entries) await this.#change('deregister', entry);
         return true;

@@ -7,10 +7,10 @@ import { messageOf } from '../../base/errors.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import type { OwnRegistry } from '../../server/config/index.ts';
 import type { DiscoveryMetrics } from './metrics.ts';
-import type { Listing } from './registry.ts';
+import type { RegistryEntry } from './registry.ts';
 
 interface RegistrationDeps {
-  readonly listing: Listing;
+  readonly ownEntry: RegistryEntry;
   readonly own: OwnRegistry;
   readonly isReady: () => boolean;
   readonly clock: Clock;
@@ -21,7 +21,7 @@ interface RegistrationDeps {
 const PRODUCTS = { etcd: 'etcd', consul: 'Consul', nacos: 'Nacos' } as const;
 const RENEW_EVERY_MS = 2_000;
 const UNREADY_POLL_MS = 200;
-const WITHDRAW_MS_MAX = 3_000;
+const DEREGISTER_MS_MAX = 3_000;
 
 export class Registration {
   readonly #deps: RegistrationDeps;
@@ -44,15 +44,15 @@ export class Registration {
     this.#isStopped = true;
     this.#cancelTick?.();
     return new Promise((resolve) => {
-      const cancel = this.#deps.clock.after(WITHDRAW_MS_MAX, resolve);
-      const again = Promise.all([this.#withdraw(), this.#step]).then(() => this.#withdraw());
+      const cancel = this.#deps.clock.after(DEREGISTER_MS_MAX, resolve);
+      const again = Promise.all([this.#deregister(), this.#step]).then(() => this.#deregister());
       void again.then(cancel).then(resolve);
     });
   }
 
   async #tick(): Promise<void> {
     const isReady = this.#deps.isReady();
-    this.#step = isReady ? this.#keepRegistered() : this.#withdraw();
+    this.#step = isReady ? this.#keepRegistered() : this.#deregister();
     await this.#step;
     if (this.#isStopped) return;
     const delayMs = isReady ? RENEW_EVERY_MS : UNREADY_POLL_MS;
@@ -60,11 +60,11 @@ export class Registration {
   }
 
   async #keepRegistered(): Promise<void> {
-    const { listing, own, logger, metrics } = this.#deps;
+    const { ownEntry, own, logger, metrics } = this.#deps;
     const before = this.#problem;
     let hasWritten = false;
     try {
-      hasWritten = await listing.keep(() => !this.#isStopped);
+      hasWritten = await ownEntry.renewOrRegister(() => !this.#isStopped);
       this.#problem = undefined;
     } catch (error) {
       this.#problem = messageOf(error);
@@ -82,11 +82,11 @@ export class Registration {
     }
   }
 
-  async #withdraw(): Promise<void> {
-    const { listing, logger, metrics } = this.#deps;
+  async #deregister(): Promise<void> {
+    const { ownEntry, logger, metrics } = this.#deps;
     metrics.registered(false);
     try {
-      if (await listing.withdraw())
+      if (await ownEntry.deregister())
         logger.info({}, `this node has deregistered from ${this.#product}`);
     } catch (error) {
       const reason = messageOf(error);

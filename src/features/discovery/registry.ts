@@ -16,14 +16,14 @@ export interface Registry {
 }
 
 /** This node's entry in its registry. */
-export interface Listing {
+export interface RegistryEntry {
   /**
    * Renews the entry, and writes it if it is missing and `isWanted`. Returns true if it was
    * written. Each write notifies all clients that watch the registry, so none is made without need.
    */
-  keep(isWanted: () => boolean): Promise<boolean>;
+  renewOrRegister(isWanted: () => boolean): Promise<boolean>;
   /** Returns false if there was nothing to remove. */
-  withdraw(): Promise<boolean>;
+  deregister(): Promise<boolean>;
 }
 
 export class RegistryError extends Error {

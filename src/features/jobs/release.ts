@@ -14,7 +14,7 @@ import { ApiError, type Call } from '../../server/admin/call.ts';
 export async function checkRelease(
   { action, oldClusterStoppedMs, includeWaiting }: ReleaseOptions & { readonly action: JobAction },
   call: Call,
-): Promise<{ readonly terms: ReleaseOptions; readonly origin: RestorePoint } | undefined> {
+): Promise<{ readonly options: ReleaseOptions; readonly origin: RestorePoint } | undefined> {
   if (action !== 'release') {
     if ((oldClusterStoppedMs ?? includeWaiting) === undefined) return undefined;
     throw new ApiError(
@@ -46,7 +46,7 @@ export async function checkRelease(
     );
   }
   return {
-    terms: { oldClusterStoppedMs, includeWaiting: includeWaiting === true },
+    options: { oldClusterStoppedMs, includeWaiting: includeWaiting === true },
     origin: restorePoint,
   };
 }

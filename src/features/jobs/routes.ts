@@ -101,7 +101,7 @@ async function start(
   } = input;
   checkFilter(rawFilter, all);
   const restored = await checkRelease({ action, oldClusterStoppedMs, includeWaiting }, call);
-  const release = restored?.terms;
+  const release = restored?.options;
   await checkNameFilterIsSupported(rawFilter, call);
   if (action !== 'retry') await checkPathFilterIsSupported(rawFilter, call);
   const filter = await withTargetName(rawFilter, call);

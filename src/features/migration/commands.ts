@@ -106,7 +106,7 @@ export function problemOf(
 }
 
 const GID_TAKEN = 'Assent has a transaction of its own under this gid';
-const MAY_BE_FORGOTTEN =
+const MAY_HAVE_EXPIRED =
   'the import was interrupted more than 30 days ago, so Assent may have finished and forgotten it';
 
 export interface ImportInput extends Pick<ImportContext, 'defaults' | 'hasLateResults'> {
@@ -135,7 +135,7 @@ export const importTransactions = adminCommand({
       if (stored !== undefined)
         return problemOf(record, stored, context, importContext)?.slice(0, 100) ?? null;
       const isFinished = isFinal(record.status);
-      if (!isFinished && isStale) return MAY_BE_FORGOTTEN;
+      if (!isFinished && isStale) return MAY_HAVE_EXPIRED;
       const converted = convert(record, patterns, importContext);
       if (typeof converted === 'string') return converted.slice(0, 100);
       const skewMs = Math.abs(converted.state.createTimeMs - record.createMs);
@@ -146,7 +146,7 @@ export const importTransactions = adminCommand({
     const result: (string | null)[] = [];
     for (const record of input.records) {
       result.push(importOne(record));
-      if (table.hasReadEnough) break;
+      if (table.isReadBudgetSpent) break;
     }
     if (
       migration.unsealedSinceMs === null &&
@@ -210,8 +210,9 @@ function phaseChangeError(migration: Migration, phase: Phase, nowMs: number): st
   if (phase !== 'import') {
     return hasRouter ? undefined : 'no router is running; start one with "assent cutover serve"';
   }
-  const isSettled = migration.router?.phase === migration.phase;
-  const usesDtm = !isSettled || (migration.phase !== 'hold' && migration.phase !== 'assent');
+  const hasRouterReachedPhase = migration.router?.phase === migration.phase;
+  const usesDtm =
+    !hasRouterReachedPhase || (migration.phase !== 'hold' && migration.phase !== 'assent');
   return hasRouter && usesDtm
     ? 'the router still sends requests to dtm; run "assent cutover hold" first'
     : undefined;

@@ -28,7 +28,7 @@ type ImportResponse = ResponseOf<'POST /v1/migration/transactions'>;
 
 const PATTERNS = createPatterns();
 /** Bounded, because each transaction is read in full. */
-const READS_AT_ONCE = 100;
+const READ_CONCURRENCY = 100;
 
 export const migrationHandlers = {
   'GET /v1/migration': (_input, call) => call.read(() => migrationView(call)),
@@ -94,8 +94,8 @@ async function lookUp<T>(
     return map(read.kind === 'value' ? read.value : undefined, at);
   };
   const found: T[] = [];
-  for (let at = 0; at < gids.length; at += READS_AT_ONCE) {
-    const some = gids.slice(at, at + READS_AT_ONCE);
+  for (let at = 0; at < gids.length; at += READ_CONCURRENCY) {
+    const some = gids.slice(at, at + READ_CONCURRENCY);
     found.push(...(await Promise.all(some.map((gid, offset) => find(gid, at + offset)))));
   }
   return found;
@@ -124,7 +124,7 @@ async function importRecords(
       return [];
     }
   });
-  const note = (outcomes: readonly (string | null)[]): void => {
+  const recordProblems = (outcomes: readonly (string | null)[]): void => {
     for (const [at, problem] of outcomes.entries()) {
       if (problem !== null) problems.push({ gid: records[at]?.gid ?? '', problem });
     }
@@ -144,10 +144,12 @@ async function importRecords(
       return record === undefined ? null : problemOf(record, stored, context, importContext);
     };
     const gids = records.map(({ gid }) => gid);
-    note(await lookUp(gids, call, map));
+    recordProblems(await lookUp(gids, call, map));
   }
   while (records.length > 0) {
-    note((await call.propose(importTransactions, { records, defaults, hasLateResults })).result);
+    recordProblems(
+      (await call.propose(importTransactions, { records, defaults, hasLateResults })).result,
+    );
   }
   return { problems };
 }

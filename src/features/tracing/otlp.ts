@@ -108,7 +108,7 @@ function deliveryOf({ status, headers, body }: GuardedResponse, serializer: Seri
       serializer.deserializeResponse(body).partialSuccess ?? {};
     const count = Number(rejectedSpans);
     const rejectedCount = Number.isSafeInteger(count) ? Math.max(0, count) : 0;
-    return { kind: 'accepted', rejectedCount, remark: bounded(errorMessage) };
+    return { kind: 'accepted', rejectedCount, errorMessage: bounded(errorMessage) };
   } catch {
     // Some collectors respond with plain text.
     return { kind: 'accepted', rejectedCount: 0 };

@@ -14,11 +14,11 @@ const BACKOFF_MS_MAX = 10_000;
 const FLUSH_MS_MAX = 1_000;
 /** A backoff grows by up to this fraction, so that nodes do not all retry at once. */
 const JITTER = 0.5;
-const REMARK_EVERY_MS = 60_000;
+const WARN_EVERY_MS = 60_000;
 
 export type Delivery =
   /** `errorMessage` says why spans were rejected, or is a warning. */
-  | { readonly kind: 'accepted'; readonly rejectedCount: number; readonly remark?: string }
+  | { readonly kind: 'accepted'; readonly rejectedCount: number; readonly errorMessage?: string }
   | {
       readonly kind: 'refused' | 'unavailable';
       readonly reason: string;
@@ -47,7 +47,7 @@ export class SpanQueue {
   #cancelTimer: Cancel | undefined;
   #sending: { readonly sinceMs: number; readonly done: Promise<void> } | undefined;
   #failureCount = 0;
-  #remarkedMs = Number.NEGATIVE_INFINITY;
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
 
   constructor(collector: Collector, deps: SpanQueueDeps) {
@@ -126,10 +126,10 @@ export class SpanQueue {
     if (delivery.kind === 'accepted') {
       if (this.#failureCount > 0) logger.info({}, 'the collector accepts spans again');
       this.#failureCount = 0;
-      const { rejectedCount: count, remark: reason = '' } = delivery;
+      const { rejectedCount: count, errorMessage: reason = '' } = delivery;
       if (count === 0 && reason === '') return;
-      if (clock.monotonicMs() - this.#remarkedMs < REMARK_EVERY_MS) return;
-      this.#remarkedMs = clock.monotonicMs();
+      if (clock.monotonicMs() - this.#warnedAtMs < WARN_EVERY_MS) return;
+      this.#warnedAtMs = clock.monotonicMs();
       logger.warn({ count, reason }, 'the collector objects to some spans');
       return;
     }

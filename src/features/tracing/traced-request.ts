@@ -20,7 +20,7 @@ interface Execution {
   readonly gid: string;
   readonly kind: OperationRequest['kind'];
   /** The trace context that the transaction gets if this request creates it. */
-  readonly offered: TransactionTrace | undefined;
+  readonly newTrace: TransactionTrace | undefined;
   readonly outcome: OperationOutcome;
   /** The start and the end of the execution, relative to the start of the request. */
   readonly fromMs: number;
@@ -115,14 +115,14 @@ export class TracedRequest implements WrappedRequest {
     request: OperationRequest,
     timeoutMs: number,
     gid: string,
-    offered?: TransactionTrace,
+    newTrace?: TransactionTrace,
   ): Promise<OperationOutcome> {
     const fromMs = this.#elapsedMs();
     const outcome = await this.#engine.execute(request, timeoutMs);
     this.#execution = {
       gid,
       kind: request.kind,
-      offered,
+      newTrace,
       outcome,
       fromMs,
       toMs: this.#elapsedMs(),
@@ -137,14 +137,14 @@ export class TracedRequest implements WrappedRequest {
   /** The trace and parent of the request's span, or undefined if it is not sampled. */
   #parent(): SpanParent | undefined {
     if (this.#execution === undefined) return undefined;
-    const { gid, outcome, offered } = this.#execution;
+    const { gid, outcome, newTrace } = this.#execution;
     // An actor without access to a transaction does not write into its trace.
     if (errorOf(outcome) === 'FORBIDDEN') return undefined;
     const stored = this.#deps.recordedTrace(gid)?.context;
     if (stored !== undefined) return parentIn(stored, this.#client);
     // `anchor` is the top span of a sampled transaction.
-    if (offered?.anchor !== undefined && outcome.kind !== 'applied') {
-      return { traceId: offered.context.traceId, parentId: offered.anchor.parentId };
+    if (newTrace?.anchor !== undefined && outcome.kind !== 'applied') {
+      return { traceId: newTrace.context.traceId, parentId: newTrace.anchor.parentId };
     }
     const client = this.#client;
     const follows = isSampled(client) && this.#deps.settings.current.tracing.followClients;

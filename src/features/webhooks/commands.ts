@@ -256,14 +256,14 @@ function record(
     if (event === undefined) continue;
     outbox.delete(queue, number);
     lastFailure = { atMs: Math.floor(timeMs), reason };
-    const letter = { event, failure: lastFailure };
+    const entry = { event, failure: lastFailure };
     // A 410 is not the fault of the event, so it costs no attempt.
-    if (isGone) outbox.append(queue, letter);
-    else if (queue < hook.attemptsMax) outbox.append(queue + 1, letter);
-    else if (outbox.bounds(DEAD_QUEUE).count < hook.eventsMax) outbox.append(DEAD_QUEUE, letter);
+    if (isGone) outbox.append(queue, entry);
+    else if (queue < hook.attemptsMax) outbox.append(queue + 1, entry);
+    else if (outbox.bounds(DEAD_QUEUE).count < hook.eventsMax) outbox.append(DEAD_QUEUE, entry);
     else outbox.countDrop(timeMs);
   }
-  for (const [queue, first] of progress.firsts) outbox.beginAt(queue, first);
+  for (const [queue, first] of progress.firsts) outbox.advanceFirst(queue, first);
   const { isFailing, notBeforeMs } = isCurrent ? progress : report;
   outbox.save({ deliveredCount, lastFailure, isFailing, notBeforeMs });
   if (isGone && hook.paused === undefined) return { ...pause(context, hook, true), result: null };
@@ -300,10 +300,10 @@ export function planDeadLetters(outbox: Outbox, hook: Webhook, choice: DeadLette
   const capacity =
     action === 'discard' ? EVENTS_PER_COMMAND_MAX : hook.eventsMax - outbox.waitingCount;
   const scannedMax = Math.min(EVENTS_PER_COMMAND_MAX, through + 1 - first);
-  const { letters, next } =
+  const { entries: letters, next } =
     numbers === undefined
       ? outbox.page(DEAD_QUEUE, first, Math.max(1, capacity), scannedMax)
-      : { letters: deadLettersOf(outbox, numbers, through), next: first };
+      : { entries: deadLettersOf(outbox, numbers, through), next: first };
   const left = count - letters.length;
   const more = numbers === undefined && left > 0 && next <= through;
   const refusal =
@@ -311,7 +311,7 @@ export function planDeadLetters(outbox: Outbox, hook: Webhook, choice: DeadLette
       ? `the webhook ${hook.name} has room for only ${capacity} more waiting events; try again when it has delivered some`
       : undefined;
   return {
-    letters,
+    entries: letters,
     first: next,
     refusal,
     result: { count: letters.length, left, through, more },
@@ -320,8 +320,8 @@ export function planDeadLetters(outbox: Outbox, hook: Webhook, choice: DeadLette
 
 function deadLettersOf(outbox: Outbox, numbers: readonly number[], through: number) {
   return [...new Set(numbers)].flatMap((number) => {
-    const letter = number <= through ? outbox.get(DEAD_QUEUE, number) : undefined;
-    return letter === undefined ? [] : [{ ...letter, number }];
+    const entry = number <= through ? outbox.get(DEAD_QUEUE, number) : undefined;
+    return entry === undefined ? [] : [{ ...entry, number }];
   });
 }
 
@@ -335,7 +335,7 @@ export const settleDeadLetters = adminCommand({
     const hook = hookOf(state, choice);
     if (hook === undefined) return GONE;
     const outbox = new Outbox(state, hook.id);
-    const { letters, first, refusal, result } = planDeadLetters(outbox, hook, choice);
+    const { entries: letters, first, refusal, result } = planDeadLetters(outbox, hook, choice);
     if (refusal !== undefined) return refuse('NOT_POSSIBLE', refusal);
     for (const { number, event } of letters) {
       outbox.delete(DEAD_QUEUE, number);
@@ -343,7 +343,7 @@ export const settleDeadLetters = adminCommand({
     }
     // Dead letters chosen by number leave a gap, which would grow until the first pages are empty.
     const rest = outbox.page(DEAD_QUEUE, first, 1, EVENTS_PER_COMMAND_MAX);
-    outbox.beginAt(DEAD_QUEUE, rest.letters[0]?.number ?? rest.next);
+    outbox.advanceFirst(DEAD_QUEUE, rest.entries[0]?.number ?? rest.next);
     outbox.save();
     const auditEvent = {
       action: `webhook.${choice.action}`,

@@ -163,7 +163,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
   get oldestMs(): number | null {
     const times = this.#metadata[2].flatMap((_, queue) => {
       if (queue === DEAD_QUEUE) return [];
-      return this.page(queue, 0, 1, GAP_MAX).letters.map(({ event }) => event.timeMs);
+      return this.page(queue, 0, 1, GAP_MAX).entries.map(({ event }) => event.timeMs);
     });
     return times.length === 0 ? null : Math.min(...times);
   }
@@ -182,14 +182,14 @@ export class Outbox<State extends ReadableState = ReadableState> {
   /** Scans at most `scannedMax` numbers. `next` is the first that was not scanned. */
   page(queue: number, from: number, limit: number, scannedMax: number) {
     const { first, last } = this.bounds(queue);
-    const letters: (OutboxEntry & { readonly number: number })[] = [];
+    const entries: (OutboxEntry & { readonly number: number })[] = [];
     let next = Math.max(from, first);
     const end = Math.min(last + 1, next + scannedMax);
-    for (; next < end && letters.length < limit; next += 1) {
+    for (; next < end && entries.length < limit; next += 1) {
       const entry = this.get(queue, next);
-      if (entry !== undefined) letters.push({ ...entry, number: next });
+      if (entry !== undefined) entries.push({ ...entry, number: next });
     }
-    return { letters, next };
+    return { entries, next };
   }
 
   append(this: Outbox<MutableState>, queue: number, entry: OutboxEntry): void {
@@ -211,7 +211,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
   }
 
   /** Advances the start of the queue. The caller knows that no event is left below `first`. */
-  beginAt(queue: number, first: number): void {
+  advanceFirst(queue: number, first: number): void {
     const bounds = this.#queue(queue);
     bounds[0] = Math.max(bounds[0], first);
   }
@@ -239,7 +239,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
     const { first, last } = this.bounds(queue);
     const end = Math.min(last + 1, first + countMax);
     for (let number = first; number < end; number += 1) this.delete(queue, number);
-    this.beginAt(queue, end);
+    this.advanceFirst(queue, end);
     this.save();
     return false;
   }
@@ -272,7 +272,7 @@ export class OutboxWriter implements StatusListener {
   ): void {
     this.#hooks ??= WEBHOOKS.all(state);
     for (const hook of this.#hooks) {
-      if (!wants(hook, after.state)) continue;
+      if (!matchesFilter(hook, after.state)) continue;
       const outbox = new Outbox(state, hook.id);
       if (outbox.waitingCount >= hook.eventsMax) outbox.countDrop(timeMs);
       else outbox.append(NEW_QUEUE, { event: eventOf(before, after, timeMs) });
@@ -281,7 +281,7 @@ export class OutboxWriter implements StatusListener {
   }
 }
 
-function wants(hook: Webhook, { gid, type, status }: TransactionState): boolean {
+function matchesFilter(hook: Webhook, { gid, type, status }: TransactionState): boolean {
   return (
     hook.statuses?.includes(status) !== false &&
     hook.types?.includes(type) !== false &&

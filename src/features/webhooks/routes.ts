@@ -96,7 +96,7 @@ export const webhookHandlers = {
 
   'GET /v1/webhooks/{name}/dead-letters': async ({ name, from, limit }, call) => {
     const outbox = outboxOf(await requireWebhook(name, call), call);
-    const { letters, next } = outbox.page(DEAD_QUEUE, from, limit, EVENTS_PER_COMMAND_MAX);
+    const { entries: letters, next } = outbox.page(DEAD_QUEUE, from, limit, EVENTS_PER_COMMAND_MAX);
     const deadLetters = letters.map(({ number, event, failure = null }) => {
       const { gid, type, status, timeMs } = event;
       return { number, id: eventIdOf(event), gid, type, status, timeMs, failure };
@@ -104,8 +104,9 @@ export const webhookHandlers = {
     return { deadLetters, next: next > outbox.bounds(DEAD_QUEUE).last ? null : next };
   },
 
-  'POST /v1/webhooks/{name}/redeliver': (input, call) => settle('redeliver', input, call),
-  'POST /v1/webhooks/{name}/discard': (input, call) => settle('discard', input, call),
+  'POST /v1/webhooks/{name}/redeliver': (input, call) =>
+    redeliverOrDiscard('redeliver', input, call),
+  'POST /v1/webhooks/{name}/discard': (input, call) => redeliverOrDiscard('discard', input, call),
 } satisfies Partial<Handlers>;
 
 /**
@@ -161,7 +162,7 @@ function outboxOf({ id }: Webhook, call: Call): Outbox {
   return new Outbox(call.replica.admin.state, id);
 }
 
-async function settle(
+async function redeliverOrDiscard(
   action: 'redeliver' | 'discard',
   { reason, dryRun, ...chosen }: CheckedInputOf<'POST /v1/webhooks/{name}/discard'>,
   call: Call,

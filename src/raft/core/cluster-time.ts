@@ -24,8 +24,8 @@
 import { voterIds } from './membership.ts';
 import { hasQuorum, majorityOf } from './quorum.ts';
 import type {
-  ClockEvidence,
   ClockJump,
+  ClockSkew,
   Configuration,
   Instant,
   LogTimeMs,
@@ -39,12 +39,12 @@ export const CLOCK_AGREEMENT_MS = 500;
 /** A lag of up to this much can be ordinary skew plus a small step, such as a leap second. */
 export const SMALL_STEP_BACK_MS = 2_000;
 /** Cluster time runs at most this much faster or slower than the monotonic clock. */
-const SLEW_SHARE = 0.1;
+const SLEW_RATE_MAX = 0.1;
 /** A slower response is not sampled, because its time can be off by half of the round trip. */
 const ROUND_TRIP_MS_MAX = 400;
 const SAMPLE_AGE_MS_MAX = 5_000;
 const STEP_MS_MAX = 60_000;
-const JUMP_HOLD_MS = 15 * 60_000;
+const JUMP_CONFIRMATION_MS = 15 * 60_000;
 
 /**
  * How much a new leader knows about the time since the last entry. `measured`: its own monotonic
@@ -107,7 +107,7 @@ export class ClusterClock {
   }
 
   /** Whether a majority of the wall clocks has agreed since this node became the leader. */
-  get tookOver(): boolean {
+  get hasAgreedSinceElection(): boolean {
     return this.#hasAgreedSinceElection;
   }
 
@@ -128,7 +128,7 @@ export class ClusterClock {
     return this.#aheadOfWallMs;
   }
 
-  evidence(now: Instant): ClockEvidence {
+  skew(now: Instant): ClockSkew {
     const timeMs = this.read(now);
     return {
       behindMs: Math.max(this.#behindMs, Math.ceil(now.wallMs - timeMs)),
@@ -230,7 +230,7 @@ export class ClusterClock {
     this.#jumpPendingSinceMs ??= nowMs;
     const isImmediate =
       !this.#hasAgreedSinceElection && byMs <= IMMEDIATE_JUMP_MS_MAX[this.#continuity];
-    if (!isImmediate && nowMs - this.#jumpPendingSinceMs < JUMP_HOLD_MS) return;
+    if (!isImmediate && nowMs - this.#jumpPendingSinceMs < JUMP_CONFIRMATION_MS) return;
     this.#jumpPendingSinceMs = undefined;
     this.#timeMs += byMs;
     const isOutage = isImmediate && byMs <= IMMEDIATE_JUMP_MS_MAX.outage;
@@ -242,7 +242,7 @@ export class ClusterClock {
 
   #exact(monotonicMs: MonotonicMs): number {
     const elapsedMs = Math.max(0, monotonicMs - this.#atMs);
-    const slewMs = Math.min(Math.abs(this.#errorMs), elapsedMs * SLEW_SHARE);
+    const slewMs = Math.min(Math.abs(this.#errorMs), elapsedMs * SLEW_RATE_MAX);
     return this.#timeMs + elapsedMs + Math.sign(this.#errorMs) * slewMs;
   }
 

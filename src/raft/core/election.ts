@@ -36,13 +36,13 @@ import type {
 export function initElectionTimer(state: CoreState): void {
   state.drawElectionTimeout();
   state.armElectionTimer();
-  if (isSoleVoter(state.configuration, state.nodeId) && !mayHaveFollowed(state)) {
+  if (isSoleVoter(state.configuration, state.nodeId) && !mayHaveOtherLeader(state)) {
     // This is the only voter, so there is no leader to wait for.
     state.electionDeadlineMs = state.nowMs;
   } else if (state.bootId > 1 && state.term > 0) {
     // After a restart, assume recent contact with a leader (E4). In its first boot, or before any
     // term, a node cannot have had any.
-    state.promisedAtMs = state.nowMs;
+    state.stickySinceMs = state.nowMs;
   }
 }
 
@@ -50,7 +50,7 @@ export function initElectionTimer(state: CoreState): void {
  * Whether another node may be leading: a learner in this log may have been promoted by an entry
  * that has not reached this disk.
  */
-function mayHaveFollowed(state: CoreState): boolean {
+function mayHaveOtherLeader(state: CoreState): boolean {
   return state.configuration.learners.length > 0 && state.term > 0 && state.vote !== state.nodeId;
 }
 
@@ -63,7 +63,7 @@ export function onElectionTimeout(state: CoreState): void {
   }
   // A higher term may have brought the deadline forward, but leader stickiness still holds.
   if (isSticky(state, state.nodeId)) {
-    state.electionDeadlineMs = (state.promisedAtMs ?? 0) + state.config.electionTimeoutMs;
+    state.electionDeadlineMs = (state.stickySinceMs ?? 0) + state.config.electionTimeoutMs;
     return;
   }
   startPreVote(state);
@@ -73,7 +73,7 @@ export function onElectionTimeout(state: CoreState): void {
  * `peer` refused a connection, so its process is gone. If it was the leader, stickiness ends (E3).
  */
 export function onRefused(state: CoreState, peer: NodeId): void {
-  if (state.promisedTo === peer) state.promisedAtMs = undefined;
+  if (state.stickyLeaderId === peer) state.stickySinceMs = undefined;
   if (state.role !== 'follower' || state.leaderId !== peer) return;
   // Adds jitter with more than three voters: `breakTie` resolves two simultaneous candidates, but
   // more could split the vote.
@@ -141,7 +141,7 @@ function startElection(state: CoreState, transferId: number): void {
   state.reportRole();
   for (const to of voterIds(state.configuration)) {
     if (to === state.nodeId) continue;
-    state.outbox.release({
+    state.outbox.sendAfterPersist({
       kind: 'requestVote',
       ...state.header(to),
       lastLogIndex: state.lastIndex,
@@ -214,10 +214,10 @@ export function retryLater(state: CoreState, term: Term): void {
 /** Whether leader stickiness forbids this node to vote for `candidate` (E3, E4). */
 export function isSticky(state: CoreState, candidate: NodeId): boolean {
   if (state.role === 'leader') return true;
-  if (state.promisedAtMs === undefined || state.promisedTo === candidate) return false;
+  if (state.stickySinceMs === undefined || state.stickyLeaderId === candidate) return false;
   // Computes the deadline with the same sum as the timer. A floating-point difference could round
   // down at the deadline, and the timer would then fire in a loop.
-  return state.nowMs < state.promisedAtMs + state.config.electionTimeoutMs;
+  return state.nowMs < state.stickySinceMs + state.config.electionTimeoutMs;
 }
 
 export function onPreVote(state: CoreState, message: PreVote): void {
@@ -269,7 +269,7 @@ export function onRequestVote(state: CoreState, message: RequestVote): void {
   }
   if (state.vote === undefined) state.setHardState(state.term, message.from);
   state.armElectionTimer();
-  state.outbox.release({
+  state.outbox.sendAfterPersist({
     kind: 'requestVoteResponse',
     ...state.header(message.from),
     granted: true,

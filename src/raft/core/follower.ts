@@ -52,8 +52,8 @@ function follow(state: CoreState, leaderId: NodeId): void {
   } else {
     state.armElectionTimer();
   }
-  state.promisedTo = leaderId;
-  state.promisedAtMs = state.nowMs;
+  state.stickyLeaderId = leaderId;
+  state.stickySinceMs = state.nowMs;
 }
 
 export function onHeartbeat(state: CoreState, message: Heartbeat): void {
@@ -137,7 +137,7 @@ function acknowledge(state: CoreState, message: AppendEntries, matchIndex: LogIn
     result: { accepted: true as const, matchIndex },
   };
   if (matchIndex <= state.writes.durableIndex) state.reply(response);
-  else state.outbox.release(response);
+  else state.outbox.sendAfterPersist(response);
 }
 
 function rejectAppend(state: CoreState, message: AppendEntries): void {
@@ -238,7 +238,7 @@ function acknowledgeSnapshot(state: CoreState, to: NodeId | undefined, matchInde
     result: { accepted: true as const, matchIndex },
   };
   if (matchIndex <= state.writes.durableIndex) state.reply(response);
-  else state.outbox.release(response);
+  else state.outbox.sendAfterPersist(response);
 }
 
 /** The log on disk now begins after `index`. */

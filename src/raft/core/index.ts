@@ -1,6 +1,6 @@
 export { CLOCK_AGREEMENT_MS, SMALL_STEP_BACK_MS } from './cluster-time.ts';
 export { DivergedLogError } from './divergence.ts';
-export { LEASE_SHARE } from './leader.ts';
+export { LEASE_FRACTION } from './leader.ts';
 export { MEMBERS_MAX, VOTERS_MAX } from './members/plan.ts';
 export {
   CLUSTER_VERSION_MAX,

@@ -13,13 +13,13 @@ import type { LeaderState } from './leader-state.ts';
 import type { Progress } from './replication/progress.ts';
 import type { CoreState } from './state.ts';
 import { mostCaughtUp } from './transfer.ts';
-import type { HandOverReason, MonotonicMs } from './types.ts';
+import type { MonotonicMs, TransferReason } from './types.ts';
 
 /**
  * In election timeouts: how long a problem must last, and the pause between two transfer attempts.
  * A log may briefly lack space while its next segment is created, and a wrong clock is not urgent.
  */
-const TIMING: Readonly<Record<HandOverReason, { readonly lasts: number; readonly pause: number }>> =
+const TIMING: Readonly<Record<TransferReason, { readonly lasts: number; readonly pause: number }>> =
   {
     diskHangs: { lasts: 1, pause: 3 },
     diskFull: { lasts: 2, pause: 5 },
@@ -27,7 +27,7 @@ const TIMING: Readonly<Record<HandOverReason, { readonly lasts: number; readonly
   };
 
 /** Called with every round of heartbeats. */
-export function handOverIfUnhealthy(state: CoreState, leader: LeaderState): void {
+export function requestTransferIfUnhealthy(state: CoreState, leader: LeaderState): void {
   watchOwnDisk(state, leader);
   const earlierCommitIndex = leader.commitIndexAtHeartbeat;
   leader.commitIndexAtHeartbeat = state.commitIndex;
@@ -56,14 +56,14 @@ export function handOverIfUnhealthy(state: CoreState, leader: LeaderState): void
       ? mostCaughtUp(state, leader, problem.isUnaffected)
       : undefined;
     if (target === undefined) continue;
-    state.lastHandOverMs[problem.reason] = state.nowMs;
-    state.outbox.emit({ kind: 'handOver', to: target.nodeId, reason: problem.reason });
+    state.lastTransferRequestMs[problem.reason] = state.nowMs;
+    state.outbox.emit({ kind: 'transferLeadership', to: target.nodeId, reason: problem.reason });
     return;
   }
 }
 
 interface Problem {
-  readonly reason: HandOverReason;
+  readonly reason: TransferReason;
   /** When the problem began; undefined if this node does not have it. */
   readonly sinceMs: MonotonicMs | undefined;
   readonly isUnaffected: (peer: Progress) => boolean;
@@ -73,7 +73,7 @@ function isDue(state: CoreState, { reason, sinceMs }: Problem): boolean {
   const { lasts, pause } = TIMING[reason];
   const { electionTimeoutMs } = state.config;
   if (sinceMs === undefined || state.nowMs - sinceMs < lasts * electionTimeoutMs) return false;
-  const triedAtMs = state.lastHandOverMs[reason];
+  const triedAtMs = state.lastTransferRequestMs[reason];
   return triedAtMs === undefined || state.nowMs - triedAtMs >= pause * electionTimeoutMs;
 }
 

@@ -15,7 +15,7 @@ import { assertThat } from './assert.ts';
 import { becomeFollower } from './become-follower.ts';
 import { ClusterClock, lowerMedian } from './cluster-time.ts';
 import { broadcastRound, confirmRounds } from './heartbeat.ts';
-import { handOverIfUnhealthy } from './leader-health.ts';
+import { requestTransferIfUnhealthy } from './leader-health.ts';
 import { type LeaderState, PendingReads, RoundTimes, UncommittedBytes } from './leader-state.ts';
 import { entryBytes } from './log/window.ts';
 import { expireRemovedPeers, trackMembers } from './members/peers.ts';
@@ -56,7 +56,7 @@ import type {
  * The dispatch lease, as a fraction of the election timeout: how long a heartbeat round that a
  * quorum has confirmed allows calls to services.
  */
-export const LEASE_SHARE = 0.8;
+export const LEASE_FRACTION = 0.8;
 
 /** Becomes the leader of the current term, and appends the no-op (paper §8). */
 export function becomeLeader(state: CoreState): void {
@@ -155,11 +155,11 @@ export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
   const jump = leader.clock.takeJump();
   const index = state.lastIndex + 1;
   const timeMs = nextTimeMs(state, leader);
-  const { aheadOfWallMs, tookOver, isUnsynchronized } = leader.clock;
-  const isUnconfirmed = !tookOver || isUnsynchronized;
+  const { aheadOfWallMs, hasAgreedSinceElection, isUnsynchronized } = leader.clock;
+  const isUnconfirmed = !hasAgreedSinceElection || isUnsynchronized;
   const wasAheadOfWall = leader.clock.takeWasAheadOfWall();
-  const evidence = leader.clock.evidence(state.now);
-  const at = { index, term, timeMs, aheadOfWallMs, isUnconfirmed, wasAheadOfWall, jump, evidence };
+  const skew = leader.clock.skew(state.now);
+  const at = { index, term, timeMs, aheadOfWallMs, isUnconfirmed, wasAheadOfWall, jump, skew };
   const commands = offer.build(at);
   assertThat(commands.length > 0, 'a commands entry has at least one command');
   appendOwn(state, leader, { kind: 'commands', index, term, timeMs, commands });
@@ -267,7 +267,7 @@ export function onHeartbeatResponse(
     if (sentAtMs !== undefined) {
       peer.roundTrip.sample(sentAtMs, state.nowMs);
       leader.clock.sample(peer.nodeId, message.wallMs, sentAtMs, state.now);
-      if (!leader.clock.tookOver) evaluateClock(state, leader);
+      if (!leader.clock.hasAgreedSinceElection) evaluateClock(state, leader);
     }
     confirmRounds(state, leader);
   }
@@ -346,7 +346,7 @@ export function onLeaderTimeout(state: CoreState, leader: LeaderState): void {
   expireRemovedPeers(state, leader);
   evaluateClock(state, leader);
   broadcastRound(state, leader);
-  handOverIfUnhealthy(state, leader);
+  requestTransferIfUnhealthy(state, leader);
 }
 
 /** Whether a quorum responded within an election timeout (L3). Schedules the next check. */
@@ -366,7 +366,7 @@ export function leaseUntilMs(state: CoreState): number {
   // elect itself at once after a restart.
   if (!isVoter(state.configuration, state.nodeId)) return 0;
   const startMs = state.leader?.leaseStartMs;
-  return startMs === undefined ? 0 : startMs + LEASE_SHARE * state.config.electionTimeoutMs;
+  return startMs === undefined ? 0 : startMs + LEASE_FRACTION * state.config.electionTimeoutMs;
 }
 
 function evaluateClock(state: CoreState, leader: LeaderState): void {

@@ -28,7 +28,7 @@ export class Outbox {
   }
 
   /** Sends a message when everything decided so far is on disk. */
-  release(message: Message): void {
+  sendAfterPersist(message: Message): void {
     this.#sendsAfterPersist.push(message);
   }
 
@@ -79,7 +79,7 @@ export class Outbox {
         truncateFrom: this.#truncateFrom,
         entries: this.#entries,
         recovered: this.#recovered,
-        release: this.#sendsAfterPersist,
+        sendAfterPersist: this.#sendsAfterPersist,
       });
       this.#hardState = undefined;
       this.#truncateFrom = undefined;

@@ -67,7 +67,7 @@ import type {
   Amendment,
   ChangeRefusal,
   ChangeResult,
-  ClockEvidence,
+  ClockSkew,
   Entry,
   EntryOffer,
   Instant,
@@ -231,8 +231,8 @@ export class RaftCore {
   }
 
   /** How cluster time has deviated from wall-clock time. Undefined unless this node leads. */
-  clockEvidence(now: Instant): ClockEvidence | undefined {
-    return this.#state.leader?.clock.evidence(now);
+  clockSkew(now: Instant): ClockSkew | undefined {
+    return this.#state.leader?.clock.skew(now);
   }
 
   /** Checks all local invariants. Some also run after every step. @throws {InvariantViolation} */

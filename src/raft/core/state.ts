@@ -19,7 +19,6 @@ import type {
   BootId,
   Configuration,
   Entry,
-  HandOverReason,
   HardState,
   Instant,
   LogIndex,
@@ -33,6 +32,7 @@ import type {
   Role,
   SnapshotMeta,
   Term,
+  TransferReason,
   WallMs,
 } from './types.ts';
 
@@ -150,9 +150,9 @@ export class CoreState {
    * The last leader that contacted this node. Kept across terms, because leader stickiness (thesis
    * §4.2.3) depends on time and not on the term.
    */
-  promisedTo: NodeId | undefined;
+  stickyLeaderId: NodeId | undefined;
   /** When that contact was. This node votes for nobody else for an election timeout after it. */
-  promisedAtMs: MonotonicMs | undefined;
+  stickySinceMs: MonotonicMs | undefined;
 
   /**
    * The node may have lost acknowledged entries, so it does not vote. Cleared only when the end of
@@ -187,7 +187,7 @@ export class CoreState {
   lastFetchId = 0;
   lastTransferId = 0;
   /** When this node last requested a leadership transfer, for each reason, such as a full disk. */
-  readonly lastHandOverMs: Partial<Record<HandOverReason, MonotonicMs>> = {};
+  readonly lastTransferRequestMs: Partial<Record<TransferReason, MonotonicMs>> = {};
   /** Since when this node's log has had no space for new work. */
   lowSpaceSinceMs: MonotonicMs | undefined;
   #reported: { role: Role; term: Term; leaderId: NodeId | undefined };
@@ -242,7 +242,7 @@ export class CoreState {
   /** Sends a response. It carries the current term, so it waits until that is durable (RE3). */
   reply(message: Message): void {
     if (this.writes.durableHardState.term === this.term) this.outbox.send(message);
-    else this.outbox.release(message);
+    else this.outbox.sendAfterPersist(message);
   }
 
   setHardState(term: Term, vote: NodeId | undefined): void {

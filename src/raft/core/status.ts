@@ -35,8 +35,8 @@ export function statusOf(state: CoreState): RaftStatus {
 
 function leaderContactMs(state: CoreState): number | undefined {
   if (state.leader !== undefined) return state.nowMs;
-  return state.leaderId === state.promisedTo && state.leaderId !== undefined
-    ? state.promisedAtMs
+  return state.leaderId === state.stickyLeaderId && state.leaderId !== undefined
+    ? state.stickySinceMs
     : undefined;
 }
 

@@ -265,11 +265,11 @@ export interface EntryPosition extends EntryBase {
   readonly wasAheadOfWall?: boolean;
   /** Cluster time has jumped, and this is the first entry that shows it. */
   readonly jump?: ClockJump | undefined;
-  readonly evidence?: ClockEvidence;
+  readonly skew?: ClockSkew;
 }
 
 /** How cluster time has deviated from wall-clock time, which can distort a measured duration. */
-export interface ClockEvidence {
+export interface ClockSkew {
   /** How far cluster time is behind the voters' wall clocks, or behind the leader's own. */
   readonly behindMs: number;
   /**
@@ -389,7 +389,7 @@ export interface PersistEffect {
   /** This node again has everything that it may have acknowledged, so `recovering` ends. */
   readonly recovered: boolean;
   /** Messages that depend on this write, and are sent only after it is durable. */
-  readonly release: readonly Message[];
+  readonly sendAfterPersist: readonly Message[];
 }
 
 export type RaftEffect =
@@ -430,12 +430,12 @@ export type RaftEffect =
       readonly leaderId: NodeId | undefined;
     }
   /** Requests a leadership transfer to `to`: prepare for it, then report `transferLeadership`. */
-  | { readonly kind: 'handOver'; readonly to: NodeId; readonly reason: HandOverReason }
+  | { readonly kind: 'transferLeadership'; readonly to: NodeId; readonly reason: TransferReason }
   /** A transfer ended: `ok` when another node has been seen to lead. */
   | { readonly kind: 'transferEnded'; readonly ok: boolean };
 
 /** Why a leader should not lead (leader-health.ts). */
-export type HandOverReason = 'diskHangs' | 'diskFull' | 'wrongClock';
+export type TransferReason = 'diskHangs' | 'diskFull' | 'wrongClock';
 
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 

@@ -67,7 +67,7 @@ export class ByteWriter {
   }
 
   /** Writes the bytes after a four-byte length prefix. */
-  counted(value: Uint8Array): void {
+  lengthPrefixed(value: Uint8Array): void {
     this.u32(value.length);
     this.raw(value);
   }
@@ -126,7 +126,7 @@ export class ByteReader {
     return this.#bytes.subarray(at, at + length);
   }
 
-  counted(): Uint8Array {
+  lengthPrefixed(): Uint8Array {
     return this.raw(this.u32());
   }
 

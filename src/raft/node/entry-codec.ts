@@ -55,7 +55,7 @@ function readBody(reader: ByteReader, kind: number, position: EntryPosition): En
       const count = reader.count(4);
       if (count === 0) throw new CodecError('malformed', 'an entry of no commands');
       const commands: Uint8Array[] = [];
-      for (let i = 0; i < count; i++) commands.push(reader.counted());
+      for (let i = 0; i < count; i++) commands.push(reader.lengthPrefixed());
       reader.end();
       // Much faster than `...position` on Node 20.
       return { index, term, timeMs, kind: 'commands', commands };
@@ -100,7 +100,7 @@ function encodeCommands(entry: CommandsEntry): Uint8Array {
   const writer = new ByteWriter(size);
   writeHeader(writer, KIND_COMMANDS, entry);
   writer.u32(entry.commands.length);
-  for (const command of entry.commands) writer.counted(command);
+  for (const command of entry.commands) writer.lengthPrefixed(command);
   return writer.finish();
 }
 

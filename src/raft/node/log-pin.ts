@@ -61,7 +61,7 @@ export class LogPin {
   /**
    * Advances the pin to what the receiver has acknowledged. Returns false if it can be released.
    */
-  follow(matchIndex: LogIndex, log: LogReading): boolean {
+  advance(matchIndex: LogIndex, log: LogReading): boolean {
     if (this.#progressAtMs !== undefined) {
       if (matchIndex >= log.appliedIndex) return false;
       if (matchIndex > this.index) {

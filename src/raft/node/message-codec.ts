@@ -147,7 +147,7 @@ function writeAppend(writer: ByteWriter, message: AppendEntries): void {
   writer.uint(message.commitIndex);
   writer.uint(message.commitTerm);
   writer.u32(message.entries.length);
-  for (const entry of message.entries) writer.counted(encodeEntry(entry));
+  for (const entry of message.entries) writer.lengthPrefixed(encodeEntry(entry));
 }
 
 /** @throws {CodecError} when the bytes are not one whole message of a known version and kind. */
@@ -244,7 +244,7 @@ function readAppend(reader: ByteReader, envelope: Envelope): Message {
   const count = reader.count(4);
   const entries: Entry[] = [];
   for (let i = 0; i < count; i++) {
-    const entry = decodeEntry(reader.counted());
+    const entry = decodeEntry(reader.lengthPrefixed());
     if (entry.index !== prevLogIndex + 1 + i) {
       throw new CodecError('malformed', `entry ${entry.index} does not follow ${prevLogIndex + i}`);
     }

@@ -102,7 +102,7 @@ export function encodeSnapshotMeta(meta: SnapshotMeta): Uint8Array {
   writer.uint(meta.index);
   writer.uint(meta.term);
   writer.uint(meta.timeMs);
-  writer.counted(configuration);
+  writer.lengthPrefixed(configuration);
   return writer.finish();
 }
 
@@ -116,7 +116,7 @@ export function decodeSnapshotMeta(bytes: Uint8Array): SnapshotMeta {
   const index = reader.uint();
   const term = reader.uint();
   const timeMs = reader.uint();
-  const configuration = decodeConfiguration(reader.counted());
+  const configuration = decodeConfiguration(reader.lengthPrefixed());
   reader.end();
   return { index, term, timeMs, configuration };
 }

@@ -32,7 +32,7 @@ export interface PersisterDeps {
   readonly fatal: Fatal;
   readonly observer: RaftObserver;
   /** Sends the messages that waited for a write. */
-  readonly release: (messages: readonly Message[]) => void;
+  readonly sendAfterPersist: (messages: readonly Message[]) => void;
   /** These effects are on disk, and their messages have been sent. */
   readonly persisted: (writeIds: readonly number[]) => void;
   readonly bytesMax: number;
@@ -149,7 +149,7 @@ export class Persister {
 
   #complete(effects: readonly PersistEffect[]): void {
     this.#finish(() => {
-      for (const effect of effects) this.#deps.release(effect.release);
+      for (const effect of effects) this.#deps.sendAfterPersist(effect.sendAfterPersist);
       this.#deps.persisted(effects.map((effect) => effect.writeId));
     });
   }

@@ -10,13 +10,12 @@ import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger, Random } from '../../base/ports.ts';
 import type { Priority } from '../../base/priority.ts';
 import {
-  type ClockEvidence,
+  type ClockSkew,
   type DropReason,
   type Entry,
   type EntryPosition,
-  type HandOverReason,
   type Instant,
-  LEASE_SHARE,
+  LEASE_FRACTION,
   type LogIndex,
   type LogTimeMs,
   type NodeId,
@@ -25,6 +24,7 @@ import {
   type RaftEvent,
   type Role,
   type Term,
+  type TransferReason,
 } from '../core/index.ts';
 import { Applier } from './applier.ts';
 import type { RaftNodeConfig } from './config.ts';
@@ -35,7 +35,7 @@ import { Persister } from './persister.ts';
 import type { EntryBuilder, LogStorage, OpenedLog, StateMachine, Transport } from './ports.ts';
 import { type AppendResult, Proposals, type ProposeDone } from './proposals.ts';
 import { Reads } from './reads.ts';
-import { HAND_OVER_MESSAGES, SelfCheck } from './self-check.ts';
+import { SelfCheck, TRANSFER_MESSAGES } from './self-check.ts';
 import { Snapshots } from './snapshots.ts';
 import {
   type Leadership,
@@ -89,7 +89,7 @@ export class RaftNode<Command = Uint8Array> {
   /** This leader's uncommitted entries with their append times, oldest first. */
   #uncommitted: { readonly index: LogIndex; readonly atMs: number }[] = [];
   readonly #roleListeners: ((change: RoleChange) => void)[] = [];
-  readonly #handOverListeners: ((to: NodeId, reason: HandOverReason) => void)[] = [];
+  readonly #transferRequestListeners: ((to: NodeId, reason: TransferReason) => void)[] = [];
   readonly #commitListeners: ((index: LogIndex) => void)[] = [];
   readonly #installListeners: ((index: LogIndex) => void)[] = [];
 
@@ -125,7 +125,7 @@ export class RaftNode<Command = Uint8Array> {
     });
     this.#lease = new DispatchLease(this.#clockReading(), {
       divergenceMsMax: config.clockDivergenceMsMax,
-      leaseMsMax: LEASE_SHARE * config.electionTimeoutMs,
+      leaseMsMax: LEASE_FRACTION * config.electionTimeoutMs,
     });
     this.#snapshots = new Snapshots({
       ...deps,
@@ -227,9 +227,9 @@ export class RaftNode<Command = Uint8Array> {
   }
 
   /** How cluster time has deviated from wall-clock time. Undefined unless this node leads. */
-  clockEvidence(): ClockEvidence | undefined {
+  clockSkew(): ClockSkew | undefined {
     const { clock } = this.#deps;
-    return this.#core.clockEvidence({ monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });
+    return this.#core.clockSkew({ monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });
   }
 
   /**
@@ -262,8 +262,8 @@ export class RaftNode<Command = Uint8Array> {
   }
 
   /** This node should not lead. The listener transfers leadership to the named node. */
-  onHandOver(listener: (to: NodeId, reason: HandOverReason) => void): void {
-    this.#handOverListeners.push(listener);
+  onTransferRequested(listener: (to: NodeId, reason: TransferReason) => void): void {
+    this.#transferRequestListeners.push(listener);
   }
 
   onCommit(listener: (index: LogIndex) => void): void {
@@ -332,7 +332,7 @@ export class RaftNode<Command = Uint8Array> {
         if (this.#stopped) return;
         this.#core.step(event, this.#instant());
         this.#executeAll();
-        if (event.kind === 'snapshotReceived') this.#snapshots.settle(event.meta);
+        if (event.kind === 'snapshotReceived') this.#snapshots.discardUnlessAccepted(event.meta);
       }
       if (this.#events.length > 0) continue;
       if (!this.#flushDue()) return;
@@ -399,9 +399,9 @@ export class RaftNode<Command = Uint8Array> {
       case 'role':
         this.#roleChanged(effect);
         return;
-      case 'handOver':
-        this.#deps.logger.warn({ to: effect.to }, HAND_OVER_MESSAGES[effect.reason]);
-        for (const listener of this.#handOverListeners) listener(effect.to, effect.reason);
+      case 'transferLeadership':
+        this.#deps.logger.warn({ to: effect.to }, TRANSFER_MESSAGES[effect.reason]);
+        for (const listener of this.#transferRequestListeners) listener(effect.to, effect.reason);
         return;
       case 'transferEnded':
         this.#transfers.ended(effect.ok);
@@ -451,7 +451,7 @@ export class RaftNode<Command = Uint8Array> {
 
   async #compact(index: LogIndex): Promise<void> {
     if (this.#stopped) return;
-    const pinnedIndex = this.#snapshots.movePins(this.status().peers);
+    const pinnedIndex = this.#snapshots.advancePins(this.status().peers);
     const upTo = Math.min(index, this.#applier.appliedIndex, pinnedIndex);
     if (upTo <= 0) return;
     const base = await this.#deps.log.compact(upTo);
@@ -507,7 +507,7 @@ export class RaftNode<Command = Uint8Array> {
       fatal,
       observer: this.#observer,
       bytesMax: config.persistBytesMax,
-      release: (messages) => {
+      sendAfterPersist: (messages) => {
         if (messages.length > 0) transport.send(messages);
       },
       persisted: (writeIds) => {

@@ -130,8 +130,8 @@ export class Reads {
   #confirmed(reader: Reader, index: LogIndex): void {
     this.#open.delete(reader);
     reader.cancel();
-    const leftMs = Math.max(0, reader.deadlineMs - this.#deps.clock.monotonicMs());
-    this.#deps.waitApplied(index, leftMs).then(
+    const remainingMs = Math.max(0, reader.deadlineMs - this.#deps.clock.monotonicMs());
+    this.#deps.waitApplied(index, remainingMs).then(
       () => reader.resolve(index),
       (cause: unknown) => {
         reader.reject(

@@ -2,11 +2,11 @@
 // log entries) tracks wall-clock time.
 
 import type { Logger } from '../../base/ports.ts';
-import type { HandOverReason, RaftEvent, RaftStatus } from '../core/index.ts';
+import type { RaftEvent, RaftStatus, TransferReason } from '../core/index.ts';
 import type { LogStorage } from './ports.ts';
 
 /** The log message for each reason why a leader transfers its leadership unasked. */
-export const HAND_OVER_MESSAGES: Readonly<Record<HandOverReason, string>> = {
+export const TRANSFER_MESSAGES: Readonly<Record<TransferReason, string>> = {
   diskHangs: 'the disk of this leader does not answer, so it hands over to another node',
   diskFull:
     'the disk of this leader has no room for new transactions, so it hands over to another node',

@@ -89,13 +89,13 @@ export class Snapshots {
    * Advances the pins, which keep the log entries that a snapshot's receiver will need next
    * (log-pin.ts). Returns the index up to which the log can be compacted.
    */
-  movePins(peers: readonly PeerStatus[]): LogIndex {
+  advancePins(peers: readonly PeerStatus[]): LogIndex {
     // Sending another snapshot is better than refusing transactions for lack of space.
     if (this.#deps.log.isSpaceLow()) this.#pins.clear();
     let index = Number.MAX_SAFE_INTEGER;
     for (const [to, pin] of this.#pins) {
       const peer = peers.find(({ nodeId }) => nodeId === to);
-      const isPinned = peer !== undefined && pin.follow(peer.matchIndex, this.#logReading());
+      const isPinned = peer !== undefined && pin.advance(peer.matchIndex, this.#logReading());
       if (isPinned) index = Math.min(index, pin.index);
       else this.#pins.delete(to);
     }
@@ -161,7 +161,7 @@ export class Snapshots {
   }
 
   /** Discards the received snapshot unless the core has accepted it. */
-  settle(meta: SnapshotMeta): void {
+  discardUnlessAccepted(meta: SnapshotMeta): void {
     if (this.#received?.meta === meta && this.#received.state === 'offered') this.discard(meta);
   }
 
@@ -234,8 +234,8 @@ export class Snapshots {
     });
     let cancel: Cancel | undefined;
     const watchStall = (): void => {
-      const leftMs = progressAtMs + limits.snapshotStallMsMax - clock.monotonicMs();
-      if (leftMs >= 1) cancel = clock.after(leftMs, watchStall);
+      const remainingMs = progressAtMs + limits.snapshotStallMsMax - clock.monotonicMs();
+      if (remainingMs >= 1) cancel = clock.after(remainingMs, watchStall);
       else sending.abort(new RaftNodeError('timeout', 'the snapshot makes no progress'));
     };
     try {

@@ -5,7 +5,7 @@ import { itemsOf } from '../../base/parse.ts';
 import { type AddressRange, rangeOf } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
 import type { RequestHead } from '../listener/access-control.ts';
-import { mayHideHeaders, peerOf } from './request-head.ts';
+import { mayHaveTruncatedHeaders, peerOf } from './request-head.ts';
 
 /** The address of a client that its proxy has not named in a trustworthy way. No list admits it. */
 const UNKNOWN = 'unknown';
@@ -37,7 +37,7 @@ export class AddressLists {
   clientOf(head: RequestHead): string {
     const peer = peerOf(head);
     if (this.#proxies.length === 0 || !isIn(parseIp(peer), this.#proxies)) return peer;
-    if (mayHideHeaders(head)) return UNKNOWN;
+    if (mayHaveTruncatedHeaders(head)) return UNKNOWN;
     const hops = String(head.headers['x-forwarded-for'] ?? peer)
       .split(',')
       .slice(-PROXIES_MAX);

@@ -82,7 +82,7 @@ export class AuditThrottle {
    * Whether an anonymous change gets an audit record. Over the limit it is only counted, and not
    * rejected, because dtm would accept it.
    */
-  takeRecord(actor: Actor, operation: string): boolean {
+  admitAnonymousRecord(actor: Actor, operation: string): boolean {
     if (this.#perKind.take(operation, this.#deps.nowMs()) === 0) return true;
     this.audit(actor, { action: 'audit.omit', subject: operation });
     return false;

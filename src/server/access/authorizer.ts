@@ -31,7 +31,7 @@ import { ANONYMOUS, type Authentication, Identities } from './identities.ts';
 import { LocalAdmins } from './local-admins.ts';
 import type { ProviderDeps } from './provider.ts';
 import { hasTwoHosts, isCrossSite, isFromBrowser, isKnownHost } from './request-head.ts';
-import { derived, hashOf, secretOfCookie } from './secrets.ts';
+import { deriveSecret, hashOf, secretOfCookie } from './secrets.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 
 /** Runs for every request, so it lists the properties instead of spreading (CONTRIBUTING.md). */
@@ -57,7 +57,7 @@ export class Authorizer {
   readonly identities: Identities;
   readonly auditThrottle: AuditThrottle;
   readonly #deps: ProviderDeps;
-  readonly #locals: LocalAdmins;
+  readonly #localAdmins: LocalAdmins;
   readonly #isStrict: boolean;
   readonly #hosts: readonly string[];
   readonly #lists: () => AddressLists;
@@ -71,8 +71,8 @@ export class Authorizer {
     this.#hosts = itemsOf(allowedHosts.toLowerCase());
     this.#lists = settings.derive((config) => new AddressLists(config));
     this.#rates = settings.derive(ratesOf);
-    this.#locals = new LocalAdmins(settings.started, deps.checkOwner);
-    this.identities = new Identities(settings, () => this.#replica, deps, this.#locals);
+    this.#localAdmins = new LocalAdmins(settings.started, deps.checkOwner);
+    this.identities = new Identities(settings, () => this.#replica, deps, this.#localAdmins);
     this.auditThrottle = new AuditThrottle({
       logger: deps.logger,
       nowMs: () => deps.clock.monotonicMs(),
@@ -92,7 +92,7 @@ export class Authorizer {
     const address = this.#lists().clientOf(head);
     if (rule.needs === 'probe') return actorAt(address, ANONYMOUS);
     if (rule.isV1 && this.#dependsOnOwner(rule, head, address)) {
-      const lookup = this.#locals.lookUp(head);
+      const lookup = this.#localAdmins.lookUp(head);
       if (lookup !== undefined) return lookup.then(() => this.decide(rule, head));
     }
     const found = this.#refusalOfSource(rule, head, address) ?? this.#identify(rule, head, address);
@@ -122,11 +122,11 @@ export class Authorizer {
   engineFor({ rule, actor }: Permit, engine: Coordinator): Coordinator {
     if (actor.method === 'anonymous' && rule.needs === 'txn:write') return engine;
     const acting = actingAs(engine, this.#replica, { actor, reason: '' });
-    if (actor.method !== 'anonymous' || !rule.allowsAnonymous || !rule.isChange) return acting;
+    if (actor.method !== 'anonymous' || !rule.allowsAnonymous || !rule.isMutating) return acting;
     return {
       ...acting,
       execute: (request, timeoutMs) =>
-        (this.auditThrottle.takeRecord(actor, request.kind) ? acting : engine).execute(
+        (this.auditThrottle.admitAnonymousRecord(actor, request.kind) ? acting : engine).execute(
           request,
           timeoutMs,
         ),
@@ -146,21 +146,21 @@ export class Authorizer {
     // A stream that a new IP allow or deny list excludes is ended, unless the OS user who owns its
     // socket turns out to be a local admin.
     const lists = this.#lists();
-    return this.#reachesV1(lists, head) || this.#locals.lookUp(head) !== undefined;
+    return this.#reachesV1(lists, head) || this.#localAdmins.lookUp(head) !== undefined;
   }
 
   /**
    * Explains why these settings would lock out the client that requests them, or returns undefined.
    */
-  async lockOutBy(config: Config, head: RequestHead): Promise<string | undefined> {
+  async lockoutReasonOf(config: Config, head: RequestHead): Promise<string | undefined> {
     const lists = new AddressLists(config);
-    if (!this.#reachesV1(lists, head)) await this.#locals.lookUp(head);
+    if (!this.#reachesV1(lists, head)) await this.#localAdmins.lookUp(head);
     if (this.#reachesV1(lists, head)) return undefined;
     return `this change would lock you out: your address would be ${lists.clientOf(head)}, which security.allowedAddresses or security.deniedAddresses would refuse`;
   }
 
   #reachesV1(lists: AddressLists, head: RequestHead): boolean {
-    return lists.admits(lists.clientOf(head)) || this.#locals.denialOf(head) === undefined;
+    return lists.admits(lists.clientOf(head)) || this.#localAdmins.denialOf(head) === undefined;
   }
 
   /**
@@ -193,8 +193,8 @@ export class Authorizer {
         message: 'the name in the header Host is not in security.allowedHosts',
       };
     }
-    const isPublicRead = !rule.isChange && (rule.allowsAnonymous || rule.needs === 'nothing');
-    if (!isPublicRead && isFromBrowser(head) && isCrossSite(head, rule.isChange)) {
+    const isPublicRead = !rule.isMutating && (rule.allowsAnonymous || rule.needs === 'nothing');
+    if (!isPublicRead && isFromBrowser(head) && isCrossSite(head, rule.isMutating)) {
       return forbidden(
         'the request came from a foreign web page, or from a browser that does not name its page',
       );
@@ -261,7 +261,7 @@ export class Authorizer {
    * rebinding, or in an old browser.
    */
   #refusalOfCsrf(rule: RouteRule, head: RequestHead, actor: Actor): Refusal | undefined {
-    if (!rule.isChange) return undefined;
+    if (!rule.isMutating) return undefined;
     if (
       actor.method === 'anonymous' &&
       rule.allowsAnonymous &&
@@ -274,7 +274,7 @@ export class Authorizer {
     }
     if (actor.loginHash === undefined) return undefined;
     const { 'assent-csrf': csrfHeader, 'content-type': type = 'application/json' } = head.headers;
-    const expected = derived(secretOfCookie(head, 'login') ?? '', 'csrf');
+    const expected = deriveSecret(secretOfCookie(head, 'login') ?? '', 'csrf');
     if (hashOf(String(csrfHeader)) === hashOf(expected) && /^application\/json *(;|$)/i.test(type))
       return undefined;
     return forbidden(

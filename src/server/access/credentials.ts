@@ -72,15 +72,15 @@ export class Credentials {
   }
 
   /** The login's roles under this node's current settings. Without any, it counts as ended. */
-  rolesOfLogin({ method, roles, grounds }: Login): readonly Role[] {
+  rolesOfLogin({ method, roles, grounds: roleClaims }: Login): readonly Role[] {
     if (method !== 'jwt') return roles;
     // A login created by release 0.8 has only its roles, and no claims.
-    if (grounds === undefined) {
+    if (roleClaims === undefined) {
       return roles.filter((role) => this.#jwtGrants.some((grant) => grant.role === role));
     }
     const { jwtIssuer, jwtRolesClaim } = this.#security;
-    const isCurrent = grounds.issuer === jwtIssuer && grounds.claim === jwtRolesClaim;
-    return isCurrent ? rolesOf(this.#jwtGrants, grounds.values) : [];
+    const isCurrent = roleClaims.issuer === jwtIssuer && roleClaims.claim === jwtRolesClaim;
+    return isCurrent ? rolesOf(this.#jwtGrants, roleClaims.values) : [];
   }
 
   token(hash: string): Identity | undefined {

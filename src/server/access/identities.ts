@@ -32,9 +32,9 @@ const LOGGED_PER_MINUTE_MAX = 600;
 export class Identities {
   readonly credentials: Credentials;
   readonly jwts: Jwts;
-  readonly #locals: LocalAdmins;
+  readonly #localAdmins: LocalAdmins;
   /** Why local admins, who need no credentials, are disabled. Undefined if they are enabled. */
-  readonly #noLocalAdmins: string | undefined;
+  readonly #localAdminsDisabledReason: string | undefined;
   readonly #clock: ProviderDeps['clock'];
   readonly #logger: ProviderDeps['logger'];
   readonly #logRate = new TokenBuckets(LOGGED_PER_MINUTE_MAX, 60_000);
@@ -52,9 +52,10 @@ export class Identities {
     this.credentials = new Credentials(settings.started, () => deps.clock.wallMs());
     this.jwts = new Jwts(settings.started, deps);
     const { profile, localAdmins } = settings.started.security;
-    if (profile === 'strict') this.#noLocalAdmins = 'security.profile is strict';
-    else if (localAdmins === 'none') this.#noLocalAdmins = 'security.localAdmins is none';
-    this.#locals = locals;
+    if (profile === 'strict') this.#localAdminsDisabledReason = 'security.profile is strict';
+    else if (localAdmins === 'none')
+      this.#localAdminsDisabledReason = 'security.localAdmins is none';
+    this.#localAdmins = locals;
     this.#clock = deps.clock;
     this.#logger = deps.logger;
     this.#replica = replica;
@@ -64,11 +65,11 @@ export class Identities {
   }
 
   get hasLocalAdmins(): boolean {
-    return this.#noLocalAdmins === undefined;
+    return this.#localAdminsDisabledReason === undefined;
   }
 
   isLocal(head: RequestHead): boolean {
-    return this.hasLocalAdmins && this.#locals.denialOf(head) === undefined;
+    return this.hasLocalAdmins && this.#localAdmins.denialOf(head) === undefined;
   }
 
   /**
@@ -102,7 +103,7 @@ export class Identities {
     const found = login() ?? this.#byCertificate(head) ?? (this.isLocal(head) ? LOCAL : undefined);
     if (found !== undefined) return found;
     if (cookie !== undefined) return this.attempt(address, () => this.#findAfterCatchUp(login));
-    const because = this.#noLocalAdmins ?? this.#locals.denialOf(head) ?? '';
+    const because = this.#localAdminsDisabledReason ?? this.#localAdmins.denialOf(head) ?? '';
     return {
       code: 'UNAUTHENTICATED',
       message: `this request needs a token or other credentials, because ${because}; use security.adminToken, or have an admin run "assent token create"`,
@@ -133,8 +134,8 @@ export class Identities {
         retryAfterMs: RETRY_MS,
       };
     }
-    this.#count(client, 1);
-    const found = await check().finally(() => this.#count(client, -1));
+    this.#addWaiting(client, 1);
+    const found = await check().finally(() => this.#addWaiting(client, -1));
     if (!('reason' in found)) return found;
     this.#failures().take(client, this.#clock.monotonicMs());
     this.logRefusal(address, found.reason);
@@ -146,7 +147,7 @@ export class Identities {
     this.#logger.warn({ address, reason }, 'a login or a credential was refused');
   }
 
-  #count(client: string, change: number): void {
+  #addWaiting(client: string, change: number): void {
     const count = (this.#waiting.get(client) ?? 0) + change;
     if (count === 0) this.#waiting.delete(client);
     else this.#waiting.set(client, count);

@@ -20,7 +20,7 @@ import { wellFormed } from '../listener/text.ts';
 import { claimsPresent, groupsOf, mergedClaims, nameOf } from './claims.ts';
 import { type Identity, rolesOf } from './credentials.ts';
 import { documentOf, PROVIDER_DOWN, Provider, type ProviderDeps } from './provider.ts';
-import { derived, hashOf } from './secrets.ts';
+import { deriveSecret, hashOf } from './secrets.ts';
 
 /** The refusal is the same for every cause, so that it gives a forger no oracle. */
 export const NOT_VALID: Refusal = {
@@ -115,9 +115,9 @@ export class Jwts {
       client_id: this.#security.oidcClientId,
       redirect_uri: this.#security.oidcRedirectUrl,
       scope: this.#security.oidcScopes,
-      state: derived(secret, 'state'),
-      nonce: derived(secret, 'nonce'),
-      code_challenge: hash('sha256', derived(secret, 'verifier'), 'base64url'),
+      state: deriveSecret(secret, 'state'),
+      nonce: deriveSecret(secret, 'nonce'),
+      code_challenge: hash('sha256', deriveSecret(secret, 'verifier'), 'base64url'),
       code_challenge_method: 'S256',
     };
     for (const [name, value] of Object.entries(fields)) url.searchParams.set(name, value);
@@ -130,7 +130,7 @@ export class Jwts {
   ): Promise<Identity | Refusal> {
     if (secret === undefined)
       return invalid('the browser has no cookie of a login that began at this host');
-    if (hashOf(state) !== hashOf(derived(secret, 'state')))
+    if (hashOf(state) !== hashOf(deriveSecret(secret, 'state')))
       return invalid('its state belongs to another login');
     const { oidcClientId } = this.#security;
     const tokens = await this.#redeem(code, secret);
@@ -138,7 +138,8 @@ export class Jwts {
     const found = await this.#claimsOf(tokens.jwt, oidcClientId, RESPONSE_BYTES_MAX);
     if ('code' in found) return found;
     const { nonce, azp = oidcClientId } = found.claims;
-    if (nonce !== derived(secret, 'nonce')) return invalid('its nonce belongs to another login');
+    if (nonce !== deriveSecret(secret, 'nonce'))
+      return invalid('its nonce belongs to another login');
     if (azp !== oidcClientId) return invalid(`its ID token was issued to ${valueExcerpt(azp)}`);
     return this.#withUserInfo(found.claims, tokens.accessToken);
   }
@@ -168,7 +169,7 @@ export class Jwts {
       grant_type: 'authorization_code',
       code,
       redirect_uri: oidcRedirectUrl,
-      code_verifier: derived(secret, 'verifier'),
+      code_verifier: deriveSecret(secret, 'verifier'),
       ...(oidcClientSecret === '' ? { client_id: oidcClientId } : {}),
     });
     const basic = btoa([oidcClientId, oidcClientSecret].map(encodeURIComponent).join(':'));

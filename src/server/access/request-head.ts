@@ -23,7 +23,7 @@ const PROXY_HEADERS = [
   'via',
 ] as const;
 
-const CALL_PARAMETERS = ['gid', 'trans_type', 'branch_id', 'op'] as const;
+const BRANCH_CALL_PARAMETERS = ['gid', 'trans_type', 'branch_id', 'op'] as const;
 
 export function peerOf({ socket }: RequestHead): string {
   const address = socket.remoteAddress ?? '';
@@ -31,7 +31,7 @@ export function peerOf({ socket }: RequestHead): string {
 }
 
 /** Whether the request has reached `HEADERS_MAX`, so that a proxy's headers may be lost. */
-export function mayHideHeaders({ rawHeaders = [] }: RequestHead): boolean {
+export function mayHaveTruncatedHeaders({ rawHeaders = [] }: RequestHead): boolean {
   return rawHeaders.length >= 2 * HEADERS_MAX;
 }
 
@@ -91,7 +91,7 @@ export function isCrossSite({ headers }: RequestHead, requiresReferer: boolean):
 export function nonLocalReasonOf(head: RequestHead): string | undefined {
   const { headers } = head;
   if (!isLoopback(peerOf(head))) return `it came from ${peerOf(head)}`;
-  if (mayHideHeaders(head)) return 'it has too many headers to check them';
+  if (mayHaveTruncatedHeaders(head)) return 'it has too many headers to check them';
   if (!isLoopback(hostOf(head))) return 'its header Host is not localhost or a loopback address';
   const proxyHeader = PROXY_HEADERS.find((name) => headers[name] !== undefined);
   if (proxyHeader !== undefined)
@@ -101,7 +101,7 @@ export function nonLocalReasonOf(head: RequestHead): string | undefined {
   if (headers.origin !== undefined && headers.origin.replace(/^https?:\/\//, '') !== headers.host) {
     return 'it came from a page on another host';
   }
-  const isCall = isCallOfNode(headers) || hasQueryOfCall(head.url ?? '');
+  const isCall = isCallOfNode(headers) || hasBranchCallQuery(head.url ?? '');
   return isCall ? 'it is a step of a transaction' : undefined;
 }
 
@@ -109,9 +109,9 @@ export function nonLocalReasonOf(head: RequestHead): string | undefined {
  * Whether the URL has the query of a branch call, which survives a proxy that replaces headers.
  * False for /api/ping, which a branch may call.
  */
-export function hasQueryOfCall(target: string): boolean {
+export function hasBranchCallQuery(target: string): boolean {
   if (!target.includes('branch_id=')) return false;
   const [path = ''] = target.split('?', 1);
   const query = new URLSearchParams(target.slice(path.length));
-  return path !== '/api/ping' && CALL_PARAMETERS.every((name) => query.has(name));
+  return path !== '/api/ping' && BRANCH_CALL_PARAMETERS.every((name) => query.has(name));
 }

@@ -15,7 +15,7 @@ export const NO_ROUTE: RouteRule = {
   needs: 'nothing',
   allowsAnonymous: false,
   isV1: false,
-  isChange: false,
+  isMutating: false,
 };
 
 const keyOf = (name: string): string => name.replace(/\{\w+\}|:\w+/g, '{}');
@@ -23,8 +23,8 @@ const keyOf = (name: string): string => name.replace(/\{\w+\}|:\w+/g, '{}');
 const BY_KEY: ReadonlyMap<string, RouteRule> = new Map(
   Object.entries({ ...RULES, ...DEV_RULES }).map(([name, { needs, allowsAnonymous }]) => {
     const isV1 = name.includes(' /v1/');
-    const isChange = !name.startsWith('GET ') || (!isV1 && MUTATING_PERMISSIONS.includes(needs));
-    return [keyOf(name), { name, needs, allowsAnonymous, isV1, isChange }];
+    const isMutating = !name.startsWith('GET ') || (!isV1 && MUTATING_PERMISSIONS.includes(needs));
+    return [keyOf(name), { name, needs, allowsAnonymous, isV1, isMutating }];
   }),
 );
 

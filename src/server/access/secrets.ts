@@ -17,7 +17,10 @@ export function hashOf(secret: string): string {
 }
 
 /** A value that only the holder of the secret can know, and that does not give the secret away. */
-export function derived(secret: string, purpose: 'csrf' | 'state' | 'nonce' | 'verifier'): string {
+export function deriveSecret(
+  secret: string,
+  purpose: 'csrf' | 'state' | 'nonce' | 'verifier',
+): string {
   return createHmac('sha256', secret).update(purpose).digest('hex');
 }
 

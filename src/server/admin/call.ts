@@ -77,7 +77,7 @@ export class ApiError extends Error {
 }
 
 /** Unwraps a component that exists only once the node has started. @throws ApiError */
-export function opened<T>(part: T | undefined): T {
+export function requireStarted<T>(part: T | undefined): T {
   if (part === undefined) throw new ApiError('STARTING', 'the node is starting');
   return part;
 }
@@ -122,7 +122,7 @@ export class Call {
 
   /** @throws ApiError */
   get replica(): LocalReplica {
-    return opened(this.deps.replica());
+    return requireStarted(this.deps.replica());
   }
 
   /**

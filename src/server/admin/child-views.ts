@@ -35,12 +35,12 @@ function awaitedChildren({ definition, state }: Transaction, rows: Iterable<numb
 export async function childViews(
   parent: Transaction,
   rows: readonly number[],
-  { nowMs, isHeld }: Pick<QueryContext, 'nowMs' | 'isHeld'>,
+  { nowMs, isThrottled }: Pick<QueryContext, 'nowMs' | 'isThrottled'>,
   read: Read,
 ): Promise<Detail['awaitedChildren']> {
   let readsLeft = DESCENDANTS_MAX;
   const stuckIn = async (workflow: Transaction): Promise<string | undefined> => {
-    if (blockerOf(workflow, nowMs, isHeld) !== undefined) return workflow.state.gid;
+    if (blockerOf(workflow, nowMs, isThrottled) !== undefined) return workflow.state.gid;
     for (const gid of awaitedChildren(workflow, workflow.state.branches.keys())) {
       if (readsLeft === 0) break;
       readsLeft -= 1;

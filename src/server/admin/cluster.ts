@@ -18,7 +18,7 @@ import {
 import { refusalToAdd } from '../cluster/finding.ts';
 import { shownValue } from '../dtm/index.ts';
 import { withAudit } from './audited.ts';
-import { ApiError, type Call, type Handlers, opened, type V1Deps } from './call.ts';
+import { ApiError, type Call, type Handlers, requireStarted, type V1Deps } from './call.ts';
 
 /** The limit applies per endpoint, because each request polls other nodes. */
 const REQUESTS_MAX = 16;
@@ -202,7 +202,7 @@ async function confirmedConfiguration({ replica, deps }: Call): Promise<Configur
  * unnoticed until its connections break.
  */
 async function checkMove({ replica, deps }: Call, id: NodeId, at: HostPort): Promise<void> {
-  const found = await opened(deps.cluster()).probe(at, id);
+  const found = await requireStarted(deps.cluster()).probe(at, id);
   if (found.kind === 'formatted' && found.isExpectedNode === true) return;
   const { members } = await replica.members.describe();
   if (!members.some((member) => member.id === id && member.state !== 'unreachable')) return;
@@ -221,11 +221,11 @@ async function resignRequest({ replica, deps }: Call): Promise<MembershipRequest
 async function replaceRequest(
   call: Call,
   replaces: NodeId,
-  named: HostPort | undefined,
+  newAddress: HostPort | undefined,
 ): Promise<MembershipRequest> {
   const configuration = await confirmedConfiguration(call);
   const placement = { asLearner: configuration.learners.includes(replaces), replaces };
-  if (named !== undefined) return addRequest(call, named, placement);
+  if (newAddress !== undefined) return addRequest(call, newAddress, placement);
   const old = membersOf(configuration).find(({ nodeId }) => nodeId === replaces);
   if (old === undefined) {
     const { code, message } = noSuchMember(configuration, replaces);
@@ -244,7 +244,7 @@ async function addRequest(
   placement: { readonly asLearner: boolean; readonly replaces?: NodeId },
 ): Promise<MembershipRequest> {
   const address = addressText(at);
-  const found = await opened(call.deps.cluster()).probe(at);
+  const found = await requireStarted(call.deps.cluster()).probe(at);
   const configuration = await confirmedConfiguration(call);
   if (found.kind === 'waiting') {
     const refusal = refusalToAdd(found.node, call.replica.identity.clusterId);

@@ -43,7 +43,7 @@ function audited<N extends DebuggingName>(name: N, action: string) {
       ({ nodes } = await queryAll(input, call));
       return {
         ...input,
-        nodeIds: nodes.flatMap(({ nodeId, answer }) => (answer === null ? [] : nodeId)),
+        nodeIds: nodes.flatMap(({ nodeId, answer: response }) => (response === null ? [] : nodeId)),
       };
     });
     return { nodes } as ResponseOf<N>;

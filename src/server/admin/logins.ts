@@ -11,7 +11,14 @@ import {
   revokeLogin,
 } from '../../engine/authorization/index.ts';
 import { type Actor, hasPermission, PERMISSIONS } from '../../engine/commands/index.ts';
-import { actorAt, cookieOf, derived, hashOf, newSecret, secretOfCookie } from '../access/index.ts';
+import {
+  actorAt,
+  cookieOf,
+  deriveSecret,
+  hashOf,
+  newSecret,
+  secretOfCookie,
+} from '../access/index.ts';
 import type { Refusal } from '../listener/access-control.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
@@ -175,6 +182,6 @@ async function startLogin(
 function identityView(actor: Actor, cookie: string | undefined): ResponseOf<'GET /v1/whoami'> {
   const { method, name, roles, address, gidPrefix = null, expiresAtMs = null } = actor;
   const permissions = PERMISSIONS.filter((permission) => hasPermission(actor, permission));
-  const csrf = cookie === undefined ? null : derived(cookie, 'csrf');
+  const csrf = cookie === undefined ? null : deriveSecret(cookie, 'csrf');
   return { actor: { method, name, roles, address }, permissions, gidPrefix, expiresAtMs, csrf };
 }

@@ -12,7 +12,7 @@ import { messageOf } from '../../base/errors.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { LoadedConfig } from '../config/index.ts';
 import { processLimits } from '../listener/open-files.ts';
-import { type NodeLog, withBareUrls } from '../logging/logger.ts';
+import { type NodeLog, withRedactedUrls } from '../logging/logger.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { V1Deps } from './call.ts';
 import { settingsView } from './settings.ts';
@@ -26,7 +26,7 @@ export interface ReportDeps extends Pick<V1Deps, 'status' | 'health' | 'settings
 
 /** The disk query has a timeout, because a hung disk may be why the bundle is taken. */
 const DISK_MS_MAX = 3_000;
-const SAMPLE_EVERY_US = 2_000;
+const SAMPLING_INTERVAL_US = 2_000;
 const PROFILE_LENGTH_MAX = 8_000_000;
 
 const beingProfiled = new WeakSet<LocalReplica>();
@@ -82,7 +82,7 @@ function settingsReport(replica: LocalReplica, deps: ReportDeps) {
     settingsView(replica, deps.settings.current).settings.map(({ name, value, source }) => [
       name,
       {
-        value: typeof value === 'string' ? withBareUrls(value) : value,
+        value: typeof value === 'string' ? withRedactedUrls(value) : value,
         source: source === 'cluster' ? source : (deps.origins?.get(name) ?? source),
       },
     ]),
@@ -140,7 +140,7 @@ async function cpuProfile(
   beingProfiled.add(replica);
   try {
     await session.post('Profiler.enable');
-    await session.post('Profiler.setSamplingInterval', { interval: SAMPLE_EVERY_US });
+    await session.post('Profiler.setSamplingInterval', { interval: SAMPLING_INTERVAL_US });
     await session.post('Profiler.start');
     await delay(forMs, undefined, { signal });
     const text = JSON.stringify((await session.post('Profiler.stop')).profile);

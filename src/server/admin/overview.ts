@@ -21,21 +21,24 @@ export function overviewHandlers() {
     'GET /v1/stuck': async ({ limit }, call) => {
       const { monitor, store } = call.replica;
       const count = await call.read(() => monitor.count());
-      const now = monitor.queryContext();
-      const stuck = stuckView(count, now, limit);
+      const queryContext = monitor.queryContext();
+      const stuck = stuckView(count, queryContext, limit);
       const timeSlice = requestSlice();
       const groups = [];
       for (const [at, group] of stuck.groups.entries()) {
         await timeSlice.yieldIfOver();
         const oldest = await readListed(store.reader, group.sampleGids[0] ?? '');
         const groupKey = { ...group, thrownAt: count.groups[at]?.thrownAt };
-        groups.push({ ...group, ...exampleView(oldest, groupKey, now, call.may('payload:read')) });
+        groups.push({
+          ...group,
+          ...exampleView(oldest, groupKey, queryContext, call.may('payload:read')),
+        });
       }
       return {
         ...stuck,
         groups,
         complete: count.isComplete,
-        nowMs: now.nowMs,
+        nowMs: queryContext.nowMs,
         index: count.index,
       };
     },
@@ -61,11 +64,11 @@ async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overv
     members.describe(),
   ]);
   const stale = confirmed === undefined;
-  const read = await coordinator.readHere(() => monitor.count());
+  const read = await coordinator.readLocal(() => monitor.count());
   if (read.kind === 'refused') throw new ApiError(read.code, read.message);
   const count = read.value;
-  const now = monitor.queryContext();
-  const { nowMs } = now;
+  const queryContext = monitor.queryContext();
+  const { nowMs } = queryContext;
   const { prepared, submitted, aborting } = count.byStatus;
   const history = monitor.perSecond(nowMs);
   const recent = history.slice(-MEAN_SECONDS);
@@ -85,7 +88,7 @@ async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overv
       aborting,
       oldestAgeMs: ageOf(count.oldestMs, nowMs),
     },
-    stuck: stuckView(count, now, OVERVIEW_GROUPS),
+    stuck: stuckView(count, queryContext, OVERVIEW_GROUPS),
     perSecond: { begun: mean('begun'), succeeded: mean('succeeded'), failed: mean('failed') },
     history,
   };
@@ -119,9 +122,9 @@ function clusterView(
     !log.admissionOpen() && `${self} has no room on its disk for new transactions`,
     clockSuspect && `the clock of ${self} differs from that of the cluster`,
   ].filter((problem) => problem !== false);
-  const working = problems.length === 0 ? 'well' : 'degraded';
+  const healthIfAvailable = problems.length === 0 ? 'well' : 'degraded';
   return {
-    health: isStale || quarantine.isActive ? 'unavailable' : working,
+    health: isStale || quarantine.isActive ? 'unavailable' : healthIfAvailable,
     problems,
     leaderId: leaderId ?? null,
     term,

@@ -9,14 +9,14 @@ import { requestsOptionsOf } from '../dtm/input-defaults.ts';
 import { requestSlice } from '../http/pacing.ts';
 import type { Stream } from '../http/stream.ts';
 import { auditAction } from './audited.ts';
-import { ApiError, type Call, type Handlers, opened } from './call.ts';
+import { ApiError, type Call, type Handlers, requireStarted } from './call.ts';
 
 const PROGRESS_MS = 5_000;
 const BACKUP_AUDIT_EVENT = { action: 'backup.save', subject: 'cluster' };
 
 export const recoveryHandlers = {
   'GET /v1/backup': async ({ reason, plain }, call) => {
-    const begun = await opened(call.deps.recovery()).backup();
+    const begun = await requireStarted(call.deps.recovery()).backup();
     if (begun.kind === 'refused') throw new ApiError(begun.code, begun.message);
     const backup = begun.value;
     try {
@@ -36,7 +36,7 @@ export const recoveryHandlers = {
 
   'GET /v1/quarantine': async ({ position, limit }, { deps }) => {
     const timeSlice = requestSlice();
-    const read = await opened(deps.recovery()).report(position, limit, timeSlice);
+    const read = await requireStarted(deps.recovery()).report(position, limit, timeSlice);
     if (read.kind === 'refused') throw new ApiError(read.code, read.message);
     // `origin` is the restore point: the cluster, log index and time that the state comes from.
     const { origin, nowMs, unfinished, nextPosition } = read.value;
@@ -89,7 +89,7 @@ async function runOperation(
   operation: (recovery: Recovery, timeoutMs: number) => Promise<OperationOutcome | undefined>,
 ): Promise<void> {
   const { operationTimeoutMs } = deps.settings.current.api;
-  const outcome = await operation(opened(deps.recovery()), operationTimeoutMs);
+  const outcome = await operation(requireStarted(deps.recovery()), operationTimeoutMs);
   if (outcome === undefined) return;
   if (outcome.kind === 'refused') throw new ApiError(outcome.code, outcome.message);
   if (outcome.kind === 'unknown') throw new ApiError('OUTCOME_UNKNOWN', outcome.message);

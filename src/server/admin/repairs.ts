@@ -63,7 +63,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
     'POST /v1/transactions/{gid}/reverse': (input, call) =>
       repair({ ...input, action: 'reverse' }, call),
     'POST /v1/transactions/{gid}/add-branch': ({ confirm, cancel, url, ...input }, call) => {
-      const registration = checked(() =>
+      const registration = orBadRequest(() =>
         lostRegistration(
           { ...input, confirm, cancel, url },
           call.deps.egress,
@@ -79,12 +79,12 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
           `this needs cluster version ${PROVIDERS_VERSION}; finalize the upgrade first`,
         );
       const { definition } = await find(input.gid, call);
-      checked(() => checkHeaderChanges(input.headers, definition.protocol));
+      orBadRequest(() => checkHeaderChanges(input.headers, definition.protocol));
       return repair({ ...input, action: 'edit-headers' }, call);
     },
     'POST /v1/transactions/{gid}/edit-branch': async (input, call) => {
       const stored = await find(input.gid, call);
-      checked(() => checkCorrection(input, stored, inputLimits(call.deps.settings.current)));
+      orBadRequest(() => checkCorrection(input, stored, inputLimits(call.deps.settings.current)));
       const refusal =
         input.url === undefined ? undefined : call.deps.egress.refusalOfText(input.url);
       if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
@@ -101,7 +101,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
   }) satisfies Partial<Handlers>;
 
 /** Runs a validator of dtm's API, and turns its error into a `BAD_REQUEST` of the admin API. */
-export function checked<T>(check: () => T): T {
+export function orBadRequest<T>(check: () => T): T {
   try {
     return check();
   } catch (error) {
@@ -198,7 +198,7 @@ export function repairContextOf({ replica, actor }: Call): RepairContext {
   return {
     state: { get: (key) => replica.admin.state.get(key) },
     timeMs: replica.raft.logTimeNowMs(),
-    behindMs: replica.raft.clockEvidence()?.behindMs,
+    behindMs: replica.raft.clockSkew()?.behindMs,
     by: actor.name,
     reason: '',
     clusterVersion: replica.admin.clusterVersion,

@@ -44,7 +44,7 @@ export const settingsHandlers = {
         }
         const parsed = parseSetting(rawValue, setting);
         if (!parsed.ok) throw new ApiError('BAD_REQUEST', `${name} ${parsed.problem}`);
-        values.set(name, plain(parsed.value));
+        values.set(name, toStoredValue(parsed.value));
       }
       return Object.fromEntries(values);
     }),
@@ -121,11 +121,11 @@ async function change(
     if (await isInvalidRecipient(recipient))
       throw new ApiError('BAD_REQUEST', `backup.recipients: ${recipient} has a typo`);
   }
-  const lockOut = await call.deps.authorizer.lockOutBy(
+  const lockoutReason = await call.deps.authorizer.lockoutReasonOf(
     call.deps.settings.with(values),
     call.request.head,
   );
-  if (lockOut !== undefined) throw new ApiError('NOT_POSSIBLE', lockOut);
+  if (lockoutReason !== undefined) throw new ApiError('NOT_POSSIBLE', lockoutReason);
   if (dryRun) return { version, changes, index: null };
   const { result, index } = await call.propose(
     changeSettings,
@@ -185,12 +185,12 @@ function valueAt(config: Config, name: string): SettingValue {
   return sections[section]?.[key] ?? '';
 }
 
-function plain(value: SettingValue): SettingValues[string] {
+function toStoredValue(value: SettingValue): SettingValues[string] {
   return typeof value === 'object'
     ? value.map((peer) => `${peer.id}=${addressText(peer)}`).join()
     : value;
 }
 
 function displayValue(value: SettingValue, { isSecret }: Setting): SettingValues[string] {
-  return isSecret === true && value !== '' ? '[redacted]' : plain(value);
+  return isSecret === true && value !== '' ? '[redacted]' : toStoredValue(value);
 }

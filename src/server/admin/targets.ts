@@ -141,7 +141,7 @@ function readTargets(call: Call): Promise<TargetsSnapshot> {
 }
 
 function recordOf(call: Call, name: string): TargetRecord {
-  return call.replica.targets.conditionOf(name) ?? defaultTargetRecord(name);
+  return call.replica.targets.recordOf(name) ?? defaultTargetRecord(name);
 }
 
 /**

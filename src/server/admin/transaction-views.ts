@@ -100,9 +100,9 @@ function isStep(transaction: Transaction, row: number): boolean {
  */
 function blockerView(
   transaction: Transaction,
-  { nowMs, isHeld, holdOf }: QueryContext,
+  { nowMs, isThrottled, holdOf }: QueryContext,
 ): Summary['obstacle'] {
-  const blocker = blockerOf(transaction, nowMs, isHeld);
+  const blocker = blockerOf(transaction, nowMs, isThrottled);
   if (blocker === undefined) return null;
   const { row = null, target, errorKind, attemptCount, nextTryMs = null } = blocker;
   const { branchId = null, op = null } = transaction.definition.branches[row ?? -1] ?? {};
@@ -136,11 +136,11 @@ function nameOfStep(transaction: Transaction, row: number): string | undefined {
 export function exampleView(
   transaction: Transaction | undefined,
   group: Pick<StuckGroup, 'target' | 'route' | 'errorKind' | 'thrownAt'>,
-  { nowMs, isHeld }: QueryContext,
+  { nowMs, isThrottled }: QueryContext,
   showsTexts: boolean,
 ): Pick<StuckGroup, 'step' | 'answer' | 'thrownAt'> {
   const { row, thrownAt } =
-    (transaction && blockersOf(transaction, nowMs, isHeld))?.find(
+    (transaction && blockersOf(transaction, nowMs, isThrottled))?.find(
       ({ target, path, errorKind, thrownAt: frame }) =>
         frame === group.thrownAt &&
         target === (group.target ?? '') &&
@@ -150,10 +150,10 @@ export function exampleView(
   const progress = transaction?.state.branches[row ?? -1];
   if (transaction === undefined || row === undefined || progress === undefined)
     return { step: null, answer: null };
-  const answer = showsTexts ? lastAttempt(progress)?.detail : undefined;
+  const response = showsTexts ? lastAttempt(progress)?.detail : undefined;
   return {
     step: nameOfStep(transaction, row) ?? null,
-    answer: answer || null,
+    answer: response || null,
     thrownAt: showsTexts ? thrownAt : undefined,
   };
 }

@@ -17,9 +17,9 @@ import { withTargetName } from './targets.ts';
 import { detailView, explanationView, summaryView } from './transaction-views.ts';
 
 export function transactionHandlers() {
-  const lists = new ConcurrencyLimit({ atOnceMax: 2, waitingMax: 64 });
-  const counts = new ConcurrencyLimit({ atOnceMax: 2, waitingMax: 16 });
-  const details = new ConcurrencyLimit({ atOnceMax: 4, waitingMax: 256 });
+  const lists = new ConcurrencyLimit({ concurrencyMax: 2, waitingMax: 64 });
+  const counts = new ConcurrencyLimit({ concurrencyMax: 2, waitingMax: 16 });
+  const details = new ConcurrencyLimit({ concurrencyMax: 4, waitingMax: 256 });
   // `call.read` has a quorum confirm the read. That comes before the queue, so that requests that
   // wait for the quorum do not block it.
   const enqueue = <T>(queue: ConcurrencyLimit, call: Call, work: () => Promise<T>): Promise<T> =>
@@ -31,14 +31,14 @@ export function transactionHandlers() {
         const { store, monitor } = call.replica;
         const index = store.appliedIndex;
         const queryContext = monitor.queryContext();
-        const { nowMs, isHeld } = queryContext;
+        const { nowMs, isThrottled } = queryContext;
         const timeSlice = requestSlice();
         const page = await searchTransactions(() => store.reader, {
           filter,
           cursor,
           limit,
           nowMs,
-          isHeld,
+          isThrottled,
           timeSlice,
         });
         if (page === undefined) {
@@ -60,8 +60,8 @@ export function transactionHandlers() {
       const filter = await withTargetName(rawFilter, call);
       return enqueue(counts, call, async () => {
         const { store, monitor } = call.replica;
-        const { nowMs, isHeld } = monitor.queryContext();
-        const search = { filter, nowMs, isHeld, timeSlice: requestSlice() };
+        const { nowMs, isThrottled } = monitor.queryContext();
+        const search = { filter, nowMs, isThrottled, timeSlice: requestSlice() };
         const { count, isComplete } = await countTransactions(() => store.reader, search);
         return { count, complete: isComplete };
       });
@@ -76,30 +76,35 @@ export function transactionHandlers() {
         const index = store.appliedIndex;
         const transaction = await load(call, gid, payloads);
         if (payloads) await call.auditPayloadRead(gid, reason);
-        const now = await queryContextOf(transaction, call);
-        const detail = detailView(transaction, now, { texts, payloads, fromRow });
+        const queryContext = await queryContextOf(transaction, call);
+        const detail = detailView(transaction, queryContext, { texts, payloads, fromRow });
         const rows = detail.rows.map(({ row }) => row);
-        const awaitedChildren = await childrenOf(call, transaction, rows, now);
+        const awaitedChildren = await childrenOf(call, transaction, rows, queryContext);
         const explanation = withLineage(detail.explanation, transaction, awaitedChildren);
         return { ...detail, explanation, awaitedChildren, index };
       });
     },
 
     'GET /v1/transactions/{gid}/explanation': ({ gid }, call) =>
-      enqueue(details, call, () => explained(call, gid)),
+      enqueue(details, call, () => explainTransaction(call, gid)),
   } satisfies Partial<Handlers>;
 }
 
 /** What a transaction waits for. `obstacle` is the call that blocks it, if it is stuck. */
-async function explained(call: Call, gid: string) {
+async function explainTransaction(call: Call, gid: string) {
   const transaction = await load(call, gid, false);
-  const now = await queryContextOf(transaction, call);
+  const queryContext = await queryContextOf(transaction, call);
   const { name, labels, type, status, activity, waitingOn, obstacle } = summaryView(
     transaction,
-    now,
+    queryContext,
   );
   const branch = transaction.definition.branches[obstacle?.row ?? -1];
-  const children = await childrenOf(call, transaction, [...transaction.state.branches.keys()], now);
+  const children = await childrenOf(
+    call,
+    transaction,
+    [...transaction.state.branches.keys()],
+    queryContext,
+  );
   const url = branch === undefined ? null : redactedUrl(branch.url);
   return {
     gid,
@@ -109,10 +114,10 @@ async function explained(call: Call, gid: string) {
     status,
     activity,
     waitingOn,
-    ...withLineage(explanationView(transaction, now), transaction, children),
+    ...withLineage(explanationView(transaction, queryContext), transaction, children),
     obstacle,
     url,
-    nowMs: now.nowMs,
+    nowMs: queryContext.nowMs,
   };
 }
 
@@ -120,10 +125,10 @@ function childrenOf(
   { replica }: Call,
   parent: Transaction,
   rows: readonly number[],
-  now: QueryContext,
+  queryContext: QueryContext,
 ) {
   const timeSlice = requestSlice();
-  return childViews(parent, rows, now, async (gid) => {
+  return childViews(parent, rows, queryContext, async (gid) => {
     await timeSlice.yieldIfOver();
     return readTransaction(replica.store.reader, gid, 'withoutPayloads');
   });
@@ -131,10 +136,12 @@ function childrenOf(
 
 async function queryContextOf(transaction: Transaction, call: Call): Promise<QueryContext> {
   const { monitor, targets } = call.replica;
-  const now = monitor.queryContext();
-  const called = awaitedRows(transaction, now.nowMs).map((row) => targetOfRow(transaction, row));
-  if (called.length === 0) return now;
-  return { ...now, waits: await targets.waitsOf(transaction.definition.gid, called) };
+  const queryContext = monitor.queryContext();
+  const called = awaitedRows(transaction, queryContext.nowMs).map((row) =>
+    targetOfRow(transaction, row),
+  );
+  if (called.length === 0) return queryContext;
+  return { ...queryContext, waits: await targets.waitsOf(transaction.definition.gid, called) };
 }
 
 async function load({ replica }: Call, gid: string, withPayloads: boolean): Promise<Transaction> {

@@ -22,7 +22,7 @@ import {
 import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
 import { isLoopback } from '../config/checks.ts';
 import type { Config } from '../config/index.ts';
-import { listening } from '../listener/listening.ts';
+import { listenWithRetry } from '../listener/listening.ts';
 import {
   type DialDeps,
   type JoiningNode,
@@ -34,7 +34,7 @@ import {
 } from '../peer/index.ts';
 import { BootstrapRounds } from './bootstrap.ts';
 import { deleteBootstrapFile, mayBootstrap } from './bootstrap-file.ts';
-import { LOCK_NAME } from './data-directory-claim.ts';
+import { LOCK_NAME } from './data-directory-lock.ts';
 import { BIRTH_ID_FILE_NAME, ForeignDataError, writeDurably } from './directory-files.ts';
 import {
   hasMetCluster,
@@ -71,7 +71,7 @@ export class Joining {
   readonly #seeds = new Map<string, readonly string[]>();
   #listener: JoinListener | undefined;
   #cancelPause: Cancel | undefined;
-  #isOver = false;
+  #isStopped = false;
   /** Set once this node has had contact with an existing cluster. Resolves when that is on disk. */
   #metCluster: Promise<void> | undefined;
 
@@ -97,11 +97,11 @@ export class Joining {
       formerClusterId: former?.clusterId,
     };
     const identity = await new Promise<Identity>((resolve, reject) => {
-      const adopt = (assigned: Identity): void => {
-        if (!this.#isOver) resolve(assigned);
+      const acceptIdentity = (assigned: Identity): void => {
+        if (!this.#isStopped) resolve(assigned);
         this.stop();
       };
-      this.#wait(self, adopt, reject).catch(reject);
+      this.#wait(self, acceptIdentity, reject).catch(reject);
     });
     await this.#metCluster;
     if (former !== undefined) await moveToRemovedFolder(dataDir, former);
@@ -112,28 +112,32 @@ export class Joining {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#cancelPause?.();
     this.#listener?.close();
   }
 
   async #wait(
     self: JoiningNode,
-    adopt: (identity: Identity) => void,
+    acceptIdentity: (identity: Identity) => void,
     fail: (error: unknown) => void,
   ): Promise<void> {
     const { config, logger, dialing } = this.#deps;
     const trust = trustOf(config);
     const listener = new JoinListener(dialing, self, {
       secretsFor: (address) => joiningSecrets(trust, self.birthId, this.#isLocalOrSeed(address)),
-      admitted: adopt,
+      admitted: acceptIdentity,
       metCluster: () => void this.#giveUpBootstrap().catch(fail),
     });
     const { peerHost: host, peerPort: port } = config.listen;
-    await listening({ host, port, keys: PEER_KEYS }, (address) => listener.listen(address), logger);
+    await listenWithRetry(
+      { host, port, keys: PEER_KEYS },
+      (address) => listener.listen(address),
+      logger,
+    );
     this.#listener = listener;
-    if (this.#isOver) listener.close();
-    else if (self.expect > 0) await this.#bootstrap(self, adopt);
+    if (this.#isStopped) listener.close();
+    else if (self.expect > 0) await this.#bootstrap(self, acceptIdentity);
     else {
       this.#report(this.#howToAdd());
       if (config.cluster.expect > 0 && this.#metCluster !== undefined)
@@ -164,7 +168,7 @@ export class Joining {
       : `${how}; ${HAS_MET_CLUSTER}`;
   }
 
-  async #bootstrap(self: JoiningNode, adopt: (identity: Identity) => void): Promise<void> {
+  async #bootstrap(self: JoiningNode, acceptIdentity: (identity: Identity) => void): Promise<void> {
     const { config, dialing } = this.#deps;
     const seeds = seedsOf(config);
     const secrets = probeSecrets(trustOf(config));
@@ -175,7 +179,7 @@ export class Joining {
     );
     let lastReason = '';
     let pauseMs = ROUND_BACKOFF_MS_MIN;
-    for (let round = await rounds.next(); !this.#isOver; round = await rounds.next()) {
+    for (let round = await rounds.next(); !this.#isStopped; round = await rounds.next()) {
       if (round.kind === 'exists' || this.#metCluster !== undefined) {
         await this.#giveUpBootstrap();
         this.#report(
@@ -187,7 +191,14 @@ export class Joining {
         const { voters, version } = round;
         const { birthId } = self;
         const nodeId = 1 + voters.findIndex((voter) => voter.birthId === birthId);
-        adopt({ clusterId: randomId(), nodeId, birthId, voters, version, isIdAssigned: true });
+        acceptIdentity({
+          clusterId: randomId(),
+          nodeId,
+          birthId,
+          voters,
+          version,
+          isIdAssigned: true,
+        });
         return;
       }
       const hasChanged = round.reason !== lastReason;
@@ -203,7 +214,7 @@ export class Joining {
    * node, and a seed's address can change.
    */
   async #keepResolvingSeeds(): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#isStopped) {
       await Promise.all(seedsOf(this.#deps.config).map(({ host }) => this.#resolve(host)));
       await this.#pause(SEEDS_REFRESH_MS);
     }
@@ -211,7 +222,7 @@ export class Joining {
 
   #pause(ms: number): Promise<void> {
     return new Promise((wake) => {
-      if (this.#isOver) wake();
+      if (this.#isStopped) wake();
       else this.#cancelPause = this.#deps.dialing.clock.after(ms, wake);
     });
   }

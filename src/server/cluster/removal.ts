@@ -12,7 +12,7 @@ import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isNodeFileName } from '../../engine/backup/index.ts';
 import { IDENTITY_NAME, type Identity, NodeFiles } from '../../engine/log/index.ts';
-import { LOCK_NAME } from './data-directory-claim.ts';
+import { LOCK_NAME } from './data-directory-lock.ts';
 import { BIRTH_ID_FILE_NAME, ForeignDataError, writeDurably } from './directory-files.ts';
 
 const REMOVED_NAME = 'removed';

@@ -110,7 +110,10 @@ export function defaultNamespacesOf({ discovery: { target } }: Config): readonly
  * The registry hosts (`host:port`) that these settings supply for a URL without hosts, or an error
  * message if there are none.
  */
-export function ownHostsOf(url: ServiceUrl, config: Config): readonly string[] | string {
+export function configuredRegistryHostsOf(
+  url: ServiceUrl,
+  config: Config,
+): readonly string[] | string {
   const { kubernetesApi, daprHttp, daprGrpc } = config.discovery;
   if (url.registry === 'k8s') {
     return kubernetesApi === ''

@@ -17,7 +17,7 @@ export function addressOf(host: string): Address | undefined {
 }
 
 /** Normalizes a host: `0x7f.1` is `127.0.0.1`, and `Shop.Example.` is `shop.example`. */
-export function plainHost(host: string): string {
+export function normalizeHost(host: string): string {
   const url = `http://${host}`;
   const read = URL.canParse(url) ? new URL(url).hostname : host.toLowerCase();
   return addressOf(read)?.toString() ?? read.replace(/\.$/, '');

@@ -2,7 +2,7 @@
 
 import { isIP } from 'node:net';
 import { itemsOf } from '../../base/parse.ts';
-import { type Address, addressOf, isIn, plainHost, type Range } from './egress-hosts.ts';
+import { type Address, addressOf, isIn, normalizeHost, type Range } from './egress-hosts.ts';
 
 export interface Rule {
   /** The rule as it was written. */
@@ -34,7 +34,7 @@ function rangeOf(text: string): Range | undefined {
 function patternOf(text: string): string | undefined {
   if (text === '*') return text;
   // Rejects an IP address in an unusual notation, which would pass as a name and never match.
-  if (!NAME.test(text) || isIP(plainHost(text)) !== 0) return undefined;
+  if (!NAME.test(text) || isIP(normalizeHost(text)) !== 0) return undefined;
   return text.toLowerCase().replace(/\.$/, '');
 }
 

@@ -18,7 +18,12 @@ import { parseSetting, type SettingValue } from './values.ts';
 import { lookalikesIn, readYaml } from './yaml-file.ts';
 
 export { isPostableUrl } from './checks.ts';
-export { defaultNamespacesOf, type OwnRegistry, ownHostsOf, ownRegistryOf } from './discovery.ts';
+export {
+  configuredRegistryHostsOf,
+  defaultNamespacesOf,
+  type OwnRegistry,
+  ownRegistryOf,
+} from './discovery.ts';
 export { exposureWarnings } from './exposure.ts';
 export { LiveSettings } from './live-settings.ts';
 export { type ProxyChoice, proxyChoiceOf } from './proxies.ts';
@@ -165,10 +170,10 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   const config = assemble(values);
   // A cross-check that involves an invalid setting would report its default value, so it is
   // dropped.
-  const isKnown = (problem: string): boolean =>
+  const isReportable = (problem: string): boolean =>
     !invalidPaths.some((path) => problem.includes(path)) && !hasUnreadSources;
   findings.problems.push(
-    ...configProblems(config).filter(isKnown),
+    ...configProblems(config).filter(isReportable),
     ...nodeLocalArchiveProblems(config),
   );
   const { file } = sources;

@@ -3,7 +3,13 @@
 import ipaddr from 'ipaddr.js';
 import type { HttpProxy } from '../../base/addresses.ts';
 import { itemsOf, percentDecoded } from '../../base/parse.ts';
-import { addressOf, isIn, isLoopbackAddress, isLoopbackName, plainHost } from './egress-hosts.ts';
+import {
+  addressOf,
+  isIn,
+  isLoopbackAddress,
+  isLoopbackName,
+  normalizeHost,
+} from './egress-hosts.ts';
 import type { Config } from './schema.ts';
 import type { Findings } from './sources.ts';
 
@@ -54,7 +60,7 @@ export function proxyChoiceOf({ httpProxy, httpsProxy, noProxy }: Config['egress
     const isPlain = url.protocol === 'http:';
     const proxy = isPlain ? plain : secure;
     if (proxy === undefined) return undefined;
-    const host = plainHost(url.hostname);
+    const host = normalizeHost(url.hostname);
     const address = addressOf(host);
     if (address === undefined ? isLoopbackName(host) : isLoopbackAddress(address)) return undefined;
     const port = url.port || (isPlain ? '80' : '443');
@@ -69,7 +75,7 @@ function parseProxy(text: string): HttpProxy | undefined {
   if (protocol !== 'http:') return undefined;
   const user = Buffer.from(`${percentDecoded(username)}:${percentDecoded(password)}`);
   return {
-    host: plainHost(hostname),
+    host: normalizeHost(hostname),
     port: Number(port || 80),
     authorization: username === '' ? undefined : `Basic ${user.toString('base64')}`,
   };
@@ -85,7 +91,7 @@ function bypassOf(entry: string): Bypass {
     };
   }
   const [, written = entry, onlyPort] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? [];
-  const name = plainHost(written.replace(/^\*(?=\.)/, ''));
+  const name = normalizeHost(written.replace(/^\*(?=\.)/, ''));
   const address = addressOf(name)?.toString();
   const matches = (host: string): boolean => {
     if (address !== undefined) return addressOf(host)?.toString() === address;

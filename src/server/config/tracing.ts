@@ -65,7 +65,7 @@ export function tracingProblems({ tracing }: Config): readonly string[] {
 /** Must be called after all other sources are read. */
 export function readOtelEnvironment(environment: Environment, findings: Findings): void {
   const variables = new Variables(environment, findings);
-  if (variables.turnTracingOff()) return;
+  if (variables.isTracingDisabled()) return;
   const all = {
     ...collectorOf(variables, findings),
     resourceAttributes: attributesOf(variables),
@@ -111,7 +111,7 @@ class Variables {
   }
 
   /** Reads the traces-specific OTLP variable, or else the general one. */
-  ofExporter(
+  exporterSetting(
     key: Key,
     suffix: string,
     convert?: Convert,
@@ -123,7 +123,7 @@ class Variables {
     );
   }
 
-  turnTracingOff(): boolean {
+  isTracingDisabled(): boolean {
     const disabled = this.text('OTEL_SDK_DISABLED').toLowerCase();
     if (disabled === 'true') return true;
     if (disabled !== '' && disabled !== 'false')
@@ -151,7 +151,7 @@ function originOf(url: unknown): string | undefined {
 
 function collectorOf(variables: Variables, { assignments }: Findings): EnvironmentValues {
   const withPath: Convert = (base) => `${base.replace(/\/$/, '')}/v1/traces`;
-  const endpoint = variables.ofExporter('endpoint', 'ENDPOINT', undefined, withPath);
+  const endpoint = variables.exporterSetting('endpoint', 'ENDPOINT', undefined, withPath);
   const explicit = (key: Key) => assignments.findLast(({ path }) => path === `tracing.${key}`);
   const explicitEndpoint = explicit('endpoint');
   // Ignores the variables if our settings name another collector. Their headers hold credentials
@@ -170,13 +170,13 @@ function collectorOf(variables: Variables, { assignments }: Findings): Environme
     endpoint,
     protocol: explicit('protocol')
       ? undefined
-      : variables.ofExporter('protocol', 'PROTOCOL', lower),
-    headers: variables.ofExporter('headers', 'HEADERS'),
-    compression: variables.ofExporter('compression', 'COMPRESSION', lower),
-    timeoutMs: variables.ofExporter('timeoutMs', 'TIMEOUT'),
-    authoritiesFile: variables.ofExporter('authoritiesFile', 'CERTIFICATE'),
-    certificatesFile: variables.ofExporter('certificatesFile', 'CLIENT_CERTIFICATE'),
-    privateKeyFile: variables.ofExporter('privateKeyFile', 'CLIENT_KEY'),
+      : variables.exporterSetting('protocol', 'PROTOCOL', lower),
+    headers: variables.exporterSetting('headers', 'HEADERS'),
+    compression: variables.exporterSetting('compression', 'COMPRESSION', lower),
+    timeoutMs: variables.exporterSetting('timeoutMs', 'TIMEOUT'),
+    authoritiesFile: variables.exporterSetting('authoritiesFile', 'CERTIFICATE'),
+    certificatesFile: variables.exporterSetting('certificatesFile', 'CLIENT_CERTIFICATE'),
+    privateKeyFile: variables.exporterSetting('privateKeyFile', 'CLIENT_KEY'),
   };
 }
 

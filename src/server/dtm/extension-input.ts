@@ -169,7 +169,7 @@ function stepsOf(
     const [raw, path] = [mergedOptions(more, options), `steps[${at}]`];
     const stepOptions = stepOf(raw, path, context);
     const fields = withProviderFieldsParsed(raw, path, context.limits);
-    const step = { ...urls, fields, options: stepOptions, isOfSaga: context.type === 'saga' };
+    const step = { ...urls, fields, options: stepOptions, isSagaStep: context.type === 'saga' };
     return { ...stepOptions, ...providerOptionsOf(step, path) };
   });
   if (all.every((step) => Object.keys(step).length === 0)) return undefined;

@@ -10,7 +10,7 @@ export {
   type RegistrationInput,
   registrationInput,
 } from './registration-input.ts';
-export { isShownRow, shownLease, workflowProgresses } from './shown-rows.ts';
+export { isVisibleRow, leaseView, workflowProgresses } from './shown-rows.ts';
 export { TopicRequests } from './topic-requests.ts';
 export {
   isTransactionType,
@@ -24,6 +24,6 @@ export {
   type RequestsOptions,
   TransactionRequests,
 } from './transaction-requests.ts';
-export { cleanGid, shownValue, validateGid } from './validation.ts';
+export { sanitizeGid, shownValue, validateGid } from './validation.ts';
 export { RESULT_HINT } from './wait-reply.ts';
 export { signalOf } from './workflow-input.ts';

@@ -41,7 +41,7 @@ export function checkJsonBounds(field: string, text: string, limits: JsonLimits)
 const TOPIC = 'topic://';
 
 /** @throws InvalidRequestError */
-export function checkParsedLater(input: TransactionInput, limits: JsonLimits): void {
+export function checkEmbeddedJson(input: TransactionInput, limits: JsonLimits): void {
   const { type, customData = '', protocol, queryPrepared = '' } = input;
   if (type === 'saga' || type === 'msg' || type === 'workflow') {
     checkJsonBounds('custom_data', customData, limits);

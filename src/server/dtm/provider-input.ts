@@ -154,24 +154,24 @@ interface RawProviderStep {
   /** The step's fields, with objects and arrays parsed. */
   readonly fields: JsonObject;
   readonly options: StepOptions;
-  readonly isOfSaga: boolean;
+  readonly isSagaStep: boolean;
 }
 
 /** @throws InvalidRequestError */
 export function providerOptionsOf(step: RawProviderStep, path: string): StepOptions {
-  const { action, compensate, fields, options, isOfSaga } = step;
+  const { action, compensate, fields, options, isSagaStep } = step;
   const has = (name: string): boolean => fields[name] !== undefined;
   if (!has('idempotency')) {
     const misplaced = PROVIDER_FIELDS.find(has);
     if (misplaced === undefined) return {};
     throw new InvalidRequestError(`${path}.${misplaced} is only for a step with idempotency`);
   }
-  const undoes = isOfSaga && compensate !== '';
+  const hasCompensation = isSagaStep && compensate !== '';
   const ineffectiveField = PROVIDER_FIELDS.filter(has).find((name) =>
-    name === 'refused_by' ? !isOfSaga : name.startsWith('compensate_') && !undoes,
+    name === 'refused_by' ? !isSagaStep : name.startsWith('compensate_') && !hasCompensation,
   );
   if (ineffectiveField !== undefined) {
-    const why = isOfSaga ? 'the step has no compensation' : 'a message cannot be rolled back';
+    const why = isSagaStep ? 'the step has no compensation' : 'a message cannot be rolled back';
     throw new InvalidRequestError(`${path}.${ineffectiveField} has no effect, because ${why}`);
   }
   const { outcome, compensateOutcome, inputs = {}, compensateInputs = {} } = options;
@@ -181,7 +181,7 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
   const idempotency = objectOf(fields['idempotency'], `${path}.idempotency`);
   const raw = { idempotency, holder: fields, path };
   const provider = bounded(providerActionOf(raw, action), path);
-  if (!undoes) return { provider };
+  if (!hasCompensation) return { provider };
   checkProviderUrl(
     compensate,
     Object.keys({ ...inputs, ...compensateInputs }),

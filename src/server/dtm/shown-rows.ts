@@ -8,7 +8,7 @@ import { payloadBytes, type Transaction } from '../../engine/transaction/index.t
 type Row = Transaction['definition']['branches'][number];
 
 /** Whether dtm's API shows this branch row. It hides callback rows, which dtm does not have. */
-export function isShownRow(row: Row): boolean {
+export function isVisibleRow(row: Row): boolean {
   return !isCallbackRow(row);
 }
 
@@ -27,7 +27,7 @@ export interface WorkflowProgress {
  * The workflow's lease: which run (one execution in a client) may proceed, and for how long without
  * renewal. Undefined if no lease was requested.
  */
-export function shownLease({
+export function leaseView({
   definition,
   state,
 }: Transaction): { readonly run: string; readonly duration_ms: number } | undefined {
@@ -43,7 +43,7 @@ export function workflowProgresses({
 }: Transaction): readonly WorkflowProgress[] {
   return definition.branches.flatMap((branch, row) => {
     const progress = state.branches[row];
-    if (progress === undefined || !isShownRow(branch)) return [];
+    if (progress === undefined || !isVisibleRow(branch)) return [];
     const { branchId, op, payload } = branch;
     const data = payload === undefined ? undefined : definition.payloads[payload];
     return [

@@ -16,7 +16,7 @@ import {
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { extensionsOf, isOptionsHeader } from './extension-input.ts';
-import { checkBytes, checkParsedLater, type InputLimits } from './input-limits.ts';
+import { checkBytes, checkEmbeddedJson, type InputLimits } from './input-limits.ts';
 import type { JsonObject, RawStep } from './json-body.ts';
 import { checkFormPayloads } from './provider-input.ts';
 import {
@@ -102,7 +102,7 @@ export class TransactionInputs {
   }
 
   /** Validates a reference to an existing transaction. @throws InvalidRequestError */
-  named(raw: TransactionRef): TransactionRef {
+  transactionRef(raw: TransactionRef): TransactionRef {
     checkGid(raw.gid);
     if (raw.type.length > TYPE_LENGTH_MAX) throw wrongTransactionType(raw.type);
     return { ...raw, rollbackReason: shortReason(raw.rollbackReason) };
@@ -139,7 +139,7 @@ export class TransactionInputs {
       options,
     };
     this.#checkSize(input);
-    checkParsedLater(input, this.#limits);
+    checkEmbeddedJson(input, this.#limits);
     return input;
   }
 

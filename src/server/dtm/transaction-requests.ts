@@ -117,15 +117,19 @@ export class TransactionRequests {
     if (problem !== undefined) return problem;
     const request = { kind: 'submit', transaction, defaults } as const;
     if (!waits) return operationReply(await this.#execute(coordinator, request), gid);
-    const outcome = await ticket.withSemaphore(operationTimeoutMs, (leftMs) =>
-      coordinator.execute(request, leftMs),
+    const outcome = await ticket.withSemaphore(operationTimeoutMs, (remainingMs) =>
+      coordinator.execute(request, remainingMs),
     );
     if (!succeeded(outcome)) return operationReply(outcome, gid);
     return waitReply(await coordinator.waitResult(gid), gid, 'submit');
   }
 
-  async abort(coordinator: Coordinator, named: TransactionRef, ticket: Ticket): Promise<Reply> {
-    const { gid, type, rollbackReason } = named;
+  async abort(
+    coordinator: Coordinator,
+    transactionRef: TransactionRef,
+    ticket: Ticket,
+  ): Promise<Reply> {
+    const { gid, type, rollbackReason } = transactionRef;
     const request = { kind: 'abort', gid, type, rollbackReason, ...this.#strictness() } as const;
     const outcome = await this.#execute(coordinator, request);
     // Whether an abort waits depends on the stored `wait_result` (docs/protocol.md §11.7).
@@ -137,8 +141,12 @@ export class TransactionRequests {
   }
 
   /** `by` is the requester, as it is recorded. */
-  async forceStop(coordinator: Coordinator, named: TransactionRef, by: string): Promise<Reply> {
-    const { gid, rollbackReason: reason } = named;
+  async forceStop(
+    coordinator: Coordinator,
+    transactionRef: TransactionRef,
+    by: string,
+  ): Promise<Reply> {
+    const { gid, rollbackReason: reason } = transactionRef;
     const request = { kind: 'forceStop', gid, by, reason, ...this.#strictness() } as const;
     return operationReply(await this.#execute(coordinator, request), gid);
   }

@@ -17,7 +17,7 @@ import { isConnectionHeader } from '../participants/http/call-headers.ts';
  * every call.
  */
 const ID_CHARS_MAX = 128;
-const CLEANED_LENGTH_MAX = 1_024;
+const SANITIZED_LENGTH_MAX = 1_024;
 const URL_LENGTH_MAX = 4_096;
 const HEADERS_MAX = 64;
 const HEADER_BYTES_MAX = 8_192;
@@ -32,9 +32,9 @@ const DROPPED_FROM_A_GID = /[\n\r;]/g;
  * Strips line breaks and semicolons. dtm does so for a gid in the body of a POST, and nowhere else
  * (docs/protocol.md §1.1).
  */
-export function cleanGid(gid: string): string {
+export function sanitizeGid(gid: string): string {
   // A longer gid is refused, whatever is deleted from it.
-  return gid.length > CLEANED_LENGTH_MAX ? gid : gid.replace(DROPPED_FROM_A_GID, '');
+  return gid.length > SANITIZED_LENGTH_MAX ? gid : gid.replace(DROPPED_FROM_A_GID, '');
 }
 
 function validateId(name: string, field: string, lengthMax = ID_CHARS_MAX): string | undefined {

@@ -3,7 +3,7 @@
 // last error.
 
 import { errorKindOf, lastError } from '../../engine/descriptions/index.ts';
-import { unfinishedBecause, type WaitOutcome } from '../../engine/operations/index.ts';
+import { unfinishedReasonOf, type WaitOutcome } from '../../engine/operations/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
 import {
   errorReply,
@@ -31,17 +31,17 @@ export function waitReply(outcome: WaitOutcome, gid: string, waited: 'submit' | 
       const asRequested = waited === 'submit' ? status === 'succeed' : forced === undefined;
       return asRequested
         ? SUCCESS
-        : explained(reasonReply(rollbackReason), lastError(outcome.transaction)?.text);
+        : withDetail(reasonReply(rollbackReason), lastError(outcome.transaction)?.text);
     }
     case 'notFinished':
     case 'timedOut': {
       const reply = unfinishedReply(outcome, waited) ?? unknownReply(gid, STILL_RUNNING);
-      return explained(reply, progressDetail(outcome.transaction));
+      return withDetail(reply, progressDetail(outcome.transaction));
     }
   }
 }
 
-function explained(reply: Reply, detail: string | undefined): Reply {
+function withDetail(reply: Reply, detail: string | undefined): Reply {
   return reply.kind === 'success' || detail === undefined ? reply : { ...reply, detail };
 }
 
@@ -78,7 +78,7 @@ function unfinishedReply(
   const { type, status, rollbackReason } = transaction.state;
   const isSaga = type === 'saga' && waited === 'submit';
   if (isSaga && status === 'aborting') return reasonReply(rollbackReason);
-  const because = unfinishedBecause(transaction);
+  const because = unfinishedReasonOf(transaction);
   if (because.kind === 'delayed') return SUCCESS;
   if (kind === 'timedOut' || because.kind === 'running') return undefined;
   const wasDenied =

@@ -365,8 +365,8 @@ function childOf(
     ? event.count('concurrency', CHILDREN_MAX, 1)
     : undefined;
   const start = event.nested('start');
-  const ownGid = start.has('gid') ? undefined : { gid: childGidOf(parent, name) };
-  const text = start.read((raw) => JSON.stringify({ ...raw, ...ownGid }));
+  const derivedGid = start.has('gid') ? undefined : { gid: childGidOf(parent, name) };
+  const text = start.read((raw) => JSON.stringify({ ...raw, ...derivedGid }));
   try {
     const { gid, queryPrepared, customData, options } = reader.readTransaction(text);
     return {

@@ -107,14 +107,14 @@ export class WorkflowRequests {
   }
 
   /**
-   * A long poll, which responds at the workflow's end or after some seconds. `hold` is called with
+   * A long poll, which responds at the workflow's end or after some seconds. `reserveMemory` is called with
    * the workflow, to account for the memory that it occupies during the wait.
    */
   async poll(
     coordinator: Coordinator,
     gid: string,
     ticket: Ticket,
-    hold: (workflow: Transaction) => void,
+    reserveMemory: (workflow: Transaction) => void,
   ): Promise<Reply<Transaction>> {
     ticket.wait();
     const { operationTimeoutMs } = this.#options;
@@ -122,7 +122,7 @@ export class WorkflowRequests {
       readDurable(coordinator, gid),
     );
     if (found.kind !== 'success' || isFinal(found.value.state.status)) return found;
-    hold(found.value);
+    reserveMemory(found.value);
     const outcome = await coordinator.waitResult(gid);
     return outcome.kind === 'unknown' ? found : successReply(outcome.transaction);
   }

@@ -4,7 +4,12 @@
 
 import { hostname, networkInterfaces } from 'node:os';
 import { parseAddress } from '../../base/addresses.ts';
-import { addressOf, isLoopbackAddress, isLoopbackName, plainHost } from '../config/egress-hosts.ts';
+import {
+  addressOf,
+  isLoopbackAddress,
+  isLoopbackName,
+  normalizeHost,
+} from '../config/egress-hosts.ts';
 import type { Config } from '../config/index.ts';
 import type { Listeners, MemberAddresses } from '../network/members.ts';
 import type { MemberPorts } from './decision.ts';
@@ -45,7 +50,7 @@ export function clusterPorts(
   members: readonly MemberAddresses[],
   found: ReadonlyMap<string, readonly string[]>,
 ): readonly MemberPorts[] {
-  const machine = [hostname(), ...interfaceAddresses()].map(plainHost);
+  const machine = [hostname(), ...interfaceAddresses()].map(normalizeHost);
   const self: MemberAddresses = {
     addresses: [
       { host: 'localhost', port: listen.peerPort },
@@ -58,10 +63,10 @@ export function clusterPorts(
   return [self, ...members].map(({ addresses, listeners }) => {
     const known = addresses
       .flatMap(({ host }) => [host, ...(found.get(host) ?? [])])
-      .map(plainHost);
+      .map(normalizeHost);
     const isLocal = known.some((host) => isLoopbackHost(host) || machine.includes(host));
     const { httpPort, grpcPort, peerPort } = listeners ?? listen;
-    const announced = (listeners?.hosts ?? []).map(plainHost);
+    const announced = (listeners?.hosts ?? []).map(normalizeHost);
     return {
       hosts: new Set([...known, ...announced, ...(isLocal ? machine : [])]),
       isLocal,

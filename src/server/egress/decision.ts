@@ -54,8 +54,12 @@ export interface Step {
 }
 
 /** A check's result. Its text continues a sentence that begins with the destination. */
-type Finding = readonly [passes: boolean, text: string];
-type Check = (policy: Policy, destination: Destination, equivalents: readonly Address[]) => Finding;
+type CheckResult = readonly [passes: boolean, text: string];
+type Check = (
+  policy: Policy,
+  destination: Destination,
+  equivalents: readonly Address[],
+) => CheckResult;
 
 function isLoopback({ host }: Destination, equivalents: readonly Address[]): boolean {
   return isLoopbackName(host) || equivalents.some(isLoopbackAddress);
@@ -105,7 +109,7 @@ const loopback: Check = ({ isStrict, allow }, destination, equivalents) => {
   if (!isLoopback(destination, equivalents)) return [true, 'is not loopback'];
   if (!isStrict) return [true, 'is loopback, which is open unless security.profile is strict'];
   return (
-    allowlistFinding(allow.filter(namesLoopback), destination) ?? [
+    allowlistResult(allow.filter(namesLoopback), destination) ?? [
       false,
       'is loopback, which security.profile strict closes unless egress.allow names it',
     ]
@@ -115,10 +119,13 @@ const loopback: Check = ({ isStrict, allow }, destination, equivalents) => {
 const allow: Check = (policy, destination) =>
   policy.allow.length === 0
     ? [true, 'needs no entry, because egress.allow is empty']
-    : (allowlistFinding(policy.allow, destination) ?? [false, 'matches nothing in egress.allow']);
+    : (allowlistResult(policy.allow, destination) ?? [false, 'matches nothing in egress.allow']);
 
 /** Only the dialled address counts: anyone can embed an allowed one in an IPv6 address. */
-function allowlistFinding(rules: readonly Rule[], destination: Destination): Finding | undefined {
+function allowlistResult(
+  rules: readonly Rule[],
+  destination: Destination,
+): CheckResult | undefined {
   const { address, port } = destination;
   const rule = findRule(rules, destination, address === undefined ? [] : [address]);
   if (rule !== undefined) return [true, `matches ${rule.text} in egress.allow`];
@@ -141,7 +148,7 @@ function forAnyPort(policy: Policy, port: number): Policy {
 }
 
 /** Runs the checks in order, and stops at the first denial. */
-export function stepsFor(fullPolicy: Policy, destination: Destination): readonly Step[] {
+export function runChecks(fullPolicy: Policy, destination: Destination): readonly Step[] {
   const { host, port, address, hasAnyPort = false } = destination;
   const policy = hasAnyPort ? forAnyPort(fullPolicy, port) : fullPolicy;
   const equivalents = address === undefined ? [] : equivalentAddresses(address);

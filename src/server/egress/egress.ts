@@ -15,9 +15,9 @@ import {
   parseServiceUrl,
   withoutPlainScheme,
 } from '../../engine/transaction/index.ts';
-import { addressOf, plainHost } from '../config/egress-hosts.ts';
+import { addressOf, normalizeHost } from '../config/egress-hosts.ts';
 import { rulesOf } from '../config/egress-rules.ts';
-import { type LiveSettings, ownHostsOf, proxyChoiceOf } from '../config/index.ts';
+import { configuredRegistryHostsOf, type LiveSettings, proxyChoiceOf } from '../config/index.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { MemberAddresses } from '../network/members.ts';
 import { serviceNames, srvServiceOf } from '../participants/discovery/dns.ts';
@@ -30,7 +30,7 @@ import {
 } from '../participants/http/call-url.ts';
 import { PacedReading } from '../participants/index.ts';
 import { clusterPorts } from './cluster-ports.ts';
-import { type Destination, type Policy, type Step, stepsFor } from './decision.ts';
+import { type Destination, type Policy, runChecks, type Step } from './decision.ts';
 import { readTrustedCas } from './trusted-cas.ts';
 
 export interface EgressDeps {
@@ -66,7 +66,7 @@ const CACHED_MAX = 2_048;
 const CACHED_LENGTH_MAX = 4_096;
 /** How often the addresses of this machine and of the cluster's members are looked up again. */
 const REFRESH_MS = 30_000;
-const WARN_EVERY_MS = 1_000;
+const WARN_INTERVAL_MS = 1_000;
 /** Matches a backslash or whitespace in the authority. URL parsers disagree about such a host. */
 const AMBIGUOUS_HOST = /^https?:\/\/[^/?#]*[\\\s]/i;
 const SERVICE_CREDENTIALS =
@@ -227,7 +227,7 @@ export class Egress implements EgressPolicy {
     const subject = destination.hasAnyPort === true ? destination.host : addressText(destination);
     const message = `the URL leads to ${subject} by ${url.protocol.slice(0, -1)}`;
     const form: Step = { check: 'form', subject, result: 'passed', message };
-    const unresolved = stepsFor(this.#policy, destination);
+    const unresolved = runChecks(this.#policy, destination);
     if (destination.address !== undefined || unresolved.at(-1)?.result === 'denied') {
       return { addresses: [], steps: [form, ...unresolved] };
     }
@@ -241,7 +241,7 @@ export class Egress implements EgressPolicy {
       message: `${destination.host} ${isFound ? `stands for ${addresses.join(', ')}` : 'was not found, so it cannot be called now'}`,
     };
     const each = resolvedAddresses.flatMap(({ address, port }) =>
-      stepsFor(this.#policy, {
+      runChecks(this.#policy, {
         host: destination.host,
         port,
         address: addressOf(address),
@@ -335,7 +335,7 @@ export class Egress implements EgressPolicy {
     if (this.#policy.isStrict && SERVICE_CREDENTIALS.test(text)) return NO_CREDENTIALS;
     const { dockerHost, settings } = this.#deps;
     const named = dockerHost ? url.members.map(outsideContainer) : url.members;
-    const hosts = named.length > 0 ? named : ownHostsOf(url, settings.current);
+    const hosts = named.length > 0 ? named : configuredRegistryHostsOf(url, settings.current);
     if (typeof hosts === 'string') return malformedUrlStep(hosts);
     const isDialled = url.registry === 'direct' || url.registry === 'dapr';
     const scheme = isDialled ? url.transport : 'http';
@@ -364,7 +364,7 @@ export class Egress implements EgressPolicy {
     const key = `${url.protocol}${url.host} ${address} ${url.pathname === PING_PATH}`;
     let violation = this.#byDestination.get(key);
     if (violation === undefined) {
-      const steps = stepsFor(this.#policy, destinationOf(url, address));
+      const steps = runChecks(this.#policy, destinationOf(url, address));
       violation = steps.find(({ result }) => result !== 'passed') ?? null;
       remember(this.#byDestination, key, violation);
       this.#deps.logger.debug(
@@ -384,7 +384,7 @@ export class Egress implements EgressPolicy {
     if (logger.isDebugging?.())
       logger.debug({ phase: stage, outcome: result, reason: message }, 'the egress policy objects');
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#warnedAtMs >= WARN_EVERY_MS) {
+    if (nowMs - this.#warnedAtMs >= WARN_INTERVAL_MS) {
       this.#warnedAtMs = nowMs;
       const verb = result === 'denied' ? 'has refused' : 'would refuse';
       logger.warn({ reason: message }, `the egress policy ${verb} a ${stage}`);
@@ -402,7 +402,7 @@ function targetOf(url: URL): string {
 function destinationOf(url: URL, address: string): Destination {
   const service = address === '' ? srvServiceOf(targetOf(url)) : undefined;
   const hasAnyPort = service !== undefined;
-  const host = plainHost(service ?? url.hostname);
+  const host = normalizeHost(service ?? url.hostname);
   const usualPort = url.protocol === 'http:' ? 80 : 443;
   return {
     host,

@@ -16,10 +16,10 @@ interface ProxyRoute {
   readonly dial: buildConnector.connector;
 }
 
-/** `checked` receives the address for which the policy has allowed the destination. */
+/** `onConnected` receives the address for which the policy has allowed the destination. */
 export function proxiedConnector(
   { egress, url, proxy, timeoutMs, dial }: ProxyRoute,
-  checked: (socket: Socket, address: string) => void,
+  onConnected: (socket: Socket, address: string) => void,
 ): buildConnector.connector {
   const { lookup } = egress;
   const destination = instanceOf(url.origin);
@@ -37,7 +37,7 @@ export function proxiedConnector(
       done(error, null);
     };
     const opened: buildConnector.Callback = (...result) => {
-      if (result[0] === null) checked(result[1], address);
+      if (result[0] === null) onConnected(result[1], address);
       done(...result);
     };
     socket.once('error', failed).once('connect', () => {

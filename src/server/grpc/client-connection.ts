@@ -8,7 +8,7 @@ import type { Admission } from '../listener/admission.ts';
 import type { Connections } from '../listener/listening.ts';
 import type { WaitObserver } from '../listener/ticket.ts';
 import type { CallPacer } from './call-pacer.ts';
-import type { EmptyFrames } from './empty-frames.ts';
+import type { FloodGuard } from './flood-guard.ts';
 import type { CallHead } from './protocol.ts';
 import type { TransferHost, TransferLimits } from './transfer.ts';
 import type { CallSession, CallStream, OpenSession } from './transport.ts';
@@ -28,7 +28,7 @@ export interface PortDeps {
   readonly admission: Admission;
   readonly connections: Connections<CallStream>;
   /** Closes connections that flood the port with frames outside any call. */
-  readonly emptyFrames: EmptyFrames;
+  readonly floodGuard: FloodGuard;
   /** Starts the calls of all connections fairly, a few in each event loop iteration. */
   readonly callPacer: CallPacer;
   readonly unfinished: UnfinishedCalls;
@@ -75,8 +75,8 @@ export class ClientConnection implements TransferHost, WaitObserver {
   #cancelKeepalive: Cancel | undefined;
   readonly #timers: Cancel[] = [];
 
-  /** `wire`: the socket below TLS. */
-  constructor(socket: Socket, wire: Socket, deps: PortDeps) {
+  /** `rawSocket`: the socket below TLS. */
+  constructor(socket: Socket, rawSocket: Socket, deps: PortDeps) {
     const { clock, limits, connections, callPacer } = deps;
     this.limits = limits;
     this.admission = deps.admission;
@@ -102,7 +102,7 @@ export class ClientConnection implements TransferHost, WaitObserver {
       },
     });
     this.#session = session;
-    deps.emptyFrames.watch(socket, wire);
+    deps.floodGuard.watch(socket, rawSocket);
     callPacer.watch(session);
     this.#pingLater();
     if (limits.grpcConnectionAgeMs === 0) return;
@@ -142,20 +142,20 @@ export class ClientConnection implements TransferHost, WaitObserver {
   }
 
   contentArrived(bytes: number): void {
-    this.#deps.emptyFrames.contentArrived(this.#socket, bytes);
+    this.#deps.floodGuard.contentArrived(this.#socket, bytes);
   }
 
   /**
    * Reports a stream that closed mid-request: the client may still send bytes that nobody reads.
    */
   requestAborted(): void {
-    this.#deps.emptyFrames.callAborted(this.#socket);
+    this.#deps.floodGuard.callAborted(this.#socket);
   }
 
   #opened(stream: CallStream, headers: Headers): void {
-    const { emptyFrames, connections, callPacer, arrived } = this.#deps;
+    const { floodGuard, connections, callPacer, arrived } = this.#deps;
     const socket = this.#socket;
-    emptyFrames.callBegan(socket);
+    floodGuard.callBegan(socket);
     if (stream.isClosed) return;
     connections.requestBegan(socket, stream);
     callPacer.schedule(this.#session, () => {

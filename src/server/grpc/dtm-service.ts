@@ -179,7 +179,7 @@ export class DtmService {
       hasSlot ? 'slot' : { bodyBytes: length },
       active.connection,
     );
-    const hasCapacity = admission.takeBytes(length, priority);
+    const hasCapacity = admission.tryReserveBytes(length, priority);
     const finish = (reply: Reply<object>): void => {
       this.#pipeline.leave(ticket, hasCapacity ? length : 0);
       this.#respond(active, request, reply);
@@ -196,15 +196,19 @@ export class DtmService {
     }
     const status = errorStatus(reply, method.invalid(message));
     active.call.fail(status);
-    this.#count(active, status.code, status.errorCode);
+    this.#recordResponse(active, status.code, status.errorCode);
   }
 
   #succeed(active: ActiveCall, value: object): void {
     active.call.succeed(active.route.codec.responseSerialize(value));
-    this.#count(active, Status.OK, undefined);
+    this.#recordResponse(active, Status.OK, undefined);
   }
 
-  #count({ route, startedMs }: ActiveCall, status: Status, code: string | undefined): void {
+  #recordResponse(
+    { route, startedMs }: ActiveCall,
+    status: Status,
+    code: string | undefined,
+  ): void {
     const { logger, metrics } = this.#deps;
     const durationMs = systemClock.monotonicMs() - startedMs;
     if (logger.isDebugging?.()) {

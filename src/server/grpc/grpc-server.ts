@@ -23,8 +23,8 @@ import {
   type PortDeps,
 } from './client-connection.ts';
 import { DtmService, type DtmServiceDeps, type DtmServiceLimits } from './dtm-service.ts';
-import { EmptyFrames } from './empty-frames.ts';
 import { readFirstBytes } from './first-bytes.ts';
+import { FloodGuard } from './flood-guard.ts';
 import { type LibraryService, LibraryServices } from './library-services.ts';
 import { type CallHead, type GrpcRequest, grpcProtocol } from './protocol.ts';
 import { checkHeaders } from './request-checks.ts';
@@ -64,7 +64,7 @@ export class GrpcServer {
   readonly #library: LibraryServices;
   readonly #listener: NetServer;
   readonly #connections: Connections<CallStream>;
-  readonly #emptyFrames: EmptyFrames;
+  readonly #floodGuard: FloodGuard;
   readonly #portDeps: PortDeps;
   /** The value is undefined until the socket's HTTP/2 session begins. */
   readonly #sockets = new Map<Socket, ClientConnection | undefined>();
@@ -76,7 +76,7 @@ export class GrpcServer {
     this.#pipeline = new RequestPipeline(limits, deps, grpcProtocol(deps.logger));
     const { admission } = this.#pipeline;
     this.#connections = new Connections(limits);
-    this.#emptyFrames = new EmptyFrames(limits.headerBytesMax);
+    this.#floodGuard = new FloodGuard(limits.headerBytesMax);
     this.#dtm = new DtmService(limits, deps, this.#pipeline);
     const others = deps.others.flatMap(({ service }) => Object.values(service.definition));
     const paths = [...this.#dtm.paths, ...others.map(({ path }) => path)];
@@ -88,7 +88,7 @@ export class GrpcServer {
       limits,
       admission,
       connections: this.#connections,
-      emptyFrames: this.#emptyFrames,
+      floodGuard: this.#floodGuard,
       callPacer: new CallPacer(systemClock),
       unfinished: new UnfinishedCalls(systemClock, admission.waitingMax),
       openSession:
@@ -104,11 +104,11 @@ export class GrpcServer {
         protocol: { ALPNProtocols: ['h2'] },
         timeoutMs: limits.headersTimeoutMs,
         explain: () => undefined,
-        secured: (socket, wire) => {
-          this.#connections.forget(wire);
+        secured: (socket, rawSocket) => {
+          this.#connections.forget(rawSocket);
           if (this.#track(socket)) {
-            this.#sockets.delete(wire);
-            this.#begin(socket, wire);
+            this.#sockets.delete(rawSocket);
+            this.#begin(socket, rawSocket);
           }
           return () => this.#sockets.get(socket)?.retire();
         },
@@ -164,7 +164,7 @@ export class GrpcServer {
     if (!this.#track(socket)) return;
     const { httpPort } = this.#deps;
     const accept = () => this.#begin(socket, socket);
-    this.#emptyFrames.admit(socket, () => {
+    this.#floodGuard.admit(socket, () => {
       if (!this.#listener.listening) socket.destroy();
       else if (this.#handshakes === undefined)
         readFirstBytes(socket, { httpPort, timeoutMs, accept });
@@ -185,10 +185,10 @@ export class GrpcServer {
     return true;
   }
 
-  /** Starts HTTP/2 on `socket`. `wire` is the TCP socket beneath it, or without TLS the same. */
-  #begin(socket: Socket, wire: Socket): void {
+  /** Starts HTTP/2 on `socket`. `rawSocket` is the TCP socket beneath it, or without TLS the same. */
+  #begin(socket: Socket, rawSocket: Socket): void {
     if (!socket.destroyed)
-      this.#sockets.set(socket, new ClientConnection(socket, wire, this.#portDeps));
+      this.#sockets.set(socket, new ClientConnection(socket, rawSocket, this.#portDeps));
   }
 
   #arrived(head: CallHead): void {

@@ -59,11 +59,11 @@ export class LibrarySession implements CallSession {
   }
 
   pause(): void {
-    this.#relay.hold(true);
+    this.#relay.setPaused(true);
   }
 
   resume(): void {
-    this.#relay.hold(false);
+    this.#relay.setPaused(false);
   }
 
   allowStreams(count: number): void {
@@ -181,8 +181,8 @@ class Relay extends Duplex {
     this.on('error', () => undefined);
   }
 
-  hold(isHeld: boolean): void {
-    this.#isPaused = isHeld;
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
     this.#pauseOrResume();
   }
 

@@ -28,7 +28,7 @@ export interface TransferHost {
    * function when the message has arrived, or never will.
    */
   messageBegan(): () => void;
-  /** Reports request bytes, so that flood protection does not count them (empty-frames.ts). */
+  /** Reports request bytes, so that flood protection does not count them (flood-guard.ts). */
   contentArrived(bytes: number): void;
   /**
    * Reports a stream that closed mid-request: the client may still send bytes that nobody reads.
@@ -90,7 +90,7 @@ export class Transfer {
     host.contentArrived(bytes);
     if (
       reservedBytes + bytes > this.#bytesMax ||
-      !host.admission.takeBytes(bytes, this.#priority, reservedBytes)
+      !host.admission.tryReserveBytes(bytes, this.#priority, reservedBytes)
     ) {
       this.#stream.reset(ERROR.ENHANCE_YOUR_CALM);
       return false;
@@ -100,7 +100,7 @@ export class Transfer {
   }
 
   messageConsumed(): void {
-    this.#host.admission.giveBytes(this.#requestBytes);
+    this.#host.admission.releaseBytes(this.#requestBytes);
     this.#requestBytes = 0;
   }
 
@@ -116,7 +116,7 @@ export class Transfer {
     const stream = this.#stream;
     if (!stream.hasData) return;
     if (bytes >= LONG_RESPONSE_BYTES) {
-      if (!this.#host.admission.takeBytes(bytes, this.#priority)) {
+      if (!this.#host.admission.tryReserveBytes(bytes, this.#priority)) {
         stream.reset(ERROR.ENHANCE_YOUR_CALM);
         return;
       }
@@ -154,7 +154,7 @@ export class Transfer {
   closed(): void {
     this.arrived();
     this.#stopSending();
-    this.#host.admission.giveBytes(this.#responseBytes);
+    this.#host.admission.releaseBytes(this.#responseBytes);
     if (!this.#stream.hasReceivedEnd) this.#host.requestAborted();
   }
 }

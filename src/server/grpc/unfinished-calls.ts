@@ -18,7 +18,7 @@ interface ConnectionCalls {
   readonly connection: Connection;
   count: number;
   /** When a message last arrived whole, or the first of these calls began. */
-  movedAtMs: number;
+  lastProgressMs: number;
 }
 
 /** Bounds the calls whose request is incomplete or whose response is unread. */
@@ -50,31 +50,35 @@ export class UnfinishedCalls {
     const calls = this.#connections.get(connection) ?? {
       connection,
       count: 0,
-      movedAtMs: this.#clock.monotonicMs(),
+      lastProgressMs: this.#clock.monotonicMs(),
     };
     this.#connections.set(connection, calls);
     calls.count += 1;
     this.#total += 1;
-    if (this.#total > UNFINISHED_MAX + Math.min(this.#extraCount, this.#extraMax)) this.#endWorst();
+    if (this.#total > UNFINISHED_MAX + Math.min(this.#extraCount, this.#extraMax))
+      this.#evictConnection();
     let isFinished = false;
     return () => {
       if (isFinished || this.#connections.get(connection) !== calls) return;
       isFinished = true;
       calls.count -= 1;
-      calls.movedAtMs = this.#clock.monotonicMs();
+      calls.lastProgressMs = this.#clock.monotonicMs();
       this.#total -= 1;
       if (calls.count === 0) this.#connections.delete(connection);
     };
   }
 
-  #endWorst(): void {
-    const worst = worstOf(this.#connections.values(), this.#clock.monotonicMs() - STALLED_MS);
-    if (worst === undefined) return;
+  #evictConnection(): void {
+    const evicted = evictionCandidateOf(
+      this.#connections.values(),
+      this.#clock.monotonicMs() - STALLED_MS,
+    );
+    if (evicted === undefined) return;
     // The connection's calls report their ends later, one by one.
-    this.#connections.delete(worst.connection);
-    this.#total -= worst.count;
+    this.#connections.delete(evicted.connection);
+    this.#total -= evicted.count;
     // Deferred, because one of the connection's calls may be starting right now.
-    this.#clock.defer(() => worst.connection.destroy());
+    this.#clock.defer(() => evicted.connection.destroy());
   }
 }
 
@@ -82,7 +86,7 @@ export class UnfinishedCalls {
  * Chooses the stalled connection with the most calls. But if all stalled ones together have fewer
  * than one other connection, they are not the cause, and that one is chosen.
  */
-function worstOf(
+function evictionCandidateOf(
   all: Iterable<ConnectionCalls>,
   stalledSinceMs: number,
 ): ConnectionCalls | undefined {
@@ -91,7 +95,7 @@ function worstOf(
   let stalledCount = 0;
   for (const one of all) {
     if (one.count > (largest?.count ?? 0)) largest = one;
-    if (one.movedAtMs > stalledSinceMs) continue;
+    if (one.lastProgressMs > stalledSinceMs) continue;
     stalledCount += one.count;
     if (one.count > (largestStalled?.count ?? 0)) largestStalled = one;
   }

@@ -10,7 +10,7 @@ import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
 import { TimeSlicedQueue } from '../../base/time-sliced-queue.ts';
-import { HEADERS_MAX, hasQueryOfCall, NO_ROUTE, ruleOf } from '../access/index.ts';
+import { HEADERS_MAX, hasBranchCallQuery, NO_ROUTE, ruleOf } from '../access/index.ts';
 import type { Permit } from '../listener/access-control.ts';
 import { Admission, type AdmissionLimits, OverloadedError } from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
@@ -302,8 +302,8 @@ export class ApiServer {
   }
 
   #probe(route: Route, exchange: Exchange, permit: Permit): void {
-    const hold = (): void => undefined;
-    const request = { route, exchange, permit, body: undefined, hold, isOverloaded: false };
+    const reserveBytes = (): void => undefined;
+    const request = { route, exchange, permit, body: undefined, reserveBytes, isOverloaded: false };
     void this.#pipeline
       .execute({ ...request, ticket: UNLIMITED })
       .then((apiResponse) => this.#send(exchange, apiResponse));
@@ -366,7 +366,7 @@ export class ApiServer {
     const ticket = uploads.enter(route, exchange.request, permit.actor.address);
     if (ticket === undefined) {
       this.#send(exchange, overloadedResponse(TOO_MANY_REQUESTS), true);
-      this.#count(route, startedMs, 503, 'OVERLOADED');
+      this.#recordResponse(route, startedMs, 503, 'OVERLOADED');
       return;
     }
     let bytes = 0;
@@ -375,17 +375,20 @@ export class ApiServer {
       if (apiResponse === undefined) return;
       const sent = this.#reserveUntilSent(exchange.request, apiResponse, route.priority);
       this.#send(exchange, sent, closes);
-      this.#count(route, startedMs, sent.status, sent.code);
+      this.#recordResponse(route, startedMs, sent.status, sent.code);
     };
-    const hold = (count: number): void => {
-      if (!admission.takeBytes(count, route.priority, bytes)) throw new OverloadedError();
+    const reserveBytes = (count: number): void => {
+      if (!admission.tryReserveBytes(count, route.priority, bytes)) throw new OverloadedError();
       bytes += count;
     };
     const enqueue = (body: Buffer | undefined): void => {
       // Samples the load now: by the time the request is dequeued, newer requests would make the
       // node look overloaded.
       const { isOverloaded } = this.#admission;
-      this.#pipeline.enqueue({ route, exchange, permit, body, ticket, hold, isOverloaded }, finish);
+      this.#pipeline.enqueue(
+        { route, exchange, permit, body, ticket, reserveBytes, isOverloaded },
+        finish,
+      );
     };
     if (route.method !== 'POST') {
       enqueue(undefined);
@@ -427,11 +430,11 @@ export class ApiServer {
   #reserveUntilSent(request: Incoming, apiResponse: ApiResponse, priority: Priority): ApiResponse {
     if (typeof apiResponse.body === 'string') return apiResponse;
     const { length } = apiResponse.body;
-    if (!this.#admission.takeBytes(length, priority)) {
+    if (!this.#admission.tryReserveBytes(length, priority)) {
       return overloadedResponse('too many responses in flight');
     }
-    const give = () => this.#admission.giveBytes(length);
-    this.#connections.onceEnded(request.socket, request, give);
+    const release = () => this.#admission.releaseBytes(length);
+    this.#connections.onceEnded(request.socket, request, release);
     return apiResponse;
   }
 
@@ -457,14 +460,14 @@ export class ApiServer {
       return;
     }
     const onChunkRead = (): void => this.#connections.chunkRead(exchange.request.socket);
-    sendStream(apiResponse.stream, exchange.takeOver(), headers, onChunkRead).catch(
+    sendStream(apiResponse.stream, exchange.hijack(), headers, onChunkRead).catch(
       (error: unknown) => {
         this.#deps.logger.warn({ error: String(error) }, 'a large response was aborted');
       },
     );
   }
 
-  #count(route: Route, startedMs: number, status: number, code: string | undefined): void {
+  #recordResponse(route: Route, startedMs: number, status: number, code: string | undefined): void {
     const durationMs = performance.now() - startedMs;
     const { logger } = this.#deps;
     if (logger.isDebugging?.())
@@ -482,5 +485,5 @@ function isDtmPath(url: string): boolean {
 
 /** Whether the request is a node's call of a branch that has looped back to the cluster. */
 function isLoopedCall({ headers, url = '' }: Incoming): boolean {
-  return isCallLoop(headers, url) || hasQueryOfCall(url);
+  return isCallLoop(headers, url) || hasBranchCallQuery(url);
 }

@@ -34,7 +34,7 @@ export interface Exchange {
   /** May add to `headers`. */
   send(status: number, headers: Record<string, string>, body: string | ChunkedText): void;
   /** For a handler that writes the response without `send`. */
-  takeOver(): ServerResponse;
+  hijack(): ServerResponse;
 }
 
 export const NO_PARAMETERS = {};
@@ -67,7 +67,7 @@ export class DirectExchange extends ParsedExchange implements Exchange {
     this.#response = response;
   }
 
-  takeOver(): ServerResponse {
+  hijack(): ServerResponse {
     return this.#response;
   }
 
@@ -94,7 +94,7 @@ export class RoutedExchange extends ParsedExchange implements Exchange {
     this.#reply = reply;
   }
 
-  takeOver(): ServerResponse {
+  hijack(): ServerResponse {
     return this.#reply.hijack().raw;
   }
 

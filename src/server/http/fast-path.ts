@@ -163,7 +163,7 @@ class FastExchange implements Exchange, Incoming {
     // The whole body has already been read.
   }
 
-  takeOver(): never {
+  hijack(): never {
     throw new Error('a route of the fast path cannot stream its response');
   }
 

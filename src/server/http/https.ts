@@ -26,8 +26,8 @@ export function serveHttps(
     protocol: { ALPNProtocols: ['http/1.1', 'http/1.0'] },
     timeoutMs,
     explain: rejectionResponse,
-    secured: (socket, wire) => {
-      connections.forget(wire);
+    secured: (socket, rawSocket) => {
+      connections.forget(rawSocket);
       for (const listener of listeners) listener.call(server, socket);
       // Retires the connection. `isLate`: the client has had time to disconnect by itself.
       return (isLate) => {
@@ -37,8 +37,8 @@ export function serveHttps(
     },
   });
   server.removeAllListeners('connection');
-  server.on('connection', (wire: Socket) => {
-    if (connections.accept(wire)) handshakes.accept(wire);
+  server.on('connection', (rawSocket: Socket) => {
+    if (connections.accept(rawSocket)) handshakes.accept(rawSocket);
   });
   // Closing between requests could fail one in transit, so a response announces the close.
   server.prependListener('request', ({ socket }, response) => {

@@ -15,18 +15,18 @@ export function requestSlice(): TimeSlice {
  * while refused clients retry at once, and a thousand refusals cost as much as a listing.
  */
 export class ConcurrencyLimit {
-  readonly #limits: { readonly atOnceMax: number; readonly waitingMax: number };
+  readonly #limits: { readonly concurrencyMax: number; readonly waitingMax: number };
   readonly #waiting: (() => void)[] = [];
   #running = 0;
 
-  constructor(limits: { readonly atOnceMax: number; readonly waitingMax: number }) {
+  constructor(limits: { readonly concurrencyMax: number; readonly waitingMax: number }) {
     this.#limits = limits;
   }
 
   /** @throws OverloadedError if the queue is full, or the client has left */
   async serve<T>({ isGone }: Pick<ApiRequest, 'isGone'>, work: () => Promise<T>): Promise<T> {
-    const { atOnceMax, waitingMax } = this.#limits;
-    if (this.#running < atOnceMax) this.#running += 1;
+    const { concurrencyMax, waitingMax } = this.#limits;
+    if (this.#running < concurrencyMax) this.#running += 1;
     else if (this.#waiting.length >= waitingMax) throw new OverloadedError();
     // A request that finishes hands its slot to the next.
     else await new Promise<void>((begin) => this.#waiting.push(begin));

@@ -11,7 +11,7 @@ import type { ApiRequest, Route } from './route.ts';
 /** A fully received request, with its admission state (see `ApiRequest`). */
 export interface HttpRequest
   extends PermittedRequest,
-    Pick<ApiRequest, 'ticket' | 'hold' | 'isOverloaded'> {
+    Pick<ApiRequest, 'ticket' | 'reserveBytes' | 'isOverloaded'> {
   readonly route: Route;
   readonly exchange: Exchange;
   readonly body: Buffer | undefined;
@@ -40,7 +40,7 @@ export function httpProtocol(
     },
     isStandalone: ({ route }) => route.standalone,
     header: ({ exchange }, name) => exchange.request.headers[name],
-    handle: ({ route, exchange, body, permit, ticket, isOverloaded, hold }, coordinator) =>
+    handle: ({ route, exchange, body, permit, ticket, isOverloaded, reserveBytes }, coordinator) =>
       route.handle({
         coordinator,
         parameters: new Parameters(exchange.query),
@@ -51,7 +51,7 @@ export function httpProtocol(
         ticket,
         isOverloaded,
         isGone: () => exchange.request.socket.destroyed,
-        hold,
+        reserveBytes,
       }),
     report: (wrapped, { route }, { status }) => wrapped.onHttpResponse(route, status),
     logFailure: ({ route }, err) =>

@@ -48,7 +48,7 @@ export function takeWholeBody(
   { bytesMax, priority, admission, done }: BodyReader,
 ): void {
   if (bytes.length > bytesMax) done({ kind: 'tooLarge' });
-  else if (bytes.length > 0 && !admission.takeBytes(bytes.length, priority))
+  else if (bytes.length > 0 && !admission.tryReserveBytes(bytes.length, priority))
     done({ kind: 'overloaded' });
   else done({ kind: 'body', bytes });
 }
@@ -71,13 +71,14 @@ export function readRequestBody(
     chunks.length = 0;
     if (outcome.kind !== 'body') {
       request.off('data', onData);
-      admission.giveBytes(heldBytes);
+      admission.releaseBytes(heldBytes);
     }
     done(outcome);
   };
   const onData = (chunk: Buffer): void => {
     if (heldBytes + chunk.length > bytesMax) end({ kind: 'tooLarge' });
-    else if (!admission.takeBytes(chunk.length, priority, heldBytes)) end({ kind: 'overloaded' });
+    else if (!admission.tryReserveBytes(chunk.length, priority, heldBytes))
+      end({ kind: 'overloaded' });
     else {
       heldBytes += chunk.length;
       addChunk(chunks, chunk);
@@ -180,10 +181,10 @@ export class Parameters {
     return Number(text);
   }
 
-  /** The page size, capped at `most`. */
-  limit(most: number): number {
+  /** The page size, capped at `limitMax`. */
+  limit(limitMax: number): number {
     const requested = this.integer('limit') ?? DEFAULT_LIMIT;
     if (requested < 1) throw new InvalidRequestError(`limit must be at least 1, is ${requested}`);
-    return Math.min(most, requested);
+    return Math.min(limitMax, requested);
   }
 }

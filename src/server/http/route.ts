@@ -32,7 +32,7 @@ export interface ApiRequest {
    * Counts bytes that were read for the response towards the limit on in-flight bytes, until the
    * response is built. @throws OverloadedError
    */
-  readonly hold: (bytes: number) => void;
+  readonly reserveBytes: (bytes: number) => void;
 }
 
 export type Method = 'GET' | 'POST' | 'DELETE';

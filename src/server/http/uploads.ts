@@ -38,7 +38,7 @@ export class Uploads {
       }
       this.#arriving.delete(evicted);
       evicted.socket.destroy();
-      admission.enterInsteadOfAnother();
+      admission.enterAfterEviction();
     }
     if (admission.isHalfFull && request.method === 'POST') {
       this.#arriving.add(networkOf(address), request);

@@ -9,7 +9,7 @@ import { Http2Stream, type StreamReader } from './stream.ts';
 
 export interface ClientSessionDeps extends SessionDeps {
   /** The server has sent settings. `streamsMax` may have changed, also to 0. */
-  readonly settled: () => void;
+  readonly settingsReceived: () => void;
   /** The session takes no more requests. Called before the refused streams are closed. */
   readonly ending: () => void;
   readonly streamClosed: () => void;
@@ -100,7 +100,7 @@ export class ClientSession extends Http2Session {
     const before = this.#hasSettings ? this.streamsMax : Infinity;
     this.#hasSettings = true;
     this.streamsMax = settings.get(SETTING.maxConcurrentStreams) ?? before;
-    this.#deps.settled();
+    this.#deps.settingsReceived();
   }
 
   #end(): void {

@@ -37,7 +37,7 @@ export interface RouteRule {
   /** The route belongs to the admin API under /v1/. */
   readonly isV1: boolean;
   /** The route can change state. */
-  readonly isChange: boolean;
+  readonly isMutating: boolean;
 }
 
 /** An access decision: the authenticated identity if the request is allowed, or the refusal. */

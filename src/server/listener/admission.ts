@@ -27,8 +27,8 @@ export interface AdmissionLimits {
 
 /** A request that holds no more than this is small. */
 const SMALL_BYTES = 64 * 1024;
-const LARGE_SHARE = 3 / 4;
-const OVERFLOW_SHARE = 1 / 8;
+const LARGE_BYTES_FRACTION = 3 / 4;
+const OVERFLOW_BYTES_FRACTION = 1 / 8;
 const WAITING_PER_SLOT = 4;
 
 /** The request or its response exceeds an admission limit. It can be retried. */
@@ -90,7 +90,7 @@ export class Admission {
   }
 
   /** Takes the slot of an evicted request, which is about to leave. */
-  enterInsteadOfAnother(): void {
+  enterAfterEviction(): void {
     this.#requests += 1;
   }
 
@@ -103,7 +103,7 @@ export class Admission {
     const hasCapacity =
       bodyBytes <= SMALL_BYTES &&
       this.#overflow + this.#waiting < this.waitingMax &&
-      this.#overflowBytes < OVERFLOW_SHARE * this.#limits.inflightBytesMax;
+      this.#overflowBytes < OVERFLOW_BYTES_FRACTION * this.#limits.inflightBytesMax;
     if (!hasCapacity) return false;
     this.#overflow += 1;
     this.#overflowBytes += bodyBytes;
@@ -130,17 +130,18 @@ export class Admission {
   }
 
   /** Reserves bytes. False: refused. `heldBytes`: the bytes that the same request already holds. */
-  takeBytes(count: number, priority: Priority, heldBytes = 0): boolean {
+  tryReserveBytes(count: number, priority: Priority, heldBytes = 0): boolean {
     const capacity = capacityOf(priority, this.#limits.inflightBytesMax);
     // A large request that is alone may take all the bytes, so that the largest allowed body fits.
     const leavesReserve = heldBytes + count > SMALL_BYTES && this.#bytes > heldBytes;
-    if (this.#bytes + count > (leavesReserve ? capacity * LARGE_SHARE : capacity)) return false;
+    if (this.#bytes + count > (leavesReserve ? capacity * LARGE_BYTES_FRACTION : capacity))
+      return false;
     this.#bytes += count;
     return true;
   }
 
-  /** Releases bytes that `takeBytes` has reserved. */
-  giveBytes(count: number): void {
+  /** Releases bytes that `tryReserveBytes` has reserved. */
+  releaseBytes(count: number): void {
     this.#bytes -= count;
   }
 }

@@ -11,12 +11,12 @@ import type { Cancel, Clock } from '../../base/ports.ts';
  * The fraction of its timeout for which a request may queue. The rest is for its commit, as in the
  * leader's own queue.
  */
-const QUEUED_SHARE = 0.8;
+const QUEUE_TIMEOUT_FRACTION = 0.8;
 
 interface QueuedRequest {
   readonly untilMs: number;
   readonly cancelTimer: Cancel;
-  readonly resolve: (leftMs: number) => void;
+  readonly resolve: (remainingMs: number) => void;
 }
 
 /** Limits how many of the requests that await a transaction use the engine at once. */
@@ -43,7 +43,7 @@ export class EngineSemaphore {
    */
   acquire(timeoutMs: number): Promise<number | undefined> {
     return new Promise((resolve) => {
-      const cancelTimer = this.#clock.after(QUEUED_SHARE * timeoutMs, () => {
+      const cancelTimer = this.#clock.after(QUEUE_TIMEOUT_FRACTION * timeoutMs, () => {
         this.#queue.delete(queued);
         resolve(undefined);
       });

@@ -38,7 +38,7 @@ const RETRY_MS = 100;
 const PROBE_MS_MAX = 5_000;
 
 /** @throws ListenError for what the operating system refuses */
-export async function listening<T>(
+export async function listenWithRetry<T>(
   { host, port, keys }: ListenAddress,
   listen: Listen<T>,
   logger: Logger,
@@ -53,7 +53,7 @@ export async function listening<T>(
         return await listenOnEitherStack({ host, port }, listen);
       } catch (error) {
         if (codeOf(error) !== 'EADDRINUSE') throw error;
-        isHeldByOutgoing = !(await isServed(host, port));
+        isHeldByOutgoing = !(await hasListener(host, port));
         if (!isHeldByOutgoing || performance.now() >= untilMs) throw error;
       }
       if (!isLogged) {
@@ -113,7 +113,7 @@ async function listenOnEitherStack<T>(
 }
 
 /** Whether a process listens there. */
-function isServed(host: string, port: number): Promise<boolean> {
+function hasListener(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host: host === '::' ? '127.0.0.1' : host, port });
     socket.on('connect', () => {

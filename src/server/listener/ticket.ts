@@ -30,7 +30,7 @@ export interface Ticket {
    *
    * @throws OverloadedError
    */
-  withSemaphore<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T>;
+  withSemaphore<T>(timeoutMs: number, run: (remainingMs: number) => Promise<T>): Promise<T>;
 }
 
 const ignore = (): void => undefined;
@@ -86,12 +86,12 @@ export class AdmissionTicket implements Ticket {
     this.#observer?.waitBegan();
   }
 
-  async withSemaphore<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T> {
+  async withSemaphore<T>(timeoutMs: number, run: (remainingMs: number) => Promise<T>): Promise<T> {
     const { semaphore } = this.#admission;
-    const leftMs = semaphore.tryAcquire() ? timeoutMs : await semaphore.acquire(timeoutMs);
-    if (leftMs === undefined) throw new OverloadedError(TOO_MANY_REQUESTS);
+    const remainingMs = semaphore.tryAcquire() ? timeoutMs : await semaphore.acquire(timeoutMs);
+    if (remainingMs === undefined) throw new OverloadedError(TOO_MANY_REQUESTS);
     try {
-      return await run(leftMs);
+      return await run(remainingMs);
     } finally {
       semaphore.release();
     }
@@ -99,7 +99,7 @@ export class AdmissionTicket implements Ticket {
 
   /** Call once, at the request's end. `bytes`: its share of the budget of bytes in flight. */
   leave(bytes: number): void {
-    this.#admission.giveBytes(bytes);
+    this.#admission.releaseBytes(bytes);
     this.#releaseSlot();
   }
 

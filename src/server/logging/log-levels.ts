@@ -18,7 +18,7 @@ export class LogLevels {
   readonly #nowMs: () => number;
   readonly #modules = new Map<string, { readonly level: LogLevel; readonly untilMs: number }>();
   readonly #gids = new Map<string, { readonly untilMs: number }>();
-  #nextEndMs: number | undefined;
+  #nextExpiryMs: number | undefined;
 
   constructor(configured: LogLevel, nowMs: () => number) {
     this.configured = configured;
@@ -33,17 +33,17 @@ export class LogLevels {
   }
 
   /** Whether an override traces this transaction: everything about it is logged. */
-  follows(gid: string): boolean {
+  isTraced(gid: string): boolean {
     return this.#hasOverrides() && this.#gids.has(gid);
   }
 
-  followsAny(): boolean {
+  isAnyTraced(): boolean {
     return this.#hasOverrides() && this.#gids.size > 0;
   }
 
   /** If too many gids are traced, the oldest is evicted. */
   setOverride({ modules, gid, forMs }: Overrides): void {
-    this.#dropEnded();
+    this.#dropExpired();
     const untilMs = this.#nowMs() + forMs;
     for (const { module, level } of modules) this.#modules.set(module, { level, untilMs });
     if (gid !== undefined) {
@@ -52,18 +52,18 @@ export class LogLevels {
       if (this.#gids.size >= GIDS_MAX) this.#gids.delete(oldest);
       this.#gids.set(gid, { untilMs });
     }
-    this.#nextEndMs = Math.min(this.#nextEndMs ?? untilMs, untilMs);
+    this.#nextExpiryMs = Math.min(this.#nextExpiryMs ?? untilMs, untilMs);
   }
 
   reset(): void {
     this.#modules.clear();
     this.#gids.clear();
-    this.#nextEndMs = undefined;
+    this.#nextExpiryMs = undefined;
   }
 
   describe() {
     const nowMs = this.#nowMs();
-    this.#dropEnded();
+    this.#dropExpired();
     const left = (untilMs: number): number => Math.round(untilMs - nowMs);
     return {
       level: this.configured,
@@ -77,17 +77,18 @@ export class LogLevels {
   }
 
   #hasOverrides(): boolean {
-    if (this.#nextEndMs !== undefined && this.#nowMs() >= this.#nextEndMs) this.#dropEnded();
-    return this.#nextEndMs !== undefined;
+    if (this.#nextExpiryMs !== undefined && this.#nowMs() >= this.#nextExpiryMs)
+      this.#dropExpired();
+    return this.#nextExpiryMs !== undefined;
   }
 
-  #dropEnded(): void {
+  #dropExpired(): void {
     const nowMs = this.#nowMs();
-    this.#nextEndMs = undefined;
+    this.#nextExpiryMs = undefined;
     for (const overrides of [this.#modules, this.#gids]) {
       for (const [name, { untilMs }] of overrides) {
         if (untilMs <= nowMs) overrides.delete(name);
-        else this.#nextEndMs = Math.min(this.#nextEndMs ?? untilMs, untilMs);
+        else this.#nextExpiryMs = Math.min(this.#nextExpiryMs ?? untilMs, untilMs);
       }
     }
   }

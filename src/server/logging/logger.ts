@@ -93,7 +93,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
 const TEXT_LENGTH_MAX = 2_048;
 
 /** Strips credentials, query and fragment from URLs, which library errors quote in full. */
-export function withBareUrls(text: string): string {
+export function withRedactedUrls(text: string): string {
   return text.replace(/:\/\/\S+/g, (url) =>
     url.replace(/[?#].*/, '').replace(/^:\/\/[^/]*@/, '://'),
   );
@@ -102,7 +102,7 @@ export function withBareUrls(text: string): string {
 function bounded(value: unknown, isGid = false): unknown {
   if (typeof value === 'bigint') return String(value);
   if (typeof value !== 'string') return value;
-  const text = isGid ? value : withBareUrls(value);
+  const text = isGid ? value : withRedactedUrls(value);
   return text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text;
 }
 

@@ -64,13 +64,13 @@ export class ThreadOutput implements LogOutput {
   #flushAtExit(): void {
     const counters = this.#counters;
     const untilMs = performance.now() + DRAIN_MS_MAX;
-    let leftBytes = Atomics.load(counters, BACKLOG_BYTES);
+    let remainingBytes = Atomics.load(counters, BACKLOG_BYTES);
     let movedAtMs = performance.now();
-    while (leftBytes > 0 && performance.now() < untilMs) {
-      Atomics.wait(counters, BACKLOG_BYTES, leftBytes, 1);
-      const before = leftBytes;
-      leftBytes = Atomics.load(counters, BACKLOG_BYTES);
-      if (leftBytes !== before || Atomics.load(counters, IS_WRITING) === 0) {
+    while (remainingBytes > 0 && performance.now() < untilMs) {
+      Atomics.wait(counters, BACKLOG_BYTES, remainingBytes, 1);
+      const before = remainingBytes;
+      remainingBytes = Atomics.load(counters, BACKLOG_BYTES);
+      if (remainingBytes !== before || Atomics.load(counters, IS_WRITING) === 0) {
         movedAtMs = performance.now();
       } else if (performance.now() - movedAtMs >= EXIT_WAIT_MS_MAX) {
         // Node would wait for the thread forever.

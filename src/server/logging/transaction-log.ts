@@ -98,7 +98,7 @@ export class TransactionLog implements TransactionObserver {
     // leader may die before logging a decision. That costs a read, so it is done only for the gids
     // that an operator traces.
     for (const gid of changedGids)
-      if (this.#levels.follows(gid)) void this.#lookUp(gid, index, term);
+      if (this.#levels.isTraced(gid)) void this.#lookUp(gid, index, term);
   }
 
   #isLogged(gid: string): boolean {
@@ -106,7 +106,7 @@ export class TransactionLog implements TransactionObserver {
   }
 
   #isAnyLogged(): boolean {
-    return this.#levels.allows('txn', 'debug') || this.#levels.followsAny();
+    return this.#levels.allows('txn', 'debug') || this.#levels.isAnyTraced();
   }
 
   async #lookUp(gid: string, index: number, term: number): Promise<void> {

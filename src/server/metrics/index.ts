@@ -272,7 +272,7 @@ export class Metrics {
     this.#dtmHandled.record(ageMs, type);
   }
 
-  discoveryNoticed(event: string): void {
+  countDiscoveryEvent(event: string): void {
     this.#discoveryEvents.add([event]);
   }
 
@@ -335,7 +335,7 @@ export class Metrics {
   }
 
   text(): Promise<string> {
-    this.targets.forgetIdle(performance.now());
+    this.targets.evictIdle(performance.now());
     return this.registry.metrics();
   }
 

@@ -55,7 +55,7 @@ export class TargetMetrics {
     this.#duration.record(outcome.durationMs, target);
   }
 
-  forgetIdle(nowMs: number): void {
+  evictIdle(nowMs: number): void {
     for (const [target, use] of this.#tracked) {
       use.idleSinceMs ??= nowMs;
       if (nowMs - use.idleSinceMs < IDLE_MS) continue;

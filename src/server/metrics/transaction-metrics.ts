@@ -10,7 +10,7 @@ import {
   type UnfinishedSource,
 } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import { LastResult } from './last-result.ts';
+import { StaleWhileRevalidate } from './stale-while-revalidate.ts';
 
 type Sample = readonly [labels: Readonly<Record<string, string>>, value: number | undefined];
 
@@ -19,8 +19,8 @@ const RATE_WINDOW_SECONDS = 60;
 export class TransactionMetrics {
   readonly #registry: Registry;
   #monitor: LocalReplica['monitor'] | undefined;
-  #unfinished: LastResult<readonly BacklogGroup[]> | undefined;
-  #stuckScan: LastResult<StuckStats> | undefined;
+  #unfinished: StaleWhileRevalidate<readonly BacklogGroup[]> | undefined;
+  #stuckScan: StaleWhileRevalidate<StuckStats> | undefined;
 
   constructor(registry: Registry) {
     this.#registry = registry;
@@ -65,9 +65,9 @@ export class TransactionMetrics {
       queryContext: () => monitor.queryContext(),
     };
     const lastOf = <T>(scan: (from: UnfinishedSource) => Promise<T>) =>
-      new LastResult<T>(clock, async () => {
+      new StaleWhileRevalidate<T>(clock, async () => {
         try {
-          const read = await coordinator.readHere(() => scan(source));
+          const read = await coordinator.readLocal(() => scan(source));
           return read.kind === 'refused' ? undefined : read.value;
         } catch (error) {
           logger.warn({ error }, 'the transactions could not be counted for the metrics');

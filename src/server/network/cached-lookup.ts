@@ -6,7 +6,7 @@ import type { LookupFunction } from 'node:net';
 
 type Result = Parameters<Parameters<LookupFunction>[2]>;
 
-const KEEP_MS = 1_000;
+const TTL_MS = 1_000;
 
 export function cachedLookup(
   lookup: LookupFunction,
@@ -27,7 +27,7 @@ export function cachedLookup(
     }
     lookup(name, options, (...result) => {
       cache.delete(key);
-      cache.set(key, { untilMs: nowMs() + KEEP_MS, result });
+      cache.set(key, { untilMs: nowMs() + TTL_MS, result });
       done(...result);
     });
   };

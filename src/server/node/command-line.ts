@@ -18,7 +18,7 @@ export interface DataCommand {
   /** The file with the secret keys of an encrypted backup. */
   readonly identityFile?: string;
   /** `--accept-data-loss` was given. */
-  readonly isAgreed: boolean;
+  readonly acceptsDataLoss: boolean;
   readonly acceptsDamage: boolean;
 }
 
@@ -199,12 +199,12 @@ function parseData(args: readonly string[]): CommandLine {
     throw new ConfigError([
       `data ${action} takes only settings, ${ACCEPT_DATA_LOSS} and ${ACCEPT_DAMAGE}`,
     ]);
-  const isAgreed = args.includes(ACCEPT_DATA_LOSS);
+  const acceptsDataLoss = args.includes(ACCEPT_DATA_LOSS);
   const acceptsDamage = args.includes(ACCEPT_DAMAGE);
   const flags = new Map(line.flags);
   const identityFile = take(flags, 'identity');
   const keys = identityFile === undefined ? {} : { identityFile };
-  const command = { action, path, ...more, ...keys, isAgreed, acceptsDamage };
+  const command = { action, path, ...more, ...keys, acceptsDataLoss, acceptsDamage };
   return { ...line, flags, kind: 'data', command };
 }
 

@@ -19,7 +19,7 @@ export function recordDayStatistics(replica: LocalReplica, clock: Clock, logger:
     isCurrent: async () => (await coordinator.readNewest(() => Promise.resolve())).kind === 'value',
     async sampleStuck() {
       try {
-        const read = await coordinator.readHere(() => sampleStuck(source));
+        const read = await coordinator.readLocal(() => sampleStuck(source));
         return read.kind === 'refused' ? undefined : read.value;
       } catch (error) {
         logger.warn({ error }, 'the stuck transactions could not be counted for the history');

@@ -18,7 +18,7 @@ const RETRY_MS = 20;
  * The fraction of a request's timeout for which it may wait to be admitted to the Raft log. The
  * rest is left for the commit and the response.
  */
-const ADMISSION_WAIT_SHARE = 0.8;
+const ADMISSION_WAIT_FRACTION = 0.8;
 /** Overhead around the largest body or entry: headers, lengths, options. */
 const ENTRY_OVERHEAD_BYTES = 1024 * 1024;
 
@@ -64,7 +64,7 @@ export function replicaConfig(config: Config): ReplicaConfig {
       },
       {
         commandBytesMax: 2 * api.bodyBytesMax + ENTRY_OVERHEAD_BYTES,
-        admissionWaitMsMax: Math.round(ADMISSION_WAIT_SHARE * api.operationTimeoutMs),
+        admissionWaitMsMax: Math.round(ADMISSION_WAIT_FRACTION * api.operationTimeoutMs),
       },
     ),
     log: {
@@ -125,10 +125,10 @@ function alertsConfig({ alerts, transactions }: Config): AlertsConfig {
  * timeout. A leader may call services for 0.8 of the shortest election timeout after an
  * acknowledged heartbeat (its dispatch lease), and the delay must fit in the remaining 0.2.
  */
-const SEND_DELAY_SHARE = 0.15;
+const SEND_DELAY_FRACTION = 0.15;
 
 export function sendDelayMsMaxOf({ raft }: Config): number {
-  return Math.ceil(SEND_DELAY_SHARE * raft.electionTimeoutMs);
+  return Math.ceil(SEND_DELAY_FRACTION * raft.electionTimeoutMs);
 }
 
 export function participantsConfig(config: Config, certificates: Certificates): ParticipantsConfig {

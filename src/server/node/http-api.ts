@@ -46,7 +46,7 @@ export function createApiServer(config: Config, deps: HttpApiDeps): ApiServer {
     ...(skipper === undefined ? [] : timeRoutes(deps, skipper)),
     jsonRpcRoute({
       authorizer: deps.authorizer,
-      reader: new TransactionBodyReader(limits, { cleansGids: false }),
+      reader: new TransactionBodyReader(limits, { sanitizesGids: false }),
       limits,
       requests,
     }),

@@ -18,7 +18,7 @@ import { Egress, guardedRequest } from '../egress/index.ts';
 import type { GrpcServer } from '../grpc/grpc-server.ts';
 import type { ApiServer } from '../http/api-server.ts';
 import { createMonitoringServer, type MonitoringServer } from '../http/monitoring-server.ts';
-import { listening } from '../listener/listening.ts';
+import { listenWithRetry } from '../listener/listening.ts';
 import type { NodeLog } from '../logging/logger.ts';
 import { Health } from '../metrics/health.ts';
 import { Metrics } from '../metrics/index.ts';
@@ -168,15 +168,15 @@ export class Node {
       logger.levels.configured = logging.level;
     });
     this.certificates.start();
-    await this.#replica.claim();
+    await this.#replica.lockDataDirectory();
     logger.debug({ directory: config.node.dataDir }, 'this node has claimed its data directory');
     this.#startThreads();
     await this.#listenForMonitoring();
     const http = { host, port: httpPort, keys: API_KEYS.http };
-    const bound = await listening(http, (address) => this.#api.listen(address), logger);
+    const bound = await listenWithRetry(http, (address) => this.#api.listen(address), logger);
     logger.info({ address: bound.address, port: bound.port, version }, 'the HTTP API listens');
     const grpc = { host, port: grpcPort, keys: API_KEYS.grpc };
-    const grpcBound = await listening(grpc, (address) => this.#grpc.listen(address), logger);
+    const grpcBound = await listenWithRetry(grpc, (address) => this.#grpc.listen(address), logger);
     logger.info({ address: grpcBound.address, port: grpcBound.port }, 'the gRPC API listens');
     this.ports.http = bound.port;
     this.ports.grpc = grpcBound.port;
@@ -265,7 +265,11 @@ export class Node {
     const { status } = this.#replica;
     const server = createMonitoringServer({ health: this.#health, metrics: this.#metrics, status });
     this.#monitoring = server;
-    await listening({ host, port, keys: API_KEYS.monitoring }, (at) => server.listen(at), logger);
+    await listenWithRetry(
+      { host, port, keys: API_KEYS.monitoring },
+      (at) => server.listen(at),
+      logger,
+    );
     logger.info({ address: host, port }, 'the monitoring port listens');
   }
 
@@ -290,7 +294,7 @@ export class Node {
       this.#api.closeIdleConnections();
     }
     await Promise.all([
-      this.#replica.handOverLeadership(handOverTimeoutMs),
+      this.#replica.transferLeadership(handOverTimeoutMs),
       ...(isOutOfRotation ? [this.#grpc.drainConnections(handOverTimeoutMs, drainTimeoutMs)] : []),
     ]);
     logger.debug({}, 'this node accepts no more requests, and drains those in flight');

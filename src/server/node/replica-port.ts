@@ -59,7 +59,7 @@ export interface Replica {
    * Locks the data directory, before anything opens or listens. Rejects if this node must not use
    * that directory.
    */
-  claim(): Promise<void>;
+  lockDataDirectory(): Promise<void>;
   /**
    * Opens the log and the state, and starts consensus and the peer port. A node without data first
    * waits to be admitted to the cluster. If this rejects, the process exits.
@@ -69,7 +69,7 @@ export interface Replica {
    * Drains the calls in flight, and transfers leadership. Resolves when the transfer has succeeded
    * or failed, or after `timeoutMs`, so this node may still lead. On a follower, resolves at once.
    */
-  handOverLeadership(timeoutMs: number): Promise<void>;
+  transferLeadership(timeoutMs: number): Promise<void>;
   /** Lets calls in flight end and be recorded, within `timeoutMs`; then closes everything. */
   stop(timeoutMs: number): Promise<void>;
 }

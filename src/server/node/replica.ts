@@ -24,7 +24,7 @@ import {
 import type { Cluster } from '../admin/call.ts';
 import { deleteBootstrapFile } from '../cluster/bootstrap-file.ts';
 import { DirectoryCopyDetector } from '../cluster/copy-detector.ts';
-import { DataDirectoryClaim } from '../cluster/data-directory-claim.ts';
+import { DataDirectoryLock } from '../cluster/data-directory-lock.ts';
 import { ForeignDataError } from '../cluster/directory-files.ts';
 import { probeForEmptyNode } from '../cluster/finding.ts';
 import { addressesOf, matchesConfiguredNodes, nodesOf } from '../cluster/format.ts';
@@ -39,7 +39,7 @@ import { configProblems, waitsWhenEmpty } from '../config/checks.ts';
 import { type Config, ConfigError } from '../config/index.ts';
 import { type AlertWebHook, alertWebHook } from '../dtm/alert-payload.ts';
 import { listenersOf } from '../egress/index.ts';
-import { listening } from '../listener/listening.ts';
+import { listenWithRetry } from '../listener/listening.ts';
 import { callsMaxOf, processLimits } from '../listener/open-files.ts';
 import { loggedRaftObserver } from '../logging/raft-log.ts';
 import { StuckTransactions } from '../logging/stuck-transactions.ts';
@@ -82,7 +82,7 @@ class ProcessReplica implements Replica {
   #clusterId = '';
   #network: PeerNetwork | undefined;
   #replica: LocalReplica | undefined;
-  #claim: DataDirectoryClaim | undefined;
+  #directoryLock: DataDirectoryLock | undefined;
   #joining: Joining | undefined;
   #copyDetector: DirectoryCopyDetector | undefined;
   #cancelRemovalCheck: Cancel | undefined;
@@ -104,7 +104,7 @@ class ProcessReplica implements Replica {
     );
   }
 
-  async claim(): Promise<void> {
+  async lockDataDirectory(): Promise<void> {
     const { config, logger, wasRemoved } = this.#deps;
     const { dataDir } = config.node;
     const identity = await ownIdentity(config);
@@ -114,7 +114,7 @@ class ProcessReplica implements Replica {
     if (isRemoved && !config.cluster.manage) throw removedError(dataDir, identity);
     this.status.nodeId = isRemoved ? 0 : (identity?.nodeId ?? 0);
     if (identity === undefined) await new NodeFiles().makeDirectory(dataDir);
-    this.#claim = await DataDirectoryClaim.take(dataDir);
+    this.#directoryLock = await DataDirectoryLock.acquire(dataDir);
     if (identity !== undefined && !isRemoved) return deleteBirthIdFile(dataDir);
     const waitsFor = (reason: string): void => this.status.phase('waiting', reason);
     this.#joining = new Joining({
@@ -182,7 +182,7 @@ class ProcessReplica implements Replica {
     metrics.transactions.opened(replica, systemClock, logger);
     const { peerHost, peerPort } = config.listen;
     const peer = { host: peerHost, port: peerPort, keys: PEER_KEYS };
-    await listening(peer, () => network.listen(), logger);
+    await listenWithRetry(peer, () => network.listen(), logger);
     replica.raft.onRole(({ leaderId }) => {
       if (leaderId !== undefined) systemClock.defer(() => replica.startCheck.checkNow());
     });
@@ -194,10 +194,10 @@ class ProcessReplica implements Replica {
     return transactionLog.wrapCoordinator(replica.coordinator);
   }
 
-  async handOverLeadership(timeoutMs: number): Promise<void> {
+  async transferLeadership(timeoutMs: number): Promise<void> {
     if (this.#replica === undefined) return;
     // Half of the timeout is for the calls in flight, and half for the transfer.
-    await waitAtMost(timeoutMs, this.#replica.handOverLeadership(timeoutMs / 2));
+    await waitAtMost(timeoutMs, this.#replica.transferLeadership(timeoutMs / 2));
   }
 
   async stop(timeoutMs: number): Promise<void> {
@@ -213,7 +213,7 @@ class ProcessReplica implements Replica {
         await this.#network?.close();
         this.#deps.egress.close();
         this.#cancelRemovalCheck?.();
-        await this.#claim?.release();
+        await this.#directoryLock?.release();
       })(),
     );
   }
@@ -300,7 +300,7 @@ class ProcessReplica implements Replica {
    * Handles a peer's report that this node was removed. Any process at a member's address can make
    * it, so it is trusted only after a while without leader contact, and is not persisted.
    */
-  #onRemovalClaim(): void {
+  #onRemovalReported(): void {
     const waitMs = 2 * this.#deps.config.raft.electionTimeoutMs;
     const sinceMs = systemClock.monotonicMs();
     this.#cancelRemovalCheck ??= systemClock.after(waitMs, () => {
@@ -340,10 +340,10 @@ class ProcessReplica implements Replica {
       },
       trust: trustOf(config),
       limits: this.#dialing.limits,
-      removed: () => this.#onRemovalClaim(),
+      removed: () => this.#onRemovalReported(),
       outdated: () => this.#replica?.startCheck.onLaterBootSeen(),
       hasRun: (id) => this.#replica?.startCheck.mayHaveRun(id) ?? true,
-      located: (members) => this.#deps.egress.followMembers(members),
+      onMemberAddresses: (members) => this.#deps.egress.followMembers(members),
       listen: { host: config.listen.peerHost, port: config.listen.peerPort },
       clock: systemClock,
       random: systemRandom,
@@ -440,7 +440,7 @@ function participantCaller(
     directories: egress.services.directories.concat(
       features.flatMap(({ directory }) => directory ?? []),
     ),
-    noticed: metrics.discoveryNoticed.bind(metrics),
+    onDiscoveryEvent: metrics.countDiscoveryEvent.bind(metrics),
     onDuplicateResponse: (target: string, gid: string | undefined) => {
       metrics.secondResponse();
       logger.error({ target, gid }, SECOND_RESPONSE);

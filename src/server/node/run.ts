@@ -51,11 +51,11 @@ export async function runNode(loaded: LoadedConfig, skipsTime = false): Promise<
   const { config } = loaded;
   let nodeId = (): number => (waitsWhenEmpty(config.cluster) ? 0 : config.node.id);
   const logger = nodeLog(config, () => nodeId());
-  const fewFiles = openFilesWarning(config, processLimits());
+  const fileLimitWarning = openFilesWarning(config, processLimits());
   for (const warning of [
     ...loaded.warnings,
     ...exposureWarnings(config),
-    ...(fewFiles === undefined ? [] : [fewFiles]),
+    ...(fileLimitWarning === undefined ? [] : [fileLimitWarning]),
   ]) {
     logger.warn({ warning }, 'configuration');
   }

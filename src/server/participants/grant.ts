@@ -13,7 +13,7 @@ export interface ClientIdentity {
 }
 
 /** The credentials of one call. */
-export interface Grant {
+export interface CallCredentials {
   /** Headers that replace the transaction's own. Their names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   readonly identity: ClientIdentity | undefined;
@@ -23,8 +23,8 @@ export interface Grant {
   rejected(): void;
 }
 
-export interface GrantedCall extends BranchCall {
-  readonly grant?: Grant | undefined;
+export interface CallWithCredentials extends BranchCall {
+  readonly credentials?: CallCredentials | undefined;
 }
 
 /** Gives the value of the header `Assent-Signature`. */

@@ -17,8 +17,8 @@ const ROUTES_CALLED_BY_SERVICES = /^\/api\/(?:dtmsvr\/|json-rpc)/;
 
 /** The headers with which a redirect to `url` is followed. */
 export function markedForRedirect(headers: string[], url: URL): string[] {
-  const isSuspect = COORDINATOR_PATH_PARTS.test(percentDecoded(url.pathname));
-  return isSuspect ? [REDIRECT_MARKER_HEADER, '1', ...headers] : headers;
+  const mayBeCoordinator = COORDINATOR_PATH_PARTS.test(percentDecoded(url.pathname));
+  return mayBeCoordinator ? [REDIRECT_MARKER_HEADER, '1', ...headers] : headers;
 }
 
 /**

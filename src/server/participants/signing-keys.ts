@@ -77,7 +77,7 @@ export class SigningKeys implements Reloadable {
     const files = this.#files;
     try {
       files.beginRound(when);
-      const text = files.settled(() => files.text(this.#file, true));
+      const text = files.ifStable(() => files.text(this.#file, true));
       if (text === undefined) return;
       if (text !== this.#keys.text) {
         this.#keys = keySetOf(this.#file, text);

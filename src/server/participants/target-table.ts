@@ -29,7 +29,7 @@ import { type Connections, type QueuedCall, Target } from './target.ts';
  * What a request showed about its target. `silent`: it was reached, but did not respond in time.
  * `nothing`: the request gave no evidence either way.
  */
-export type Reach = 'answered' | 'silent' | 'notConnected' | 'nothing';
+export type Reachability = 'answered' | 'silent' | 'notConnected' | 'nothing';
 
 export type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
 
@@ -136,13 +136,13 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   }
 
   /** Call when a call no longer uses its connection. */
-  slotFreed(target: Target<T, C>, call: C, reach: Reach): void {
+  slotFreed(target: Target<T, C>, call: C, reachability: Reachability): void {
     target.inflightCount -= 1;
     this.#inflightCount -= 1;
-    target.isBreaking = reach !== 'answered' && reach !== 'silent';
+    target.hasConnectionErrors = reachability !== 'answered' && reachability !== 'silent';
     const nowMs = this.#deps.clock.monotonicMs();
     target.endConnecting(call);
-    switch (reach) {
+    switch (reachability) {
       case 'answered':
         target.lastResponseAtMs = nowMs;
         target.hasResponded = true;
@@ -156,7 +156,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
         break;
       case 'nothing':
         if (call.probe) {
-          target.circuit.probeGivenUp(nowMs);
+          target.circuit.probeCancelled(nowMs);
         }
         break;
     }
@@ -341,7 +341,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       }
       // While a target's connections keep breaking, its calls are started only a few at a time: a
       // broken connection costs many times as much CPU as a response.
-      if (target.isBreaking && !this.#scheduler.mayContinue(target.sender)) {
+      if (target.hasConnectionErrors && !this.#scheduler.mayContinue(target.sender)) {
         return;
       }
       const call = target.dequeue();

@@ -55,7 +55,7 @@ export class Target<T extends Connections, C extends QueuedCall> {
    * The last call ended with neither a response nor a timeout, as on a broken connection. That
    * costs much CPU, so calls are started only a few at a time.
    */
-  isBreaking = false;
+  hasConnectionErrors = false;
   /** A logical timestamp for LRU eviction. */
   lastUse = 0;
   /** When the target last responded, or when its first call after being idle was sent. */
@@ -173,7 +173,7 @@ export class Circuit {
   }
 
   /** The circuit breaker's probe was cancelled without a result. */
-  probeGivenUp(nowMs: number): void {
+  probeCancelled(nowMs: number): void {
     if (this.#state.kind === 'halfOpen') {
       this.#state = { kind: 'open', openCount: this.#state.openCount, retryAtMs: nowMs };
     }

@@ -8,7 +8,7 @@
 import type { Socket } from 'node:net';
 import { type PeerCertificate, TLSSocket } from 'node:tls';
 import type { NodeId } from '../../raft/index.ts';
-import { plainHost } from '../config/egress-hosts.ts';
+import { normalizeHost } from '../config/egress-hosts.ts';
 
 type CertificateNames = Partial<Pick<PeerCertificate, 'subject' | 'subjectaltname'>>;
 
@@ -42,9 +42,9 @@ export class Bindings {
     const names = (presented.subjectaltname ?? '').split(', ');
     const claims = names.filter((name) => name.startsWith(SCHEME));
     const hostsIn = (pattern: RegExp): readonly string[] =>
-      names.flatMap((name) => pattern.exec(name)?.[1] ?? []).map(plainHost);
+      names.flatMap((name) => pattern.exec(name)?.[1] ?? []).map(normalizeHost);
     const isAt = (named: readonly string[]): boolean =>
-      hosts.some((host) => named.includes(plainHost(host)));
+      hosts.some((host) => named.includes(normalizeHost(host)));
     if (claims.length > 0) {
       if (
         claims.includes(`${SCHEME}node/${nodeId}`) ||

@@ -46,7 +46,7 @@ export interface DialHandlers {
 /** Starts an attempt; the result cancels it silently. */
 export function dial(deps: DialDeps, target: DialTarget, handlers: DialHandlers): Cancel {
   const attempt = new Attempt(deps, target, handlers);
-  return () => void attempt.giveUp();
+  return () => void attempt.abort();
 }
 
 class Attempt {
@@ -76,7 +76,7 @@ class Attempt {
   }
 
   /** Aborts the attempt. False: it had ended before. */
-  giveUp(): boolean {
+  abort(): boolean {
     if (!this.#end()) return false;
     this.#parser.close();
     this.#socket.destroy();
@@ -167,7 +167,7 @@ class Attempt {
   }
 
   #fail(failure: DialFailure): void {
-    if (this.giveUp()) this.#handlers.failed(failure);
+    if (this.abort()) this.#handlers.failed(failure);
   }
 
   #end(): boolean {

@@ -77,7 +77,7 @@ export class FrameParser {
   }
 
   /** Switches to the limit and handler of an authenticated connection, from the next frame on. */
-  handOver(bytesMax: number, onFrame: FrameHandler): void {
+  reconfigure(bytesMax: number, onFrame: FrameHandler): void {
     this.#bytesMax = bytesMax;
     this.#onFrame = onFrame;
   }

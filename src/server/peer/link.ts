@@ -43,7 +43,7 @@ export class Link {
     this.#queue = new WriteQueue(socket, deps.clock, deps.queueBytesMax);
     this.#lastReceivedMs = deps.clock.monotonicMs();
     this.#cancelWatch = this.#watchLater();
-    parser.handOver(deps.limits.frameBytesMax, (type, payload) => this.#frame(type, payload));
+    parser.reconfigure(deps.limits.frameBytesMax, (type, payload) => this.#frame(type, payload));
     socket.on('data', (chunk: Buffer) => this.#data(chunk));
     socket.on('drain', () => deps.drained?.());
     // What the error was does not matter here: the close that follows is what counts.

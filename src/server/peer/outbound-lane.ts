@@ -89,7 +89,7 @@ export class OutboundLane {
   }
 
   /** Drops the connection and reconnects. For when the peer process at its other end is gone. */
-  renew(): void {
+  reconnect(): void {
     this.#link?.close();
   }
 

@@ -63,7 +63,7 @@ export interface PeerNetworkDeps {
   /** A peer has seen a newer boot id of this node. */
   readonly outdated?: () => void;
   /** Receives the members' addresses whenever they may have changed. */
-  readonly located?: (members: readonly MemberAddresses[]) => void;
+  readonly onMemberAddresses?: (members: readonly MemberAddresses[]) => void;
   readonly listen: { readonly host: string; readonly port: number };
   readonly clock: Clock;
   readonly random: Random;
@@ -253,7 +253,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   #updatePeers(): void {
     if (this.#closed) return;
-    this.#deps.located?.(this.#peerTable.memberAddresses());
+    this.#deps.onMemberAddresses?.(this.#peerTable.memberAddresses());
     const contacts = this.#peerTable.contacts();
     for (const contact of contacts) {
       const peer = this.#peers.get(contact.nodeId);
@@ -298,7 +298,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     const peer = new Peer(contact, {
       self: () => this.#self(),
       secrets: (emptyBirthId) => this.secrets(emptyBirthId),
-      bound: (validated, socket) => this.#checkBinding(validated, socket),
+      checkBinding: (validated, socket) => this.#checkBinding(validated, socket),
       removed,
       outdated,
       hasRun,

@@ -45,7 +45,10 @@ export interface PeerDeps {
    */
   readonly secrets: (emptyBirthId: string | undefined) => Secrets;
   /** Checks the TLS binding: refuses a node that presents another node's certificate. */
-  readonly bound: (validated: Validated<SelfIdentity>, socket: Socket) => Validated<SelfIdentity>;
+  readonly checkBinding: (
+    validated: Validated<SelfIdentity>,
+    socket: Socket,
+  ) => Validated<SelfIdentity>;
   readonly sockets: SocketFactory;
   readonly clock: Clock;
   readonly random: Random;
@@ -144,7 +147,7 @@ export class Peer {
   }
 
   resendHello(): void {
-    this.#lanes.append.renew();
+    this.#lanes.append.reconnect();
   }
 
   send(message: Message): void {
@@ -175,10 +178,10 @@ export class Peer {
     const { bootId } = hello;
     if (hello.lane !== 'snapshot') this.#inbound.add(hello);
     this.#hasClosedGracefully = false;
-    const renewed = this.#bootId !== undefined && bootId > this.#bootId;
+    const hasRestarted = this.#bootId !== undefined && bootId > this.#bootId;
     this.#bootId = Math.max(bootId, this.#bootId ?? bootId);
     for (const lane of Object.values(this.#lanes)) {
-      if (renewed) lane.renew();
+      if (hasRestarted) lane.reconnect();
       lane.retryNow();
     }
   }
@@ -192,7 +195,7 @@ export class Peer {
 
   /** How to reach this peer for a lane. */
   target(lane: Lane, address = this.#lastAddress ?? this.contact.addresses[0]): DialTarget {
-    const { self, secrets, bound } = this.#deps;
+    const { self, secrets, checkBinding } = this.#deps;
     return {
       ...address,
       hello: () => {
@@ -202,7 +205,8 @@ export class Peer {
         return encodeHello({ ...self(), lane, toNodeId, toBirthId, founding: initialConfig });
       },
       secrets: () => secrets(this.#bootId === undefined ? this.contact.birthId : undefined),
-      validate: (welcome, socket) => bound(validateWelcome(welcome, self(), this.known), socket),
+      validate: (welcome, socket) =>
+        checkBinding(validateWelcome(welcome, self(), this.known), socket),
     };
   }
 

@@ -79,15 +79,15 @@ export class SnapshotReceiver {
     }
     this.#sendKeepalives();
     this.#consume(meta, { [Symbol.asyncIterator]: () => this.#iterate() }).then(
-      () => this.#sendVerdict(makeFrame(FRAME.snapshotDone)),
+      () => this.#sendResult(makeFrame(FRAME.snapshotDone)),
       (cause: unknown) => {
         const reason = Buffer.from(String(cause), 'utf8').subarray(0, REASON_BYTES_MAX);
-        this.#sendVerdict(makeFrame(FRAME.snapshotFailed, reason));
+        this.#sendResult(makeFrame(FRAME.snapshotFailed, reason));
       },
     );
   }
 
-  #sendVerdict(frame: Buffer): void {
+  #sendResult(frame: Buffer): void {
     this.#cancelKeepalive?.();
     this.#complete = true;
     this.#chunks = [];

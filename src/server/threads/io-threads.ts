@@ -51,11 +51,11 @@ export class IoThreads {
 
   /** Calls `run` when the main thread has received all that has arrived from services by now. */
   afterReading(run: () => void): void {
-    let leftCount = this.#serviceThreads.length;
+    let remainingCount = this.#serviceThreads.length;
     for (const thread of this.#serviceThreads) {
       thread.afterReading(() => {
-        leftCount -= 1;
-        if (leftCount === 0) run();
+        remainingCount -= 1;
+        if (remainingCount === 0) run();
       });
     }
   }
@@ -81,7 +81,7 @@ export class IoThreads {
     const { host, port, backlog, connectionsMax } = listening;
     const thread = this.#clientThread;
     thread.start();
-    thread.hold(true);
+    thread.setReferenced(true);
     const outcome = await new Promise<Parameters<Listener['settle']>[0]>((settle) => {
       this.#listener = { ...listening, settle, isStopping: false };
       thread.send({ kind: 'listen', host, port, backlog, connectionsMax });
@@ -110,7 +110,7 @@ export class IoThreads {
 
   #forgetListener(): void {
     this.#listener = undefined;
-    this.#clientThread.hold(false);
+    this.#clientThread.setReferenced(false);
   }
 
   #onMessage(message: FromThread): void {

@@ -110,8 +110,8 @@ export class SocketThread {
   }
 
   /** Sets whether the thread keeps the process alive. At first it does not. */
-  hold(isHeld: boolean): void {
-    if (isHeld) this.#running?.worker.ref();
+  setReferenced(isReferenced: boolean): void {
+    if (isReferenced) this.#running?.worker.ref();
     else this.#running?.worker.unref();
   }
 
@@ -131,7 +131,7 @@ export class SocketThread {
   }
 
   async close(): Promise<void> {
-    this.#breakAll(new Error('closed'));
+    this.#destroyConnections(new Error('closed'));
     const running = this.#running;
     this.#running = undefined;
     if (running !== undefined) await terminate(running);
@@ -204,7 +204,7 @@ export class SocketThread {
     clearInterval(running.checks);
     this.#running = undefined;
     Atomics.store(this.heartbeat, 0, 0n);
-    this.#breakAll(cause);
+    this.#destroyConnections(cause);
   }
 
   #onMessage(message: FromThread): void {
@@ -213,7 +213,7 @@ export class SocketThread {
       this.#ends.get(message.id)?.onMessage(message);
   }
 
-  #breakAll(error: Error): void {
+  #destroyConnections(error: Error): void {
     for (const end of this.#ends.values()) end.destroy(error);
   }
 }

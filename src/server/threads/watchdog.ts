@@ -11,7 +11,7 @@ export const CHECK_MS = 250;
  * Time counts only by this fraction while a thread starts, or waits for the disk, as on a machine
  * that swaps.
  */
-const WEAK_EVIDENCE = 1 / 12;
+const SLOW_STATE_WEIGHT = 1 / 12;
 /** The unit of CPU times in /proc, on every architecture that Node runs on. */
 const CLOCK_TICK_MS = 10;
 
@@ -21,22 +21,22 @@ export type ThreadState =
 
 /** Accumulates the time for which a thread is unresponsive. Pure. */
 export class Watchdog {
-  #evidenceMs = 0;
+  #unresponsiveMs = 0;
   #cpuMs: number | undefined;
 
   /** The thread has shown that it works. */
   reset(): void {
-    this.#evidenceMs = 0;
+    this.#unresponsiveMs = 0;
     this.#cpuMs = undefined;
   }
 
   /** To be called for each check that finds no response, however late the check is. */
   isStuck(state: ThreadState): boolean {
     if (state.kind === 'runnable') {
-      this.#evidenceMs += Math.min(2 * CHECK_MS, state.cpuMs - (this.#cpuMs ?? state.cpuMs));
+      this.#unresponsiveMs += Math.min(2 * CHECK_MS, state.cpuMs - (this.#cpuMs ?? state.cpuMs));
       this.#cpuMs = state.cpuMs;
-    } else this.#evidenceMs += CHECK_MS * (state.kind === 'blocked' ? 1 : WEAK_EVIDENCE);
-    return this.#evidenceMs >= STUCK_MS;
+    } else this.#unresponsiveMs += CHECK_MS * (state.kind === 'blocked' ? 1 : SLOW_STATE_WEIGHT);
+    return this.#unresponsiveMs >= STUCK_MS;
   }
 }
 

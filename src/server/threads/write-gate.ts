@@ -38,9 +38,9 @@ export class WriteGate {
     // The clocks are read in this order so that a stall in between can only shorten the lease.
     const nowMs = sharedNowMs();
     const wallMs = Date.now();
-    const leftMs = Math.min(untilMs - performance.now(), Number.MAX_SAFE_INTEGER);
+    const remainingMs = Math.min(untilMs - performance.now(), Number.MAX_SAFE_INTEGER);
     const endOf = (startMs: number): bigint =>
-      leftMs > 0 ? BigInt(Math.floor(startMs + leftMs)) : 0n;
+      remainingMs > 0 ? BigInt(Math.floor(startMs + remainingMs)) : 0n;
     Atomics.store(this.#cells, LEASE_END_CELL, endOf(nowMs));
     Atomics.store(this.#cells, LEASE_END_WALL_CELL, endOf(wallMs));
   }

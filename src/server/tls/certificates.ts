@@ -10,7 +10,7 @@ import { type Config, ConfigError, ownRegistryOf } from '../config/index.ts';
 import { usesTls } from '../config/tls-checks.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { PortTls } from './handshakes.ts';
-import { Keyring, type KeyringDeps, type Use } from './keyring.ts';
+import { Keyring, type KeyringDeps, type TlsPurpose } from './keyring.ts';
 import { expiryMsOf, type Files, UnusableFilesError } from './material.ts';
 import type { Reloadable } from './secret-files.ts';
 import { REJECTIONS, type Rejection, requireValidAsPeer, type Trust } from './trust.ts';
@@ -22,7 +22,7 @@ interface CertificatesDeps {
 }
 
 /** The files are polled, because a file watcher misses a symlink that is pointed elsewhere. */
-const READ_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 /** Warnings are rate-limited, because anyone who reaches a port can cause a rejection. */
 const WARN_EVERY_MS = 10_000;
 
@@ -79,7 +79,7 @@ export class Certificates {
   /** Starts polling the files. */
   start(): void {
     if (this.keyrings.length + this.others.length === 0) return;
-    this.#cancelReading = this.#deps.clock.after(READ_EVERY_MS, () => {
+    this.#cancelReading = this.#deps.clock.after(POLL_INTERVAL_MS, () => {
       this.reload('whenSettled');
       this.start();
     });
@@ -95,7 +95,7 @@ export class Certificates {
     this.#report();
   }
 
-  #open(use: Use, own: Pick<KeyringDeps, 'files' | 'check'>): Keyring {
+  #open(use: TlsPurpose, own: Pick<KeyringDeps, 'files' | 'check'>): Keyring {
     try {
       const keyring = new Keyring(use, { ...this.#deps, ...own, isStrict: this.#isStrict });
       this.keyrings.push(keyring);
@@ -132,7 +132,7 @@ export class Certificates {
   }
 }
 
-function filesOf(config: Config): Readonly<Record<Use, Files>> {
+function filesOf(config: Config): Readonly<Record<TlsPurpose, Files>> {
   const { tls, peerTls, participants } = config;
   const etcd = ownRegistryOf(config)?.tls;
   return {

@@ -22,7 +22,7 @@ import {
 } from './material.ts';
 
 /** What a set of TLS files is used for. */
-export type Use = 'api' | 'peer' | 'participants' | 'etcd';
+export type TlsPurpose = 'api' | 'peer' | 'participants' | 'etcd';
 
 export interface KeyringDeps {
   readonly files: Files;
@@ -52,7 +52,7 @@ const RETIRED_MS_MAX = 60_000;
 
 /** The current certificate, private key and CAs for one use of TLS, with their rotation. */
 export class Keyring {
-  readonly use: Use;
+  readonly use: TlsPurpose;
   readonly #deps: KeyringDeps;
   readonly #connections = new Map<TLSSocket, WatchedConnection>();
   readonly #listeners: ((material: Material) => void)[] = [];
@@ -63,7 +63,7 @@ export class Keyring {
   problem: string | undefined;
 
   /** @throws UnusableFilesError */
-  constructor(use: Use, deps: KeyringDeps) {
+  constructor(use: TlsPurpose, deps: KeyringDeps) {
     this.use = use;
     this.#deps = deps;
     this.#lastRead = readPem(deps.files, deps.isStrict);

@@ -40,18 +40,18 @@ export class SecretFiles {
    * Runs `read`. Returns undefined if it read a file that is not stable yet, and then ignores its
    * error too, because the file may be half written.
    */
-  settled<T>(read: () => T): T | undefined {
+  ifStable<T>(read: () => T): T | undefined {
     this.#hasChanged = false;
     try {
       const value = read();
-      return this.#isUnsettled() ? undefined : value;
+      return this.#isUnstable() ? undefined : value;
     } catch (error) {
-      if (this.#isUnsettled()) return undefined;
+      if (this.#isUnstable()) return undefined;
       throw error;
     }
   }
 
-  #isUnsettled(): boolean {
+  #isUnstable(): boolean {
     return this.#hasChanged;
   }
 }

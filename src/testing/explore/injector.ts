@@ -23,7 +23,7 @@ import {
   failuresAt,
   hasEvent,
   isBookkeeping,
-  isFromOutside,
+  isExternal,
   type Operation,
   operationOf,
 } from './point.ts';
@@ -39,7 +39,7 @@ export interface InjectorOptions {
   readonly plan: Plan;
   readonly allow: (failure: Failure) => unknown;
   /** Whether to collect the failures that could extend the plan, in `nextFailures`. */
-  readonly looksFurther: boolean;
+  readonly collectsNextFailures: boolean;
   readonly attemptsMax: number;
   /** The virtual time by which the run must end. */
   readonly untilMs: number;
@@ -56,7 +56,7 @@ export class Injector {
   readonly lines: Line[] = [];
   readonly failures: Failure[] = [];
   /** The failures that could follow those of the plan. */
-  readonly further: PlannedFailure[] = [];
+  readonly nextFailures: PlannedFailure[] = [];
   /** Why the run was aborted: too many attempts, a faulty `allow`, or too many points. */
   stopped: { readonly stuck: Operation } | { readonly misuse: unknown } | 'long' | undefined;
   readonly #cluster: MemoryCluster;
@@ -77,7 +77,7 @@ export class Injector {
   /**
    * The number of slow calls that fake providers (services with idempotency keys) are working on.
    */
-  #workingCount = 0;
+  #slowCallCount = 0;
 
   constructor(cluster: MemoryCluster, application: Application, options: InjectorOptions) {
     this.#cluster = cluster;
@@ -129,9 +129,9 @@ export class Injector {
     this.#waiting.sort(comparePoints);
     const point = this.#waiting.shift();
     if (point === undefined) return false;
-    if (point.sender?.isGone() === true) return true;
+    if (point.sender?.hasCrashed() === true) return true;
     if (this.#isInOutage(point)) point.disconnect();
-    else if (this.#isWithinBounds(point)) this.#pass(point);
+    else if (this.#isWithinBounds(point)) this.#deliverOrInject(point);
     return true;
   }
 
@@ -161,12 +161,12 @@ export class Injector {
     for (const key of this.#attempts.keys()) if (key.startsWith(prefix)) this.#attempts.delete(key);
   }
 
-  #pass(point: PendingPoint): void {
-    const { plan, looksFurther } = this.#options;
+  #deliverOrInject(point: PendingPoint): void {
+    const { plan, collectsNextFailures } = this.#options;
     const at = this.#pointCount;
     const planned = plan[this.failures.length];
-    if (planned === undefined && looksFurther) {
-      for (const { kind } of this.#possibleAt(point)) this.further.push({ at, kind });
+    if (planned === undefined && collectsNextFailures) {
+      for (const { kind } of this.#possibleAt(point)) this.nextFailures.push({ at, kind });
     }
     const failure =
       planned?.at === at
@@ -202,9 +202,9 @@ export class Injector {
    * that no call is in flight, and that half of the run's time is left afterwards.
    */
   #canPause({ provider }: Operation): boolean {
-    const leftMs = this.#options.untilMs - this.#cluster.time.nowMs;
-    const isQuiet = this.#late.length === 0 && this.#workingCount === 0;
-    return isQuiet && provider !== undefined && provider.keyLifetimeMs < leftMs / 2;
+    const remainingMs = this.#options.untilMs - this.#cluster.time.nowMs;
+    const isQuiet = this.#late.length === 0 && this.#slowCallCount === 0;
+    return isQuiet && provider !== undefined && provider.keyLifetimeMs < remainingMs / 2;
   }
 
   #canCancel(gid: string): boolean {
@@ -300,9 +300,9 @@ export class Injector {
 
   #serveSlowly(point: PendingPoint): void {
     this.#served.add(point.key);
-    this.#workingCount += 1;
+    this.#slowCallCount += 1;
     void point.serve('slow').then(({ text }) => {
-      this.#workingCount -= 1;
+      this.#slowCallCount -= 1;
       this.#report(`Only now, the provider finishes ${nameOf(point.operation)} → ${text}`);
     });
   }
@@ -341,7 +341,7 @@ export class Injector {
 function comparePoints(one: PendingPoint, other: PendingPoint): number {
   return (
     Number(one.isReordered) - Number(other.isReordered) ||
-    Number(isFromOutside(one.operation)) - Number(isFromOutside(other.operation)) ||
+    Number(isExternal(one.operation)) - Number(isExternal(other.operation)) ||
     Number(one.key > other.key) - Number(one.key < other.key)
   );
 }

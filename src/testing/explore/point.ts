@@ -77,7 +77,7 @@ export function operationOf(
 }
 
 /** Signals and cancellations come from outside the application that runs the workflow. */
-export function isFromOutside({ kind, op, transactionType }: Operation): boolean {
+export function isExternal({ kind, op, transactionType }: Operation): boolean {
   if (kind !== 'request') return false;
   return op === 'signalWorkflow' || (op === 'abort' && transactionType === 'workflow');
 }
@@ -97,7 +97,7 @@ export function hasEvent({ kind, body }: Operation, ...types: WorkflowEvent['typ
 }
 
 /** Whether the request records code that has already run, which its loss would repeat. */
-function recordsWhatHasRun(operation: Operation): boolean {
+function recordsCompletedWork(operation: Operation): boolean {
   const { kind, op } = operation;
   if (op === 'checkpointWorkflow')
     return hasEvent(operation, 'result', 'complete', 'continue', 'fail');
@@ -124,7 +124,7 @@ export function failuresAt(operation: Operation, now: RunState): readonly Failur
   const isWork = isCall || kind === 'step';
   // A TCC try is called by the application, which does not retry it.
   const isRetried = from === 'cluster' || transactionType === 'workflow';
-  const crashes = from === 'program' && now.canCrash && !isFromOutside(operation);
+  const crashes = from === 'program' && now.canCrash && !isExternal(operation);
   const beginsWait = hasEvent(operation, 'suspend') && !hasEvent(operation, 'fail');
   // types.ts describes each kind.
   const possible: Record<FailureKind, boolean> = {
@@ -134,7 +134,7 @@ export function failuresAt(operation: Operation, now: RunState): readonly Failur
     // The receiver of a two-phase message cannot reject it.
     refusal: isWork && isForward && transactionType !== 'msg' && !now.wasServed,
     'program-crash': crashes,
-    'early-program-crash': crashes && recordsWhatHasRun(operation),
+    'early-program-crash': crashes && recordsCompletedWork(operation),
     'leader-crash': from === 'cluster' || kind === 'request',
     late: isCall,
     // At a provider, the idempotency key makes this the same as `slow`.

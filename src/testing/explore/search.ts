@@ -112,7 +112,7 @@ async function tryAll(
       if (why !== undefined) gap ??= { depth: length - 1, why: `${why} (seed '${seedOf(plan)}')` };
       // Keep one plan more than can run, so that reaching `runsMax` is noticed.
       else
-        for (const next of trial.further.slice(0, runsMax + 1 - longer.length))
+        for (const next of trial.nextFailures.slice(0, runsMax + 1 - longer.length))
           longer.push([...plan, next]);
     }
     // Try plans with more rejected steps first: most bugs that need several failures are in

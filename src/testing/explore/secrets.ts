@@ -19,8 +19,8 @@ export function storedSecretIn(
     ([name, value]) => [name, textsIn(value).join('\n')] as const,
   );
   for (const [at, secret] of secrets.entries()) {
-    const spellings = encodingsOf([secret]);
-    const [name] = parts.find(([, text]) => spellings.some((one) => text.includes(one))) ?? [];
+    const encodings = encodingsOf([secret]);
+    const [name] = parts.find(([, text]) => encodings.some((one) => text.includes(one))) ?? [];
     if (name !== undefined)
       return `secrets[${at}] is stored in ${name} of the transaction ${transaction.definition.gid}`;
   }

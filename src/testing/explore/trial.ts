@@ -20,7 +20,7 @@ const ATTEMPTS_MAX = 100;
 /** The cluster's error text for a call whose idempotency key has expired. */
 const NOT_REPEATED = 'outcome unknown, and not repeated';
 /** Matches the cluster's text for a workflow that waits for its parent or children. */
-const RELATIVES = /^the (child |end of its (children|parent)$)/;
+const PARENT_OR_CHILD_WAIT = /^the (child |end of its (children|parent)$)/;
 /**
  * A WorkflowNotFoundError is recognized by this message, because its class may come from another
  * copy of the client (the option `library`).
@@ -53,13 +53,13 @@ export interface Trial {
   /** The timeline of the run, for the report. */
   readonly timeline: readonly string[];
   /** The failures that could extend the plan. Collected only with `collectsNextFailures`. */
-  readonly further: readonly PlannedFailure[];
+  readonly nextFailures: readonly PlannedFailure[];
 }
 
 export async function runTrial(
   scenario: Scenario<unknown>,
   plan: Plan,
-  looksFurther: boolean,
+  collectsNextFailures: boolean,
 ): Promise<Trial> {
   const cluster = new MemoryCluster(scenario);
   try {
@@ -72,7 +72,12 @@ export async function runTrial(
       const untilMs =
         cluster.time.nowMs + durationMs(scenario.within ?? DEFAULT_TIME_LIMIT, 'within');
       const bounds = { attemptsMax, untilMs };
-      const injector = new Injector(cluster, application, { plan, allow, looksFurther, ...bounds });
+      const injector = new Injector(cluster, application, {
+        plan,
+        allow,
+        collectsNextFailures,
+        ...bounds,
+      });
       const trial = await new Run({
         scenario,
         cluster,
@@ -138,7 +143,7 @@ class Run {
     const stalled = await this.#runToEnd();
     injector.stop();
     const timeline = timelineOf(injector.lines, this.#startMs);
-    const { failures, further, stopped, hasFollowedPlan } = injector;
+    const { failures, nextFailures, stopped, hasFollowedPlan } = injector;
     if (typeof stopped === 'object' && 'misuse' in stopped) throw stopped.misuse;
     const records = await this.#records();
     const planStatus = stopped === 'long' ? 'tooLong' : hasFollowedPlan ? 'followed' : 'diverged';
@@ -148,7 +153,14 @@ class Run {
     const problem = shouldCheck ? await this.#problem(records, stalled) : undefined;
     const ends = records.flatMap((record, at) => endText(record, records.length > 1 ? at + 1 : 0));
     const ending = { transactionCount: records.length, outcome: outcomeOf(records), needsOperator };
-    return { planStatus, problem, ...ending, failures, timeline: [...timeline, ...ends], further };
+    return {
+      planStatus,
+      problem,
+      ...ending,
+      failures,
+      timeline: [...timeline, ...ends],
+      nextFailures,
+    };
   }
 
   async #runToEnd(): Promise<StalledError | undefined> {
@@ -236,7 +248,7 @@ class Run {
   #neverEnds(records: readonly TransactionRecord[], stalled?: StalledError): Problem {
     const { cluster, injector, program: application, attemptsMax } = this.#deps;
     const unfinished = records.filter(isOpen);
-    const open = unfinished.find((one) => !waitsForRelative(one)) ?? unfinished[0];
+    const open = unfinished.find((one) => !waitsForParentOrChild(one)) ?? unfinished[0];
     const where = open === unfinished[0] ? '' : ` (in ${open?.gid})`;
     const age = durationText(cluster.time.nowMs - this.#startMs);
     const why =
@@ -278,8 +290,8 @@ function isOpen({ status }: TransactionRecord): boolean {
 }
 
 /** A parent cannot end before its children, nor a child that has returned before its parent. */
-function waitsForRelative({ waitingFor = '', lastError }: TransactionRecord): boolean {
-  return lastError === undefined && RELATIVES.test(waitingFor);
+function waitsForParentOrChild({ waitingFor = '', lastError }: TransactionRecord): boolean {
+  return lastError === undefined && PARENT_OR_CHILD_WAIT.test(waitingFor);
 }
 
 function isLeftToOperator(records: readonly TransactionRecord[]): boolean {
@@ -288,7 +300,7 @@ function isLeftToOperator(records: readonly TransactionRecord[]): boolean {
     branches.some(
       ({ status, lastError }) => status === 'prepared' && lastError?.includes(NOT_REPEATED),
     );
-  return open.some(isStopped) && open.every((one) => isStopped(one) || waitsForRelative(one));
+  return open.some(isStopped) && open.every((one) => isStopped(one) || waitsForParentOrChild(one));
 }
 
 function outcomeOf(records: readonly TransactionRecord[]): Trial['outcome'] {

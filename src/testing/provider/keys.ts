@@ -31,7 +31,7 @@ export class Keys {
   }
 
   /** A key that is `new` is in use from now until `finish`. */
-  claim(key: string, fingerprint: string, nowMs: number): KeyState {
+  acquire(key: string, fingerprint: string, nowMs: number): KeyState {
     const { lifetimeMs, comparesRequests } = this.#rules;
     const entry = this.#entries.get(key);
     const isExpired = entry?.response !== undefined && nowMs >= entry.sinceMs + lifetimeMs;

@@ -120,7 +120,7 @@ export class MemoryProvider implements Provider {
     if (slow?.hasBeenRepeated === true) await this.#time.work.waitFor(slow.finish());
     else if (slow !== undefined) slow.hasBeenRepeated = true;
     const fingerprint = `${sent.method} ${sent.url.href} ${text}`;
-    const known = responseTo(this.#keys.claim(key, fingerprint, this.#time.nowMs));
+    const known = responseTo(this.#keys.acquire(key, fingerprint, this.#time.nowMs));
     if (known !== undefined) return known;
     return await this.#runOrDelay(sent, key, async () => {
       let response = errorOf(500, 'internal', 'the route has thrown an error');

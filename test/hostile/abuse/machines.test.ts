@@ -85,7 +85,12 @@ it('a forged or damaged backup is refused before anything is written', async () 
   const restore = (bytes: Buffer): Promise<number> => {
     const path = join(root, 'backup');
     writeFileSync(path, bytes);
-    const command = { action: 'restore', path, isAgreed: true, acceptsDamage: false } as const;
+    const command = {
+      action: 'restore',
+      path,
+      acceptsDataLoss: true,
+      acceptsDamage: false,
+    } as const;
     return runDataCommand(command, config, { print: ignore, progress: ignore }).then(
       () => EXIT.ok,
       exitCodeOf,

@@ -194,7 +194,7 @@ export class ScenarioNode {
         return;
       }
       this.disk.write(write);
-      this.#cluster.post(write.release);
+      this.#cluster.post(write.sendAfterPersist);
       this.step({ kind: 'persisted', writeId: write.writeId });
     }
   }
@@ -353,7 +353,7 @@ export class ScenarioNode {
       case 'role':
         this.roles.push(effect.role);
         return;
-      case 'handOver':
+      case 'transferLeadership':
         // Only after a clock was set wrong, which no scenario does.
         return;
       case 'transferEnded':

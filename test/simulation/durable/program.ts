@@ -64,7 +64,7 @@ export class Program<Input> {
     this.#random = random;
     const { time, hosts, client } = world;
     this.#routes = transactionRoutes({
-      reader: new TransactionBodyReader(LIMITS, { cleansGids: true }),
+      reader: new TransactionBodyReader(LIMITS, { sanitizesGids: true }),
       requests: new TransactionRequests(
         {
           defaults: client.defaults,
@@ -193,7 +193,7 @@ export class Program<Input> {
       coordinator,
       parameters,
       text: () => body as string,
-      hold: () => undefined,
+      reserveBytes: () => undefined,
       ticket: UNLIMITED,
     };
     const { status, body: text, code } = await handle(request as ApiRequest);

@@ -146,8 +146,8 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/core/election.ts',
-        replace: "  if (state.role === 'leader') return true;\n  if (state.promisedAtMs",
-        by: '  if (state.nowMs >= 0) return false;\n  if (state.promisedAtMs',
+        replace: "  if (state.role === 'leader') return true;\n  if (state.stickySinceMs",
+        by: '  if (state.nowMs >= 0) return false;\n  if (state.stickySinceMs',
       },
     ],
   },
@@ -173,11 +173,12 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
       {
         file: 'raft/node/persister.ts',
         replace: "    this.#queue.push({ kind: 'effect', effect, bytes });\n",
-        by: "    this.#queue.push({ kind: 'effect', effect, bytes });\n    this.#deps.release(effect.release);\n",
+        by: "    this.#queue.push({ kind: 'effect', effect, bytes });\n    this.#deps.sendAfterPersist(effect.sendAfterPersist);\n",
       },
       {
         file: 'raft/node/persister.ts',
-        replace: '      for (const effect of effects) this.#deps.release(effect.release);\n',
+        replace:
+          '      for (const effect of effects) this.#deps.sendAfterPersist(effect.sendAfterPersist);\n',
         by: '',
       },
     ],

@@ -20,7 +20,7 @@ export const COPY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/replica/start-check.ts',
-        replace: 'copies.note(parseCopies(listed));',
+        replace: 'copies.recordReport(parseCopies(listed));',
         by: '',
       },
     ],

@@ -187,7 +187,7 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'renameHidesBehindOldName',
     'a renamed step runs again if its old name is still in the code',
     ['renames', 'although the old name is still in the code'],
-    ['client/durable/lookahead.ts', 'passed.has(row) || isGone(row)', 'isGone(row)'],
+    ['client/durable/lookahead.ts', 'bypassed.has(row) || isGone(row)', 'isGone(row)'],
   ),
   guard(
     'insertionTakenForRename',

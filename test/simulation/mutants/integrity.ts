@@ -68,8 +68,8 @@ export const INTEGRITY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/core/cluster-time.ts',
-        replace: 'const JUMP_HOLD_MS = 15 * 60_000;',
-        by: 'const JUMP_HOLD_MS = 0;',
+        replace: 'const JUMP_CONFIRMATION_MS = 15 * 60_000;',
+        by: 'const JUMP_CONFIRMATION_MS = 0;',
       },
     ],
   },

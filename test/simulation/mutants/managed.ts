@@ -107,8 +107,8 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/members/plan.ts',
-        replace: 'if (leftMs > 0) {',
-        by: 'if (leftMs > 1e9) {',
+        replace: 'if (remainingMs > 0) {',
+        by: 'if (remainingMs > 1e9) {',
       },
     ],
   },

@@ -38,8 +38,8 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/core/members/change.ts',
-        replace: 'if (!isSettled(state, leader)) return;',
-        by: 'if (change !== undefined && !isSettled(state, leader)) return;',
+        replace: 'if (!isConfigurationCommitted(state, leader)) return;',
+        by: 'if (change !== undefined && !isConfigurationCommitted(state, leader)) return;',
       },
     ],
   },

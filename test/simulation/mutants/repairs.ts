@@ -11,8 +11,8 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/patterns/saga-compensation.ts',
-        replace: ', NO_UNCOMMITTED_RESULTS)',
-        by: ', { ...NO_UNCOMMITTED_RESULTS, drivenSinceAccepted: true })',
+        replace: ', NO_UNCOMMITTED_PROGRESS)',
+        by: ', { ...NO_UNCOMMITTED_PROGRESS, drivenSinceAccepted: true })',
       },
     ],
   },

@@ -11,8 +11,8 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/patterns/saga-results.ts',
-        replace: "if (isHeld(view, from)) return 'commit';",
-        by: "if (isActionRow(row) && isHeld(view, from)) return 'commit';",
+        replace: "if (hasUncommittedResult(view, from)) return 'commit';",
+        by: "if (isActionRow(row) && hasUncommittedResult(view, from)) return 'commit';",
       },
     ],
   },

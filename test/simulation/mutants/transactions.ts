@@ -164,9 +164,9 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
         replace: "    case 'submitted':\n    case 'aborting':\n      return drive",
         by: `    case 'submitted':
       if (nowMs >= timeoutOf(transaction).atMs) {
-        return decide(held, { to: 'aborting', reason: 'late', compensate: [] });
+        return decide(uncommittedResults, { to: 'aborting', reason: 'late', compensate: [] });
       }
-      return drive(view, held, nowMs);
+      return drive(view, uncommittedResults, nowMs);
     case 'aborting':
       return drive`,
       },
@@ -201,9 +201,9 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
         replace: "    case 'submitted':\n    case 'aborting':\n      return drive",
         by: `    case 'submitted':
       if (!pending.drivenSinceAccepted) {
-        return decide(held, { to: 'aborting', reason: 'taken over', compensate: [] });
+        return decide(uncommittedResults, { to: 'aborting', reason: 'taken over', compensate: [] });
       }
-      return drive(view, held, nowMs);
+      return drive(view, uncommittedResults, nowMs);
     case 'aborting':
       return drive`,
       },
@@ -347,8 +347,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/patterns/workflow-requests.ts',
-        replace: "const leased = postponeCallback(stored, timeMs, 'progress');",
-        by: 'const leased = stored;',
+        replace: "const postponed = postponeCallback(stored, timeMs, 'progress');",
+        by: 'const postponed = stored;',
       },
     ],
   },

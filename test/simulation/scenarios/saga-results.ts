@@ -1,7 +1,7 @@
 // Sagas whose steps take the receipts of earlier steps, and whose compensations take their own. The bank gives
 // every response another receipt, so a payload shows from which response it was made.
 
-import { readNow } from '../../../src/engine/state/index.ts';
+import { readTransactionSync } from '../../../src/engine/state/index.ts';
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import { lastAttempt, type StepOptions } from '../../../src/engine/transaction/index.ts';
 import { encodeMovement } from '../bank.ts';
@@ -59,7 +59,7 @@ export class SagaResults implements Scenario {
     if (first !== undefined) this.stats['results.retries'] += 1;
     if (text !== (first ?? text))
       throw new InvariantViolated('RESULT', `${name} is sent with ${first}, and then with ${text}`);
-    const rows = readNow(replica.store.apply, gid, 'withoutPayloads')?.state.branches;
+    const rows = readTransactionSync(replica.store.apply, gid, 'withoutPayloads')?.state.branches;
     for (const [, step, value] of text.matchAll(/"of(\d)":(\w+)/g)) {
       const source = rows?.[2 * Number(step) + 1];
       const committed = source && lastAttempt(source)?.values?.['/receipt'];

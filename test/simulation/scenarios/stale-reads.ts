@@ -64,7 +64,7 @@ export class StaleReads implements Scenario {
     const leader = faults.leader();
     if (leader?.coordinator() === undefined || leader === host) return;
     leader.replica
-      ?.handOverLeadership(0, host.nodeId)
+      ?.transferLeadership(0, host.nodeId)
       .catch((error: unknown) => this.#world.fail(error));
   }
 

@@ -19,7 +19,7 @@ it('reuses a connection only if asked to, and repeats a read that met a closed o
   });
   const counts = [];
   for (const keepsAlive of [true, true, false, true]) {
-    await cluster.call('GET /v1/migration', {}, { keepsAlive });
+    await cluster.call('GET /v1/migration', {}, { keepAlive: keepsAlive });
     counts.push(connections.length);
   }
   expect([counts, requestCount]).toEqual([[1, 1, 2, 3], 5]);

@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { DataDirectoryClaim } from '../../../src/server/cluster/data-directory-claim.ts';
+import { DataDirectoryLock } from '../../../src/server/cluster/data-directory-lock.ts';
 
 let parent: string;
 let directory: string;
@@ -45,20 +45,22 @@ it.each(['node.lock', 'state-0/LOCK'])(
     mkdirSync(join(directory, 'state-0'));
     const { child, said } = await lockElsewhere(join(directory, name));
     expect(said).toBe('held');
-    await expect(DataDirectoryClaim.take(directory)).rejects.toMatchObject({ code: 'DATA_IN_USE' });
+    await expect(DataDirectoryLock.acquire(directory)).rejects.toMatchObject({
+      code: 'DATA_IN_USE',
+    });
     child.kill('SIGKILL');
     await once(child, 'exit');
-    await (await DataDirectoryClaim.take(directory)).release();
+    await (await DataDirectoryLock.acquire(directory)).release();
   },
 );
 
 it('a claim keeps a process in another container out', async () => {
-  const claim = await DataDirectoryClaim.take(directory);
+  const claim = await DataDirectoryLock.acquire(directory);
   expect((await lockElsewhere(join(directory, 'node.lock'))).said).toBe('taken');
   await claim.release();
 });
 
 it('a visitor leaves no file', async () => {
-  await (await DataDirectoryClaim.take(directory, true)).release();
+  await (await DataDirectoryLock.acquire(directory, true)).release();
   expect(readdirSync(directory)).toEqual(['identity']);
 });

@@ -2,8 +2,8 @@ import { getHeapStatistics } from 'node:v8';
 import { describe, expect, it } from 'vitest';
 import { heapLimitBytes } from '../../../src/server/metrics/heap-limit.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
-import { LastResult } from '../../../src/server/metrics/last-result.ts';
 import { metricsObserver } from '../../../src/server/metrics/observer.ts';
+import { StaleWhileRevalidate } from '../../../src/server/metrics/stale-while-revalidate.ts';
 import { raftStatus, statusSource, testApi } from './fakes.ts';
 
 async function own(metrics: Metrics) {
@@ -162,9 +162,9 @@ describe('the metrics of targets', () => {
     expect(all).toContain('assent_target_calls_total{target="other",result="http_5xx"} 1950');
     expect(all).toContain('assent_target_calls_total{target="http://h0:80",result="timeout"} 0');
     expect(String(all)).not.toContain('secret');
-    targets.forgetIdle(0);
+    targets.evictIdle(0);
     targets.called('http://h0/', outcome);
-    targets.forgetIdle(3_600_000);
+    targets.evictIdle(3_600_000);
     targets.called('http://h1/', outcome);
     const later = await series();
     expect(later).toHaveLength(3 * 20);
@@ -181,7 +181,7 @@ describe('the figures of transactions', () => {
   it('come from one scan at a time, for which nobody waits, and which rests afterwards', async () => {
     let nowMs = 0;
     const scans: ((value: number) => void)[] = [];
-    const last = new LastResult(
+    const last = new StaleWhileRevalidate(
       { monotonicMs: () => nowMs },
       () => new Promise<number>((end) => scans.push(end)),
     );

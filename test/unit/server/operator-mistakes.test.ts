@@ -6,10 +6,10 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DataDirectoryClaim } from '../../../src/server/cluster/data-directory-claim.ts';
+import { DataDirectoryLock } from '../../../src/server/cluster/data-directory-lock.ts';
 import { format } from '../../../src/server/cluster/format.ts';
 import { ConfigError, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
-import { listening } from '../../../src/server/listener/listening.ts';
+import { listenWithRetry } from '../../../src/server/listener/listening.ts';
 import { callsMaxOf, openFilesWarning } from '../../../src/server/listener/open-files.ts';
 import { Health } from '../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
@@ -170,30 +170,30 @@ describe('mistakes of operators', () => {
       const voters = [{ nodeId: 1, birthId: 'b1' }];
       await format(config, { clusterId: 'c', voters });
       const [first, second] = [replica(), replica()];
-      await first.claim();
-      const error = await failureOf(second.claim());
+      await first.lockDataDirectory();
+      const error = await failureOf(second.lockDataDirectory());
       expect(error.message).toBe(`node.dataDir ${dataDir} is in use by another process`);
       expect(exitCodeOf(error)).toBe(EXIT.inUse);
       await first.stop(1_000);
-      await second.claim();
+      await second.lockDataDirectory();
       await second.stop(1_000);
     },
   );
 
   it.runIf(process.platform === 'linux')('knows one directory by any of its names', async () => {
-    const claim = await DataDirectoryClaim.take(dataDir);
-    await failureOf(DataDirectoryClaim.take(join(dataDir, '..', dataDir.slice(tmpdir().length))));
+    const claim = await DataDirectoryLock.acquire(dataDir);
+    await failureOf(DataDirectoryLock.acquire(join(dataDir, '..', dataDir.slice(tmpdir().length))));
     await claim.release();
   });
 
   it.runIf(process.platform === 'linux')(
     'a directory that was deleted under its process is not taken for a new one',
     async () => {
-      const claim = await DataDirectoryClaim.take(dataDir);
+      const claim = await DataDirectoryLock.acquire(dataDir);
       for (let round = 0; round < 5; round += 1) {
         rmSync(dataDir, { recursive: true });
         mkdirSync(dataDir);
-        const next = await DataDirectoryClaim.take(dataDir);
+        const next = await DataDirectoryLock.acquire(dataDir);
         await next.release();
       }
       await claim.release();
@@ -211,7 +211,7 @@ describe('mistakes of operators', () => {
         other.once('error', reject).listen(port, '127.0.0.1', resolve);
       });
     const error = await failureOf(
-      listening({ host: '127.0.0.1', port, keys: KEYS }, listen, new RecordingLog()),
+      listenWithRetry({ host: '127.0.0.1', port, keys: KEYS }, listen, new RecordingLog()),
     );
     expect(error.message).toBe(
       `cannot listen on 127.0.0.1:${port}: the port is in use (EADDRINUSE); stop the other process, or change listen.httpPort`,
@@ -240,7 +240,7 @@ describe('mistakes of operators', () => {
       }
       return server.listen(address);
     };
-    const bound = await listening({ host: '127.0.0.1', port, keys: KEYS }, listen, log);
+    const bound = await listenWithRetry({ host: '127.0.0.1', port, keys: KEYS }, listen, log);
     expect(bound.port).toBe(port);
     // The system may have given the port to another outgoing connection in the meantime.
     expect(tries).toBeGreaterThanOrEqual(3);
@@ -255,7 +255,7 @@ describe('mistakes of operators', () => {
     const client = await connectFromUnsharedPort((service.address() as AddressInfo).port);
     const address = { host: '127.0.0.1', port: client.localPort ?? 0, keys: KEYS };
     const server = grpcServer();
-    const bound = listening(address, (at) => server.listen(at), new RecordingLog(), 200);
+    const bound = listenWithRetry(address, (at) => server.listen(at), new RecordingLog(), 200);
     await expect(bound).rejects.toThrow(/ephemeral range.*ip_local_reserved_ports/);
     await expect(bound).rejects.toMatchObject({ code: 'ADDRESS_IN_USE' });
     client.destroy();
@@ -265,7 +265,7 @@ describe('mistakes of operators', () => {
   it('an address of another machine is named with its setting, a defect is not disguised', async () => {
     const failing = (code: string) =>
       failureOf(
-        listening(
+        listenWithRetry(
           { host: '10.9.9.9', port: 1, keys: KEYS },
           () => Promise.reject(Object.assign(new Error(code), { code })),
           new RecordingLog(),

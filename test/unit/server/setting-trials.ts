@@ -243,9 +243,9 @@ export async function stopped(flags: Flags) {
       create: () => ({
         status: statusSource(),
         cluster: undefined,
-        claim: async () => undefined,
+        lockDataDirectory: async () => undefined,
         open: async () => new FakeCoordinator(),
-        handOverLeadership: async (timeoutMs) => {
+        transferLeadership: async (timeoutMs) => {
           told.handOverMs = timeoutMs;
         },
         stop: async (timeoutMs) => {

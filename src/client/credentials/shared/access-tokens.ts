@@ -56,9 +56,9 @@ const INTERVAL_MS_MIN = 1_000;
 const RESPONSE_BYTES_MAX = 64 * 1_024;
 const LIFETIME_S_DEFAULT = 300;
 const LIFETIME_S_MAX = 86_400;
-const RENEWAL_SHARE = 0.75;
+const RENEWAL_FRACTION = 0.75;
 /** The fraction of its lifetime for which a token is used. The rest covers network latency. */
-const USABLE_SHARE = 0.95;
+const USABLE_FRACTION = 0.95;
 const ACCESS_TOKEN = /^[!-~]{1,16384}$/;
 /** RFC 6749 §5.2 and RFC 8707. */
 const ERROR_CODE =
@@ -211,7 +211,7 @@ function readTokenResponse(
   const lifetimeMs = 1_000 * Math.min(lifetimeS, LIFETIME_S_MAX);
   return {
     token,
-    renewAtMs: requestedAtMs + RENEWAL_SHARE * lifetimeMs,
-    expiresAtMs: requestedAtMs + USABLE_SHARE * lifetimeMs,
+    renewAtMs: requestedAtMs + RENEWAL_FRACTION * lifetimeMs,
+    expiresAtMs: requestedAtMs + USABLE_FRACTION * lifetimeMs,
   };
 }

@@ -33,7 +33,7 @@ export interface TargetCredentials {
 type Fields = Readonly<Record<string, unknown>>;
 
 /** How the entries of cluster nodes and of workflow workers differ. */
-export interface Dialect {
+export interface EntryRules {
   readonly moreFields: readonly string[];
   /** Normalizes a target for comparison with calls. Returns undefined if it is invalid. */
   readonly targetOf: (text: string) => string | undefined;
@@ -75,11 +75,11 @@ const CONNECTION_HEADER =
 export function checkedEntry(
   value: unknown,
   path: string,
-  { moreFields, targetOf }: Dialect,
+  { moreFields, targetOf }: EntryRules,
 ): TargetCredentials & { readonly pathPrefix: string } {
   const fields = fieldsOf(value, path, [...ENTRY_FIELDS, ...moreFields]);
   const { target: text, pathPrefix = '', headers = {}, oauth2, clientCertificate } = fields;
-  const target = isText(text) ? targetOf(text) : undefined;
+  const target = isBoundedString(text) ? targetOf(text) : undefined;
   ensure(
     target !== undefined,
     `${path}.target`,
@@ -106,7 +106,7 @@ export function ensure(holds: boolean, path: string, rule: string): asserts hold
   if (!holds) throw new InvalidEntryError(`${path} ${rule}`);
 }
 
-export function isText(value: unknown): value is string {
+export function isBoundedString(value: unknown): value is string {
   return typeof value === 'string' && value !== '' && value.length <= TEXT_LENGTH_MAX;
 }
 
@@ -126,7 +126,10 @@ export function fieldsOf(value: unknown, path: string, known: readonly string[])
 }
 
 function isPathPrefix(value: unknown): value is string {
-  return value === '' || (isText(value) && PREFIX.test(value) && lenientPath(value) !== undefined);
+  return (
+    value === '' ||
+    (isBoundedString(value) && PREFIX.test(value) && lenientPath(value) !== undefined)
+  );
 }
 
 /** Returns the header names in lower case. */
@@ -149,7 +152,7 @@ function checkHeader(source: unknown, path: string): void {
   ensure(isObject(source), path, HEADER_FORM);
   const { file, env, value, prefix } = fieldsOf(source, path, ['file', 'env', 'value', 'prefix']);
   const isPrintable = (one: unknown = ''): boolean =>
-    one === '' || (isText(one) && HEADER_VALUE.test(one));
+    one === '' || (isBoundedString(one) && HEADER_VALUE.test(one));
   ensure(
     value === undefined ? isSource(file, env) : (file ?? env) === undefined,
     path,
@@ -163,14 +166,14 @@ function checkHeader(source: unknown, path: string): void {
 }
 
 function isSource(file: unknown, env: unknown): boolean {
-  return file === undefined ? isText(env) : isText(file) && env === undefined;
+  return file === undefined ? isBoundedString(env) : isBoundedString(file) && env === undefined;
 }
 
 function checkOAuth2(oauth2: unknown, path: string): void {
   const fields = fieldsOf(oauth2, path, OAUTH2_FIELDS);
   const { tokenUrl, clientSecret, authMethod = 'client_secret_basic' } = fields;
   ensure(
-    isText(tokenUrl) && isTokenUrl(tokenUrl),
+    isBoundedString(tokenUrl) && isTokenUrl(tokenUrl),
     `${path}.tokenUrl`,
     'must be an http:// or https:// URL without a user',
   );
@@ -206,7 +209,7 @@ function checkStringFields(
 ): void {
   for (const name of [...required, ...optional.filter((one) => fields[one] !== undefined)])
     ensure(
-      isText(fields[name]),
+      isBoundedString(fields[name]),
       `${path}.${name}`,
       `must be text of 1 to ${TEXT_LENGTH_MAX} characters`,
     );

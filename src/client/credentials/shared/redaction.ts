@@ -6,7 +6,7 @@ export const SECRET_LENGTH_MIN = 8;
 
 /** The forms in which a service may echo these secrets, the longest first. */
 export function encodingsOf(secrets: readonly string[]): readonly string[] {
-  const spellings = secrets
+  const encodings = secrets
     .flatMap(partsOf)
     .filter((part) => part.length >= SECRET_LENGTH_MIN)
     .flatMap((part) => {
@@ -21,7 +21,7 @@ export function encodingsOf(secrets: readonly string[]): readonly string[] {
       const base64 = Buffer.from(part).toString('base64').replace(/=+$/, '');
       return [part, json, ...escaped, inUrl, base64];
     });
-  return [...new Set(spellings)].sort((one, other) => other.length - one.length);
+  return [...new Set(encodings)].sort((one, other) => other.length - one.length);
 }
 
 /**
@@ -42,14 +42,14 @@ function partsOf(secret: string): readonly string[] {
  * Replaces the secrets in `text`. `encodings` comes from `encodingsOf`. A long response is
  * truncated, so a partial secret at its end is replaced too.
  */
-export function redacted(text: string, spellings: readonly string[]): string {
+export function redacted(text: string, encodings: readonly string[]): string {
   if (text.length < SECRET_LENGTH_MIN) return text;
   let result = text;
-  for (const spelling of spellings) result = result.replaceAll(spelling, REDACTED);
-  for (const spelling of spellings) {
-    const start = spelling.slice(0, SECRET_LENGTH_MIN);
-    let at = result.indexOf(start, result.length - spelling.length);
-    while (at !== -1 && !spelling.startsWith(result.slice(at))) at = result.indexOf(start, at + 1);
+  for (const encoding of encodings) result = result.replaceAll(encoding, REDACTED);
+  for (const encoding of encodings) {
+    const start = encoding.slice(0, SECRET_LENGTH_MIN);
+    let at = result.indexOf(start, result.length - encoding.length);
+    while (at !== -1 && !encoding.startsWith(result.slice(at))) at = result.indexOf(start, at + 1);
     if (at !== -1) result = result.slice(0, at) + REDACTED;
   }
   return result;

@@ -9,7 +9,7 @@ const SECRET_LENGTH_MAX = 8_192;
  * Describes an environment variable for an error message. An unusual name is hidden, because it may
  * be the secret itself, as with `env: process.env.KEY`.
  */
-export function shownVariable(name: string): string {
+export function describeVariable(name: string): string {
   return /^[A-Z_][A-Z\d_]*$/.test(name) ? `variable ${name}` : 'the variable that env names';
 }
 

@@ -79,7 +79,7 @@ export function recordCheckpoint(
   if (isFinal(stored.state.status)) return { result };
   if (seq === 0) {
     if (!mayRun(stored, checkpoint)) return { result: error(OLD_CLIENT) };
-    return { result, after: withRun(stored, run, at) };
+    return { result, after: withLeaseGranted(stored, run, at) };
   }
   if (isStale(stored, checkpoint)) return { result };
   const draft = new WorkflowDraft(stored, at);
@@ -90,7 +90,7 @@ export function recordCheckpoint(
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
   const isResolved = applyResolutions(draft, events);
-  const hasGivenUp = endExhaustedSteps(draft, events);
+  const hasFailedExhaustedStep = endExhaustedSteps(draft, events);
   const { length } = stored.definition.branches;
   // Whether the journal has rows that the run has not seen. Recording a wait can add one, by
   // assigning an earlier signal to that wait (signal-slots.ts).
@@ -99,10 +99,10 @@ export function recordCheckpoint(
     length > checkpoint.known ||
     draft.rows.slice(length).some(({ op }) => op === 'signal');
   // A run that ends in an error may not have consumed its signals.
-  const isCaughtUp = !isBehind && !hasGivenUp && events.at(-1)?.type !== 'error';
-  const hasUnseenResults = fireTimers(draft, isCaughtUp) || isBehind || hasGivenUp;
+  const isCaughtUp = !isBehind && !hasFailedExhaustedStep && events.at(-1)?.type !== 'error';
+  const hasUnseenResults = fireTimers(draft, isCaughtUp) || isBehind || hasFailedExhaustedStep;
   draft.alignCompensations();
-  settleLease(draft, checkpoint, hasUnseenResults);
+  renewOrReleaseLease(draft, checkpoint, hasUnseenResults);
   return { result: success(draft.transaction), after: draft.transaction };
 }
 
@@ -149,7 +149,7 @@ function withoutQuery(url: string | undefined): string | undefined {
 }
 
 /** Grants a free or expired lease if the worker is needed, but not to the run that had it last. */
-export function withRun(stored: Transaction, run: string, at: LogTime): Transaction {
+export function withLeaseGranted(stored: Transaction, run: string, at: LogTime): Transaction {
   if (!needsWorker(stored) || stored.state.lease?.run === run) return stored;
   const isFree = leaseHolder(stored) === undefined;
   const requested = isFree ? stored : acquireLease(stored, run, at);
@@ -300,7 +300,7 @@ function prepareToContinue(draft: WorkflowDraft): string | undefined {
   const open = draft.rows.find(({ op }, row) => isStep(op) && draft.isOpen(row));
   if (open !== undefined)
     return `step ${stepNameOf(open.branchId)} has no result, so the workflow cannot continue as new`;
-  draft.closeRefusedSteps();
+  draft.compensateRefusedSteps();
   return undefined;
 }
 
@@ -310,19 +310,19 @@ function prepareToContinue(draft: WorkflowDraft): string | undefined {
  * sure to undo it.
  */
 function endExhaustedSteps(draft: WorkflowDraft, events: readonly WorkflowEvent[]): boolean {
-  let hasGivenUp = false;
+  let hasFailedExhaustedStep = false;
   for (const event of events) {
     const row = event.type === 'exhausted' ? draft.find(event.name, 'action') : -1;
     if (event.type !== 'exhausted' || !isRunning(draft.state) || !draft.isOpen(row)) continue;
     draft.addDetails(row, { isExhausted: true });
     if (draft.progressOf(row)?.key?.sinceMs !== undefined) continue;
     draft.end(row, 'failed', event.data);
-    hasGivenUp = true;
+    hasFailedExhaustedStep = true;
     const compensation = draft.find(event.name, 'compensate', 'rollback');
     if (needsCompensationAfterRefusal(draft.progressOf(row)))
       draft.change(compensation, { isUndoRequired: true });
   }
-  return hasGivenUp;
+  return hasFailedExhaustedStep;
 }
 
 /**
@@ -444,7 +444,7 @@ function commit(draft: WorkflowDraft, { steps }: Event<'commit'>): string | unde
 }
 
 /** Renews or releases (`lease(0)`) the run's lease, and schedules the next callback. */
-function settleLease(
+function renewOrReleaseLease(
   draft: WorkflowDraft,
   checkpoint: Checkpoint,
   hasUnseenResults: boolean,

@@ -33,7 +33,7 @@ import { WorkflowDraft } from './draft.ts';
 /** Bounds the nesting of child workflows, which may be recursive. */
 const DEPTH_MAX = 10;
 /** Bounds the children that one command notifies: each reads and writes its parent again. */
-const NOTIFIED_AT_ONCE_MAX = 32;
+const NOTIFY_BATCH_SIZE = 32;
 
 type ChildEvent = WorkflowEvent & { readonly type: 'child' };
 type Context = Pick<OperationContext, 'table' | 'timeMs' | 'term' | 'clusterVersion'>;
@@ -144,10 +144,10 @@ export function notifyChildren(context: Context, stored: Transaction): void {
   const { table, timeMs } = context;
   if (isParked(stored, timeMs)) return;
   if (stored.state.lineage?.isOrphan === true && stored.state.status === 'prepared') {
-    table.save(stored, withoutParent(context, stored));
+    table.save(stored, endedAsOrphan(context, stored));
     return;
   }
-  const rows = dueJoins(stored, timeMs).slice(0, NOTIFIED_AT_ONCE_MAX);
+  const rows = dueJoins(stored, timeMs).slice(0, NOTIFY_BATCH_SIZE);
   if (rows.length === 0) return;
   const draft = new WorkflowDraft(stored, context);
   const changes: (readonly [Transaction, Transaction])[] = [];
@@ -166,7 +166,7 @@ export function notifyChildren(context: Context, stored: Transaction): void {
       if (after.state.status === 'succeed') draft.close(row, 'succeed');
       changes.push([child, after]);
     }
-    if (table.hasReadEnough) break;
+    if (table.isReadBudgetSpent) break;
   }
   // The parent is saved first, because a child that ends changes its parent again.
   table.save(stored, draft.transaction);
@@ -185,7 +185,7 @@ function succeeded(context: Context, child: Transaction): Transaction {
 }
 
 /** A child whose parent was force-stopped succeeds if it has returned, or else is stopped too. */
-function withoutParent(context: Context, child: Transaction): Transaction {
+function endedAsOrphan(context: Context, child: Transaction): Transaction {
   const { hasReturned, parent } = child.state.lineage ?? {};
   if (hasReturned === true) return succeeded(context, child);
   return forceStopped(child, { by: `its parent ${parent?.gid}`, reason: '' }, context.timeMs);

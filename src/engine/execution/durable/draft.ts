@@ -195,7 +195,7 @@ export class WorkflowDraft {
    * refused steps are compensated and its child workflows have ended.
    */
   succeed(): void {
-    this.closeRefusedSteps();
+    this.compensateRefusedSteps();
     const { transaction } = this;
     const isFinished = nextCompensation(transaction) === undefined && !hasOpenJoins(transaction);
     this.state.status = isFinished ? 'succeed' : 'submitted';
@@ -206,7 +206,7 @@ export class WorkflowDraft {
    * Requests the compensation of each step that its service refused, even if the workflow succeeds
    * (patterns/durable.ts DW4).
    */
-  closeRefusedSteps(): void {
+  compensateRefusedSteps(): void {
     for (const [row, step] of compensatedRows(this.transaction.definition)) {
       const isOpenCompensation = isCompensation(this.rows[row]?.op) && this.isOpen(row);
       if (isOpenCompensation && needsCompensationAfterRefusal(this.#progress[step]))

@@ -30,7 +30,7 @@ import {
 import { applyOutcome, buildTransaction, load, type OperationContext } from '../creation.ts';
 import { withAuthorRecorded } from '../principals.ts';
 import { differingWork } from '../resubmit.ts';
-import { HELD_BACK, isHeld } from '../uncertain.ts';
+import { HELD_ERROR, isHeld } from '../uncertain.ts';
 import { recordCheckpoint } from './checkpoint.ts';
 import { newChildren } from './children.ts';
 import { continueAsNew } from './continuation.ts';
@@ -76,7 +76,7 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   const stored = load(context, gid);
   if (stored === undefined) return unknownGid(gid);
   if (!isDurable(stored)) return failure(NOT_DURABLE);
-  if (isHeld(stored)) return HELD_BACK;
+  if (isHeld(stored)) return HELD_ERROR;
   const at = logTimeOf(context, rowsMax);
   let outcome =
     'checkpoint' in change

@@ -23,7 +23,7 @@ import {
   success,
   type Transaction,
 } from '../../transaction/index.ts';
-import { mayRun, withRun } from './checkpoint.ts';
+import { mayRun, withLeaseGranted } from './checkpoint.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
 import {
   consumedDataHashOf,
@@ -100,7 +100,7 @@ function wakeWorkflow(draft: WorkflowDraft, stored: Transaction, signal: Signal)
   const wakes = leaseHolder(stored) === undefined;
   if (wakes && !isWorkerFailing(stored)) draft.planCallback(at.timeMs);
   const run = wakes && mayRun(stored, signal) ? signal.run : undefined;
-  return run === undefined ? draft.transaction : withRun(draft.transaction, run, at);
+  return run === undefined ? draft.transaction : withLeaseGranted(draft.transaction, run, at);
 }
 
 /**

@@ -196,12 +196,12 @@ function wait(
   };
   const [first = -1, ...others] = rows;
   for (const row of others) set(row, {});
-  const paceMs = Math.max(1, limiter.paceMs(prefixes));
+  const rateLimitDelayMs = Math.max(1, limiter.rateLimitDelayMs(prefixes));
   const invited = Math.min(stillReserved, rows.length, limiter.slots(prefixes, 'reserved'));
-  if (invited > 0 && paceMs <= POLL.msMax) {
+  if (invited > 0 && rateLimitDelayMs <= POLL.msMax) {
     // The woken workflow has arrived before the rate limit allows a call: renew its reservation.
-    limiter.reserve(gid, queue, invited, paceMs);
-    set(first, { invited }, paceMs);
+    limiter.reserve(gid, queue, invited, rateLimitDelayMs);
+    set(first, { invited }, rateLimitDelayMs);
     return;
   }
   const end = stillReserved > 0 ? 'front' : 'back';
@@ -213,7 +213,7 @@ function wait(
     return;
   }
   const { atMs = timeMs } = ticket ?? {};
-  const pollMs = Math.max(POLL.msMin, timeMs - atMs, paceMs);
+  const pollMs = Math.max(POLL.msMin, timeMs - atMs, rateLimitDelayMs);
   const polls = seq - queue.first < POLL.placesMax && pollMs <= POLL.msMax;
   set(first, { ticket: { seq, atMs } }, polls ? pollMs : undefined);
 }

@@ -30,21 +30,21 @@ import {
 import { lengthOf, type Queue } from './queue.ts';
 
 /** One workflow's permits or reservations, under the limits of these path prefixes. */
-interface Claim {
+interface Allocation {
   readonly gid: string;
   readonly prefixes: readonly string[];
   readonly count: number;
   readonly untilMs: number;
 }
 
-interface Reservation extends Claim {
+interface Reservation extends Allocation {
   readonly queue: string;
 }
 
 /** One target's permits, reservations (`invitations`) and rate limiter state. */
-interface Account {
+interface LimiterState {
   readonly term: number;
-  readonly permits: readonly Claim[];
+  readonly permits: readonly Allocation[];
   readonly invitations: readonly Reservation[];
   /**
    * For each prefix, when the next call would start if all were evenly spaced (GCRA's theoretical
@@ -61,7 +61,7 @@ interface Account {
 type Requester = 'reserved' | 'unreserved' | 'leader';
 
 /** The replicated state of each target's rate and concurrency limiter. */
-export const PERMIT_ACCOUNTS = new Catalog<Account>('permits', TARGETS.countMax);
+export const LIMITER_STATES = new Catalog<LimiterState>('permits', TARGETS.countMax);
 /** The queues of each target at which workflows wait, in round-robin order. */
 export const PERMIT_QUEUES = new Catalog<readonly Queue[]>('permit-queues', TARGETS.countMax);
 
@@ -99,31 +99,37 @@ export class StepLimiter {
   /** Whether `save` is needed even if nothing else changes, to extend the permits (PL1). */
   readonly isOfEarlierTerm: boolean;
   readonly #at: LogTime;
-  readonly #paces: Map<string, number>;
-  readonly #stored: { readonly account: string; readonly queues: string };
-  #permits: readonly Claim[];
+  readonly #arrivalTimes: Map<string, number>;
+  readonly #stored: { readonly limiterState: string; readonly queues: string };
+  #permits: readonly Allocation[];
   #reservations: readonly Reservation[];
   #queues: readonly Queue[];
 
   constructor(state: ReadableState, target: string, at: LogTime) {
     const { timeMs, term } = at;
-    const stored = PERMIT_ACCOUNTS.get(state, target);
+    const stored = LIMITER_STATES.get(state, target);
     const { permits = [], invitations = [], paces = [] } = stored ?? {};
-    const isLive = ({ untilMs }: Claim): boolean => untilMs > timeMs;
-    const extended = (claim: Claim): Claim => ({ ...claim, untilMs: timeMs + LONGEST_LEASE_MS });
+    const isLive = ({ untilMs }: Allocation): boolean => untilMs > timeMs;
+    const extended = (allocation: Allocation): Allocation => ({
+      ...allocation,
+      untilMs: timeMs + LONGEST_LEASE_MS,
+    });
     this.record = targetAsOf(TARGETS.get(state, target) ?? defaultTargetRecord(target), timeMs);
     this.isOfEarlierTerm = stored !== undefined && stored.term < term;
     this.#at = at;
     this.#permits = this.isOfEarlierTerm ? permits.map(extended) : permits.filter(isLive);
     this.#reservations = invitations.filter(isLive);
-    this.#paces = new Map(paces.filter(([, atMs]) => atMs > timeMs));
+    this.#arrivalTimes = new Map(paces.filter(([, atMs]) => atMs > timeMs));
     this.#queues = PERMIT_QUEUES.get(state, target) ?? [];
-    this.#stored = { account: JSON.stringify(stored ?? ''), queues: JSON.stringify(this.#queues) };
+    this.#stored = {
+      limiterState: JSON.stringify(stored ?? ''),
+      queues: JSON.stringify(this.#queues),
+    };
     const missed = new Set(invitations.flatMap((one) => (isLive(one) ? [] : [one.queue])));
     for (const queue of this.#queues) if (missed.has(queue.id)) queue.probeAtMs ??= timeMs;
     // After a rate limit is raised, the next call must not wait out the old, longer interval.
-    for (const [prefix, atMs] of this.#paces)
-      this.#paces.set(prefix, Math.min(atMs, timeMs + BURST_MS + this.#intervalMs(prefix)));
+    for (const [prefix, atMs] of this.#arrivalTimes)
+      this.#arrivalTimes.set(prefix, Math.min(atMs, timeMs + BURST_MS + this.#intervalMs(prefix)));
   }
 
   /** Steps under a concurrency limit that are in flight, and entries of the queues. */
@@ -163,7 +169,7 @@ export class StepLimiter {
   }
 
   /** The time until the rate limits allow a call, after all calls that have a reservation. */
-  paceMs(prefixes: readonly string[]): number {
+  rateLimitDelayMs(prefixes: readonly string[]): number {
     const waits = prefixes.map(
       (prefix) =>
         this.#rateDebtMs(prefix) + countAt(this.#reservations, prefix) * this.#intervalMs(prefix),
@@ -177,7 +183,7 @@ export class StepLimiter {
     this.hold(gid, prefixes, count, untilMs);
     for (const prefix of prefixes) {
       const rateDebtMs = this.#rateDebtMs(prefix) + count * this.#intervalMs(prefix);
-      if (rateDebtMs > 0) this.#paces.set(prefix, this.#at.timeMs + rateDebtMs);
+      if (rateDebtMs > 0) this.#arrivalTimes.set(prefix, this.#at.timeMs + rateDebtMs);
     }
   }
 
@@ -208,7 +214,7 @@ export class StepLimiter {
    * Records that this workflow was woken, and moves its queue to the back of the round-robin order.
    * If the worker is only being probed, no capacity is reserved (PL3).
    */
-  calledBack(gid: string, queue: Queue, count: number): void {
+  recordWakeup(gid: string, queue: Queue, count: number): void {
     if (queue.probeAtMs === undefined) this.reserve(gid, queue, count);
     else queue.probeAtMs = this.#at.timeMs + RESERVATION_MS;
     this.#queues = [...this.#queues.filter((other) => other !== queue), queue];
@@ -256,7 +262,7 @@ export class StepLimiter {
     const times = [
       ...[...this.#permits, ...this.#reservations].map(({ untilMs }) => untilMs),
       ...this.#nonEmptyQueues().map(
-        ({ prefixes }) => timeMs + this.paceMs(prefixes) - WAKE_AHEAD_MS,
+        ({ prefixes }) => timeMs + this.rateLimitDelayMs(prefixes) - WAKE_AHEAD_MS,
       ),
       ...this.#nonEmptyQueues().map(({ probeAtMs = NEVER }) => probeAtMs),
       ...allRulesOf(this.record).map(({ pause }) => pause?.untilMs ?? NEVER),
@@ -271,25 +277,25 @@ export class StepLimiter {
       if (queues.length === 0) PERMIT_QUEUES.delete(state, target);
       else PERMIT_QUEUES.put(state, target, queues);
     }
-    const account: Account = {
+    const limiterState: LimiterState = {
       term: this.#at.term,
       permits: this.#permits,
       invitations: this.#reservations,
-      paces: [...this.#paces],
+      paces: [...this.#arrivalTimes],
     };
     if (
-      JSON.stringify(account) === this.#stored.account ||
-      PERMIT_ACCOUNTS.put(state, target, account)
+      JSON.stringify(limiterState) === this.#stored.limiterState ||
+      LIMITER_STATES.put(state, target, limiterState)
     )
       return;
     // The catalog is full. It has room for one limiter state per target, so one of them belongs to
     // a target without limits, and can be evicted.
-    const evicted = PERMIT_ACCOUNTS.names(state).find(
+    const evicted = LIMITER_STATES.names(state).find(
       (name) =>
         limitedPrefixesOf(TARGETS.get(state, name) ?? defaultTargetRecord(name)).length === 0,
     );
-    if (evicted !== undefined) PERMIT_ACCOUNTS.delete(state, evicted);
-    PERMIT_ACCOUNTS.put(state, target, account);
+    if (evicted !== undefined) LIMITER_STATES.delete(state, evicted);
+    LIMITER_STATES.put(state, target, limiterState);
   }
 
   #nonEmptyQueues(): readonly Queue[] {
@@ -313,7 +319,7 @@ export class StepLimiter {
 
   /** How far the theoretical arrival time of the next call lies in the future. */
   #rateDebtMs(prefix: string): number {
-    return Math.max(0, (this.#paces.get(prefix) ?? 0) - this.#at.timeMs);
+    return Math.max(0, (this.#arrivalTimes.get(prefix) ?? 0) - this.#at.timeMs);
   }
 
   #reservedCount(prefix: string, requester: Requester): number {
@@ -321,6 +327,6 @@ export class StepLimiter {
   }
 }
 
-function countAt(claims: readonly Claim[], prefix: string): number {
-  return claims.reduce((sum, one) => sum + (one.prefixes.includes(prefix) ? one.count : 0), 0);
+function countAt(allocations: readonly Allocation[], prefix: string): number {
+  return allocations.reduce((sum, one) => sum + (one.prefixes.includes(prefix) ? one.count : 0), 0);
 }

@@ -6,7 +6,7 @@
 import type { ServiceUrl } from '../../../engine/transaction/index.ts';
 import type { OwnRegistry } from '../../../server/config/index.ts';
 import type { Instance } from '../../../server/participants/discovery/directory.ts';
-import type { Listing, Registry } from '../registry.ts';
+import type { Registry, RegistryEntry } from '../registry.ts';
 import { type ClientDeps, EtcdClient } from './client.ts';
 import { entryOf, instancesOf, prefixOf } from './layouts.ts';
 
@@ -24,26 +24,26 @@ export class Etcd implements Registry {
     return instancesOf(url, await this.#client.list(prefixOf(url)));
   }
 
-  listing(own: OwnRegistry): Listing {
+  ownEntry(own: OwnRegistry): RegistryEntry {
     const client = this.#client;
     let leaseId: string | undefined;
     /** The lease with which the entry was last written. */
     let writtenWith: string | undefined;
     return {
-      keep: async (isWanted) => {
+      renewOrRegister: async (isWanted) => {
         let lease = leaseId;
         if (lease === undefined || !(await client.renew(lease)))
           lease = await client.grant(LEASE_S);
         const entry = entryOf(own, lease);
-        const isListed =
+        const isRegistered =
           writtenWith === lease && (await client.get(entry.key))?.value === entry.value;
-        if (isListed || !isWanted()) return false;
+        if (isRegistered || !isWanted()) return false;
         leaseId = lease;
         await client.put(entry);
         writtenWith = lease;
         return true;
       },
-      withdraw: async () => {
+      deregister: async () => {
         const lease = leaseId;
         if (lease === undefined) return false;
         leaseId = undefined;

@@ -69,9 +69,9 @@ export function fieldsIn(json: string): Fields {
 
 /** @throws EtcdError */
 export function readResponse(member: string, status: number, body: string): Fields {
-  const whole = fieldsIn(body);
+  const envelope = fieldsIn(body);
   // The response of a streaming method is wrapped.
-  const response = fieldsOf(whole['result'] ?? whole);
+  const response = fieldsOf(envelope['result'] ?? envelope);
   // Without this check of the header, any web server would seem to report that a service has no
   // instances.
   if (status === 200 && response['header'] !== undefined) return response;

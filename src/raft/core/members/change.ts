@@ -42,7 +42,7 @@ import {
   afterJoint,
   amended,
   changesVoters,
-  toleranceAround,
+  toleranceBeforeAndAfter,
   toleranceNeeded,
   validateChange,
   withLearners,
@@ -58,7 +58,7 @@ export function assessChange(state: CoreState, request: MembersChange): ChangeRe
   // Nodes to be promoted count as healthy, because the change waits until they are (M3).
   const isHealthy = (id: NodeId): boolean =>
     request.promote.includes(id) || isFollowing(state, leader, id);
-  const tolerance = toleranceAround(configuration, request, isHealthy);
+  const tolerance = toleranceBeforeAndAfter(configuration, request, isHealthy);
   const { before, after } = tolerance;
   if (before < 0 || after < 0) return { accepted: false, reason: 'noQuorum', tolerance };
   const toleranceMin = toleranceNeeded(request, before);
@@ -98,7 +98,7 @@ function blockerOf(state: CoreState, leader: LeaderState): ChangeRefusal | undef
   if (state.commitIndex < leader.ownTermIndex) return 'leaderNotReady';
   const isChanging =
     state.change !== undefined ||
-    !isSettled(state, leader) ||
+    !isConfigurationCommitted(state, leader) ||
     isJoint(configuration) ||
     !isVoter(configuration, state.nodeId);
   return isChanging ? 'changeUnderWay' : undefined;
@@ -112,7 +112,7 @@ function isFollowing(state: CoreState, leader: LeaderState, id: NodeId): boolean
 }
 
 /** Whether the configuration and an entry of this term are committed (M1). */
-function isSettled(state: CoreState, leader: LeaderState): boolean {
+function isConfigurationCommitted(state: CoreState, leader: LeaderState): boolean {
   return state.commitIndex >= Math.max(leader.ownTermIndex, state.configurations.currentIndex);
 }
 
@@ -124,7 +124,7 @@ export function continueChange(state: CoreState): void {
     if (change !== undefined) endChange(state, 'unknown');
     return;
   }
-  if (!isSettled(state, leader)) return;
+  if (!isConfigurationCommitted(state, leader)) return;
   if (change?.hasRolesToChange === false && !isJoint(configuration)) {
     endChange(state, 'done');
     return;
@@ -169,7 +169,7 @@ function checkReadiness(state: CoreState, leader: LeaderState, change: PendingCh
     return peer.ackedRound >= round && peer.matchIndex >= index;
   };
   if (!request.promote.every(isReady)) return false;
-  const { before, after } = toleranceAround(state.configuration, request, isReady);
+  const { before, after } = toleranceBeforeAndAfter(state.configuration, request, isReady);
   return before >= 0 && after >= change.toleranceMin;
 }
 

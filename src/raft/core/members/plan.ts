@@ -45,7 +45,7 @@ export function validateChange(
   return undefined;
 }
 
-export function toleranceAround(
+export function toleranceBeforeAndAfter(
   current: Configuration,
   change: MembersChange,
   isHealthy: (id: NodeId) => boolean,

@@ -78,7 +78,11 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
     ),
     method('Abort', 'progress', asInternal, async (coordinator, message: DtmRequest, ticket) =>
       empty(
-        await requests.abort(coordinator, inputs.named(transactionRefOfRequest(message)), ticket),
+        await requests.abort(
+          coordinator,
+          inputs.transactionRef(transactionRefOfRequest(message)),
+          ticket,
+        ),
       ),
     ),
     method(

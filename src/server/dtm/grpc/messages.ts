@@ -4,9 +4,9 @@ import type { JsonLimits, Transaction } from '../../../engine/transaction/index.
 import { InvalidRequestError } from '../../listener/errors.ts';
 import { wellFormed } from '../../listener/text.ts';
 import {
+  leaseView,
   type RawRegistration,
   type RawTransaction,
-  shownLease,
   type TransactionRef,
   workflowProgresses,
 } from '../index.ts';
@@ -115,7 +115,7 @@ export function rawRegistration(request: DtmBranchRequest): RawRegistration {
 /** Includes the result, for a client that reruns a finished workflow (docs/protocol.md §12.2). */
 export function progressesReply(transaction: Transaction): DtmProgressesReply {
   const { gid, type, status, rollbackReason, result } = transaction.state;
-  const lease = shownLease(transaction);
+  const lease = leaseView(transaction);
   return {
     Transaction: {
       Gid: gid,

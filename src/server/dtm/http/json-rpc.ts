@@ -137,7 +137,7 @@ export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<st
     [
       'abort',
       async (coordinator, params, { ticket }) =>
-        requests.abort(coordinator, reader.readNamed(params), ticket),
+        requests.abort(coordinator, reader.readTransactionRef(params), ticket),
     ],
     [
       'registerBranch',

@@ -21,8 +21,8 @@ import { readReply } from '../../listener/reply.ts';
 import { isTransactionType, type TransactionRequests, validateGid } from '../index.ts';
 import { seesPayloads } from './masked-view.ts';
 import {
+  allByGidText,
   estimatedMemoryBytes,
-  foundText,
   LISTED_LENGTH_MAX,
   listText,
   queryBytes,
@@ -32,7 +32,7 @@ import type { ViewOptions } from './transaction-view.ts';
 
 export interface QueryRoutesOptions {
   readonly authorizer: { readonly auditThrottle: Pick<Authorizer['auditThrottle'], 'audit'> };
-  readonly times: ViewOptions;
+  readonly viewOptions: ViewOptions;
   readonly listLimitMax: number;
   readonly responseBytesMax: number;
   readonly timeoutToFailMs: () => number;
@@ -86,14 +86,14 @@ function wholeSecond(timeMs: number): number {
 
 class QueryRoutes {
   readonly #options: QueryRoutesOptions;
-  readonly #lists = new ConcurrencyLimit({ atOnceMax: 2, waitingMax: WAITING_MAX });
-  readonly #resets = new ConcurrencyLimit({ atOnceMax: 1, waitingMax: WAITING_MAX });
+  readonly #lists = new ConcurrencyLimit({ concurrencyMax: 2, waitingMax: WAITING_MAX });
+  readonly #resets = new ConcurrencyLimit({ concurrencyMax: 1, waitingMax: WAITING_MAX });
 
   constructor(options: QueryRoutesOptions) {
     this.#options = options;
   }
 
-  async query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<ApiResponse> {
+  async query({ coordinator, parameters, reserveBytes, actor }: ApiRequest): Promise<ApiResponse> {
     const { responseBytesMax } = this.#options;
     const gid = parameters.text('gid');
     if (gid === '') throw new InvalidRequestError('no gid specified');
@@ -103,13 +103,13 @@ class QueryRoutes {
     const reply = readReply(await coordinator.query(gid));
     if (reply.kind !== 'success') return replyResponse(reply);
     if (reply.value === undefined) return nothing;
-    // `hold` counts the response against the node's limit on in-flight bytes.
-    hold(queryBytes(reply.value, responseBytesMax));
+    // `reserveBytes` counts the response against the node's limit on in-flight bytes.
+    reserveBytes(queryBytes(reply.value, responseBytesMax));
     // A service (`txn:write` without `payload:read`) cannot list gids, so it may see the payloads
     // of one that it knows. Only a token's gid prefix confines it to its own transactions.
-    const isOwn = hasPermission(actor, 'txn:write') && !hasPermission(actor, 'payload:read');
-    const times = isOwn ? this.#options.times : this.#viewFor(actor, gid);
-    return textResponse(await queryText(reply.value, times, responseBytesMax));
+    const isService = hasPermission(actor, 'txn:write') && !hasPermission(actor, 'payload:read');
+    const viewOptions = isService ? this.#options.viewOptions : this.#viewFor(actor, gid);
+    return textResponse(await queryText(reply.value, viewOptions, responseBytesMax));
   }
 
   async all(request: ApiRequest): Promise<ApiResponse> {
@@ -123,8 +123,11 @@ class QueryRoutes {
     return this.#lists.serve(request, () => this.#list(request, filter));
   }
 
-  async #list({ coordinator, hold, actor }: ApiRequest, filter: ListFilter): Promise<ApiResponse> {
-    hold(filter.bytesMax);
+  async #list(
+    { coordinator, reserveBytes, actor }: ApiRequest,
+    filter: ListFilter,
+  ): Promise<ApiResponse> {
+    reserveBytes(filter.bytesMax);
     const reply = readReply(await coordinator.list(filter));
     if (reply.kind !== 'success') return replyResponse(reply);
     return textResponse(
@@ -148,15 +151,15 @@ class QueryRoutes {
 
   /** How transactions are rendered for this actor: with payloads, which is audited, or masked. */
   #viewFor(actor: Actor, subject: string): ViewOptions {
-    const { times, authorizer } = this.#options;
+    const { viewOptions, authorizer } = this.#options;
     if (hasPermission(actor, 'payload:read'))
       authorizer.auditThrottle.audit(actor, { action: 'payload.read', subject });
-    return seesPayloads(actor) ? times : { ...times, isMasked: true };
+    return seesPayloads(actor) ? viewOptions : { ...viewOptions, isMasked: true };
   }
 
   /** With a gid all other filters are ignored, and `position` comes back as it was sent. */
   async #allByGid(
-    { coordinator, parameters, hold, actor }: ApiRequest,
+    { coordinator, parameters, reserveBytes, actor }: ApiRequest,
     gid: string,
   ): Promise<ApiResponse> {
     const { responseBytesMax } = this.#options;
@@ -166,9 +169,9 @@ class QueryRoutes {
     const reply = readReply(await coordinator.query(gid));
     if (reply.kind !== 'success') return replyResponse(reply);
     if (reply.value === undefined) return nothing;
-    hold(estimatedMemoryBytes(reply.value));
+    reserveBytes(estimatedMemoryBytes(reply.value));
     return textResponse(
-      await foundText(reply.value, position, this.#viewFor(actor, gid), responseBytesMax),
+      await allByGidText(reply.value, position, this.#viewFor(actor, gid), responseBytesMax),
     );
   }
 }

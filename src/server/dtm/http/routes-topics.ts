@@ -103,12 +103,17 @@ export function topicRoutes(options: TopicRoutesOptions): readonly Route[] {
     return replyResponse(await topics.deleteTopic(coordinator, segment));
   }
 
-  async function scan({ coordinator, parameters, hold, actor }: ApiRequest): Promise<ApiResponse> {
+  async function scan({
+    coordinator,
+    parameters,
+    reserveBytes,
+    actor,
+  }: ApiRequest): Promise<ApiResponse> {
     const limit = parameters.limit(listLimitMax);
     const position = parameters.text('position');
     if (isOtherCategory(parameters)) return valueResponse({ kv: [], next_position: '' });
     // Reserves the largest possible response against the node's limit on bytes in flight.
-    hold(bytesMax);
+    reserveBytes(bytesMax);
     const reply = await topics.list(coordinator, { name: '', position, limit, bytesMax });
     if (reply.kind !== 'success') return replyResponse(reply);
     const { kv, nextPosition } = await pageText(reply.value, time, bytesMax, actor);
@@ -119,10 +124,15 @@ export function topicRoutes(options: TopicRoutesOptions): readonly Route[] {
    * Without `key`, returns only the category's first page, because responses are bounded
    * (architecture.md P8). scanKV continues from there.
    */
-  async function query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<ApiResponse> {
+  async function query({
+    coordinator,
+    parameters,
+    reserveBytes,
+    actor,
+  }: ApiRequest): Promise<ApiResponse> {
     if (isOtherCategory(parameters)) return valueResponse({ kv: [] });
     const filter = { name: parameters.text('key'), position: '', limit: listLimitMax, bytesMax };
-    if (filter.name === '') hold(bytesMax);
+    if (filter.name === '') reserveBytes(bytesMax);
     const reply = await topics.list(coordinator, filter);
     if (reply.kind !== 'success') return replyResponse(reply);
     const { kv, nextPosition } = await pageText(reply.value, time, bytesMax, actor);

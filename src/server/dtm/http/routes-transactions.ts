@@ -27,14 +27,14 @@ import type { ViewOptions } from './transaction-view.ts';
 export interface TransactionRoutesOptions {
   readonly reader: TransactionBodyReader;
   readonly requests: TransactionRequests;
-  readonly times: ViewOptions;
+  readonly viewOptions: ViewOptions;
   readonly version: string;
   /** Whether a test has moved this node's clock forward. */
   readonly hasSkippedTime?: (() => boolean) | undefined;
 }
 
 export function transactionRoutes(options: TransactionRoutesOptions): readonly Route[] {
-  const { reader, requests, times, version } = options;
+  const { reader, requests, viewOptions, version } = options;
 
   async function prepare({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
     return replyResponse(await requests.prepare(coordinator, reader.readTransaction(text())));
@@ -48,7 +48,9 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
   }
 
   async function abort({ coordinator, text, ticket }: ApiRequest): Promise<ApiResponse> {
-    return replyResponse(await requests.abort(coordinator, reader.readNamed(text()), ticket));
+    return replyResponse(
+      await requests.abort(coordinator, reader.readTransactionRef(text()), ticket),
+    );
   }
 
   async function registerBranch({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
@@ -61,23 +63,29 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     }
   }
 
-  async function prepareWorkflow({ coordinator, text, hold }: ApiRequest): Promise<ApiResponse> {
+  async function prepareWorkflow({
+    coordinator,
+    text,
+    reserveBytes,
+  }: ApiRequest): Promise<ApiResponse> {
     const transaction = reader.readTransaction(text());
     const reply = await requests.prepareWorkflow(coordinator, transaction);
     if (reply.kind !== 'success') return replyResponse(reply);
     // Counts the response's memory against the node's limit while it is built.
-    hold(estimatedMemoryBytes(reply.value));
-    return textResponse(await workflowText(reply.value, times));
+    reserveBytes(estimatedMemoryBytes(reply.value));
+    return textResponse(await workflowText(reply.value, viewOptions));
   }
 
   async function forceStop(request: ApiRequest): Promise<ApiResponse> {
     const { coordinator, text, actor } = request;
     const by = actor.method === 'anonymous' ? `http ${actor.address}` : actor.name;
-    return replyResponse(await requests.forceStop(coordinator, reader.readNamed(text()), by));
+    return replyResponse(
+      await requests.forceStop(coordinator, reader.readTransactionRef(text()), by),
+    );
   }
 
   async function resetNextCronTime({ coordinator, text }: ApiRequest): Promise<ApiResponse> {
-    const { gid } = reader.readNamed(text());
+    const { gid } = reader.readTransactionRef(text());
     return replyResponse(await requests.resetNextCronTime(coordinator, gid));
   }
 

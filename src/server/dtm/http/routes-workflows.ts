@@ -65,18 +65,22 @@ export function workflowRoutes(
   }
 
   async function query(request: ApiRequest): Promise<ApiResponse> {
-    const { coordinator, parameters, ticket, hold } = request;
+    const { coordinator, parameters, ticket, reserveBytes } = request;
     const gid = checkGid(parameters.text('gid'));
     if (parameters.text('history') === 'true')
       return responseOf(request, await requests.read(coordinator, gid, ticket), historyView);
     if (parameters.text('wait') !== 'true')
       return responseOf(request, await requests.read(coordinator, gid, ticket), progressView);
-    let held = 0;
+    let reservedBytes = 0;
     const reply = await requests.poll(coordinator, gid, ticket, (workflow) => {
-      held = estimatedMemoryBytes(workflow);
-      hold(held);
+      reservedBytes = estimatedMemoryBytes(workflow);
+      reserveBytes(reservedBytes);
     });
-    return responseOf({ hold: (bytes) => hold(Math.max(0, bytes - held)) }, reply, progressView);
+    return responseOf(
+      { reserveBytes: (bytes) => reserveBytes(Math.max(0, bytes - reservedBytes)) },
+      reply,
+      progressView,
+    );
   }
 
   return [
@@ -97,12 +101,12 @@ function leaseReleasingCheckpoint(): Checkpoint {
 }
 
 function responseOf(
-  { hold }: Pick<ApiRequest, 'hold'>,
+  { reserveBytes }: Pick<ApiRequest, 'reserveBytes'>,
   reply: Reply<Transaction>,
   view: (workflow: Transaction) => unknown,
 ): ApiResponse {
   const success = (workflow: Transaction): ApiResponse => {
-    hold(estimatedMemoryBytes(workflow));
+    reserveBytes(estimatedMemoryBytes(workflow));
     return valueResponse(view(workflow));
   };
   return replyResponse(reply, success, subcodeOfWorkflow);

@@ -38,7 +38,7 @@ export function dtmRoutes(
   const requests = new TransactionRequests(requestsOptions, deps.egress);
   const topics = new TopicRequests(requestsOptions, deps.egress);
   const time = timeFormatOf(api.timeZoneOffset);
-  const times = { format: time, nowMs: () => clock.wallMs() };
+  const viewOptions = { format: time, nowMs: () => clock.wallMs() };
   const responseLimits = {
     listLimitMax: api.listLimitMax,
     responseBytesMax: responseBytesMax(config),
@@ -46,13 +46,13 @@ export function dtmRoutes(
   const timeoutToFailMs = (): number => requestsOptions.defaults.timeoutToFailMs;
   const routes = [
     ...transactionRoutes({
-      reader: new TransactionBodyReader(inputLimits(config), { cleansGids: true }),
+      reader: new TransactionBodyReader(inputLimits(config), { sanitizesGids: true }),
       requests,
-      times,
+      viewOptions,
       version,
       hasSkippedTime,
     }),
-    ...queryRoutes({ ...responseLimits, times, timeoutToFailMs, requests, authorizer }),
+    ...queryRoutes({ ...responseLimits, viewOptions, timeoutToFailMs, requests, authorizer }),
     ...topicRoutes({ ...responseLimits, time, topics }),
   ];
   return { routes, requests, topics };

@@ -4,11 +4,11 @@ import type { TransactionInput } from '../../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
 import { wellFormed } from '../../listener/text.ts';
 import {
-  cleanGid,
   type InputLimits,
   type RawOptions,
   type RegistrationInput,
   registrationInput,
+  sanitizeGid,
   TransactionInputs,
   type TransactionRef,
 } from '../index.ts';
@@ -65,29 +65,29 @@ const BRANCH_NAMES = [
 export class UnreadableBodyError extends InvalidRequestError {}
 
 /**
- * `cleansGids`: the HTTP routes sanitize a gid, and JSON-RPC does not (docs/protocol.md §1.1, §2).
+ * `sanitizesGids`: the HTTP routes sanitize a gid, and JSON-RPC does not (docs/protocol.md §1.1, §2).
  */
 export class TransactionBodyReader {
   readonly #fields: BodyReader<(typeof NAMES)[number]>;
   readonly #branchFields: BodyReader<(typeof BRANCH_NAMES)[number]>;
   readonly #inputs: TransactionInputs;
   readonly limits: InputLimits;
-  readonly #cleansGids: boolean;
+  readonly #sanitizesGids: boolean;
 
-  constructor(limits: InputLimits, options: { readonly cleansGids: boolean }) {
+  constructor(limits: InputLimits, options: { readonly sanitizesGids: boolean }) {
     this.#fields = new BodyReader(NAMES, limits);
     this.#branchFields = new BodyReader(BRANCH_NAMES, limits);
     this.#inputs = new TransactionInputs(limits);
     this.limits = limits;
-    this.#cleansGids = options.cleansGids;
+    this.#sanitizesGids = options.sanitizesGids;
   }
 
   /**
    * Reads a request that only refers to a transaction, such as abort. @throws InvalidRequestError
    */
-  readNamed(text: string): TransactionRef {
+  readTransactionRef(text: string): TransactionRef {
     const fields = this.#fields.read(text);
-    return this.#inputs.named({
+    return this.#inputs.transactionRef({
       gid: this.#gid(readText(fields, 'gid')),
       type: readText(fields, 'trans_type'),
       rollbackReason: readText(fields, 'rollback_reason'),
@@ -144,7 +144,7 @@ export class TransactionBodyReader {
   }
 
   #gid(gid: string): string {
-    return this.#cleansGids ? cleanGid(gid) : gid;
+    return this.#sanitizesGids ? sanitizeGid(gid) : gid;
   }
 }
 

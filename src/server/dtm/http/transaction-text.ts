@@ -7,7 +7,7 @@ import type { Transaction } from '../../../engine/transaction/index.ts';
 import { jsonTextWithEscapedKeywords } from '../../http/json-text.ts';
 import { base64Pieces, ChunkedText, LongValue, viewText } from '../../http/long-json.ts';
 import { requestSlice } from '../../http/pacing.ts';
-import { shownLease } from '../index.ts';
+import { leaseView } from '../index.ts';
 import { maskedView } from './masked-view.ts';
 import { branchRows, branchView, transactionView, type ViewOptions } from './transaction-view.ts';
 
@@ -48,7 +48,7 @@ function base64Length(byteLength: number): number {
 async function addBranches(
   to: ChunkedText,
   transaction: Transaction,
-  times: ViewOptions,
+  viewOptions: ViewOptions,
   lengthMax: number,
   timeSlice: TimeSlice,
 ): Promise<number> {
@@ -63,9 +63,9 @@ async function addBranches(
   for (const [at, row] of rows.entries()) {
     const lengthLeft = lengthMax - to.length;
     const dataLengthLeft = lengthLeft - ROW_LENGTH * (rows.length - at);
-    const view = branchView(transaction, row, times.format, dataOf);
+    const view = branchView(transaction, row, viewOptions.format, dataOf);
     const text = await viewText(
-      times.isMasked === true ? maskedView(view) : view,
+      viewOptions.isMasked === true ? maskedView(view) : view,
       dataLengthLeft,
       timeSlice,
     );
@@ -83,15 +83,19 @@ function base64Value(payload: Uint8Array): LongValue {
 
 export async function queryText(
   transaction: Transaction,
-  times: ViewOptions,
+  viewOptions: ViewOptions,
   lengthMax: number,
 ): Promise<ChunkedText> {
   const timeSlice = requestSlice();
-  const viewJson = await viewText(transactionView(transaction, times), lengthMax / 3, timeSlice);
+  const viewJson = await viewText(
+    transactionView(transaction, viewOptions),
+    lengthMax / 3,
+    timeSlice,
+  );
   const text = new ChunkedText();
   text.add('{"branches":[');
   const lengthLeft = lengthMax - viewJson.length;
-  const omittedCount = await addBranches(text, transaction, times, lengthLeft, timeSlice);
+  const omittedCount = await addBranches(text, transaction, viewOptions, lengthLeft, timeSlice);
   text.add('],"transaction":');
   text.addAll(viewJson);
   text.add(omittedCount === 0 ? '}' : `,"omitted_branch_count":${omittedCount}}`);
@@ -104,31 +108,31 @@ export async function queryText(
  */
 export async function workflowText(
   transaction: Transaction,
-  times: ViewOptions,
+  viewOptions: ViewOptions,
 ): Promise<ChunkedText> {
   const timeSlice = requestSlice();
   const text = new ChunkedText();
-  const lease = shownLease(transaction);
+  const lease = leaseView(transaction);
   text.add(lease === undefined ? '{' : `{"lease":${jsonTextWithEscapedKeywords(lease)},`);
   text.add('"progresses":[');
-  await addBranches(text, transaction, times, Number.POSITIVE_INFINITY, timeSlice);
+  await addBranches(text, transaction, viewOptions, Number.POSITIVE_INFINITY, timeSlice);
   text.add('],"transaction":');
-  const view = transactionView(transaction, times);
+  const view = transactionView(transaction, viewOptions);
   text.addAll(await viewText(view, Number.POSITIVE_INFINITY, timeSlice));
   text.add('}');
   return text;
 }
 
 /** The response to dtm's `/all` with a gid, whose one transaction may use the whole size limit. */
-export async function foundText(
+export async function allByGidText(
   transaction: Transaction,
   position: string,
-  times: ViewOptions,
+  viewOptions: ViewOptions,
   lengthMax: number,
 ): Promise<ChunkedText> {
   const text = new ChunkedText();
   text.add(`{"next_position":${jsonTextWithEscapedKeywords(position)},"transactions":[`);
-  text.addAll(await viewText(transactionView(transaction, times), lengthMax, requestSlice()));
+  text.addAll(await viewText(transactionView(transaction, viewOptions), lengthMax, requestSlice()));
   text.add(']}');
   return text;
 }
@@ -136,7 +140,7 @@ export async function foundText(
 /** A page that grows too long ends early: the next one begins after the last that is shown. */
 export async function listText(
   page: { readonly transactions: readonly Transaction[]; readonly nextPosition: string },
-  times: ViewOptions,
+  viewOptions: ViewOptions,
   lengthMax: number,
 ): Promise<ChunkedText> {
   const timeSlice = requestSlice();
@@ -144,7 +148,7 @@ export async function listText(
   let { nextPosition } = page;
   for (const [at, transaction] of page.transactions.entries()) {
     const viewJson = await viewText(
-      transactionView(transaction, times),
+      transactionView(transaction, viewOptions),
       LISTED_LENGTH_MAX,
       timeSlice,
     );

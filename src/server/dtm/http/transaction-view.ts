@@ -14,7 +14,7 @@ import {
 } from '../../../engine/transaction/index.ts';
 import { jsonText } from '../../http/json-text.ts';
 import { LongValue, type View } from '../../http/long-json.ts';
-import { isShownRow } from '../index.ts';
+import { isVisibleRow } from '../index.ts';
 import { maskedView } from './masked-view.ts';
 
 type BranchDefinition = Transaction['definition']['branches'][number];
@@ -96,8 +96,8 @@ export interface ViewOptions {
   readonly isMasked?: boolean;
 }
 
-export function transactionView(transaction: Transaction, times: ViewOptions): View {
-  const time = times.format;
+export function transactionView(transaction: Transaction, viewOptions: ViewOptions): View {
+  const time = viewOptions.format;
   const { definition, state } = transaction;
   const options: View = {};
   putOptions(options, transaction);
@@ -129,11 +129,11 @@ export function transactionView(transaction: Transaction, times: ViewOptions): V
   putOptional(view, 'name', name);
   if (labels !== undefined) view['labels'] = labels;
   const isFinal = state.status === 'succeed' || state.status === 'failed';
-  const { waitingFor, notUndone } = describeTransaction(transaction, times.nowMs());
+  const { waitingFor, notUndone } = describeTransaction(transaction, viewOptions.nowMs());
   if (!isFinal) view['waiting_for'] = waitingFor;
   putOptional(view, 'last_error', lastError(transaction)?.text);
   if (notUndone.length > 0) view['not_undone'] = LongValue.list(notUndone);
-  return times.isMasked === true ? maskedView(view, stepsView(transaction)) : view;
+  return viewOptions.isMasked === true ? maskedView(view, stepsView(transaction)) : view;
 }
 
 /** A finished transaction is never due, but dtm keeps the time of its next scheduled check. */
@@ -152,7 +152,7 @@ export interface BranchRow {
 export function branchRows({ definition, state }: Transaction): readonly BranchRow[] {
   return definition.branches.flatMap((branch, row) => {
     const progress = state.branches[row];
-    const isShown = progress !== undefined && isShownRow(branch);
+    const isShown = progress !== undefined && isVisibleRow(branch);
     return isShown ? [{ row, definition: branch, progress }] : [];
   });
 }

@@ -167,8 +167,8 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
 function idempotencyView(transaction: Transaction, row: number): View | undefined {
   const key = workerKeyOf(transaction, row);
   if (key === undefined) return undefined;
-  const leftMs = Math.max(0, keyExpiresMs(key) - transaction.state.updateTimeMs);
-  const view = { key: keyTextOf(transaction, row), expires_in_ms: leftMs };
+  const remainingMs = Math.max(0, keyExpiresMs(key) - transaction.state.updateTimeMs);
+  const view = { key: keyTextOf(transaction, row), expires_in_ms: remainingMs };
   if (key.call.isCode === true) return view;
   const { url, method, headers, body } = providerRequestOf(transaction, row, key.call);
   const request = { url, method, headers, body: textOf(body) };
@@ -223,8 +223,8 @@ export function runView(
     op === 'action' && state.branches[row]?.status === 'prepared' ? [openView(row)] : [],
   );
   const late = lateSignals(transaction);
-  const isUndoing = isCompensating(state) && workerRunsNext(transaction);
-  const [undone] = isUndoing
+  const workerCompensates = isCompensating(state) && workerRunsNext(transaction);
+  const [compensationRow] = workerCompensates
     ? [nextCompensation(transaction)]
     : standaloneCompensations(transaction, 'rollback');
   view['run'] = {
@@ -238,7 +238,7 @@ export function runView(
     open,
     timer_in_ms: state.status === 'prepared' ? inMs(openTimers(transaction)[0]?.endMs) : undefined,
     late_signals: late.length === 0 ? undefined : late,
-    compensation: undone === undefined ? undefined : compensationView(undone),
+    compensation: compensationRow === undefined ? undefined : compensationView(compensationRow),
   };
   return view;
 }

@@ -25,7 +25,7 @@ import {
 import { type Identity, NodeFiles } from '../../../engine/log/index.ts';
 import { LevelKvOpener } from '../../../engine/store/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../../raft/index.ts';
-import { DataDirectoryClaim } from '../../cluster/data-directory-claim.ts';
+import { DataDirectoryLock } from '../../cluster/data-directory-lock.ts';
 import { addressesOf } from '../../cluster/format.ts';
 import { type Config, ConfigError } from '../../config/index.ts';
 import type { DataCommand } from '../command-line.ts';
@@ -71,7 +71,7 @@ class DataCommandRunner {
   readonly #config: Config;
   readonly #output: DataOutput;
   readonly #deps: DataDeps;
-  readonly #claims: DataDirectoryClaim[] = [];
+  readonly #locks: DataDirectoryLock[] = [];
   #source: Source | undefined;
   #describe = (): string => 'opening the data';
 
@@ -105,7 +105,7 @@ class DataCommandRunner {
 
   async close(): Promise<void> {
     await this.#source?.close();
-    for (const claim of this.#claims) await claim.release();
+    for (const lock of this.#locks) await lock.release();
   }
 
   async #verify(command: DataCommand): Promise<void> {
@@ -129,7 +129,7 @@ class DataCommandRunner {
         `${command.path} is damaged, so more may be lost than these numbers say. Nothing was changed. Use another node or backup; if there is none, add --accept-damage.`,
       );
     }
-    if (!command.isAgreed)
+    if (!command.acceptsDataLoss)
       throw confirmationError('If the old cluster is stopped for good, add --accept-data-loss');
     await this.#prepare(target);
     const watched = this.#withProgress(source, (count) =>
@@ -153,7 +153,7 @@ class DataCommandRunner {
       ]);
     }
     const target = await this.#emptyTarget();
-    for (const source of sources) await this.#claim(source);
+    for (const source of sources) await this.#lockDirectory(source);
     const { migrate } = await import('./migrate.ts');
     const deps = {
       ...this.#deps,
@@ -176,14 +176,14 @@ class DataCommandRunner {
   async #prepare({ directory }: NewNode): Promise<void> {
     await this.#deps.files.makeDirectory(directory);
     await this.#deps.files.syncDirectory(dirname(resolve(directory)));
-    await this.#claim(directory);
+    await this.#lockDirectory(directory);
   }
 
   async #reset(command: DataCommand): Promise<void> {
     const { path } = command;
     await isDirectory(command);
-    await this.#claim(path);
-    if (!command.isAgreed)
+    await this.#lockDirectory(path);
+    if (!command.acceptsDataLoss)
       throw confirmationError(`To delete the log and the state in ${path}, add --accept-data-loss`);
     this.#describe = () => 'deleting';
     const count = await resetDirectory(this.#deps, path);
@@ -195,7 +195,7 @@ class DataCommandRunner {
     const { path, identityFile } = command;
     const keys = identityFile === undefined ? [] : await readSecretKeys(identityFile);
     const isDataDirectory = await isDirectory(command);
-    if (isDataDirectory) await this.#claim(path);
+    if (isDataDirectory) await this.#lockDirectory(path);
     const source = await (isDataDirectory
       ? openDirectorySource(this.#deps, path, command.action !== 'info')
       : openBackup(this.#deps.files, path, keys));
@@ -227,8 +227,8 @@ class DataCommandRunner {
     };
   }
 
-  async #claim(directory: string): Promise<void> {
-    this.#claims.push(await DataDirectoryClaim.take(directory, true));
+  async #lockDirectory(directory: string): Promise<void> {
+    this.#locks.push(await DataDirectoryLock.acquire(directory, true));
   }
 
   #print(lines: readonly string[]): void {

@@ -109,7 +109,7 @@ function requireConfirmation(
       'the old data is damaged, so more may be lost than these numbers say. Nothing was changed. Name a majority of the nodes without the damaged one; if there is none, add --accept-damage.',
     );
   }
-  if (command.isAgreed) return;
+  if (command.acceptsDataLoss) return;
   const advice =
     missingCount === 0
       ? 'To migrate what is left'

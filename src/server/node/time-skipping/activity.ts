@@ -40,7 +40,7 @@ export class Activity implements TransactionObserver {
    * Describes one thing that is still in progress. Undefined if everything waits for a later time
    * or for a request.
    */
-  unsettled({ raft, scheduler, coordinator }: LocalReplica): string | undefined {
+  pendingWork({ raft, scheduler, coordinator }: LocalReplica): string | undefined {
     const nowMs = raft.logTimeNowMs();
     for (const [gid, untilMs] of this.#leases)
       if (untilMs > nowMs) return `a worker is running the workflow ${gid}`;

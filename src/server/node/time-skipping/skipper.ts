@@ -59,16 +59,16 @@ export class TimeSkipper {
     for (;;) {
       // Yields, so that the timers that the last jump has made due fire first.
       await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
-      const unsettled = activity.unsettled(replica);
-      if (unsettled === undefined && skippedMs === skip.skipMs) return;
+      const pendingWork = activity.pendingWork(replica);
+      if (pendingWork === undefined && skippedMs === skip.skipMs) return;
       if (skip.isGone() || systemClock.monotonicMs() >= endMs) {
         throw new ApiError(
           'NOT_SETTLED',
-          `only ${skippedMs} of ${skip.skipMs} ms were skipped within ${skip.timeoutMs} ms of real time (timeoutMs): ${unsettled ?? 'more fell due than that allows'}`,
+          `only ${skippedMs} of ${skip.skipMs} ms were skipped within ${skip.timeoutMs} ms of real time (timeoutMs): ${pendingWork ?? 'more fell due than that allows'}`,
           { skippedMs, nowMs: raft.logTimeNowMs() },
         );
       }
-      if (unsettled !== undefined) continue;
+      if (pendingWork !== undefined) continue;
       if (activity.changeCount !== changeCount) jumpMsMax = FIRST_JUMP_MS_MAX;
       ({ changeCount } = activity);
       const dueInMs = Math.ceil((scheduler.nextWakeMs ?? 0) - raft.logTimeNowMs());

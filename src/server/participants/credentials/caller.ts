@@ -19,7 +19,7 @@ import type {
 import { targetNameOf, transportOf, truncateText } from '../../../engine/transaction/index.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
-import type { Grant, GrantedCall } from '../grant.ts';
+import type { CallCredentials, CallWithCredentials } from '../grant.ts';
 import { GrpcUrlCache } from '../grpc/request.ts';
 import { CallUrlCache } from '../http/call-url.ts';
 import type { Done } from '../report-once.ts';
@@ -34,7 +34,7 @@ export class CredentialCaller implements ParticipantCaller {
   readonly #clock: Clock;
   readonly #httpUrls: CallUrlCache;
   readonly #grpcUrls: GrpcUrlCache;
-  readonly #tokenSpellings = new WeakMap<TokenResult, readonly string[]>();
+  readonly #tokenEncodings = new WeakMap<TokenResult, readonly string[]>();
   #isClosed = false;
 
   constructor(
@@ -100,9 +100,14 @@ export class CredentialCaller implements ParticipantCaller {
     const rejected = (): void => {
       isRejected = true;
     };
-    const grant: Grant = { headers: {}, identity: undefined, covers: () => true, rejected };
+    const credentials: CallCredentials = {
+      headers: {},
+      identity: undefined,
+      covers: () => true,
+      rejected,
+    };
     const note = `the credentials of the target were withheld, because ${why}`;
-    this.#inner.call(withGrant(call, grant), mayWrite, (outcome) => {
+    this.#inner.call(withCredentials(call, credentials), mayWrite, (outcome) => {
       if (outcome.kind === 'notSent') done(outcome);
       else done(withNote(isRejected ? asUnknown(outcome) : outcome, truncateText(note, 500)));
     });
@@ -126,7 +131,7 @@ export class CredentialCaller implements ParticipantCaller {
     }
     let isRejected = false;
     const { headers, identity, accessTokens } = credential;
-    const grant: Grant = {
+    const credentials: CallCredentials = {
       headers: access ? { ...headers, authorization: `Bearer ${access.token}` } : headers,
       identity,
       covers: (url) => {
@@ -140,26 +145,28 @@ export class CredentialCaller implements ParticipantCaller {
         if (access !== undefined) accessTokens?.rejected(access.token);
       },
     };
-    const spellings = access ? this.#spellingsWith(credential, access) : credential.spellings;
-    this.#inner.call(withGrant(call, grant), mayWrite, (outcome) => {
+    const secretEncodings = access
+      ? this.#encodingsWith(credential, access)
+      : credential.secretEncodings;
+    this.#inner.call(withCredentials(call, credentials), mayWrite, (outcome) => {
       if (outcome.kind === 'notSent') done(outcome);
-      else done(withoutSecrets(isRejected ? asUnknown(outcome) : outcome, spellings));
+      else done(withoutSecrets(isRejected ? asUnknown(outcome) : outcome, secretEncodings));
     });
   }
 
-  #spellingsWith(credential: Credential, access: { readonly token: string }): readonly string[] {
-    const known = this.#tokenSpellings.get(access);
+  #encodingsWith(credential: Credential, access: { readonly token: string }): readonly string[] {
+    const known = this.#tokenEncodings.get(access);
     if (known !== undefined) return known;
-    const spellings = [...encodingsOf([access.token]), ...credential.spellings];
-    this.#tokenSpellings.set(access, spellings);
-    return spellings;
+    const secretEncodings = [...encodingsOf([access.token]), ...credential.secretEncodings];
+    this.#tokenEncodings.set(access, secretEncodings);
+    return secretEncodings;
   }
 }
 
 const NO_ACCESS_TOKEN = 'no access token, so nothing was sent';
 
-function withGrant(call: BranchCall, grant: Grant): GrantedCall {
-  return { grant, ...call };
+function withCredentials(call: BranchCall, credentials: CallCredentials): CallWithCredentials {
+  return { credentials, ...call };
 }
 
 function asUnknown(outcome: SentOutcome): SentOutcome {
@@ -175,11 +182,11 @@ function withNote(outcome: SentOutcome, note: string): SentOutcome {
   return { ...outcome, reason: longer, detail: longer + detail.slice(reason.length) };
 }
 
-function withoutSecrets(outcome: SentOutcome, spellings: readonly string[]): SentOutcome {
+function withoutSecrets(outcome: SentOutcome, secretEncodings: readonly string[]): SentOutcome {
   const clean = { ...outcome };
   for (const field of ['detail', 'reason', 'retryAfter'] as const) {
     const text = outcome[field];
-    if (text !== undefined) clean[field] = redacted(text, spellings);
+    if (text !== undefined) clean[field] = redacted(text, secretEncodings);
   }
   return clean;
 }

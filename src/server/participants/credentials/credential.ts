@@ -7,9 +7,9 @@ import type { Clock, Logger } from '../../../base/ports.ts';
 import { AccessTokens, type TokenDeps } from '../../../client/credentials/shared/access-tokens.ts';
 import { encodingsOf } from '../../../client/credentials/shared/redaction.ts';
 import {
+  describeVariable,
   prefixed,
   secretProblem,
-  shownVariable,
 } from '../../../client/credentials/shared/rules.ts';
 import type { Scope } from '../../../client/credentials/shared/scope.ts';
 import {
@@ -29,7 +29,7 @@ export interface Credential extends Scope {
   /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   /** The encodings in which a response may echo the secrets in `headers`, for redaction. */
-  readonly spellings: readonly string[];
+  readonly secretEncodings: readonly string[];
   readonly accessTokens: AccessTokens | undefined;
   readonly identity: ClientIdentity | undefined;
   readonly certificates: readonly X509Certificate[];
@@ -82,7 +82,7 @@ export function readCredential(
     tokens,
     digest,
     headers,
-    spellings: encodingsOf(secrets),
+    secretEncodings: encodingsOf(secrets),
     accessTokens: oauth2 && new AccessTokens(oauth2, clientSecret ?? '', withoutCas(tls), sources),
     identity: tls && { id: hash('sha256', JSON.stringify(tls)), tls },
     certificates,
@@ -95,7 +95,7 @@ function withoutCas(tls: ClientIdentity['tls'] | undefined): ClientIdentity['tls
 }
 
 function readSecret(name: string, { file, env = '' }: Source, sources: Sources): string {
-  const location = file === undefined ? shownVariable(env) : resolve(sources.directory, file);
+  const location = file === undefined ? describeVariable(env) : resolve(sources.directory, file);
   const raw =
     file === undefined ? sources.environment[env] : sources.files.text([name, location], true);
   const secret = raw?.trim() ?? '';

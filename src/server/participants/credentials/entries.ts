@@ -6,13 +6,13 @@
 import { parseDocument } from 'yaml';
 import {
   checkedEntry,
-  type Dialect,
   ENTRIES_MAX,
+  type EntryRules,
   ensure,
   fieldsOf,
   GRPC_TARGET,
   InvalidEntryError,
-  isText,
+  isBoundedString,
   ORIGIN,
   type TargetCredentials,
 } from '../../../client/credentials/shared/entry.ts';
@@ -30,7 +30,7 @@ export interface Entry extends TargetCredentials {
 }
 
 /** How a node's entries differ from those of a workflow worker, which shares the parser. */
-const NODE_ENTRY_RULES: Dialect = {
+const NODE_ENTRY_RULES: EntryRules = {
   moreFields: ['tokens'],
   targetOf(text) {
     const name = targetNameOf(text);
@@ -50,7 +50,7 @@ function entryOf(raw: unknown, path: string): Entry {
     Array.isArray(tokens) &&
       tokens.length > 0 &&
       tokens.length <= TOKENS_MAX &&
-      tokens.every(isText),
+      tokens.every(isBoundedString),
     `${path}.tokens`,
     `must list the names of up to ${TOKENS_MAX} tokens, or be ["${ANY_PRINCIPAL}"] for everybody`,
   );

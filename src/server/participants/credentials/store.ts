@@ -87,7 +87,7 @@ export class CredentialStore implements Reloadable {
     const problems: string[] = [];
     const attempt = <T>(read: () => T): T | undefined => {
       try {
-        return files.settled(read);
+        return files.ifStable(read);
       } catch (error) {
         if (!(error instanceof UnusableFilesError)) throw error;
         problems.push(error.message);

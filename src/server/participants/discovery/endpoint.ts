@@ -11,7 +11,7 @@ import { backoffMs } from '../../../base/backoff.ts';
 import type { AddressStatus } from '../../../engine/targets/index.ts';
 
 /** What a call showed about an address. `failed`: reached, but no response or a server error. */
-export type Verdict = 'worked' | 'failed' | 'unreachable';
+export type HealthObservation = 'worked' | 'failed' | 'unreachable';
 
 /** Another address is tried when a connection or lookup has stalled this long. */
 export const FALLBACK_DELAY_MS = 500;
@@ -42,7 +42,7 @@ export class Endpoint {
   /** How many consecutive lookups have not returned this address. */
   missedCount = 0;
   /** The current weight of smooth weighted round-robin. It grows while others are chosen. */
-  credit = 0;
+  currentWeight = 0;
   triedAtMs = -Infinity;
   #failureCount = 0;
   #probeCount = 0;
@@ -112,12 +112,12 @@ export function choose(
   for (const one of candidates) {
     if (one.rank(nowMs) !== bestRank || !isFree(one)) continue;
     const weight = one.resolved.weight > 0 ? one.resolved.weight : 1;
-    one.credit += weight;
+    one.currentWeight += weight;
     total += weight;
-    if (chosen === undefined || one.credit > chosen.credit) chosen = one;
+    if (chosen === undefined || one.currentWeight > chosen.currentWeight) chosen = one;
   }
   if (chosen === undefined) return undefined;
-  chosen.credit -= total;
+  chosen.currentWeight -= total;
   chosen.tried(nowMs);
   return chosen;
 }

@@ -11,7 +11,12 @@ import type {
   EgressPolicy,
   TargetAddresses,
 } from '../../../engine/targets/index.ts';
-import { Endpoint, FALLBACK_DELAY_MS, type ResolvedAddress, type Verdict } from './endpoint.ts';
+import {
+  Endpoint,
+  FALLBACK_DELAY_MS,
+  type HealthObservation,
+  type ResolvedAddress,
+} from './endpoint.ts';
 import {
   directoryOf,
   instanceOf,
@@ -24,7 +29,7 @@ import {
 export interface EndpointDeps extends ResolverDeps {
   readonly clock: Clock;
   readonly egress: EgressPolicy;
-  readonly noticed?: (event: DiscoveryEvent) => void;
+  readonly onDiscoveryEvent?: (event: DiscoveryEvent) => void;
 }
 
 interface EndpointsOwner {
@@ -37,7 +42,7 @@ interface EndpointsOwner {
 }
 
 /** Stale-while-revalidate for this long, so that a busy target never waits for a lookup. */
-const OVERDUE_MS_MAX = 1_000;
+const STALE_MS_MAX = 1_000;
 /**
  * An address that lookups no longer return gets no calls, but stays connected for this many
  * lookups, because DNS may rotate addresses.
@@ -75,7 +80,7 @@ export class Endpoints {
   }
 
   /** A lookup is running, and calls must wait for `settled`. */
-  get isAwaited(): boolean {
+  get isLookupBlocking(): boolean {
     return this.#isLookingUp && (this.list.length === 0 || this.#cancelLookupTimeout !== undefined);
   }
 
@@ -94,8 +99,8 @@ export class Endpoints {
     const overdueMs = clock.monotonicMs() - this.#dueAtMs;
     if (overdueMs < 0 && this.list.length > 0) return;
     this.#isLookingUp = true;
-    if (overdueMs > OVERDUE_MS_MAX && this.list.length > 0) {
-      this.#cancelLookupTimeout = clock.after(FALLBACK_DELAY_MS, () => this.#settle());
+    if (overdueMs > STALE_MS_MAX && this.list.length > 0) {
+      this.#cancelLookupTimeout = clock.after(FALLBACK_DELAY_MS, () => this.#endLookupWait());
     }
     const known = this.list.map(({ resolved }) => resolved);
     void resolveTarget(this.#deps, this.#target, known).then((found) =>
@@ -115,11 +120,11 @@ export class Endpoints {
     return refusal;
   }
 
-  report(endpoint: Endpoint, verdict: Verdict): void {
-    if (verdict === 'worked') {
+  report(endpoint: Endpoint, observation: HealthObservation): void {
+    if (observation === 'worked') {
       endpoint.worked();
-    } else if (verdict === 'unreachable') {
-      this.#eject(endpoint, verdict);
+    } else if (observation === 'unreachable') {
+      this.#eject(endpoint, observation);
       if (this.list.every(({ health }) => health === 'unreachable')) this.invalidate();
     } else if (endpoint.failed() || endpoint.health === 'unreachable') {
       // Stop ejecting once half are failing: the cause is probably elsewhere, and the rest could
@@ -143,7 +148,8 @@ export class Endpoints {
   }
 
   #eject(endpoint: Endpoint, health: 'failing' | 'unreachable'): void {
-    if (endpoint.health === 'healthy' && this.list.length > 1) this.#deps.noticed?.(health);
+    if (endpoint.health === 'healthy' && this.list.length > 1)
+      this.#deps.onDiscoveryEvent?.(health);
     endpoint.eject(health, this.#deps.clock.monotonicMs());
   }
 
@@ -160,8 +166,8 @@ export class Endpoints {
       break;
     }
     if (this.list.length === 0) this.#error = this.error;
-    else if (error !== undefined) this.#deps.noticed?.('stale');
-    this.#settle();
+    else if (error !== undefined) this.#deps.onDiscoveryEvent?.('stale');
+    this.#endLookupWait();
   }
 
   #adopt(resolvedAddresses: readonly ResolvedAddress[]): void {
@@ -193,7 +199,7 @@ export class Endpoints {
     // under large weights would take very long to even out under small ones.
     const isReweighted = totalWeightOf(this.list) !== before;
     for (const [key, endpoint] of this.#known) {
-      if (isReweighted) endpoint.credit = 0;
+      if (isReweighted) endpoint.currentWeight = 0;
       if (endpoint.missedCount <= MISSED_MAX) continue;
       this.#known.delete(key);
       this.#owner.dropped(endpoint);
@@ -204,7 +210,7 @@ export class Endpoints {
     return new Endpoint(resolved, protocolOf(this.#target), this.#owner.addressRefreshMs);
   }
 
-  #settle(): void {
+  #endLookupWait(): void {
     this.stopWaiting();
     this.#owner.settled();
   }

@@ -17,12 +17,12 @@ import {
 import type { Headers } from '../../http2/index.ts';
 import { networkFailure, noResponseWithin, requestName, unknownOutcome } from '../call-error.ts';
 import type { Deadline, Deadlines } from '../deadlines.ts';
-import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
+import type { Endpoint, HealthObservation } from '../discovery/endpoint.ts';
 import type { OutcomeKind } from '../http/form.ts';
 import { EXTENSION_MS, EXTENSIONS_MAX } from '../http/tls-threads.ts';
 import type { Done } from '../report-once.ts';
 import type { QueuedCall, Target } from '../target.ts';
-import type { NotSent, Reach } from '../target-table.ts';
+import type { NotSent, Reachability } from '../target-table.ts';
 import type { ChannelCall, GrpcChannel } from './channel.ts';
 import type { GrpcConnection } from './connection.ts';
 import type { GrpcExchange, GrpcResult } from './exchange.ts';
@@ -40,7 +40,7 @@ export interface GrpcCallOwner {
   dispatched(call: GrpcCall): void;
   /** The connection is established, and the request is about to be written. */
   connected(call: GrpcCall): void;
-  slotFreed(call: GrpcCall, reach: Reach): void;
+  slotFreed(call: GrpcCall, reachability: Reachability): void;
   settled(call: GrpcCall, outcome: CallOutcome): void;
 }
 
@@ -181,7 +181,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
         this.#neverWritten('queueFull');
         return;
       }
-      connections.giveUpConnecting();
+      connections.abortTimedOutConnects();
       this.#end('notConnected', this.#unknown(noResponseWithin(this.#waitMsMax, false)));
     } else if (connections.isDelayedLocally && this.#extensionCount < EXTENSIONS_MAX) {
       this.#extensionCount += 1;
@@ -203,16 +203,16 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#end('nothing', outcome);
   }
 
-  #report(verdict: Verdict | undefined): void {
-    if (this.#endpoint === undefined || verdict === undefined) return;
-    this.target.connections.endpoints.report(this.#endpoint, verdict);
+  #report(observation: HealthObservation | undefined): void {
+    if (this.#endpoint === undefined || observation === undefined) return;
+    this.target.connections.endpoints.report(this.#endpoint, observation);
   }
 
   #onResult(result: GrpcResult): void {
-    this.#report(verdictOf(result, this.#connection?.hasEnded === true));
+    this.#report(observationOf(result, this.#connection?.hasEnded === true));
     switch (result.kind) {
       case 'status':
-        if (result.code === UNAUTHENTICATED) this.#request.grant?.rejected();
+        if (result.code === UNAUTHENTICATED) this.#request.credentials?.rejected();
         this.#end('answered', this.#outcomeOf(result.code, result.message));
         return;
       case 'unusable':
@@ -255,11 +255,11 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   }
 
   /** Ends a dispatched call. Idempotent. */
-  #end(reach: Reach, outcome: CallOutcome): void {
+  #end(reachability: Reachability, outcome: CallOutcome): void {
     if (this.isSettled) return;
     if (this.#deadline !== undefined) this.#owner.deadlines.remove(this.#deadline);
     this.isSettled = true;
-    this.#owner.slotFreed(this, reach);
+    this.#owner.slotFreed(this, reachability);
     this.#owner.settled(this, outcome);
   }
 
@@ -298,7 +298,10 @@ const SERVER_ERRORS: ReadonlySet<number> = new Set([
   Status.DATA_LOSS,
 ]);
 
-function verdictOf(result: GrpcResult, hasConnectionEnded: boolean): Verdict | undefined {
+function observationOf(
+  result: GrpcResult,
+  hasConnectionEnded: boolean,
+): HealthObservation | undefined {
   if (result.kind === 'unsent') return undefined;
   if (result.kind === 'status') return SERVER_ERRORS.has(result.code) ? 'failed' : 'worked';
   if (!hasConnectionEnded || result.kind === 'unusable') return 'failed';

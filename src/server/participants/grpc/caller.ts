@@ -19,7 +19,7 @@ import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { EndpointDeps } from '../discovery/endpoints.ts';
-import type { ClientIdentity, GrantedCall, Sign } from '../grant.ts';
+import type { CallWithCredentials, ClientIdentity, Sign } from '../grant.ts';
 import { ThreadConnections } from '../http/thread-connections.ts';
 import { type Done, OutcomeReporter } from '../report-once.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
@@ -115,11 +115,11 @@ export class GrpcCaller implements ParticipantCaller {
         this.#inflight.set(call.dispatchNumber, call);
       },
       connected: (call) => this.#targets.connected(call.target, call),
-      slotFreed: (call, reach) => {
+      slotFreed: (call, reachability) => {
         this.#inflight.delete(call.dispatchNumber);
         call.target.connections.usedAtMs = clock.monotonicMs();
         this.#checkIdleLater();
-        this.#targets.slotFreed(call.target, call, reach);
+        this.#targets.slotFreed(call.target, call, reachability);
       },
       settled: (call, outcome) => this.#reporter.report(call.done, outcome),
     };
@@ -183,7 +183,7 @@ export class GrpcCaller implements ParticipantCaller {
     if (open) this.#checkIdleLater();
   }
 
-  #start(call: GrantedCall, mayWrite: () => boolean, done: Done): void {
+  #start(call: CallWithCredentials, mayWrite: () => boolean, done: Done): void {
     if (this.#closed) {
       this.#reporter.report(done, { kind: 'notSent', reason: 'stopped' });
       return;
@@ -195,7 +195,7 @@ export class GrpcCaller implements ParticipantCaller {
       this.#reporter.report(done, unknownOutcome(detail, '', 0));
       return;
     }
-    const target = this.#targets.find(url.target, call.grant?.identity);
+    const target = this.#targets.find(url.target, call.credentials?.identity);
     const refusal = target === undefined ? QUEUE_FULL : this.#targets.refusal(target);
     if (target === undefined || refusal !== undefined) {
       this.#reporter.report(done, refusal ?? QUEUE_FULL);
@@ -206,7 +206,7 @@ export class GrpcCaller implements ParticipantCaller {
   }
 
   /** Returns the request, or why it cannot be sent. */
-  #requestOf(call: GrantedCall, url: GrpcUrl): GrpcRequest | string {
+  #requestOf(call: CallWithCredentials, url: GrpcUrl): GrpcRequest | string {
     const refused = this.#egress.refusal(url.url);
     if (refused !== undefined) {
       return refused;
@@ -219,15 +219,19 @@ export class GrpcCaller implements ParticipantCaller {
     const message =
       url.invocation === undefined ? payload : withInvocation(payload, url.invocation);
     if (message === undefined) return 'the payload of a daprgrpc call is no InvokeServiceRequest';
-    const { timeoutMs, grant } = call;
+    const { timeoutMs, credentials } = call;
     const signature = this.#signatureOf(call, url, message);
-    return { method: url.method, message, headers, timeoutMs, signature, grant };
+    return { method: url.method, message, headers, timeoutMs, signature, credentials };
   }
 
-  #signatureOf(call: GrantedCall, url: GrpcUrl, body: Uint8Array): GrpcRequest['signature'] {
+  #signatureOf(
+    call: CallWithCredentials,
+    url: GrpcUrl,
+    body: Uint8Array,
+  ): GrpcRequest['signature'] {
     const sign = this.#sign;
     if (sign === undefined) return undefined;
-    const scheme = (call.grant?.identity ?? this.#tls) === undefined ? 'grpc' : 'grpcs';
+    const scheme = (call.credentials?.identity ?? this.#tls) === undefined ? 'grpc' : 'grpcs';
     const target = targetNameOf(url.target);
     return () =>
       sign({

@@ -73,7 +73,7 @@ export class GrpcChannel implements Connections {
       addressRefreshMs: deps.addressRefreshMs,
       countMax: ADDRESSES_MAX,
       settled: () => this.#serve(),
-      dropped: (endpoint) => this.#pool.leave(endpoint),
+      dropped: (endpoint) => this.#pool.retireEndpoint(endpoint),
     });
     this.#pool = new ConnectionPool({
       clock: deps.clock,
@@ -81,7 +81,7 @@ export class GrpcChannel implements Connections {
       dial: (endpoint) => this.#dial(endpoint),
       mayDial: (endpoint) =>
         !this.#hasFlooded(endpoint) && this.endpoints.refusal(endpoint) === undefined,
-      swept: () => this.#handOut(),
+      swept: () => this.#assignConnections(),
     });
   }
 
@@ -104,14 +104,14 @@ export class GrpcChannel implements Connections {
     this.#isClosed = false;
     if (this.#tls !== this.#deps.tls()) {
       this.#tls = this.#deps.tls();
-      this.#pool.leaveAll();
+      this.#pool.retireAll();
     }
     const { endpoints } = this;
     const isComplete = endpoints.list.every(this.#pool.isEstablished);
     // Drop stale connection attempts: no call waits for them, and this one would wait in vain.
-    if (!isComplete && this.#waiting.size === 0) this.giveUpConnecting();
+    if (!isComplete && this.#waiting.size === 0) this.abortTimedOutConnects();
     endpoints.refreshIfDue();
-    if (!isComplete && !endpoints.isAwaited) {
+    if (!isComplete && !endpoints.isLookupBlocking) {
       const refusal = this.#connect();
       if (refusal !== undefined) {
         call.notConnected(refusal);
@@ -133,8 +133,8 @@ export class GrpcChannel implements Connections {
     this.#waiting.delete(call);
   }
 
-  giveUpConnecting(): void {
-    this.#pool.giveUpConnecting();
+  abortTimedOutConnects(): void {
+    this.#pool.abortTimedOutConnects();
   }
 
   async close(why?: string): Promise<void> {
@@ -144,12 +144,12 @@ export class GrpcChannel implements Connections {
     this.endpoints.stopWaiting();
     this.#cancelFallbackTimer?.();
     this.#cancelFallbackTimer = undefined;
-    this.#pool.leaveAll();
+    this.#pool.retireAll();
   }
 
   #nextFree(): Endpoint | undefined {
-    const { list, isAwaited } = this.endpoints;
-    if (isAwaited) return undefined;
+    const { list, isLookupBlocking } = this.endpoints;
+    if (isLookupBlocking) return undefined;
     const pool = this.#pool;
     if (list.length === 1) return list.find(pool.isFree);
     // Until the fallback timer fires, healthy addresses that are still connecting are candidates
@@ -171,8 +171,8 @@ export class GrpcChannel implements Connections {
   }
 
   #grow(): void {
-    const { list, isAwaited } = this.endpoints;
-    if (!isAwaited) this.#pool.grow(list, this.#waiting.size);
+    const { list, isLookupBlocking } = this.endpoints;
+    if (!isLookupBlocking) this.#pool.grow(list, this.#waiting.size);
   }
 
   #hasFlooded(endpoint: Endpoint): boolean {
@@ -182,9 +182,9 @@ export class GrpcChannel implements Connections {
   /** Opens the missing connections for the waiting calls. */
   #serve(): void {
     const { endpoints } = this;
-    if (this.#isClosed || endpoints.isAwaited) return;
+    if (this.#isClosed || endpoints.isLookupBlocking) return;
     const why = endpoints.list.length === 0 ? endpoints.error.message : this.#connect();
-    if (why === undefined) this.#handOut();
+    if (why === undefined) this.#assignConnections();
     else this.#fail(why);
   }
 
@@ -233,7 +233,7 @@ export class GrpcChannel implements Connections {
       responseBytesMax,
       free: () => {
         if (endpoint.health === 'unreachable') endpoint.worked();
-        this.#handOut();
+        this.#assignConnections();
       },
       ended: (ended, why) => this.#ended(endpoint, ended, why),
     });
@@ -242,11 +242,11 @@ export class GrpcChannel implements Connections {
   #startFallbackTimer(): void {
     this.#cancelFallbackTimer ??= this.#deps.clock.after(FALLBACK_DELAY_MS, () => {
       this.#cancelFallbackTimer = undefined;
-      this.#handOut();
+      this.#assignConnections();
     });
   }
 
-  #handOut(): void {
+  #assignConnections(): void {
     for (const call of this.#waiting) {
       const endpoint = this.#nextFree();
       if (endpoint === undefined) {
@@ -270,13 +270,13 @@ export class GrpcChannel implements Connections {
     if (!connection.isConnected && !why.startsWith(NOT_SENT))
       endpoints.report(endpoint, 'unreachable');
     else if (!this.isConnected) endpoints.invalidate();
-    if (this.#waiting.size === 0 || endpoints.isAwaited) return;
+    if (this.#waiting.size === 0 || endpoints.isLookupBlocking) return;
     if (connection.isConnected) {
       // The connection worked until now, so calls that waited for its streams get a new one.
       endpoints.refreshIfDue();
       this.#serve();
     } else if (endpoints.list.some((one) => this.#pool.has(one))) {
-      this.#handOut();
+      this.#assignConnections();
     } else {
       this.#fail(why);
     }

@@ -105,7 +105,7 @@ export class ConnectionPool {
   }
 
   /** Retires the connections that were not established within the connect timeout. */
-  giveUpConnecting(): void {
+  abortTimedOutConnects(): void {
     const { clock, connectTimeoutMs } = this.#deps;
     const beforeMs = clock.monotonicMs() - connectTimeoutMs;
     for (const connection of [...this.#connections.values()].flat()) {
@@ -115,17 +115,17 @@ export class ConnectionPool {
   }
 
   /** Retires an endpoint's connections, without affecting its health. Running calls finish. */
-  leave(endpoint: Endpoint): void {
+  retireEndpoint(endpoint: Endpoint): void {
     const all = this.#of(endpoint);
     if (this.#connections.delete(endpoint)) this.#surplusCount -= all.length - 1;
     for (const connection of all) connection.retire();
   }
 
-  leaveAll(): void {
+  retireAll(): void {
     this.#cancelSweep?.();
     this.#cancelSweep = undefined;
     this.#refusing.clear();
-    for (const endpoint of [...this.#connections.keys()]) this.leave(endpoint);
+    for (const endpoint of [...this.#connections.keys()]) this.retireEndpoint(endpoint);
   }
 
   #of(endpoint: Endpoint): readonly GrpcConnection[] {
@@ -153,7 +153,7 @@ export class ConnectionPool {
 
   #sweep(): void {
     const beforeMs = this.#deps.clock.monotonicMs() - SURPLUS_IDLE_MS;
-    this.giveUpConnecting();
+    this.abortTimedOutConnects();
     for (const connection of [...this.#connections.values()].flatMap((all) => all.slice(1))) {
       if (connection.isIdleSince(beforeMs)) connection.retire();
     }

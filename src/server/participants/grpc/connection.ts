@@ -87,7 +87,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
       headersMax: HEADERS_MAX,
       headerBytesMax: HEADER_BYTES_MAX,
       repeatedHeaders: REPEATED_HEADERS,
-      settled: () => {
+      settingsReceived: () => {
         this.isConnected = true;
         if (this.isFree) deps.free(this);
       },
@@ -103,7 +103,7 @@ export class GrpcConnection implements BudgetedConnection, ExchangeOwner {
   }
 
   /** The bytes read that belong to no call, for flood protection. */
-  get unexplainedBytes(): number {
+  get unaccountedBytes(): number {
     return this.#socket.bytesRead - this.#accountedBytes;
   }
 

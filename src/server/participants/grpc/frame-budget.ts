@@ -11,7 +11,7 @@ const OVERHEAD_BURST_BYTES_MAX = 256 * 1024;
 
 export interface BudgetedConnection {
   /** Bytes read, minus those accounted to calls. It may shrink. */
-  readonly unexplainedBytes: number;
+  readonly unaccountedBytes: number;
   flooded(): void;
 }
 
@@ -40,7 +40,7 @@ export class FrameBudget {
   #check(): void {
     this.#cancelCheck = this.#clock.after(CHECK_MS, () => this.#check());
     for (const [connection, account] of this.#all) {
-      const bytes = connection.unexplainedBytes;
+      const bytes = connection.unaccountedBytes;
       const newBytes = bytes - account.seenBytes;
       account.seenBytes = bytes;
       account.excessBytes = Math.max(0, account.excessBytes + newBytes - OVERHEAD_BYTES_PER_CHECK);

@@ -9,7 +9,7 @@ import {
 } from '../../../engine/transaction/index.ts';
 import type { Headers } from '../../http2/index.ts';
 import { srvServiceOf } from '../discovery/dns.ts';
-import type { Grant, GrantedCall } from '../grant.ts';
+import type { CallCredentials, CallWithCredentials } from '../grant.ts';
 import { CLUSTER_ID_KEY } from '../http/call-headers.ts';
 import {
   DAPR_APP_KEY,
@@ -142,7 +142,7 @@ export interface GrpcRequest {
   /** Signs the call with the current time. Undefined: calls are not signed. */
   readonly signature?: (() => string) | undefined;
   /** The credentials that the call carries (../grant.ts). */
-  readonly grant?: Grant | undefined;
+  readonly credentials?: CallCredentials | undefined;
 }
 
 type BranchHeaders = readonly (readonly [name: string, value: string])[];
@@ -159,7 +159,7 @@ export class CallMetadata {
   }
 
   /** Returns all headers of the call, or why they are invalid. */
-  of(call: GrantedCall, { authority, method, daprApp }: GrpcUrl): Headers | string {
+  of(call: CallWithCredentials, { authority, method, daprApp }: GrpcUrl): Headers | string {
     let more = this.#prepared.get(call.headers);
     if (more === undefined) {
       more = branchHeaders(call.headers);
@@ -188,7 +188,7 @@ export class CallMetadata {
       'dtm-dtm': '',
     };
     for (const [name, value] of more) headers[name] = value;
-    if (call.grant !== undefined) Object.assign(headers, call.grant.headers);
+    if (call.credentials !== undefined) Object.assign(headers, call.credentials.headers);
     if (daprApp !== undefined) headers[DAPR_APP_KEY] = daprApp;
     if (this.#clusterId) headers[CLUSTER_ID_KEY] = this.#clusterId();
     return headers;

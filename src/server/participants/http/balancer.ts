@@ -8,7 +8,7 @@ import { isIP, type LookupFunction } from 'node:net';
 import { errors } from 'undici';
 import type { ParticipantsConfig } from '../config.ts';
 import type { Deadlines } from '../deadlines.ts';
-import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
+import type { Endpoint, HealthObservation } from '../discovery/endpoint.ts';
 import { type EndpointDeps, Endpoints } from '../discovery/endpoints.ts';
 import { RESOLVED_ADDRESSES_MAX } from '../discovery/resolve.ts';
 import type { DispatchedCall, HttpConnections, Route, RoutedCall, Routes } from './call.ts';
@@ -57,7 +57,7 @@ export class HttpBalancer implements Routes {
     const { endpoints } = this;
     endpoints.refreshIfDue();
     const only = endpoints.list.length === 1 ? endpoints.list[0] : undefined;
-    if (only === undefined || endpoints.isAwaited || this.#races.closedWith !== undefined) {
+    if (only === undefined || endpoints.isLookupBlocking || this.#races.closedWith !== undefined) {
       new ConnectionRace(call, this.#races).begin();
       return;
     }
@@ -66,7 +66,7 @@ export class HttpBalancer implements Routes {
     route.dispatch(call);
   }
 
-  tryElsewhere(call: RoutedCall, { endpoint }: Route, error: Error): void {
+  failOver(call: RoutedCall, { endpoint }: Route, error: Error): void {
     new ConnectionRace(call, this.#races).beginAfter(endpoint, error);
   }
 
@@ -133,9 +133,9 @@ class PooledRoute implements Route {
     this.pool.dispatch(call);
   }
 
-  ended(verdict: Verdict | undefined): void {
+  ended(observation: HealthObservation | undefined): void {
     this.#callCount -= 1;
-    if (verdict !== undefined) this.#endpoints.report(this.endpoint, verdict);
+    if (observation !== undefined) this.#endpoints.report(this.endpoint, observation);
     if (this.#isDropped) this.drop();
   }
 

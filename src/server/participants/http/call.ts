@@ -30,16 +30,16 @@ import {
   unusableResponse,
 } from '../call-error.ts';
 import type { Deadline } from '../deadlines.ts';
-import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
+import type { Endpoint, HealthObservation } from '../discovery/endpoint.ts';
 import type { Endpoints } from '../discovery/endpoints.ts';
-import type { Grant, GrantedCall, Sign } from '../grant.ts';
+import type { CallCredentials, CallWithCredentials, Sign } from '../grant.ts';
 import type { Connections, QueuedCall, Target } from '../target.ts';
-import { type NotSent, QUEUE_FULL, type Reach } from '../target-table.ts';
+import { type NotSent, QUEUE_FULL, type Reachability } from '../target-table.ts';
 import { virtualHostIn, withHeaders, withSignature } from './call-headers.ts';
 import { DISCOVERY_PROTOCOL } from './call-url.ts';
 import { type HttpBody, type HttpCallFormat, type HttpRequest, readByRule } from './form.ts';
 import { isResponseToCall, type Redirection } from './gateway-pages.ts';
-import type { RequestController, ResponseHandler } from './plain-connection.ts';
+import type { RequestController, ResponseHandler } from './http1-connection.ts';
 import type { ResponseDecoder } from './response-coding.ts';
 import { type ResponseBody, type ResponseMemory, ResponseText } from './response-text.ts';
 
@@ -68,7 +68,7 @@ export interface DispatchedCall extends ResponseHandler {
 export interface Route {
   readonly endpoint: Endpoint;
   dispatch(call: DispatchedCall): void;
-  ended(verdict: Verdict | undefined): void;
+  ended(observation: HealthObservation | undefined): void;
 }
 
 export interface RoutedCall extends DispatchedCall {
@@ -82,7 +82,7 @@ export interface Routes extends Connections {
   readonly endpoints: Endpoints;
   dispatch(call: RoutedCall): void;
   /** Nothing was written to `tried`. If there is no other address, the call gets `error` again. */
-  tryElsewhere(call: RoutedCall, tried: Route, error: Error): void;
+  failOver(call: RoutedCall, tried: Route, error: Error): void;
 }
 
 export type HttpTarget = Target<Routes, HttpCall>;
@@ -105,7 +105,7 @@ export interface HttpCallOwner {
    * The call's current request no longer occupies a connection. `reachability`: what it showed
    * about the target.
    */
-  slotFreed(call: HttpCall, reach: Reach): void;
+  slotFreed(call: HttpCall, reachability: Reachability): void;
   /** The response is a redirect. */
   redirected(call: HttpCall, status: number, location: string): void;
   settled(call: HttpCall, outcome: CallOutcome): void;
@@ -116,11 +116,11 @@ export const ABORTED = new Error('given up');
 const PLAIN_ENCODING = /^(?:identity|none|utf-?8)?$/;
 
 export class HttpCall implements RoutedCall, QueuedCall {
-  readonly call: GrantedCall;
+  readonly call: CallWithCredentials;
   readonly mayWrite: () => boolean;
   readonly done: (outcome: CallOutcome) => void;
   readonly #owner: HttpCallOwner;
-  readonly #form: HttpCallFormat;
+  readonly #format: HttpCallFormat;
 
   /** The target of the current hop. */
   target: HttpTarget;
@@ -131,7 +131,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   ownHeaders: string[];
   headers: string[];
   /** The call's credentials. Once a redirect has left their scope, no later one restores them. */
-  grant: Grant | undefined;
+  credentials: CallCredentials | undefined;
   body: HttpBody;
   route: Route | undefined;
   redirectCount = 0;
@@ -162,10 +162,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
 
   constructor(
     callbacks: {
-      readonly call: GrantedCall;
+      readonly call: CallWithCredentials;
       readonly mayWrite: () => boolean;
       readonly done: (outcome: CallOutcome) => void;
-      readonly form: HttpCallFormat;
+      readonly format: HttpCallFormat;
     },
     owner: HttpCallOwner,
     at: HttpRequest & {
@@ -177,7 +177,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.call = callbacks.call;
     this.mayWrite = callbacks.mayWrite;
     this.done = callbacks.done;
-    this.#form = callbacks.form;
+    this.#format = callbacks.format;
     this.#owner = owner;
     this.target = at.target;
     this.url = at.url;
@@ -186,7 +186,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.body = at.body;
     this.ownHeaders = at.headers;
     this.headers = at.headers;
-    this.grant = callbacks.call.grant;
+    this.credentials = callbacks.call.credentials;
   }
 
   get gid(): string {
@@ -204,9 +204,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
       this.#startedAtMs = this.#owner.nowMs();
       this.#owner.started(this);
     }
-    const { grant, ownHeaders } = this;
+    const { credentials, ownHeaders } = this;
     const { sign } = this.#owner;
-    const headers = grant === undefined ? ownHeaders : withHeaders(ownHeaders, grant.headers);
+    const headers =
+      credentials === undefined ? ownHeaders : withHeaders(ownHeaders, credentials.headers);
     this.headers = sign === undefined ? headers : withSignature(headers, this.#signature(sign));
     this.target.connections.dispatch(this);
   }
@@ -233,7 +234,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     readonly url: URL;
     readonly headers: string[];
     readonly keepBody: boolean;
-    readonly grant: Grant | undefined;
+    readonly credentials: CallCredentials | undefined;
   }): void {
     const before = this.#redirection;
     this.#redirection = {
@@ -244,7 +245,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     };
     this.#isRedirectedElsewhere ||=
       hop.target.name !== this.target.name || !isSameRoute(this.url, hop.url);
-    this.grant = hop.grant;
+    this.credentials = hop.credentials;
     this.target = hop.target;
     this.url = hop.url;
     this.path = hop.url.pathname + hop.url.search;
@@ -343,7 +344,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     headers: Readonly<Record<string, string | string[] | undefined>>,
   ): void {
     this.#status = status;
-    if (status === 401) this.grant?.rejected();
+    if (status === 401) this.credentials?.rejected();
     const location = headers['location'];
     this.#location = Array.isArray(location) ? location[0] : location;
     // A redirect is relative to the instance that sends it.
@@ -372,7 +373,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.#response ??= new ResponseText(
       responseMemory,
       detailBytesMax,
-      this.#form.needsWholeBody ||
+      this.#format.needsWholeBody ||
         this.call.isSource === true ||
         readsBody(this.call.outcomeRule) ||
         !PLAIN_ENCODING.test(this.#encoding),
@@ -402,15 +403,15 @@ export class HttpCall implements RoutedCall, QueuedCall {
   onResponseError(_controller: RequestController | undefined, error: Error): void {
     this.#controller = undefined;
     const { route } = this;
-    const reach = this.#reachAfter(error);
-    if (reach === 'notConnected' && route !== undefined) {
+    const reachability = this.#reachabilityAfter(error);
+    if (reachability === 'notConnected' && route !== undefined) {
       this.#leaveRoute('unreachable');
-      this.target.connections.tryElsewhere(this, route, error);
+      this.target.connections.failOver(this, route, error);
       return;
     }
     const isUnsent = error.message.startsWith(NOT_SENT);
     this.#leaveRoute(this.#hopWritten && !isUnsent ? 'failed' : undefined);
-    this.#owner.slotFreed(this, reach);
+    this.#owner.slotFreed(this, reachability);
     if (this.#leaseEnded) {
       this.refuseWrite();
     } else if (isUnsent) {
@@ -425,8 +426,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
     }
   }
 
-  #leaveRoute(verdict: Verdict | undefined): void {
-    this.route?.ended(verdict);
+  #leaveRoute(observation: HealthObservation | undefined): void {
+    this.route?.ended(observation);
     this.route = undefined;
   }
 
@@ -470,8 +471,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
     const rule = this.call.outcomeRule;
     const kind =
       rule === undefined
-        ? this.#form.read(status, responseBody, trustAnyPage)
-        : readByRule(this.#form, rule, { status, responseBody }, trustAnyPage);
+        ? this.#format.read(status, responseBody, trustAnyPage)
+        : readByRule(this.#format, rule, { status, responseBody }, trustAnyPage);
     const hasValues = kind === 'success' && this.call.isSource === true;
     const bytesMax = hasValues ? READ_RESPONSE_LENGTH_MAX : detailBytesMax;
     const detail = truncateText(responseBody.toString(), bytesMax);
@@ -522,7 +523,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.#response = undefined;
   }
 
-  #reachAfter(error: Error): Reach {
+  #reachabilityAfter(error: Error): Reachability {
     if (this.#status !== 0) {
       return 'answered';
     }

@@ -18,7 +18,7 @@ import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { EndpointDeps } from '../discovery/endpoints.ts';
 import { FairScheduler } from '../fair-scheduler.ts';
-import type { ClientIdentity, Grant, GrantedCall, Sign } from '../grant.ts';
+import type { CallCredentials, CallWithCredentials, ClientIdentity, Sign } from '../grant.ts';
 import { markedForRedirect } from '../own-calls.ts';
 import { type Done, OutcomeReporter } from '../report-once.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
@@ -40,7 +40,7 @@ import {
 import { authorizationOf, type CallUrl, CallUrlCache, DAPR_APP_KEY } from './call-url.ts';
 import { ConnectionBudget } from './connection-budget.ts';
 import { branchCallFormat, type HttpCallFormat } from './form.ts';
-import { PlainHttpPool } from './plain-pool.ts';
+import { Http1Pool } from './http1-pool.ts';
 import { ResponseDecoder } from './response-coding.ts';
 import { ResponseMemory } from './response-text.ts';
 import { ReusePolicy } from './reuse-policy.ts';
@@ -68,7 +68,7 @@ interface Hop {
   readonly target: HttpTarget;
   readonly url: URL;
   /** The configured credentials, if they may be sent to this URL. */
-  readonly grant: Grant | undefined;
+  readonly credentials: CallCredentials | undefined;
 }
 
 export class HttpCaller implements ParticipantCaller {
@@ -118,7 +118,7 @@ export class HttpCaller implements ParticipantCaller {
       const pool = (origin: string, pinned: LookupFunction) => {
         const proxy = deps.proxyFor?.(new URL(origin));
         const lookup = proxy === undefined ? pinned : deps.lookup;
-        return new PlainHttpPool(origin, { ...shared, lookup, proxy, tls: identity?.tls }, config);
+        return new Http1Pool(origin, { ...shared, lookup, proxy, tls: identity?.tls }, config);
       };
       return new HttpBalancer(target, {
         endpointDeps: deps,
@@ -147,7 +147,7 @@ export class HttpCaller implements ParticipantCaller {
         call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#deadlineReached(call));
       },
       connected: (call) => this.#targets.connected(call.target, call),
-      slotFreed: (call, reach) => this.#targets.slotFreed(call.target, call, reach),
+      slotFreed: (call, reachability) => this.#targets.slotFreed(call.target, call, reachability),
       redirected: (call, status, location) => this.#redirected(call, status, location),
       settled: (call, outcome) => this.#settled(call, outcome),
     };
@@ -159,8 +159,8 @@ export class HttpCaller implements ParticipantCaller {
   }
 
   /** Like `call`, with another format of request and response. The targets are shared. */
-  callAs(form: HttpCallFormat, call: BranchCall, mayWrite: () => boolean, done: Done): void {
-    this.#reporter.duringCall(() => this.#start(form, call, mayWrite, done));
+  callAs(format: HttpCallFormat, call: BranchCall, mayWrite: () => boolean, done: Done): void {
+    this.#reporter.duringCall(() => this.#start(format, call, mayWrite, done));
   }
 
   addresses(target: string): TargetAddresses | undefined {
@@ -179,7 +179,12 @@ export class HttpCaller implements ParticipantCaller {
     this.#failoverDeadlines.close();
   }
 
-  #start(form: HttpCallFormat, call: GrantedCall, mayWrite: () => boolean, done: Done): void {
+  #start(
+    format: HttpCallFormat,
+    call: CallWithCredentials,
+    mayWrite: () => boolean,
+    done: Done,
+  ): void {
     if (this.#closed) {
       this.#reporter.report(done, { kind: 'notSent', reason: 'stopped' });
       return;
@@ -190,12 +195,12 @@ export class HttpCaller implements ParticipantCaller {
       this.#refuse(done, refused ?? '');
       return;
     }
-    const request = form.request(call, url);
+    const request = format.request(call, url);
     if (typeof request === 'string') {
       this.#refuse(done, request);
       return;
     }
-    const target = this.#targets.find(url.origin, call.grant?.identity);
+    const target = this.#targets.find(url.origin, call.credentials?.identity);
     const refusal = target === undefined ? QUEUE_FULL : this.#targets.refusal(target);
     if (target === undefined || refusal !== undefined) {
       this.#reporter.report(done, refusal ?? QUEUE_FULL);
@@ -203,7 +208,7 @@ export class HttpCaller implements ParticipantCaller {
     }
     const { method, path, body } = request;
     const at = { target, url: url.url, method, path, body, headers: this.#headersFor(call, url) };
-    const httpCall = new HttpCall({ call, mayWrite, done, form }, this.#owner, at);
+    const httpCall = new HttpCall({ call, mayWrite, done, format }, this.#owner, at);
     this.#targets.enqueue(target, httpCall);
   }
 
@@ -228,23 +233,23 @@ export class HttpCaller implements ParticipantCaller {
       call.settle(call.unknown(notFollowed(status), refused));
       return;
     }
-    const grant = call.grant?.covers(url) === true ? call.grant : undefined;
-    const target = this.#targets.find(url.origin, grant?.identity);
+    const credentials = call.credentials?.covers(url) === true ? call.credentials : undefined;
+    const target = this.#targets.find(url.origin, credentials?.identity);
     if (target === undefined || this.#targets.refusal(target) !== undefined) {
       call.settle(call.unknown(notFollowed(status), `${url.origin} cannot be called now`));
       return;
     }
-    this.#follow(call, { target, url, grant }, status === 307 || status === 308);
+    this.#follow(call, { target, url, credentials }, status === 307 || status === 308);
   }
 
-  #follow(call: HttpCall, { target, url, grant }: Hop, keepBody: boolean): void {
+  #follow(call: HttpCall, { target, url, credentials }: Hop, keepBody: boolean): void {
     const own = url.origin === call.url.origin ? call.ownHeaders : withoutHost(call.ownHeaders);
     const kept = url.hostname === call.url.hostname ? own : withoutSecrets(own);
     const authorization = authorizationOf(url);
     // A relative location inherits the previous URL's user information, which is nothing new.
     const isNew = authorization !== authorizationOf(call.url);
     const headers = markedForRedirect(withAuthorization(kept, authorization, isNew), url);
-    call.follow({ target, url, headers, keepBody, grant });
+    call.follow({ target, url, headers, keepBody, credentials });
     this.#targets.enqueue(target, call);
   }
 

@@ -47,7 +47,7 @@ export class ConnectionRace {
 
   begin(): void {
     const { endpoints, waiting, deadlines, connectTimeoutMs, closedWith } = this.#owner;
-    if (!endpoints.isAwaited || closedWith !== undefined) {
+    if (!endpoints.isLookupBlocking || closedWith !== undefined) {
       this.proceed();
       return;
     }

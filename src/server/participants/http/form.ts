@@ -132,7 +132,7 @@ function objectIn(body: string): Readonly<Record<string, unknown>> | undefined {
 
 /** Classifies a response by the `outcome` rule that the client has set (docs/protocol.md §13.3). */
 export function readByRule(
-  form: HttpCallFormat,
+  format: HttpCallFormat,
   rule: OutcomeRule,
   response: { readonly status: number; readonly responseBody: ResponseBody },
   trustAnyPage: boolean,
@@ -145,12 +145,12 @@ export function readByRule(
   const status = statusByRule(rule, response.status);
   if (rule.isOfTypedWorkflow === true)
     return readStepResponse(status, responseBody.toString(), trustAnyPage);
-  if (rule.ignoresWords !== true) return form.read(status, responseBody, trustAnyPage);
+  if (rule.ignoresWords !== true) return format.read(status, responseBody, trustAnyPage);
   if (!isDtmStatus(status)) return 'unknown';
   const isPage =
     rule.isOfProvider === true && status === 200 && isHtmlPage(responseBody.toString());
   if (isPage && !trustAnyPage) return 'unknown';
-  const kind = form.read(
+  const kind = format.read(
     status,
     { includes: () => false, toString: () => responseBody.toString() },
     true,

@@ -16,15 +16,15 @@ const ID_LENGTH = 22;
 
 export class JsonRpcCaller implements ParticipantCaller {
   readonly #http: HttpCaller;
-  readonly #form: HttpCallFormat;
+  readonly #format: HttpCallFormat;
 
   constructor(http: HttpCaller, random: Random) {
     this.#http = http;
-    this.#form = jsonRpcForm(() => newId(random));
+    this.#format = jsonRpcFormat(() => newId(random));
   }
 
   call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
-    this.#http.callAs(this.#form, call, mayWrite, done);
+    this.#http.callAs(this.#format, call, mayWrite, done);
   }
 
   /** The HTTP caller reports the shared targets. */
@@ -60,7 +60,7 @@ const NOT_JSON = 'the payload of a JSON-RPC call is not JSON';
 const SINGLE_BUFFER_BYTES_MAX = 16 * 1024;
 
 /** `newId` makes the id of each request. */
-export function jsonRpcForm(newId: () => string): HttpCallFormat {
+export function jsonRpcFormat(newId: () => string): HttpCallFormat {
   return {
     request(call, { url }) {
       const params = jsonRpcParams(call);

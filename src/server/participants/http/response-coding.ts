@@ -7,20 +7,24 @@
 import { isUtf8 } from 'node:buffer';
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
-import { ResponseReader } from './plain-response.ts';
+import { ResponseReader } from './http1-response.ts';
 
 interface Compression {
   /** Input up to this length decompresses in a few milliseconds, whatever its content. */
-  readonly quickBytesMax: number;
-  readonly now: (bytes: Buffer, limit: { maxOutputLength: number }) => Buffer;
-  readonly inPool: (bytes: Buffer, limit: { maxOutputLength: number }) => Promise<Buffer>;
+  readonly syncBytesMax: number;
+  readonly decompressSync: (bytes: Buffer, limit: { maxOutputLength: number }) => Buffer;
+  readonly decompressAsync: (bytes: Buffer, limit: { maxOutputLength: number }) => Promise<Buffer>;
 }
 
 const KIB = 1024;
-const compression = (quickKib: number, now: Compression['now'], inPool: Compression['inPool']) => ({
-  quickBytesMax: quickKib * KIB,
-  now,
-  inPool,
+const compression = (
+  syncKib: number,
+  decompressSync: Compression['decompressSync'],
+  decompressAsync: Compression['decompressAsync'],
+) => ({
+  syncBytesMax: syncKib * KIB,
+  decompressSync,
+  decompressAsync,
 });
 const GZIP = compression(64, zlib.gunzipSync, promisify(zlib.gunzip));
 const ZLIB = compression(64, zlib.inflateSync, promisify(zlib.inflate));
@@ -64,14 +68,19 @@ export class ResponseDecoder {
       if (bytes === undefined || bytes.length === 0) break;
       const label = each.trim();
       // A proxy may repeat the header without compressing again.
-      if (label !== previous || isGzip(bytes)) bytes = await this.#undo(bytes, label, isWanted);
+      if (label !== previous || isGzip(bytes))
+        bytes = await this.#decodeOne(bytes, label, isWanted);
       previous = label;
     }
     return bytes;
   }
 
-  async #undo(bytes: Buffer, label: string, isWanted: () => boolean): Promise<Buffer | undefined> {
-    const unpack = (form: Compression) => this.#unpack(bytes, form, isWanted);
+  async #decodeOne(
+    bytes: Buffer,
+    label: string,
+    isWanted: () => boolean,
+  ): Promise<Buffer | undefined> {
+    const unpack = (codec: Compression) => this.#decompress(bytes, codec, isWanted);
     if (label === 'gzip' || label === 'x-gzip' || isGzip(bytes)) return await unpack(GZIP);
     switch (label) {
       case 'deflate':
@@ -85,15 +94,17 @@ export class ResponseDecoder {
     }
   }
 
-  async #unpack(
+  async #decompress(
     bytes: Buffer,
-    form: Compression,
+    codec: Compression,
     isWanted: () => boolean,
   ): Promise<Buffer | undefined> {
     const limit = { maxOutputLength: this.#bytesMax };
     try {
-      if (bytes.length <= form.quickBytesMax) return form.now(bytes, limit);
-      const unpacked = this.#last.then(() => (isWanted() ? form.inPool(bytes, limit) : undefined));
+      if (bytes.length <= codec.syncBytesMax) return codec.decompressSync(bytes, limit);
+      const unpacked = this.#last.then(() =>
+        isWanted() ? codec.decompressAsync(bytes, limit) : undefined,
+      );
       this.#last = Promise.allSettled([unpacked]).then(() => undefined);
       return await unpacked;
     } catch {

@@ -29,13 +29,13 @@ export class ResponseMemory {
     this.#bytesMax = bytesMax;
   }
 
-  take(bytes: number): boolean {
+  reserve(bytes: number): boolean {
     if (this.#bytes + bytes > this.#bytesMax) return false;
     this.#bytes += bytes;
     return true;
   }
 
-  giveBack(bytes: number): void {
+  release(bytes: number): void {
     this.#bytes -= bytes;
   }
 }
@@ -65,7 +65,7 @@ export class ResponseText implements ResponseBody {
       return true;
     }
     const keptBytes = this.#keptBytes + bytes.length;
-    if (!this.#memory.take(this.#countedOf(keptBytes) - this.#counted)) return false;
+    if (!this.#memory.reserve(this.#countedOf(keptBytes) - this.#counted)) return false;
     this.#keptBytes = keptBytes;
     addChunk(this.#pieces, Buffer.from(bytes));
     if (!this.#needsWholeBody && this.#keptBytes > this.#prefixBytesMax) this.#keepPrefix();
@@ -89,7 +89,7 @@ export class ResponseText implements ResponseBody {
 
   /** Releases the memory. */
   drop(): void {
-    this.#memory.giveBack(this.#counted);
+    this.#memory.release(this.#counted);
     this.#keptBytes = 0;
     this.#pieces = [];
   }
@@ -107,7 +107,7 @@ export class ResponseText implements ResponseBody {
     this.#found = new Set();
     this.#search(bytes, this.#found);
     const prefix = Buffer.from(bytes.subarray(0, this.#prefixBytesMax));
-    this.#memory.giveBack(this.#counted);
+    this.#memory.release(this.#counted);
     this.#keptBytes = prefix.length;
     this.#pieces = [prefix];
   }

@@ -17,7 +17,7 @@
 const WATCHED_PER_ROUTE_MIN = 3;
 const WATCHED_PER_ROUTE_MAX = 16;
 /** Bounds the extra connections, because each path with an id in it looks like a new route. */
-const WATCHED_AT_ONCE_MAX = 32;
+const CONCURRENT_WATCHES_MAX = 32;
 const ROUTES_MAX = 256;
 const ROUTE_LENGTH_MAX = 200;
 /** How long reuse stays disabled, or the idle time stays shortened. */
@@ -70,7 +70,7 @@ export class ReusePolicy {
     if (watched.count >= countMax) return 0;
     const ends = this.#watchEndsMs;
     while ((ends[0] ?? Infinity) <= nowMs) ends.shift();
-    if (ends.length >= WATCHED_AT_ONCE_MAX) return 0;
+    if (ends.length >= CONCURRENT_WATCHES_MAX) return 0;
     ends.push(nowMs + this.#watchMs);
     if (this.#routes.size >= ROUTES_MAX) this.#routes.clear();
     watched.count += 1;

@@ -332,16 +332,16 @@ export class ThreadStream extends ThreadDuplex {
     const chunks = this.#unsent;
     const taken: Uint8Array[] = [];
     for (
-      let bytesLeft = PIECE_BYTES, part = chunks.shift();
+      let remainingBytes = PIECE_BYTES, part = chunks.shift();
       part !== undefined;
       part = chunks.shift()
     ) {
-      taken.push(part.subarray(0, bytesLeft));
-      if (part.length > bytesLeft) {
-        chunks.unshift(part.subarray(bytesLeft));
+      taken.push(part.subarray(0, remainingBytes));
+      if (part.length > remainingBytes) {
+        chunks.unshift(part.subarray(remainingBytes));
         break;
       }
-      bytesLeft -= part.length;
+      remainingBytes -= part.length;
     }
     const [only] = taken;
     return taken.length === 1 && only !== undefined ? only : Buffer.concat(taken);

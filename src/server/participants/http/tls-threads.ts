@@ -25,25 +25,25 @@ export const EXTENSIONS_MAX = 100;
 const UNCLASSIFIED_THREADS = 3;
 /** After a stall, the backlog needs this long to clear. */
 const AFTER_STALL_MS = 1_000;
-const VERDICTS_MAX = 4_096;
+const CLASSIFIED_TARGETS_MAX = 4_096;
 /** A thread takes about 6 MiB, so all but the shared one exit when idle for this long. */
 export const IDLE_EXIT_MS = 60_000;
 
-type Verdict = 'quick' | 'slow';
+type HandshakeSpeed = 'quick' | 'slow';
 
 export class TlsThreads {
   readonly #shared: TlsThread;
   readonly #slow: TlsThread;
   readonly #unclassified: readonly TlsThread[];
-  readonly #verdicts = new Map<string, Verdict>();
+  readonly #speeds = new Map<string, HandshakeSpeed>();
 
   constructor(deps: ThreadDeps) {
-    const classify = (target: string, verdict: Verdict | undefined): void => {
+    const classify = (target: string, speed: HandshakeSpeed | undefined): void => {
       // A target stays classified as slow until one of its handshakes is quick.
-      if (verdict === undefined && this.#verdicts.get(target) === 'slow') return;
-      if (this.#verdicts.size >= VERDICTS_MAX) this.#verdicts.clear();
-      if (verdict === undefined) this.#verdicts.delete(target);
-      else this.#verdicts.set(target, verdict);
+      if (speed === undefined && this.#speeds.get(target) === 'slow') return;
+      if (this.#speeds.size >= CLASSIFIED_TARGETS_MAX) this.#speeds.clear();
+      if (speed === undefined) this.#speeds.delete(target);
+      else this.#speeds.set(target, speed);
     };
     this.#shared = new TlsThread(deps, true, classify);
     this.#slow = new TlsThread(deps, false, classify);
@@ -67,8 +67,8 @@ export class TlsThreads {
   }
 
   #choose(target: string): TlsThread {
-    const verdict = this.#verdicts.get(target);
-    if (verdict !== undefined) return verdict === 'quick' ? this.#shared : this.#slow;
+    const speed = this.#speeds.get(target);
+    if (speed !== undefined) return speed === 'quick' ? this.#shared : this.#slow;
     return this.#unclassified.reduce((best, one) =>
       one.loadScore(target) < best.loadScore(target) ? one : best,
     );
@@ -76,7 +76,7 @@ export class TlsThreads {
 
   /** Whether the target's calls may be late because their thread is busy with other work. */
   isDelayedLocally(target: string): boolean {
-    if (this.#verdicts.get(target) === 'slow') return false;
+    if (this.#speeds.get(target) === 'slow') return false;
     return [this.#shared, ...this.#unclassified].some((thread) => thread.isDelayedLocally(target));
   }
 
@@ -95,7 +95,7 @@ class TlsThread {
   readonly thread: SocketThread;
   readonly #deps: ThreadDeps;
   readonly #isShared: boolean;
-  readonly #classify: (target: string, verdict: Verdict | undefined) => void;
+  readonly #classify: (target: string, speed: HandshakeSpeed | undefined) => void;
   readonly #tracked = new Map<number, TrackedConnection>();
   /** For each target: the number of connections, and those that are still connecting. */
   readonly #counts = new Map<string, number>();
@@ -107,7 +107,7 @@ class TlsThread {
   constructor(
     deps: ThreadDeps,
     isShared: boolean,
-    classify: (target: string, verdict: Verdict | undefined) => void,
+    classify: (target: string, speed: HandshakeSpeed | undefined) => void,
   ) {
     this.#deps = deps;
     this.#isShared = isShared;
@@ -160,7 +160,7 @@ class TlsThread {
   loadScore(target: string): number {
     if (this.#opening.has(target)) return -1;
     const others = this.#counts.size - (this.#counts.has(target) ? 1 : 0);
-    return (this.#opening.size + (this.#isStalled() ? 1 : 0)) * VERDICTS_MAX + others;
+    return (this.#opening.size + (this.#isStalled() ? 1 : 0)) * CLASSIFIED_TARGETS_MAX + others;
   }
 
   isDelayedLocally(target: string): boolean {

@@ -25,7 +25,7 @@ it('a node is listed while it is ready, again after Consul has lost it, and not 
   await later(() => consul.catalog('dtm')).toEqual([]);
   isReady = true;
   await later(() => consul.passing('dtm')).toMatchObject(listed);
-  await discovery.withdraw();
+  await discovery.deregister();
   await expect.poll(() => consul.catalog('dtm'), LONG_WAIT).toEqual([]);
   expect(logger.records.at(-1)?.message).toBe('this node has deregistered from Consul');
 });

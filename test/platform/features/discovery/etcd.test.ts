@@ -46,7 +46,7 @@ it('a node is listed while it is ready, and again whenever etcd has lost it', as
   expect(await real.read('dtm/')).toHaveLength(2);
 
   real.freeze();
-  const withdrawn = discovery.withdraw();
+  const withdrawn = discovery.deregister();
   await clock.advance(3_000);
   await withdrawn;
 });

@@ -36,11 +36,11 @@ function world(phase: Phase = 'dtm', router: Router | null = null) {
     steps.push(to);
   };
   const store: DtmStore = {
-    mark: async () => mark,
-    putMark: async (given) => {
+    readMarker: async () => mark,
+    writeMarker: async (given) => {
       mark ??= given;
     },
-    async *heads() {
+    async *summaries() {
       yield [...dtm].map(([gid, status]) => ({ gid, status, updateMs: 1 }));
     },
     read: async (gids) =>

@@ -1,7 +1,7 @@
 // Which stores a cluster takes for its own. test/migration/identity.test.ts has the real servers.
 
 import { expect, it } from 'vitest';
-import { pairingByEvidence, pairingByMarker } from '../../../../src/cli/migration/pairing.ts';
+import { pairingByContents, pairingByMarker } from '../../../../src/cli/migration/pairing.ts';
 import type { Migration } from '../../../../src/cli/migration/phases.ts';
 import { markerOf } from '../../../../src/cli/migration/store.ts';
 
@@ -40,6 +40,6 @@ it.each([
   (phase, reached, fact, expected) => {
     const migration = { phase, router: reached ? { phase: reached } : null } as Migration;
     const evidence = { hasOpen: false, hasMoving: false, hasImported: false, [fact]: true };
-    expect(pairingByEvidence(migration, evidence)).toBe(expected);
+    expect(pairingByContents(migration, evidence)).toBe(expected);
   },
 );

@@ -40,7 +40,7 @@ async function start(phase: Phase, reached: Phase) {
   } as unknown as Cluster;
   const boltFile = recordedBolt();
   const store = new BoltStore(boltFile);
-  await store.putMark(
+  await store.writeMarker(
     { id: 'm', clusterId: 'c', isConfirmed: false, isAdopted: false },
     'ifAbsent',
   );

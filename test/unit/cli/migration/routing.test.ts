@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import type { Phase } from '../../../../src/cli/migration/phases.ts';
-import { Routing, type Side } from '../../../../src/cli/migration/routing.ts';
+import { type Backend, Routing } from '../../../../src/cli/migration/routing.ts';
 import { grpcSubject, httpSubject } from '../../../../src/cli/migration/subjects.ts';
 import { grpcMethods } from '../../../helpers/dtm-grpc.ts';
 
@@ -97,7 +97,7 @@ it.each([
     let fail: (error: Error) => void = () => undefined;
     const first = routing.route(
       { gid: 'new' },
-      () => new Promise<Side>((_, reject) => (fail = reject)),
+      () => new Promise<Backend>((_, reject) => (fail = reject)),
     );
     await expect.poll(() => routing.stats.toDtm + routing.stats.toAssent).toBe(1);
     routing.enter(to);

@@ -17,7 +17,7 @@ function open(path: string): DtmStore {
 
 async function headsOf(store: DtmStore, which: 'all' | 'unfinished') {
   const all: string[] = [];
-  for await (const page of store.heads(which))
+  for await (const page of store.summaries(which))
     all.push(...page.map(({ gid, status }) => `${gid} ${status}`));
   return all;
 }

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { replacementBy } from '../../../../src/client/durable/changes.ts';
+import { renamedStepProblem } from '../../../../src/client/durable/changes.ts';
 import { patchStep, sleepStep } from '../../../../src/client/durable/steps.ts';
 import { defineWorkflow, FailureError, type Flow, typed } from '../../../../src/client/index.ts';
 import { S, status, undoable, world } from './world.ts';
@@ -345,7 +345,7 @@ describe('flow.patched', () => {
   it('has a marker that a client before 0.17 takes for a step that has left the code', () => {
     const { name, begin } = patchStep('p');
     const marker = { op: 'action', name, data: (begin as { fingerprint: string }).fingerprint };
-    expect(replacementBy(plan(charge), sleepStep('s', 1), [marker as never])).toContain(
+    expect(renamedStepProblem(plan(charge), sleepStep('s', 1), [marker as never])).toContain(
       'step patch:p is on record, but is missing from the code',
     );
   });

@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
 import { sendOverNetwork } from '../../../../src/client/coordinator/http-request.ts';
 import { exchange } from '../../../../src/client/durable/exchange.ts';
-import { ResponseReader } from '../../../../src/server/participants/http/plain-response.ts';
+import { ResponseReader } from '../../../../src/server/participants/http/http1-response.ts';
 
 const OK = 'HTTP/1.1 200 OK\r\nConnection: close\r\n';
 const LIMITED =

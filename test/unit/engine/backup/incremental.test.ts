@@ -24,7 +24,7 @@ async function grow(store: Store, count: number): Promise<void> {
 async function backUp(store: Store, disk: Disk, name: string): Promise<readonly string[]> {
   const image = await store.snapshot();
   const header = { clusterId: 'old', nodeId: 1, meta: image.meta };
-  const { parts, pieces } = encodeIncremental(header, image.divided());
+  const { parts, pieces } = encodeIncremental(header, image.split());
   const present = await disk.files.list('/backups');
   const lacking = parts.filter((part) => !present.includes(part.name));
   for (const file of [...lacking, { name, pieces }]) {

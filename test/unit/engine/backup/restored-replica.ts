@@ -50,7 +50,7 @@ export async function startRestored(
     clock,
     LocalReplica.open(
       { ...ports, random: new SeededRandom(2), logger: SILENT, connect: () => ALONE },
-      { ...CONFIG, outageProbationMs: 1_000 },
+      { ...CONFIG, outageConfirmationMs: 1_000 },
     ),
   );
   replica.start();

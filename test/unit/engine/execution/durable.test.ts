@@ -133,7 +133,7 @@ it('the explanation of a rollback says that the committed steps stand', () => {
   const { node } = started([step('a'), done('a'), commit('a'), WAIT, SUSPEND]);
   node.operate({ kind: 'abort', gid: 'g', type: 'workflow', rollbackReason: '' });
   node.advance('g', 'aborting', [], { to: 'failed', reason: '' });
-  const calm = { isQuarantined: false, holdOf: () => undefined, isHeld: () => false };
+  const calm = { isQuarantined: false, holdOf: () => undefined, isThrottled: () => false };
   const { sentence } = explain(node.get('g'), { nowMs: node.nowMs, ...calm });
   expect(sentence).toContain('keeps its committed steps up to a,');
 });

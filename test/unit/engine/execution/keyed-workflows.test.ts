@@ -5,7 +5,7 @@ import { repairTransaction } from '../../../../src/engine/admin/index.ts';
 import { PROVIDERS_VERSION, type RepairRequest } from '../../../../src/engine/commands/index.ts';
 import { blockersOf } from '../../../../src/engine/descriptions/index.ts';
 import { createPatterns, providerRequestOf } from '../../../../src/engine/patterns/index.ts';
-import { NO_UNCOMMITTED_RESULTS } from '../../../../src/engine/patterns/saga-compensation.ts';
+import { NO_UNCOMMITTED_PROGRESS } from '../../../../src/engine/patterns/saga-compensation.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica } from '../machine/fixtures.ts';
@@ -113,7 +113,7 @@ class Workflow extends Replica {
     const actions = createPatterns().workflow!.next(
       stored,
       this.nowMs + 60_000,
-      NO_UNCOMMITTED_RESULTS,
+      NO_UNCOMMITTED_PROGRESS,
     );
     return actions.record?.decision?.to ?? stored.definition.branches[actions.call[0] ?? -1]?.op;
   }

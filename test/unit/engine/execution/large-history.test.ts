@@ -11,7 +11,7 @@ import {
   historyKey,
   payloadKey,
   readingOf,
-  readNow,
+  readTransactionSync,
 } from '../../../../src/engine/state/index.ts';
 import type { Transaction, TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { DAY_MS, result, START_MS, sagaInput } from '../machine/fixtures.ts';
@@ -188,7 +188,9 @@ it('one that lacks a payload can still be stopped, stays live, and does not hold
   stop(replica, 'damaged');
   replica.migrate();
   expect(['damaged', 'intact'].map((gid) => replica.placeOf(gid))).toEqual(['live', 'history']);
-  expect(readNow(replica.state, 'damaged', 'withoutPayloads')?.state.status).toBe('failed');
+  expect(readTransactionSync(replica.state, 'damaged', 'withoutPayloads')?.state.status).toBe(
+    'failed',
+  );
 });
 
 it('P8: the migration ends a command at the read budget, with payloads counted', () => {
@@ -215,7 +217,7 @@ it('a list omits the same payloads as before the end, and keeps no view of the r
   const [live, replica] = [replicaAt(10), replicaAt(11)];
   for (const one of [live, replica]) run(one, withPayloads('g', [20_000, 10]));
   const [expected, listed] = [live, replica].map(
-    ({ state }) => readNow(state, 'g', 'withoutPayloads')!.definition.payloads,
+    ({ state }) => readTransactionSync(state, 'g', 'withoutPayloads')!.definition.payloads,
   );
   expect(listed![0]).toEqual(expected![0]);
   const small = listed![1] as Uint8Array;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { RunningTransactions } from '../../../../src/engine/execution/transaction-table.ts';
+import { TransactionCache } from '../../../../src/engine/execution/transaction-table.ts';
 import {
   allocateBytes,
   SHARED_BLOCK_BYTES,
@@ -11,7 +11,7 @@ test('unfinished transactions are remembered until 32 MiB of records were writte
   const replica = new Replica();
   replica.submit(sagaInput('g', 1));
   const transaction = replica.get('g');
-  const running = new RunningTransactions();
+  const running = new TransactionCache();
   const remember = (gid: string): void => {
     const record = allocateBytes(500);
     const blockNumber = sharedBlockNumber();

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import {
   compensationsOfAnyLeader,
   createPatterns,
-  NO_UNCOMMITTED_RESULTS,
+  NO_UNCOMMITTED_PROGRESS,
 } from '../../../../src/engine/patterns/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DEFAULTS, Replica, result, sagaInput } from '../machine/fixtures.ts';
@@ -191,8 +191,8 @@ test('a saga that was submitted with commitEachResult binds every leader, so no 
   const held = new Map([[1, result(1, 'success')]]);
   const calls = (gid: string) =>
     createPatterns().saga?.next(replica.get(gid), replica.nowMs, {
-      ...NO_UNCOMMITTED_RESULTS,
-      held,
+      ...NO_UNCOMMITTED_PROGRESS,
+      uncommittedResults: held,
     }).call;
   expect([calls('each'), calls('plain')]).toEqual([[], [3]]);
   expect(compensationsOfAnyLeader(replica.get('each'))).toEqual([0]);

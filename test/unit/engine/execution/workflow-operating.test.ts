@@ -82,7 +82,7 @@ it.each([true, false])('a trace is shown only with the texts (%s)', (texts) => {
   start('g', CODE);
   send('g', 'r', 2, THREW, SUSPEND);
   const { nowMs } = node;
-  const now = { nowMs, isQuarantined: false, holdOf: () => undefined, isHeld: () => false };
+  const now = { nowMs, isQuarantined: false, holdOf: () => undefined, isThrottled: () => false };
   const group = { target: 'http://s:80', errorKind: 'exception', thrownAt: 'f (a.js:1:1)' };
   for (const view of [
     detailView(node.get('g'), now, { texts, payloads: false, fromRow: 0 }),
@@ -100,7 +100,7 @@ it('stuck workflows are grouped by where they have thrown', () => {
     const sketch = summaryOf(node.get(gid), node.nowMs);
     if (sketch !== undefined) sketches.set(gid, sketch);
   }
-  expect(tallyOf(sketches, { isHeld: () => false }).groups).toMatchObject([
+  expect(tallyOf(sketches, { isThrottled: () => false }).groups).toMatchObject([
     { thrownAt: 'g', count: 2 },
     { thrownAt: 'f', count: 1 },
   ]);

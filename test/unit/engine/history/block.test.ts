@@ -1,12 +1,16 @@
 import { randomBytes } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { contentOfBlock, kindOfBlock, RecordBlocks } from '../../../../src/engine/history/block.ts';
+import {
+  contentOfBlock,
+  kindOfBlock,
+  RecordBlockEncoder,
+} from '../../../../src/engine/history/block.ts';
 
 const TEXT = Buffer.from('{"amount":30,"account":"a1"}'.repeat(300));
 const RANDOM = Buffer.from(randomBytes(6000).toString('base64'));
 
 function deflatedOf(contents: readonly Buffer[]): number[] {
-  const records = new RecordBlocks();
+  const records = new RecordBlockEncoder();
   return contents.flatMap((content, at) => {
     const block = records.encode(content);
     expect(contentOfBlock(block).equals(content)).toBe(true);

@@ -13,7 +13,7 @@ import { openLegacyCluster } from '../../../../src/engine/legacy/index.ts';
 import { type Files, identityOf, NodeFiles } from '../../../../src/engine/log/index.ts';
 import { RESTORE_POINT_KEY, stateKey } from '../../../../src/engine/state/index.ts';
 import { DEFAULT_STORE_CONFIG, LevelKvOpener } from '../../../../src/engine/store/index.ts';
-import { DataDirectoryClaim } from '../../../../src/server/cluster/data-directory-claim.ts';
+import { DataDirectoryLock } from '../../../../src/server/cluster/data-directory-lock.ts';
 import { birthIdOf } from '../../../../src/server/cluster/joining.ts';
 import { parseCommandLine } from '../../../../src/server/node/command-line.ts';
 import { runDataCommand } from '../../../../src/server/node/data/index.ts';
@@ -171,7 +171,7 @@ describe('a source', () => {
 
   it('is refused while a node has it', async () => {
     const { directory } = unpackLegacy('0.2.0-killed');
-    const claim = await DataDirectoryClaim.take(directory, true);
+    const claim = await DataDirectoryLock.acquire(directory, true);
     const { error } = await migrate([directory]);
     await claim.release();
     expect(error?.code).toBe('DATA_IN_USE');

@@ -25,7 +25,7 @@ function choiceAfter(...looks: readonly (readonly Partial<Voter>[])[]) {
       const poll = {
         zone: 'east',
         voters,
-        earlierIndex: 100,
+        previousAppliedIndex: 100,
         nowMs: 5_000 * at,
         eligibleMsMin: 10_000,
       };

@@ -26,7 +26,7 @@ class World {
   /** Nodes that take part in consensus, but whose answers to questions get lost. */
   readonly mute = new Set<number>();
   readonly recovering = new Set<number>();
-  readonly facts = new Map<number, object>();
+  readonly details = new Map<number, object>();
   handOverCount = 0;
 
   constructor(size: number) {
@@ -57,9 +57,9 @@ class World {
         clock: this.cluster.clock,
         electionTimeoutMs: 1_000,
         clusterVersionMax: 2,
-        facts: () => this.facts.get(nodeId) ?? {},
+        details: () => this.details.get(nodeId) ?? {},
         addresses: new Map(ids.map((id) => [id, `host${id}:1`])),
-        handOver: (to) => {
+        transferLeadership: (to) => {
           this.handOverCount += 1;
           return node.transferLeadership(to);
         },
@@ -120,7 +120,7 @@ describe('an upgrade', () => {
   it('shows the release and the disk of those members that tell them', async () => {
     await begin(3);
     const facts = { version: '1.2.3', disk: { freeBytes: 7, logBytes: 5, isLow: true } };
-    world.facts.set(3, facts);
+    world.details.set(3, facts);
     const { members } = await world.end(world.members.get(1)!.describe());
     expect(members.map(({ version, disk }) => ({ version, disk }))).toEqual([{}, {}, facts]);
   });

@@ -93,7 +93,7 @@ describe('the next step towards a request', () => {
       nextStep(request, { ...CLUSTER, version: 1 }, 1).kind;
     expect(kindOf(add(9))).toBe('refused');
     expect(kindOf({ kind: 'move', id: 3, address: 'new:1' })).toBe('refused');
-    expect(kindOf({ kind: 'lead', id: 3 })).toBe('handOver');
+    expect(kindOf({ kind: 'lead', id: 3 })).toBe('transferLeadership');
     expect(kindOf({ kind: 'finalize', clusterVersion: 2 })).toBe('finalize');
   });
 });

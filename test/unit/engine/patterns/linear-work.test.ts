@@ -2,7 +2,7 @@
 // makes thousands of rows must not make every later look take seconds.
 
 import { expect, test } from 'vitest';
-import { createPatterns, type UncommittedResults } from '../../../../src/engine/patterns/index.ts';
+import { createPatterns, type UncommittedProgress } from '../../../../src/engine/patterns/index.ts';
 import type {
   BranchProgress,
   Transaction,
@@ -49,11 +49,11 @@ function readsOf(
     state: { ...created.state, branches: counted(rows, count) },
   };
   const held = new CountedMap(heldRows.map((row) => [row, result(row, 'success')]));
-  const pending: UncommittedResults = {
+  const pending: UncommittedProgress = {
     drivenSinceAccepted: true,
     started: new Set(),
     inflight: new Set([1]),
-    held,
+    uncommittedResults: held,
     commitEachResult: false,
   };
   pattern.next(transaction, START_MS + 60_000, pending);

@@ -1,7 +1,7 @@
 // What a message does next, asked of the pattern alone.
 
 import { expect, test } from 'vitest';
-import { createPatterns, type UncommittedResults } from '../../../../src/engine/patterns/index.ts';
+import { createPatterns, type UncommittedProgress } from '../../../../src/engine/patterns/index.ts';
 import type { BranchResult } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DEFAULTS, START_MS } from '../machine/fixtures.ts';
 
@@ -9,9 +9,9 @@ const pending = {
   drivenSinceAccepted: true,
   started: new Set<number>(),
   inflight: new Set<number>(),
-  held: new Map<number, BranchResult>(),
+  uncommittedResults: new Map<number, BranchResult>(),
   commitEachResult: false,
-} satisfies UncommittedResults;
+} satisfies UncommittedProgress;
 
 test('P8: rows without a URL come together, not one look each; what is behind them waits', () => {
   const { msg } = createPatterns();
@@ -26,7 +26,7 @@ test('P8: rows without a URL come together, not one look each; what is behind th
   if (msg === undefined || transaction === undefined) throw new Error('there is no such pattern');
   const next = () => msg.next(transaction, START_MS, pending).call;
   const succeed = (row: number): void => {
-    pending.held.set(row, {
+    pending.uncommittedResults.set(row, {
       row,
       attempt: 1,
       term: 1,

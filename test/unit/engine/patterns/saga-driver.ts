@@ -5,7 +5,7 @@ import type { Command } from '../../../../src/engine/commands/index.ts';
 import {
   createPatterns,
   nextAttempt,
-  type UncommittedResults,
+  type UncommittedProgress,
 } from '../../../../src/engine/patterns/index.ts';
 import type { BranchResult } from '../../../../src/engine/transaction/index.ts';
 import { Replica, sagaInput } from '../machine/fixtures.ts';
@@ -101,12 +101,12 @@ export class SagaDriver {
     return ['succeed', 'failed'].includes(this.status) && this.#running.length === 0;
   }
 
-  #knowledge(): UncommittedResults {
+  #knowledge(): UncommittedProgress {
     return {
       drivenSinceAccepted: this.replica.get('g').state.acceptedTerm === this.replica.term,
       started: this.#started,
       inflight: this.#inflight,
-      held: this.#held,
+      uncommittedResults: this.#held,
       commitEachResult: this.#shape.commitEachResult,
     };
   }

@@ -1,7 +1,7 @@
 // Every statement about sagas (docs/protocol.md §5.7), its consequences, and what this leader knows.
 
 import { describe, expect, test } from 'vitest';
-import { createPatterns, type UncommittedResults } from '../../../../src/engine/patterns/index.ts';
+import { createPatterns, type UncommittedProgress } from '../../../../src/engine/patterns/index.ts';
 import type {
   BranchResult,
   Transaction,
@@ -13,7 +13,7 @@ const saga = createPatterns().saga;
 
 function next(
   transaction: Transaction,
-  pending: Partial<UncommittedResults> & { readonly results?: readonly BranchResult[] } = {},
+  pending: Partial<UncommittedProgress> & { readonly results?: readonly BranchResult[] } = {},
   nowMs = START_MS + 3,
 ) {
   if (saga === undefined) throw new Error('there is no saga pattern');
@@ -22,7 +22,7 @@ function next(
     drivenSinceAccepted: true,
     started: new Set(),
     inflight: new Set(),
-    held,
+    uncommittedResults: held,
     commitEachResult: false,
     ...pending,
   });
@@ -282,7 +282,7 @@ describe('retry_limit', () => {
 
 describe('what may have run', () => {
   const timedOut = { options: { timeoutToFailS: 1 } };
-  const wanted = (replica: Replica, pending: Partial<UncommittedResults>): readonly number[] => {
+  const wanted = (replica: Replica, pending: Partial<UncommittedProgress>): readonly number[] => {
     const { record } = next(replica.get('g'), pending, START_MS + 5000);
     return record?.decision?.to === 'aborting' ? record.decision.compensate : [];
   };
@@ -304,7 +304,7 @@ describe('what may have run', () => {
     const results = [result(action(0), 'unknown')];
     const pending = { started: new Set([action(0), action(1)]) };
     const held = new Map(results.map((one) => [one.row, one]));
-    expect(wanted(replica, { ...pending, held })).toEqual([undo(0), undo(1)]);
+    expect(wanted(replica, { ...pending, uncommittedResults: held })).toEqual([undo(0), undo(1)]);
   });
 
   test('nothing else, when this leader has driven it since it was accepted', () => {

@@ -6,7 +6,7 @@ import type { Command, OperationRequest } from '../../../../src/engine/commands/
 import {
   createPatterns,
   nextAttempt,
-  type UncommittedResults,
+  type UncommittedProgress,
 } from '../../../../src/engine/patterns/index.ts';
 import type { BranchResult } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DEFAULTS, Replica } from '../machine/fixtures.ts';
@@ -130,12 +130,12 @@ export class TwoPhaseDriver {
 
   // ------------------------------------------------------------------------------- the leader
 
-  #knowledge(): UncommittedResults {
+  #knowledge(): UncommittedProgress {
     return {
       drivenSinceAccepted: this.replica.get('g').state.acceptedTerm === this.replica.term,
       started: this.#started,
       inflight: this.#inflight,
-      held: this.#held,
+      uncommittedResults: this.#held,
       commitEachResult: this.#shape.commitEachResult,
     };
   }

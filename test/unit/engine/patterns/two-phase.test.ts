@@ -1,7 +1,7 @@
 // What TCC and XA do next (docs/protocol.md §5.5, §5.9), and what this leader knows beyond the log.
 
 import { describe, expect, test } from 'vitest';
-import { createPatterns, type UncommittedResults } from '../../../../src/engine/patterns/index.ts';
+import { createPatterns, type UncommittedProgress } from '../../../../src/engine/patterns/index.ts';
 import type { BranchResult, Transaction } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, Replica, result, START_MS } from '../machine/fixtures.ts';
 
@@ -10,7 +10,7 @@ const patterns = createPatterns();
 
 function next(
   transaction: Transaction,
-  pending: Partial<UncommittedResults> & { readonly results?: readonly BranchResult[] } = {},
+  pending: Partial<UncommittedProgress> & { readonly results?: readonly BranchResult[] } = {},
   nowMs = START_MS + 3,
 ) {
   const pattern = patterns[transaction.definition.type];
@@ -19,7 +19,7 @@ function next(
     drivenSinceAccepted: true,
     started: new Set(),
     inflight: new Set(),
-    held: new Map((pending.results ?? []).map((one) => [one.row, one])),
+    uncommittedResults: new Map((pending.results ?? []).map((one) => [one.row, one])),
     commitEachResult: false,
     ...pending,
   });

@@ -20,7 +20,7 @@ function withSagas(count: number): Replica {
   return replica;
 }
 
-function sourceOf({ state, nowMs }: Replica, isHeld = false): UnfinishedSource {
+function sourceOf({ state, nowMs }: Replica, isThrottled = false): UnfinishedSource {
   const workflows = new OpenWorkflows(() => readerOf(state));
   return {
     reader: () => readerOf(state),
@@ -30,7 +30,7 @@ function sourceOf({ state, nowMs }: Replica, isHeld = false): UnfinishedSource {
       nowMs,
       isQuarantined: false,
       holdOf: () => undefined,
-      isHeld: () => isHeld,
+      isThrottled: () => isThrottled,
     }),
   };
 }

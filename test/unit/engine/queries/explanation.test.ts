@@ -26,7 +26,7 @@ function said(replica: Replica, hold?: Hold): string {
     nowMs: replica.nowMs,
     isQuarantined: hold?.kind === 'quarantine',
     holdOf: () => hold,
-    isHeld: () => hold !== undefined,
+    isThrottled: () => hold !== undefined,
   }).sentence;
 }
 

@@ -15,7 +15,7 @@ import {
   hasSearchIndex,
   historyKey,
   isHistoryKey,
-  readNow,
+  readTransactionSync,
   type StateReader,
   stateKey,
   watermarkOf,
@@ -115,7 +115,7 @@ it.each([1, 2, 3])(
     node.nowMs += 2 * DAY_MS;
     node.expire(node.nowMs);
     const all = gids
-      .flatMap((gid) => readNow(node.state, gid, 'withoutPayloads') ?? [])
+      .flatMap((gid) => readTransactionSync(node.state, gid, 'withoutPayloads') ?? [])
       .sort(
         ({ state: a }, { state: b }) => b.createTimeMs - a.createTimeMs || (a.gid < b.gid ? -1 : 1),
       );

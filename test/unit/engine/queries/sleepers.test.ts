@@ -52,7 +52,7 @@ class Watched extends Replica {
     clock,
     nowMs: () => this.nowMs,
     isQuarantined: () => false,
-    conditionOf: () => undefined,
+    recordOf: () => undefined,
   });
   readonly source = {
     reader: () => this.reader,

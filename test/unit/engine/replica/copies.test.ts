@@ -73,7 +73,7 @@ describe.each([
     const released = cluster.replica(0).admin.propose(endQuarantineAfterMove, null, OPERATOR);
     expect(await cluster.settled(released)).toMatchObject({ kind: 'done' });
     for (const { replica } of nodes > 1 ? cluster.hosts : [])
-      await cluster.settled(replica!.handOverLeadership(100));
+      await cluster.settled(replica!.transferLeadership(100));
     await cluster.pass(1_000);
     expect(await resultOfPrepare(cluster, nodes - 1, 'new')).toBe('success');
     expect(await resultOfPrepare(cluster, nodes - 1, 'g1')).toBe('success');
@@ -133,7 +133,7 @@ it.each([
   const clock = new ManualClock();
   const deps = { clusterId: 'c', store, raft: () => raft, clock, electionTimeoutMs: 1_000 };
   const copies = new Copies(deps as unknown as CopiesDeps);
-  copies.note(report);
+  copies.recordReport(report);
   await clock.advance(silentMs);
   expect(copies.lead(raft.status().term) !== undefined).toBe(isOwed);
 });

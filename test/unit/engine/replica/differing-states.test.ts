@@ -84,7 +84,7 @@ describe('with the comparison too slow to help, a leader', () => {
     expect(host.kv.paths().some((path) => harm(host.kv, path))).toBe(true);
     host.start();
     await cluster.pass(3_000);
-    await cluster.settled(cluster.replica(0).handOverLeadership(100, host.nodeId));
+    await cluster.settled(cluster.replica(0).transferLeadership(100, host.nodeId));
     return cluster;
   }
 

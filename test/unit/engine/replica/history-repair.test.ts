@@ -68,7 +68,7 @@ class Node {
       store: this.store,
       rpc,
       clock: this.disk.clock,
-      handOverTo: (id) => this.handedOverTo.push(id),
+      transferLeadership: (id) => this.handedOverTo.push(id),
     });
     this.disk.fetchHistory = (range, index) => peers.fetch(range, index);
   }
@@ -212,7 +212,7 @@ describe.each(LOSSES)('a file that %s', (_name, harm) => {
     const { a } = await cluster(1);
     await a.restartAfter(harm);
     const image = await a.store.snapshot();
-    for (const stream of [image.chunks(), image.pairs(), image.divided().pairs()]) {
+    for (const stream of [image.chunks(), image.pairs(), image.split().pairs()]) {
       const readAll = async (): Promise<void> => {
         for await (const part of stream) expect(part).toBeDefined();
       };

@@ -128,7 +128,7 @@ it.each([
       'applied',
       'applied',
     ]);
-    await cluster.settled(cluster.replica(0).handOverLeadership(100));
+    await cluster.settled(cluster.replica(0).transferLeadership(100));
     await cluster.pass(6_000);
     expect([await submit('d'), await cluster.statusOf(1, 'd')]).toEqual(['OVERLOADED', 'absent']);
     await cluster.settled(

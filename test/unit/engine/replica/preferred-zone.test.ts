@@ -29,7 +29,7 @@ async function preferring(...preferredZones: readonly string[]) {
 
 it('moves once, after the calls have settled, and says so on every node', async () => {
   const { cluster, leads, elections, status, idOf } = await preferring('zone1');
-  const settle = vi.spyOn(cluster.replica(0).scheduler, 'settle');
+  const settle = vi.spyOn(cluster.replica(0).scheduler, 'drain');
   await cluster.run(9_000);
   expect(await status()).toEqual({
     zone: 'zone1',
@@ -85,8 +85,8 @@ it.each([
 ])('calls the transfer off if the node %s while the calls settle', async (_what, happen) => {
   const { cluster, elections } = await preferring('zone1');
   const { scheduler, raft } = cluster.replica(0);
-  const settle = scheduler.settle.bind(scheduler);
-  vi.spyOn(scheduler, 'settle').mockImplementation((timeoutMs) => {
+  const settle = scheduler.drain.bind(scheduler);
+  vi.spyOn(scheduler, 'drain').mockImplementation((timeoutMs) => {
     happen(cluster);
     return settle(timeoutMs);
   });

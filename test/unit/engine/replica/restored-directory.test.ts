@@ -34,7 +34,7 @@ it.each([1, 3])(
     const usedBoot = cluster.replica(1).bootId;
     await cluster.settled(Promise.all([prepare(1, 'old-1'), prepare(1, 'old-2')]));
     await restore();
-    await cluster.settled(cluster.replica(0).handOverLeadership(100, other.nodeId));
+    await cluster.settled(cluster.replica(0).transferLeadership(100, other.nodeId));
     restored.start();
     await cluster.pass(1_000, () => restored.replica !== undefined);
     // These have the operation ids of the old ones. They end with their process.
@@ -99,7 +99,7 @@ it('a cluster whose directories are moved one after the other goes on by itself'
     await cluster.pass(4_000);
   }
   for (const at of [0, 1, 2]) {
-    await cluster.settled(cluster.replica(at).handOverLeadership(100));
+    await cluster.settled(cluster.replica(at).transferLeadership(100));
     await cluster.pass(1_000);
     expect(await cluster.settled(prepare(2, `new-${at}`))).toMatchObject({
       result: { kind: 'success' },

@@ -17,7 +17,7 @@ it('SK1: a copy counts as verified only when what it has caught up on is on its 
     nodeId: 1,
     bootId: 2,
     isCopy: true,
-    copies: { note: vi.fn(), withholdsReads: false },
+    copies: { recordReport: vi.fn(), withholdsReads: false },
     store: { apply: new MemoryState() },
     raft: () => raft,
     rpc: { handle: vi.fn(), isOlder: () => false, call: async () => ({}) },
@@ -43,7 +43,7 @@ it('CQ1: a copy in a quorum of copies votes only for a process that has confirme
     nodeId: 1,
     bootId: 2,
     isCopy: true,
-    copies: { note: vi.fn() },
+    copies: { recordReport: vi.fn() },
     raft: () => ({ status: () => ({ configuration }) }),
     rpc: {
       handle: vi.fn(),

@@ -205,7 +205,7 @@ describe('the due window', () => {
     window.open(clock.nowMs - 1000);
     for (let i = 0; i < 10; i += 1) {
       index.set(`held${i}`, clock.nowMs - 500);
-      window.holdBack(`held${i}`);
+      window.markThrottled(`held${i}`);
     }
     rest('other', clock.nowMs + 10_000, clock.nowMs + 10_000);
     await clock.advance(11_000);

@@ -213,7 +213,7 @@ describe('a new leader', () => {
       'lookup 01': REFUSAL,
     });
     await node.abort();
-    node.clockEvidence = { behindMs: 0, aheadOfWallUntilMs: 0, continuousSinceMs: 0, ...evidence };
+    node.clockSkew = { behindMs: 0, aheadOfWallUntilMs: 0, continuousSinceMs: 0, ...evidence };
     await node.outage(HOUR_MS);
     expect([await node.status(), node.errorKind]).toEqual(['aborting', 'outcome_unknown']);
   });
@@ -225,7 +225,7 @@ describe('a new leader', () => {
     });
     await node.abort();
     await node.outage(HOUR_MS, () => {
-      node.clockEvidence = {
+      node.clockSkew = {
         behindMs: 0,
         aheadOfWallUntilMs: 0,
         continuousSinceMs: node.clock.nowMs,

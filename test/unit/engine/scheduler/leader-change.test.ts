@@ -121,7 +121,7 @@ describe('a change of leader', () => {
       await node.submit(saga(`g${i}`, 5));
       await node.clock.advance(3);
     }
-    const settled = node.scheduler.settle(1000);
+    const settled = node.scheduler.drain(1000);
     const before = node.caller.written.length;
     await node.clock.advance(100);
     expect(await settled).toBe(true);
@@ -137,7 +137,7 @@ describe('a change of leader', () => {
     node.caller.answer = ({ gid }) => ({ kind: 'success', afterMs: gid === 'slow' ? 2000 : 10 });
     await node.submit(saga('slow', 2));
     await node.clock.advance(5);
-    const settled = node.scheduler.settle(500);
+    const settled = node.scheduler.drain(500);
     await node.submit(saga('late', 2));
     await node.clock.advance(600);
     expect(await settled).toBe(false);

@@ -2,7 +2,7 @@
 // begin with the number of the statement in docs/protocol.md that they check.
 
 import { describe, expect, it } from 'vitest';
-import { unfinishedBecause } from '../../../../src/engine/operations/index.ts';
+import { unfinishedReasonOf } from '../../../../src/engine/operations/index.ts';
 import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
@@ -335,7 +335,7 @@ describe('5.4.6: a wait for a message', () => {
     const transaction = node.committedNow('g');
     if (transaction === undefined) throw new Error('no transaction');
     const idle = isNotFinishedButIdle(transaction, node.clock.nowMs);
-    return { idle, because: unfinishedBecause(transaction) };
+    return { idle, because: unfinishedReasonOf(transaction) };
   }
 
   it.each(['ongoing', 'unknown', 'failure'] as const)('ends when a row ended %s', async (kind) => {

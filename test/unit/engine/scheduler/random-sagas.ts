@@ -121,7 +121,7 @@ function checkWrite(ran: Ran, { gid, op, branchId, url }: BranchCall, leading: b
   if (status !== wanted || !ran.node.lease || !leading) {
     ran.problems.push(`${op} ${branchId} of ${gid} was called while ${String(status)}`);
   }
-  if (ran.node.targets.conditionOf(targetNameOf(url))?.pause) {
+  if (ran.node.targets.recordOf(targetNameOf(url))?.pause) {
     ran.problems.push(`${url} was called while it was paused`);
   }
   if (op === 'action') {

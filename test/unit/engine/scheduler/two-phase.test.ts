@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { OperationRequest } from '../../../../src/engine/commands/index.ts';
-import { unfinishedBecause } from '../../../../src/engine/operations/index.ts';
+import { unfinishedReasonOf } from '../../../../src/engine/operations/index.ts';
 import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
 import { StateTransactionSource } from '../../../../src/engine/scheduler/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
@@ -54,7 +54,7 @@ async function look(node: SchedulerNode, afterMs: number) {
   return {
     status: transaction.state.status,
     idle: isNotFinishedButIdle(transaction, node.clock.nowMs),
-    because: unfinishedBecause(transaction).kind,
+    because: unfinishedReasonOf(transaction).kind,
   };
 }
 

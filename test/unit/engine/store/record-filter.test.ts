@@ -74,9 +74,9 @@ describe('the records of a store', () => {
   test('RF4: do not include one that is deleted while the scan reads its page', async () => {
     const keys = ['\x01deleted', '\x01kept'];
     const pages = [keys.map((key) => [Buffer.from(key, 'latin1'), new Uint8Array(1)]), []];
-    const lease = { use: async () => pages.shift() };
+    const sharedKv = { use: async () => pages.shift() };
     const config = { pageKeysMax: 10, pageBytesMax: 1_000 };
-    const filter = new RecordFilter(new ManualClock(), { lease } as never, config);
+    const filter = new RecordFilter(new ManualClock(), { sharedKv } as never, config);
     filter.fill();
     filter.delete('\x01deleted');
     await settle();
@@ -126,8 +126,10 @@ describe('the records of a store', () => {
     );
     const clock = new ManualClock();
     const kv = { range: async () => pages.shift() ?? [] };
-    const lease = { use: async (run: (from: typeof kv) => unknown) => run(kv) };
-    const parts = { lease, reader: {} } as unknown as ConstructorParameters<typeof RecordFilter>[1];
+    const sharedKv = { use: async (run: (from: typeof kv) => unknown) => run(kv) };
+    const parts = { sharedKv, reader: {} } as unknown as ConstructorParameters<
+      typeof RecordFilter
+    >[1];
     const filter = new RecordFilter(clock, parts, { pageKeysMax: 3, pageBytesMax: 1_000 });
     const isAvailable = (): boolean => gids(0, 3).every((key) => filter.mayHave(key));
     filter.fill();

@@ -148,7 +148,7 @@ it('a node without disk space goes on applying what writes the same keys again a
   const { apply } = await fixture.open();
   fixture.low = true;
   for (let index = 1; index <= 1_000; index += 1) {
-    apply.takeEntry(300);
+    apply.countEntryBytes(300);
     apply.put('a', new Uint8Array(100));
     apply.commitBatch({ index, term: 1, timeMs: index });
     expect(apply.backpressure(), `entry ${index}`).toBeUndefined();

@@ -35,7 +35,7 @@ describe('apply', () => {
   test('LY2: a small value does not keep a large entry in memory once it is flushed', async () => {
     const store = await new StoreFixture(1).open();
     const entry = new Uint8Array(1_000_000).fill(65);
-    store.apply.takeEntry(entry.length);
+    store.apply.countEntryBytes(entry.length);
     store.apply.put('a', entry.subarray(10, 20));
     store.apply.commitBatch({ index: 1, term: 1, timeMs: 0 });
     expect(store.metrics().overlayBytes).toBeGreaterThanOrEqual(entry.length);

@@ -164,7 +164,7 @@ describe('a paused path', () => {
     expect(JSON.stringify(node.changeTarget(S1, PAUSE, '/more'))).toContain('16 paths');
     node.changeTarget(S1, RESUME, '/p3');
     node.changeTarget(S1, PAUSE, '/more');
-    const paths = node.targets.conditionOf(S1)?.paths ?? [];
+    const paths = node.targets.recordOf(S1)?.paths ?? [];
     expect([paths.length, paths.every(({ pause }) => pause !== null)]).toEqual([16, true]);
   });
 });
@@ -273,7 +273,11 @@ describe('a call that waits', () => {
     const waits = node.scheduler.throttle.waitsOf('g2', S1);
     expect(waits).toMatchObject([{ limit, waitedMs: 2_000 }]);
     const now = { nowMs: node.clock.nowMs, isQuarantined: false, holdOf: () => undefined };
-    const { sentence } = explain(node.committedNow('g2')!, { ...now, isHeld: () => false, waits });
+    const { sentence } = explain(node.committedNow('g2')!, {
+      ...now,
+      isThrottled: () => false,
+      waits,
+    });
     expect(sentence).toContain('has been queued for 2 s because of');
     node.changeTarget(S1, RESUME, '/act');
     await node.clock.advance(30_000);
@@ -304,7 +308,7 @@ describe('stuck transactions', () => {
     const { nowMs } = node.clock;
     const all = node.called.map((gid) => node.committedNow(gid)!);
     const sketches = new Map(all.map((one) => [one.definition.gid, summaryOf(one, nowMs)!]));
-    expect(tallyOf(sketches, { isHeld: () => false }).groups).toMatchObject([
+    expect(tallyOf(sketches, { isThrottled: () => false }).groups).toMatchObject([
       { target: S1, route: '/orders/*/pay', count: 3 },
       { target: S1, route: '/mail', count: 2 },
     ]);

@@ -79,7 +79,7 @@ describe('a paused target', () => {
     await node.clock.advance(4_999);
     expect(node.called).toEqual([]);
     await node.clock.advance(20);
-    expect([node.called, node.targets.conditionOf(S1)?.pause]).toEqual([['g0'], null]);
+    expect([node.called, node.targets.recordOf(S1)?.pause]).toEqual([['g0'], null]);
     node.changeTarget(S1, PAUSE);
     expect(node.history).toEqual(['paused', 'resumed', 'paused']);
   });

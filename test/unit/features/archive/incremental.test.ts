@@ -122,7 +122,7 @@ class Scheduled {
     const image = await this.#store.snapshot();
     const header = { clusterId: 'c', nodeId: 1, meta: image.meta };
     return {
-      incremental: (series?: string) => encodeIncremental(header, image.divided(), series),
+      incremental: (series?: string) => encodeIncremental(header, image.split(), series),
       close: () => image.close(),
     };
   }

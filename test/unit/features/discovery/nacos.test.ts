@@ -48,7 +48,7 @@ describe.each([1, 3] as const)('with version %i of the API', (version) => {
     Object.assign(nacos, { instances: [], token: 'second' });
     await rounds(3);
     expect(nacos.instances).toMatchObject(listed);
-    await discovery.withdraw();
+    await discovery.deregister();
     expect(nacos.instances).toEqual([]);
   });
 
@@ -97,7 +97,7 @@ it('kratos finds gRPC instances in the namespace, the group and the cluster of t
 it('a registration that is under way at the stop is withdrawn', async () => {
   let withdrawn: Promise<void> | undefined;
   const server = await webServer(() => {
-    withdrawn ??= discovery.withdraw();
+    withdrawn ??= discovery.deregister();
     return 'ok';
   });
   const { discovery } = testDiscovery(`nacos://${server.address}/dtm`);

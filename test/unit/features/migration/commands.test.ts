@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { decodeAdminResult } from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import type { ImportedRecord, ImportedRow } from '../../../../src/engine/patterns/imported.ts';
-import { createPatterns, NO_UNCOMMITTED_RESULTS } from '../../../../src/engine/patterns/index.ts';
+import { createPatterns, NO_UNCOMMITTED_PROGRESS } from '../../../../src/engine/patterns/index.ts';
 import { COMMANDS } from '../../../../src/features/migration/commands.ts';
 import {
   bareInput,
@@ -79,7 +79,7 @@ function world() {
     return createPatterns()[transaction.state.type]!.next(
       transaction,
       nowMs,
-      NO_UNCOMMITTED_RESULTS,
+      NO_UNCOMMITTED_PROGRESS,
     );
   };
   const wanted = () =>

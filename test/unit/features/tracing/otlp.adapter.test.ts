@@ -22,7 +22,7 @@ it('reads Retry-After and a partial success, on one connection until that breaks
     'tracing.protocol': 'http/json',
   });
   expect(await send()).toEqual({ kind: 'unavailable', reason: 'status 429', retryAfterMs: 30_000 });
-  expect(await send()).toEqual({ kind: 'accepted', rejectedCount: 1, remark: 'too old' });
+  expect(await send()).toEqual({ kind: 'accepted', rejectedCount: 1, errorMessage: 'too old' });
   expect([(await send()).kind, connectionCount]).toEqual(['unavailable', 1]);
   expect([(await send()).kind, connectionCount]).toEqual(['accepted', 2]);
 });

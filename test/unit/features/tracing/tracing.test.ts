@@ -135,7 +135,7 @@ describe('the queue of spans', () => {
   });
 
   it('logs why spans were rejected, but not for every batch', async () => {
-    const partly = { kind: 'accepted', rejectedCount: 2, remark: 'too old' } as const;
+    const partly = { kind: 'accepted', rejectedCount: 2, errorMessage: 'too old' } as const;
     const { queue, logger } = queueOf(600, partly, partly);
     await queue.stop();
     expect(logger.records.map(({ fields }) => fields)).toEqual([{ count: 2, reason: 'too old' }]);

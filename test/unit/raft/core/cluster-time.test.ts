@@ -31,13 +31,13 @@ describe('evidence', () => {
     const clock = new ClusterClock(EPOCH - 60_000, at(0));
     hear(clock, at(0), [0, undefined]);
     clock.evaluate(THREE, 1, at(0, -55_000));
-    expect(clock.evidence(at(0, -55_000)).behindMs).toBe(60_000);
+    expect(clock.skew(at(0, -55_000)).behindMs).toBe(60_000);
   });
 
   test('a step ends the lag, and begins a steady period', () => {
     const clock = new ClusterClock(EPOCH - 60_000, at(0));
     clock.evaluate(ALONE, 1, at(0));
-    expect(clock.evidence(at(0))).toEqual({
+    expect(clock.skew(at(0))).toEqual({
       behindMs: 0,
       aheadOfWallUntilMs: 0,
       continuousSinceMs: EPOCH,
@@ -51,15 +51,15 @@ describe('evidence', () => {
     const clock = new ClusterClock(EPOCH, at(0));
     clock.evaluate(ALONE, 1, at(0, -behindMs));
     clock.evaluate(ALONE, 1, at(0, -behindMs));
-    expect(clock.evidence(at(0)).aheadOfWallUntilMs).toBe(aheadOfWallUntilMs);
+    expect(clock.skew(at(0)).aheadOfWallUntilMs).toBe(aheadOfWallUntilMs);
   });
 
   test('clocks that were set back are remembered after they are right again', () => {
     const clock = new ClusterClock(EPOCH, at(0));
     clock.evaluate(ALONE, 1, at(0, -5_000));
-    expect(clock.evidence(at(100)).aheadOfWallUntilMs).toBe(EPOCH + 90);
+    expect(clock.skew(at(100)).aheadOfWallUntilMs).toBe(EPOCH + 90);
     clock.evaluate(ALONE, 1, at(1_000));
-    expect(clock.evidence(at(9_000)).aheadOfWallUntilMs).toBe(EPOCH + 900);
+    expect(clock.skew(at(9_000)).aheadOfWallUntilMs).toBe(EPOCH + 900);
   });
 });
 
@@ -68,7 +68,7 @@ describe('at takeover', () => {
     const clock = new ClusterClock(EPOCH - 60_000, at(0));
     clock.evaluate(THREE, 1, at(0));
     expect(clock.read(at(250))).toBe(EPOCH - 60_000 + 250);
-    expect(clock.tookOver).toBe(false);
+    expect(clock.hasAgreedSinceElection).toBe(false);
   });
 
   test('time jumps forward to the agreed wall time once, when a quorum agrees', () => {

@@ -128,7 +128,7 @@ export class Node {
       disk.entries.push(entry);
     }
     if (write.recovered) disk.recovering = false;
-    this.#cluster.messages.push(...write.release);
+    this.#cluster.messages.push(...write.sendAfterPersist);
     this.step({ kind: 'persisted', writeId: write.writeId });
   }
 
@@ -145,7 +145,7 @@ export class Node {
       if (effect.kind === 'send') this.#cluster.messages.push(...effect.messages);
       else if (effect.kind === 'persist') this.writes.push(effect);
       else if (effect.kind === 'commit') this.#cluster.committed(this, effect.index);
-      else if (effect.kind === 'handOver') {
+      else if (effect.kind === 'transferLeadership') {
         const { to } = effect;
         this.#cluster.later(() => this.step({ kind: 'transferLeadership', to }));
       } else if (effect.kind === 'readFailed') this.failed.push(...effect.readIds);

@@ -10,7 +10,7 @@ async function running() {
   const cluster = new MemoryCluster([1, 2, 3]);
   const reasons: string[] = [];
   for (const { node } of cluster.nodes.values()) {
-    node.onHandOver((to, reason) => {
+    node.onTransferRequested((to, reason) => {
       reasons.push(reason);
       void node.transferLeadership(to);
     });

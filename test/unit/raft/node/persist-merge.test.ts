@@ -49,7 +49,7 @@ function effects(
       truncateFrom,
       entries,
       recovered: position % 5 === 4,
-      release: [],
+      sendAfterPersist: [],
     };
   });
 }

@@ -17,7 +17,7 @@ function effect(writeId: number, indexes: readonly number[]): PersistEffect {
     truncateFrom: undefined,
     entries,
     recovered: false,
-    release,
+    sendAfterPersist: release,
   };
 }
 
@@ -31,7 +31,8 @@ function setUp() {
     clock,
     fatal: (error) => trace.push(`fatal ${error.message}`),
     observer: NO_OBSERVER,
-    release: (messages) => trace.push(...messages.map((message) => `release ${message.term}`)),
+    sendAfterPersist: (messages) =>
+      trace.push(...messages.map((message) => `release ${message.term}`)),
     persisted: (writeIds) => trace.push(`persisted ${writeIds.join(',')}`),
     bytesMax: 1 << 20,
   });

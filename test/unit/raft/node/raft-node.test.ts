@@ -224,7 +224,7 @@ describe('a Raft node', () => {
     const cluster = new MemoryCluster(IDS);
     const leader = await cluster.elect();
     const asked: number[] = [];
-    leader.node.onHandOver((to) => asked.push(to));
+    leader.node.onTransferRequested((to) => asked.push(to));
     cluster.wallErrorMs.set(leader.nodeId, 3_600_000);
     await cluster.clock.advance(5_000);
     expect(asked).toHaveLength(1);

@@ -91,7 +91,7 @@ describe('the table of access', () => {
       .map((name) => ruleOf(...(name.split(' ') as [string, string])))
       .filter(
         (rule) =>
-          rule.isChange &&
+          rule.isMutating &&
           rule.needs !== 'probe' &&
           authorizer.refusalByRole(rule, viewer) === undefined,
       );

@@ -44,7 +44,7 @@ function workflow(rows: readonly Given[], more: Partial<TransactionState> = {}):
 }
 
 function detailOf(rows: readonly Given[], more?: Partial<TransactionState>) {
-  const calm = { isQuarantined: false, holdOf: () => undefined, isHeld: () => false };
+  const calm = { isQuarantined: false, holdOf: () => undefined, isThrottled: () => false };
   const shown = { texts: true, payloads: false, fromRow: 0 };
   return { ...detailView(workflow(rows, more), { nowMs: NOW_MS, ...calm }, shown), index: 1 };
 }
@@ -143,7 +143,7 @@ describe('the relatives of a workflow', () => {
       ]).flat(),
     );
     let reads = 0;
-    const now = { nowMs: NOW_MS, isHeld: () => false };
+    const now = { nowMs: NOW_MS, isThrottled: () => false };
     const views = await childViews(wide, [...wide.state.branches.keys()], now, async () => {
       reads += 1;
       return wide;

@@ -91,7 +91,9 @@ describe('a transaction as gRPC gives it', () => {
 
   it('1.1: the gid is checked and not cleaned', () => {
     expect(inputs.transaction({ ...GIVEN, gid: 'a;b' }).gid).toBe('a;b');
-    expect(() => inputs.named({ gid: '', type: 'tcc', rollbackReason: '' })).toThrow(/^gid must/);
+    expect(() => inputs.transactionRef({ gid: '', type: 'tcc', rollbackReason: '' })).toThrow(
+      /^gid must/,
+    );
   });
 });
 

@@ -7,7 +7,7 @@ import {
   ClientConnection,
   openBuiltInSession,
 } from '../../../../src/server/grpc/client-connection.ts';
-import { EmptyFrames } from '../../../../src/server/grpc/empty-frames.ts';
+import { FloodGuard } from '../../../../src/server/grpc/flood-guard.ts';
 import { UnfinishedCalls } from '../../../../src/server/grpc/unfinished-calls.ts';
 import { FLAG, FRAME, PREFACE } from '../../../../src/server/http2/frames.ts';
 import { Admission } from '../../../../src/server/listener/admission.ts';
@@ -26,7 +26,7 @@ async function connected(grpcConnectionAgeMs: number) {
     limits,
     admission: new Admission(limits),
     connections: new Connections(limits),
-    emptyFrames: new EmptyFrames(limits.headerBytesMax),
+    floodGuard: new FloodGuard(limits.headerBytesMax),
     callPacer: new CallPacer(clock),
     unfinished: new UnfinishedCalls(clock),
     openSession: openBuiltInSession,

@@ -98,7 +98,7 @@ describe.each(SETTINGS)('with %s', (_what, settings) => {
       const made = new ClientSession(socket, {
         ...PARTS,
         ending: ignore,
-        settled: () => resolve(made),
+        settingsReceived: () => resolve(made),
       });
     });
     onTestFinished(() => session.destroy());

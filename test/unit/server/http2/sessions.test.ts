@@ -78,7 +78,7 @@ async function server(opened?: (stream: Http2Stream) => void) {
 async function client() {
   const peer = new RawPeer();
   const ignore = () => undefined;
-  const parts = { ...peer.parts, settled: ignore, ending: ignore, streamClosed: ignore };
+  const parts = { ...peer.parts, settingsReceived: ignore, ending: ignore, streamClosed: ignore };
   const session = new ClientSession(peer.socket, parts);
   await peer.send(SETTINGS);
   const request = (bytes = 1) => {

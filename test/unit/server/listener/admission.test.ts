@@ -21,12 +21,12 @@ describe('admission', () => {
 
   it('P8: bytes: likewise', () => {
     const door = admission();
-    expect(door.takeBytes(1000, 'admission')).toBe(true);
-    expect([door.isOverloaded, door.takeBytes(1, 'admission')]).toEqual([false, false]);
-    expect([door.takeBytes(100, 'progress'), door.isOverloaded]).toEqual([true, true]);
-    expect(door.takeBytes(1, 'progress')).toBe(false);
-    door.giveBytes(600);
-    expect([door.isOverloaded, door.takeBytes(500, 'admission'), door.bytes]).toEqual([
+    expect(door.tryReserveBytes(1000, 'admission')).toBe(true);
+    expect([door.isOverloaded, door.tryReserveBytes(1, 'admission')]).toEqual([false, false]);
+    expect([door.tryReserveBytes(100, 'progress'), door.isOverloaded]).toEqual([true, true]);
+    expect(door.tryReserveBytes(1, 'progress')).toBe(false);
+    door.releaseBytes(600);
+    expect([door.isOverloaded, door.tryReserveBytes(500, 'admission'), door.bytes]).toEqual([
       false,
       true,
       1000,
@@ -36,18 +36,18 @@ describe('admission', () => {
   it('P8: large bodies and answers leave room for small ones', () => {
     const mib = 1024 * 1024;
     const door = new Admission({ inflightRequestsMax: 10, inflightBytesMax: 16 * mib });
-    const many = Array.from({ length: 10 }, () => door.takeBytes(2 * mib, 'admission'));
+    const many = Array.from({ length: 10 }, () => door.tryReserveBytes(2 * mib, 'admission'));
     expect(many.filter((isTaken) => isTaken)).toHaveLength(6);
-    expect(door.takeBytes(1_000, 'admission')).toBe(true);
+    expect(door.tryReserveBytes(1_000, 'admission')).toBe(true);
     // A body arrives in pieces: it is as large as all of them together.
-    expect(door.takeBytes(50_000, 'admission', 0)).toBe(true);
-    expect(door.takeBytes(50_000, 'admission', 50_000)).toBe(false);
+    expect(door.tryReserveBytes(50_000, 'admission', 0)).toBe(true);
+    expect(door.tryReserveBytes(50_000, 'admission', 50_000)).toBe(false);
   });
 
   it('P8: the longest body has room while nobody else holds any', () => {
     const door = new Admission({ inflightRequestsMax: 10, inflightBytesMax: 1_000_000 });
-    expect(door.takeBytes(900_000, 'admission')).toBe(true);
-    expect(door.takeBytes(100_000, 'admission', 900_000)).toBe(true);
+    expect(door.tryReserveBytes(900_000, 'admission')).toBe(true);
+    expect(door.tryReserveBytes(100_000, 'admission', 900_000)).toBe(true);
   });
 });
 
@@ -55,7 +55,7 @@ describe('requests that are much work', () => {
   const here = { isGone: () => false };
 
   it('P8: are served a few at a time, in their order, and refused when too many wait', async () => {
-    const lists = new ConcurrencyLimit({ atOnceMax: 2, waitingMax: 3 });
+    const lists = new ConcurrencyLimit({ concurrencyMax: 2, waitingMax: 3 });
     const begun: number[] = [];
     const ends: (() => void)[] = [];
     const answers = [0, 1, 2, 3, 4].map((number) =>
@@ -77,7 +77,7 @@ describe('requests that are much work', () => {
   });
 
   it('P8: are left out when their client has gone, or failed, and the next one is served', async () => {
-    const lists = new ConcurrencyLimit({ atOnceMax: 1, waitingMax: 9 });
+    const lists = new ConcurrencyLimit({ concurrencyMax: 1, waitingMax: 9 });
     const failing = lists.serve(here, () => Promise.reject(new Error('failed')));
     let isServed = false;
     const gone = lists.serve({ isGone: () => true }, () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { listening } from '../../../../src/server/listener/listening.ts';
+import { listenWithRetry } from '../../../../src/server/listener/listening.ts';
 
 const keys = { host: 'listen.host', port: 'listen.httpPort' };
 
@@ -9,7 +9,7 @@ function bind(host: string, code: string): Promise<string> {
     address.host.includes(':')
       ? Promise.reject(Object.assign(new Error(code), { code }))
       : Promise.resolve(address.host);
-  return listening({ host, port: 80, keys }, listen, {} as never);
+  return listenWithRetry({ host, port: 80, keys }, listen, {} as never);
 }
 
 it.each(['EAFNOSUPPORT', 'EADDRNOTAVAIL'])(':: falls back to IPv4 after %s', async (code) => {

@@ -53,7 +53,7 @@ it('uploads that stall in the overflow cannot take the bytes of the others', () 
 
 it('a waiting request does not get the bytes that are reserved for aborts', () => {
   const admission = new Admission(LIMITS);
-  admission.takeBytes(1_001, 'progress');
+  admission.tryReserveBytes(1_001, 'progress');
   expect(admission.enterWaiting()).toBe(false);
 });
 

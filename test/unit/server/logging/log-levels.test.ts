@@ -28,7 +28,7 @@ describe('exceptions from the log level', () => {
     const levels = new LogLevels('info', () => 0);
     for (const gid of [...Array(64).keys(), 0, 64])
       levels.setOverride({ modules: [], gid: String(gid), forMs: 1 });
-    expect(['0', '1', '2', '64'].map((gid) => levels.follows(gid))).toEqual([
+    expect(['0', '1', '2', '64'].map((gid) => levels.isTraced(gid))).toEqual([
       true,
       false,
       true,

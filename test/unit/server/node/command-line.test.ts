@@ -5,10 +5,12 @@ import { parseCommandLine } from '../../../../src/server/node/command-line.ts';
 describe('command line', () => {
   it('takes a loss of data as agreed only if exactly this is said', () => {
     const parse = (text: string) => parseCommandLine(text.split(' '));
-    expect(parse('data reset d')).toMatchObject({ command: { path: 'd', isAgreed: false } });
-    expect(parse('data reset --accept-data-loss d')).toMatchObject({ command: { isAgreed: true } });
+    expect(parse('data reset d')).toMatchObject({ command: { path: 'd', acceptsDataLoss: false } });
+    expect(parse('data reset --accept-data-loss d')).toMatchObject({
+      command: { acceptsDataLoss: true },
+    });
     expect(parse('data reset d --accept-data-loss=no')).toMatchObject({
-      command: { isAgreed: false },
+      command: { acceptsDataLoss: false },
     });
     expect(() => parse('data reset --accept-data-loss')).toThrow('must be followed by a path');
     expect(() => parse('data erase d')).toThrow(

@@ -15,14 +15,14 @@ function fixture() {
   const replica: Replica = {
     status: statusSource(),
     cluster: undefined,
-    claim: async () => undefined,
+    lockDataDirectory: async () => undefined,
     open: () => {
       steps.push('open');
       return new Promise((resolve) => {
         opened = resolve;
       });
     },
-    handOverLeadership: async () => {
+    transferLeadership: async () => {
       steps.push('hand over');
     },
     stop: async () => {

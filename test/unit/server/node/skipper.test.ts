@@ -7,7 +7,7 @@ import { TimeSkipper } from '../../../../src/server/node/time-skipping/skipper.t
 it('TS4: another timer is late only in proportion to the idle time before it', async () => {
   const skipper = new TimeSkipper();
   const { clock, activity } = skipper;
-  activity.unsettled = () => undefined;
+  activity.pendingWork = () => undefined;
   const replica = {
     raft: {
       logTimeNowMs: () => clock.wallMs(),

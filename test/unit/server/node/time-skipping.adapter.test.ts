@@ -193,7 +193,7 @@ describe('time is never skipped', () => {
     await expect(nodeWith(config, false).start()).rejects.toThrow('whose times are not real');
     const path = config.node.dataDir;
     const recovered = runDataCommand(
-      { action: 'recover', path, isAgreed: true, acceptsDamage: true },
+      { action: 'recover', path, acceptsDataLoss: true, acceptsDamage: true },
       configWith({
         'node.dataDir': join(folder, 'new'),
         'listen.advertisedAddress': '127.0.0.1:36791',

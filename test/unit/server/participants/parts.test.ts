@@ -219,7 +219,7 @@ describe('a circuit', () => {
     const circuit = new Circuit({ ...limits, circuitFailuresMax: 1 });
     circuit.failedToConnect(0, false, 0);
     circuit.sending();
-    circuit.probeGivenUp(60);
+    circuit.probeCancelled(60);
     expect(circuit.waitMs(60)).toBe(0);
     expect(circuit.sending()).toBe(true);
     circuit.reached();

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { RequestHeads } from '../../../../src/server/participants/http/plain-connection.ts';
+import { RequestHeads } from '../../../../src/server/participants/http/http1-connection.ts';
 
 it('the head of a request does not depend on the requests before it', () => {
   const header = fc.tuple(

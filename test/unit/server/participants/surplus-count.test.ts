@@ -22,7 +22,7 @@ it('an address that leaves the pool gives the room of its surplus connections ba
   const place = { host: 's1', name: 's1', address: '127.0.0.1', port: 1, weight: 1, priority: 0 };
   const endpoint = new Endpoint(place, 'http:', 1_000);
   for (let count = 0; count <= SURPLUS_MAX; count += 1) pool.open(endpoint);
-  pool.leave(endpoint);
+  pool.retireEndpoint(endpoint);
   pool.open(endpoint);
   dial.mockClear();
   pool.grow([endpoint], 3);

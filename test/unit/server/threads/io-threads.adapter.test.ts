@@ -28,7 +28,7 @@ import { branchCall, callOnce } from '../../../helpers/scheduler-http.ts';
 import { IDENTITY, rawService, response, SCHEMES } from '../../../helpers/secure-callers.ts';
 import { SOCKET_THREAD } from '../../../helpers/socket-thread.ts';
 
-/** In a thread: while `isHeld` is set, it stands still before it sends a request. */
+/** In a thread: while `isThrottled` is set, it stands still before it sends a request. */
 const HOLDABLE = `import { Socket } from 'node:net';
   import { getEnvironmentData } from 'node:worker_threads';
   const { cork } = Socket.prototype;

@@ -82,7 +82,7 @@ it('a busy target never waits for a look-up, and one that was idle waits only br
   const after = async (delayMs: number) => {
     await clock.advance(delayMs);
     endpoints.refreshIfDue();
-    return [questions.length, endpoints.isAwaited];
+    return [questions.length, endpoints.isLookupBlocking];
   };
   expect(await after(4_999)).toEqual([0, false]);
   expect(await after(1)).toEqual([1, false]);

@@ -8,7 +8,7 @@ import {
 } from '../../../../../src/server/participants/http/call-url.ts';
 import {
   classifyJsonRpcResponse,
-  jsonRpcForm,
+  jsonRpcFormat,
 } from '../../../../../src/server/participants/http/json-rpc-caller.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
@@ -134,7 +134,7 @@ describe('the request (docs/protocol.md §4.3)', () => {
     expect(headers?.['content-length']).toBe(
       String(Buffer.byteLength(service.seen[0]?.body ?? '')),
     );
-    const form = jsonRpcForm(() => '1');
+    const form = jsonRpcFormat(() => '1');
     const shared = new TextEncoder().encode(JSON.stringify({ text }));
     const url = parseCallUrl('http://a/?method=M', false) as CallUrl;
     const bodies = ['01', '02'].map((branchId) => {

@@ -13,7 +13,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { DEFAULT_PARTICIPANTS_CONFIG } from '../../../../../src/server/participants/config.ts';
 import { FairScheduler } from '../../../../../src/server/participants/fair-scheduler.ts';
 import type { HttpConnections } from '../../../../../src/server/participants/http/call.ts';
-import { PlainHttpPool } from '../../../../../src/server/participants/http/plain-pool.ts';
+import { Http1Pool } from '../../../../../src/server/participants/http/http1-pool.ts';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
 import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
 import { realClock } from '../../../../helpers/scheduler-clock.ts';
@@ -195,7 +195,7 @@ it('reads a long answer piece by piece, and lets others go on in between', async
   // Each look at the clock takes a millisecond, and turns end when the test says so.
   const slow = { ...realClock, monotonicMs: () => nowMs++ };
   const scheduler = new FairScheduler({ ...slow, defer: (run) => void deferred.push(run) });
-  const p = new PlainHttpPool(
+  const p = new Http1Pool(
     s.origin,
     { clock: realClock, scheduler, lookup, reuse: trusting() },
     DEFAULT_PARTICIPANTS_CONFIG,
@@ -235,7 +235,7 @@ it('a refusal that waits for its turn counts, although the connection breaks mea
   });
   const { scheduler, pass } = shortSlices();
   const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
-  const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
+  const p = new Http1Pool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   pools.push(p);
   const call = new Call({ body: Buffer.alloc(20_000_000) });
   p.dispatch(call);
@@ -255,7 +255,7 @@ it('a pool that closes tells also the calls that waited to hear that their conne
   const s = await service(() => undefined);
   const { scheduler } = shortSlices();
   const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
-  const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
+  const p = new Http1Pool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   const calls = Array.from({ length: 20 }, () => new Call());
   for (const call of calls) p.dispatch(call);
   await until(() => s.received.filter((text) => text !== '').length === calls.length);
@@ -275,7 +275,7 @@ it('tells the calls of a service that dies one by one, and lets others go on in 
   const slow = { ...realClock, monotonicMs: () => nowMs++ };
   const scheduler = new FairScheduler({ ...slow, defer: (run) => void deferred.push(run) });
   const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
-  const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
+  const p = new Http1Pool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   pools.push(p);
   const calls = Array.from({ length: 50 }, () => new Call());
   for (const call of calls) p.dispatch(call);
@@ -324,7 +324,7 @@ it('sends the same to services with TLS', async () => {
     reuse: trusting(),
     threads,
   };
-  const secure = new PlainHttpPool(origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
+  const secure = new Http1Pool(origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   pools.push(secure);
   const parts = [Buffer.from('{"a":'), Buffer.from('1}')];
   for (const body of [parts, Buffer.concat(parts)]) {

@@ -13,8 +13,8 @@ import type {
   DispatchedCall,
   HttpConnections,
 } from '../../../../../src/server/participants/http/call.ts';
-import type { RequestController } from '../../../../../src/server/participants/http/plain-connection.ts';
-import { PlainHttpPool } from '../../../../../src/server/participants/http/plain-pool.ts';
+import type { RequestController } from '../../../../../src/server/participants/http/http1-connection.ts';
+import { Http1Pool } from '../../../../../src/server/participants/http/http1-pool.ts';
 import { ReusePolicy } from '../../../../../src/server/participants/http/reuse-policy.ts';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
 import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
@@ -84,7 +84,7 @@ export function pool(
     reuse: trusting(),
     threads,
   };
-  const made = new PlainHttpPool(origin, ports, config);
+  const made = new Http1Pool(origin, ports, config);
   pools.push(made);
   return made;
 }

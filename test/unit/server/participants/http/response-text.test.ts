@@ -64,8 +64,8 @@ it('takes no more memory than all answers have together, and gives all of it bac
   first.drop();
   second.drop();
   answerOf(['x'.repeat(200), 'x'.repeat(900)], { memory });
-  expect(memory.take(250)).toBe(true);
-  expect(memory.take(1)).toBe(false);
+  expect(memory.reserve(250)).toBe(true);
+  expect(memory.reserve(1)).toBe(false);
 });
 
 it('a short answer always has room', () => {

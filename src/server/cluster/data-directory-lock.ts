@@ -23,27 +23,27 @@ class DataInUseError extends Error {
 }
 
 /** A process's exclusive lock on a data directory. */
-export class DataDirectoryClaim {
+export class DataDirectoryLock {
   readonly #releases: (() => Promise<void>)[] = [];
 
   /** With `createsNoFile`, a missing lock file is not created. @throws DataInUseError */
-  static async take(directory: string, createsNoFile = false): Promise<DataDirectoryClaim> {
-    const claim = new DataDirectoryClaim();
+  static async acquire(directory: string, createsNoFile = false): Promise<DataDirectoryLock> {
+    const directoryLock = new DataDirectoryLock();
     try {
-      if (process.platform === 'linux') await claim.#takeName(directory);
-      await claim.#takeLock(directory, createsNoFile);
+      if (process.platform === 'linux') await directoryLock.#bindAbstractSocket(directory);
+      await directoryLock.#lockFiles(directory, createsNoFile);
     } catch (error) {
-      await claim.release();
+      await directoryLock.release();
       throw error;
     }
-    return claim;
+    return directoryLock;
   }
 
   async release(): Promise<void> {
     for (const release of this.#releases.splice(0).reverse()) await release();
   }
 
-  async #takeName(directory: string): Promise<void> {
+  async #bindAbstractSocket(directory: string): Promise<void> {
     // While this handle is open, no other directory gets the inode, even if this one is deleted.
     const handle: FileHandle = await open(directory, 'r');
     this.#releases.push(() => handle.close());
@@ -52,7 +52,7 @@ export class DataDirectoryClaim {
     this.#releases.push(() => new Promise((resolve) => server.close(() => resolve())));
   }
 
-  async #takeLock(directory: string, createsNoFile: boolean): Promise<void> {
+  async #lockFiles(directory: string, createsNoFile: boolean): Promise<void> {
     const names = await readdir(directory);
     if (!createsNoFile || names.includes(LOCK_NAME)) {
       const lock = await lockFile(join(directory, LOCK_NAME));

@@ -5,7 +5,7 @@ import { type ClientHttp2Stream, connect as connectHttp2 } from 'node:http2';
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { LiveSettings } from '../../../../src/server/config/index.ts';
-import { EmptyFrames } from '../../../../src/server/grpc/empty-frames.ts';
+import { FloodGuard } from '../../../../src/server/grpc/flood-guard.ts';
 import type { GrpcServer } from '../../../../src/server/grpc/grpc-server.ts';
 import { Health } from '../../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
@@ -36,7 +36,7 @@ class FakeSocket extends EventEmitter {
 }
 
 function fixture() {
-  const frames = new EmptyFrames(HEADER_BYTES_MAX);
+  const frames = new FloodGuard(HEADER_BYTES_MAX);
   const connection = (remoteAddress = '10.0.0.1'): FakeSocket => {
     const socket = Object.assign(new FakeSocket(), { remoteAddress });
     frames.watch(socket);

@@ -15,10 +15,10 @@ import type { ConnectionBudget, IdleConnectionHolder } from './connection-budget
 import { lengthOf } from './form.ts';
 import {
   type ConnectionDeps,
-  PlainHttpConnection,
+  Http1Connection,
   RequestHeads,
   type WrittenRequest,
-} from './plain-connection.ts';
+} from './http1-connection.ts';
 import type { ReusePolicy } from './reuse-policy.ts';
 import type { ThreadConnections } from './thread-connections.ts';
 
@@ -45,7 +45,7 @@ interface PoolDeps extends Pick<ConnectionDeps, 'clock' | 'scheduler' | 'lookup'
 }
 
 /** The keep-alive pool for one address, with or without TLS. */
-export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
+export class Http1Pool implements HttpConnections, IdleConnectionHolder {
   readonly #clock: Clock;
   readonly #keepAliveMs: number;
   readonly #reuse: ReusePolicy;
@@ -54,14 +54,14 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
    * Connections that are not reused, but watched for a duplicate response and then closed
    * (reuse-policy.ts).
    */
-  readonly #watched = new Map<PlainHttpConnection, Cancel>();
+  readonly #watched = new Map<Http1Connection, Cancel>();
   readonly #heads: RequestHeads;
   readonly #connectionDeps: ConnectionDeps;
-  readonly #all = new Set<PlainHttpConnection>();
+  readonly #all = new Set<Http1Connection>();
   /** Idle connections, the most recently used at the end. */
-  #idle: PlainHttpConnection[] = [];
+  #idle: Http1Connection[] = [];
   /** Connections whose responses ended since `#dispatchQueued` last ran. */
-  #justFreed: PlainHttpConnection[] = [];
+  #justFreed: Http1Connection[] = [];
   #waiting: DispatchedCall[] = [];
   /** Calls that wait for a just-freed connection. Each waits once, so that it cannot starve. */
   #postponed: DispatchedCall[] = [];
@@ -159,14 +159,14 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
     for (const connection of justFreed) this.#keep(connection, nowMs);
   }
 
-  #send(call: DispatchedCall, idle: PlainHttpConnection | undefined): void {
+  #send(call: DispatchedCall, idle: Http1Connection | undefined): void {
     const request = this.#isClosed ? destroyed() : this.#requestOf(call);
     if (request instanceof Error) {
       if (idle !== undefined) this.#addIdle(idle);
       call.onResponseError(undefined, request);
     } else if (idle === undefined) {
       this.#budget?.opening();
-      this.#all.add(new PlainHttpConnection(this.#connectionDeps, request));
+      this.#all.add(new Http1Connection(this.#connectionDeps, request));
     } else {
       idle.send(request);
     }
@@ -181,7 +181,7 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
       : { handler: call, path, gid: call.gid, head, body, bodyBytes };
   }
 
-  #takeIdle(nowMs: number): PlainHttpConnection | undefined {
+  #takeIdle(nowMs: number): Http1Connection | undefined {
     for (;;) {
       const connection = this.#idle.pop();
       if (connection === undefined) return undefined;
@@ -191,7 +191,7 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
     }
   }
 
-  #freed(connection: PlainHttpConnection): void {
+  #freed(connection: Http1Connection): void {
     this.#justFreed.push(connection);
     this.#scheduleDispatch();
   }
@@ -202,7 +202,7 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
     for (const connection of [...this.#all]) if (connection.isReused) connection.close(error);
   }
 
-  #closedByService({ idleSinceMs }: PlainHttpConnection): void {
+  #closedByService({ idleSinceMs }: Http1Connection): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - idleSinceMs > this.#keepAliveMs) return;
     this.#reuse.closedWhenIdleFor(nowMs - idleSinceMs, nowMs);
@@ -227,7 +227,7 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
       one.idleUntilMs = Math.min(one.idleUntilMs, one.idleSinceMs + idleMsMax);
   }
 
-  #keep(connection: PlainHttpConnection, nowMs: number): void {
+  #keep(connection: Http1Connection, nowMs: number): void {
     const idleMs = Math.min(
       this.#keepAliveMs,
       connection.keepAliveMs - BEFORE_CLOSE_MS,
@@ -250,7 +250,7 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
     }
   }
 
-  #addIdle(connection: PlainHttpConnection): void {
+  #addIdle(connection: Http1Connection): void {
     if (this.#idle.push(connection) === 1) this.#budget?.hasIdle(this);
   }
 
@@ -271,7 +271,7 @@ export class PlainHttpPool implements HttpConnections, IdleConnectionHolder {
     });
   }
 
-  #forget(connection: PlainHttpConnection): void {
+  #forget(connection: Http1Connection): void {
     if (this.#all.delete(connection)) this.#budget?.closed();
     this.#watched.get(connection)?.();
     this.#watched.delete(connection);

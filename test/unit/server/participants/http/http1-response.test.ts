@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ResponseReader } from '../../../../../src/server/participants/http/plain-response.ts';
+import { ResponseReader } from '../../../../../src/server/participants/http/http1-response.ts';
 
 interface Seen {
   readonly status: number;

@@ -15,7 +15,7 @@ import { type Credentials, TCP_KEEP_ALIVE_MS } from '../../threads/index.ts';
 import type { FairScheduler, PacedTask } from '../fair-scheduler.ts';
 import { isConnectionHeader, virtualHostIn } from './call-headers.ts';
 import type { HttpBody } from './form.ts';
-import { type LastHead, ResponseReader } from './plain-response.ts';
+import { type LastHead, ResponseReader } from './http1-response.ts';
 import { type ThreadConnections, ThreadStream } from './thread-connections.ts';
 
 /** Aborts the current request. Valid from `onRequestStart` until the request ends. */
@@ -64,15 +64,15 @@ export interface ConnectionDeps {
   readonly connectTimeoutMs: number;
   readonly lastHead: LastHead;
   /** The connection is open and idle. */
-  readonly freed: (connection: PlainHttpConnection) => void;
+  readonly freed: (connection: Http1Connection) => void;
   /** An unsolicited response has arrived after the call of this transaction. */
   readonly onDuplicateResponse: (gid: string | undefined) => void;
   /**
    * The service closed the connection while it was idle, or before responding to the next request.
    */
-  readonly closedByService: (connection: PlainHttpConnection) => void;
+  readonly closedByService: (connection: Http1Connection) => void;
   /** The connection is closed. */
-  readonly closed: (connection: PlainHttpConnection) => void;
+  readonly closed: (connection: Http1Connection) => void;
 }
 
 const READ_BYTES = 16 * 1024;
@@ -88,7 +88,7 @@ const UNSOLICITED_BYTES_MAX = 1024;
 const NO_HEADERS: Readonly<Record<string, string>> = {};
 
 /** An HTTP/1.1 connection that uses no HTTP library, with or without TLS. */
-export class PlainHttpConnection implements RequestController {
+export class Http1Connection implements RequestController {
   /** The connection must not be reused after this time. */
   idleUntilMs = Infinity;
   /** When the connection last became idle. */

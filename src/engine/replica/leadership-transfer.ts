@@ -4,18 +4,18 @@
 import type { NodeId, RaftNode } from '../../raft/index.ts';
 import type { Scheduler } from '../scheduler/index.ts';
 
-interface HandOverDeps {
+interface LeadershipTransferDeps {
   readonly raft: Pick<RaftNode, 'leadership' | 'transferLeadership'>;
-  readonly scheduler: Pick<Scheduler, 'settle' | 'resume'>;
+  readonly scheduler: Pick<Scheduler, 'drain' | 'resume'>;
 }
 
 /** A graceful leadership transfer, which first drains the calls in flight. */
-export class HandOver {
-  readonly #deps: HandOverDeps;
+export class LeadershipTransfer {
+  readonly #deps: LeadershipTransferDeps;
   /** Attempts in progress. A transfer for a shutdown can overlap with an automatic one. */
   #count = 0;
 
-  constructor(deps: HandOverDeps) {
+  constructor(deps: LeadershipTransferDeps) {
     this.#deps = deps;
   }
 
@@ -25,19 +25,19 @@ export class HandOver {
    * `drainTimeoutMs`.
    */
   async run(
-    settleTimeoutMs: number,
+    drainTimeoutMs: number,
     to?: NodeId,
     isStillWanted?: () => Promise<boolean>,
   ): Promise<boolean> {
     const { raft, scheduler } = this.#deps;
     if (!raft.leadership().isLeader) return true;
     this.#count += 1;
-    await scheduler.settle(settleTimeoutMs);
+    await scheduler.drain(drainTimeoutMs);
     const isWanted = isStillWanted === undefined || (await isStillWanted());
-    const handedOver =
+    const isTransferred =
       !raft.leadership().isLeader || (isWanted && (await raft.transferLeadership(to)));
     this.#count -= 1;
-    if (!handedOver && this.#count === 0) scheduler.resume();
-    return handedOver;
+    if (!isTransferred && this.#count === 0) scheduler.resume();
+    return isTransferred;
   }
 }

@@ -5,7 +5,7 @@ import { StoreError } from './errors.ts';
 import type { OrderedKv } from './ports.ts';
 
 /** A reference-counted handle on the key-value store. */
-export class KvLease {
+export class SharedKv {
   readonly #kv: OrderedKv;
   #refCount = 0;
   #retired = false;

@@ -14,9 +14,9 @@ import { clientOf, FairShare } from '../listener/fair-share.ts';
  */
 const CHECK_MS = 100;
 /** The allowed rate: twice what a client sends if it reads 100 MB/s and acknowledges each frame. */
-const EMPTY_BYTES_PER_CHECK = 32 * 1024;
+const OVERHEAD_BYTES_PER_CHECK = 32 * 1024;
 /** The burst allowed beyond that rate. */
-const EMPTY_BYTES_MAX = 256 * 1024;
+const OVERHEAD_BYTES_MAX = 256 * 1024;
 /** The limits of one address and of the port, as multiples of the two above. */
 const ADDRESS_FACTOR = 8;
 const PORT_FACTOR = 32;
@@ -35,23 +35,23 @@ interface WatchedSocket {
 interface Traffic {
   readonly client: string;
   /** The raw socket below TLS. Its bytes are counted, because TLS records can be empty as well. */
-  readonly wire: WatchedSocket;
+  readonly rawSocket: WatchedSocket;
   /** Bytes read up to the last check. */
   readBytes: number;
   /** Bytes of calls since the last check. */
   callBytes: number;
   /** Bytes outside any call, minus the allowance. */
-  emptyBytes: number;
+  overheadBytes: number;
 }
 
 /** The bytes that each connection without calls has sent since the last check. */
 type Senders = Map<WatchedSocket, number>;
 
 /** Flood protection: closes connections that send too many bytes outside any gRPC call. */
-export class EmptyFrames {
+export class FloodGuard {
   readonly #headerBytesMax: number;
   readonly #all = new Map<WatchedSocket, Traffic>();
-  /** Like `emptyBytes`, by address. The key undefined stands for the whole port. */
+  /** Like `overheadBytes`, by address. The key undefined stands for the whole port. */
   #shared = new Map<string | undefined, number>();
   /** Throttled addresses, with the number of checks that their penalty still lasts. */
   readonly #throttled = new Map<string, number>();
@@ -73,13 +73,13 @@ export class EmptyFrames {
     socket.once('close', () => this.#delayed.delete(begin));
   }
 
-  watch(socket: WatchedSocket, wire = socket): void {
+  watch(socket: WatchedSocket, rawSocket = socket): void {
     this.#all.set(socket, {
       client: clientOf(socket),
-      wire,
-      readBytes: wire.bytesRead,
+      rawSocket,
+      readBytes: rawSocket.bytesRead,
       callBytes: 0,
-      emptyBytes: 0,
+      overheadBytes: 0,
     });
     socket.once('close', () => this.#all.delete(socket));
     this.#timer ??= setInterval(() => this.check(), CHECK_MS).unref();
@@ -109,15 +109,15 @@ export class EmptyFrames {
     this.#admitDelayed();
     const groups = new Map<string | undefined, Senders>();
     for (const [socket, traffic] of this.#all) {
-      const { callBytes, client, wire } = traffic;
-      const newBytes = wire.bytesRead - traffic.readBytes;
+      const { callBytes, client, rawSocket } = traffic;
+      const newBytes = rawSocket.bytesRead - traffic.readBytes;
       traffic.readBytes += newBytes;
       traffic.callBytes = 0;
-      traffic.emptyBytes = Math.max(
+      traffic.overheadBytes = Math.max(
         0,
-        traffic.emptyBytes + newBytes - callBytes - EMPTY_BYTES_PER_CHECK,
+        traffic.overheadBytes + newBytes - callBytes - OVERHEAD_BYTES_PER_CHECK,
       );
-      if (traffic.emptyBytes > EMPTY_BYTES_MAX) this.#close(socket);
+      if (traffic.overheadBytes > OVERHEAD_BYTES_MAX) this.#close(socket);
       else if (newBytes > 0 && callBytes === 0) {
         for (const key of [client, undefined]) {
           groups.set(
@@ -139,11 +139,12 @@ export class EmptyFrames {
     for (const key of new Set([...before.keys(), ...groups.keys()])) {
       const senders = groups.get(key) ?? new Map<WatchedSocket, number>();
       const factor = key === undefined ? PORT_FACTOR : ADDRESS_FACTOR;
-      const allowedBytes = factor * EMPTY_BYTES_PER_CHECK;
-      let emptyBytes = (before.get(key) ?? 0) - allowedBytes;
-      for (const bytes of senders.values()) emptyBytes += bytes;
-      if (emptyBytes > 0) this.#shared.set(key, Math.min(emptyBytes, factor * EMPTY_BYTES_MAX));
-      if (emptyBytes <= factor * EMPTY_BYTES_MAX) continue;
+      const allowedBytes = factor * OVERHEAD_BYTES_PER_CHECK;
+      let overheadBytes = (before.get(key) ?? 0) - allowedBytes;
+      for (const bytes of senders.values()) overheadBytes += bytes;
+      if (overheadBytes > 0)
+        this.#shared.set(key, Math.min(overheadBytes, factor * OVERHEAD_BYTES_MAX));
+      if (overheadBytes <= factor * OVERHEAD_BYTES_MAX) continue;
       for (const [socket, bytes] of senders) {
         if (bytes > allowedBytes / senders.size) this.#close(socket);
       }

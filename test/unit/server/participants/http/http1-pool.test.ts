@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { DEFAULT_PARTICIPANTS_CONFIG } from '../../../../../src/server/participants/config.ts';
 import { FairScheduler } from '../../../../../src/server/participants/fair-scheduler.ts';
 import { ConnectionBudget } from '../../../../../src/server/participants/http/connection-budget.ts';
-import { PlainHttpPool } from '../../../../../src/server/participants/http/plain-pool.ts';
+import { Http1Pool } from '../../../../../src/server/participants/http/http1-pool.ts';
 import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
 import { realClock } from '../../../../helpers/scheduler-clock.ts';
 import { until } from '../../../../helpers/scheduler-http.ts';
@@ -103,7 +103,7 @@ describe('a connection', () => {
     const ports = { clock: realClock, scheduler, lookup, reuse: trusting() };
     // The connection does not expire during the test.
     const config = { ...DEFAULT_PARTICIPANTS_CONFIG, keepAliveMs: 600_000 };
-    const p = new PlainHttpPool(s.origin, ports, config);
+    const p = new Http1Pool(s.origin, ports, config);
     pools.push(p);
     await called(p);
     nextTurn();
@@ -160,7 +160,7 @@ it('P8: idle connections make room for those to other services, and busy ones st
   const ports = { clock: realClock, scheduler: new FairScheduler(realClock), lookup, budget };
   const config = { ...DEFAULT_PARTICIPANTS_CONFIG, keepAliveMs: 600_000 };
   const callAll = (s: Service, count: number) => {
-    const p = new PlainHttpPool(s.origin, { ...ports, reuse: trusting() }, config);
+    const p = new Http1Pool(s.origin, { ...ports, reuse: trusting() }, config);
     pools.push(p);
     const calls = Array.from({ length: count }, () => new Call());
     for (const call of calls) p.dispatch(call);

@@ -17,7 +17,7 @@ export interface AgedValue<T> {
 }
 
 /** A stale-while-revalidate cache of one slow computation. */
-export class LastResult<T> {
+export class StaleWhileRevalidate<T> {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #work: () => Promise<T | undefined>;
   #value: T | undefined;

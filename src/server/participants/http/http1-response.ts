@@ -74,7 +74,7 @@ interface CachedHead {
   readonly retryAfter: string | undefined;
   readonly contentEncoding: string | undefined;
   readonly phase: Phase;
-  readonly leftBytes: number;
+  readonly remainingBytes: number;
 }
 
 const CACHED_HEAD_BYTES_MAX = 512;
@@ -110,7 +110,7 @@ export class ResponseReader {
   #lastField: Field | undefined;
   #isAmbiguous = false;
   /** Bytes that are still to come of the body, or of its current chunk. */
-  #leftBytes = 0;
+  #remainingBytes = 0;
   #linesBytes = 0;
   /** The chunks of an incomplete line. */
   #partialLine: Buffer[] = [];
@@ -184,7 +184,7 @@ export class ResponseReader {
       this.retryAfter = known.retryAfter;
       this.contentEncoding = known.contentEncoding;
       this.#phase = known.phase;
-      this.#leftBytes = known.leftBytes;
+      this.#remainingBytes = known.remainingBytes;
       return;
     }
     while (this.status === 0 && this.#at < length) this.#readLine(bytes, length);
@@ -198,7 +198,7 @@ export class ResponseReader {
       retryAfter: this.retryAfter,
       contentEncoding: this.contentEncoding,
       phase: this.#phase,
-      leftBytes: this.#leftBytes,
+      remainingBytes: this.#remainingBytes,
     };
   }
 
@@ -206,13 +206,13 @@ export class ResponseReader {
   #dataBytes(availableBytes: number): number {
     if (this.#phase === 'untilClose') return availableBytes;
     const isData = this.#phase === 'body' || this.#phase === 'chunk';
-    return isData ? Math.min(availableBytes, this.#leftBytes) : 0;
+    return isData ? Math.min(availableBytes, this.#remainingBytes) : 0;
   }
 
   #tookData(dataBytes: number): void {
     if (this.#phase === 'untilClose') return;
-    this.#leftBytes -= dataBytes;
-    if (this.#leftBytes === 0) {
+    this.#remainingBytes -= dataBytes;
+    if (this.#remainingBytes === 0) {
       this.#phase = this.#phase === 'chunk' ? 'chunkEnd' : 'nothing';
       this.#linesBytes = 0;
     }
@@ -354,7 +354,7 @@ export class ResponseReader {
         ? !CLOSES.test(connection)
         : this.#version === '1.0' && KEEPS_ALIVE.test(connection);
     this.#linesBytes = 0;
-    this.#leftBytes = length;
+    this.#remainingBytes = length;
     this.#phase = hasNoBody ? 'nothing' : phase;
     // A 204 that announces a body may send it after all.
     const mayHaveBody = status === 204 && (length > 0 || phase === 'chunkSize');
@@ -365,8 +365,8 @@ export class ResponseReader {
   #takeChunkSize(line: string): void {
     const size = CHUNK_SIZE.exec(line)?.[1];
     if (size === undefined) throw violation('no size of a chunk');
-    this.#leftBytes = Number.parseInt(size, 16);
-    this.#phase = this.#leftBytes === 0 ? 'trailer' : 'chunk';
+    this.#remainingBytes = Number.parseInt(size, 16);
+    this.#phase = this.#remainingBytes === 0 ? 'trailer' : 'chunk';
   }
 }
 
