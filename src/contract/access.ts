@@ -123,6 +123,7 @@ export const ACCESS_ENDPOINTS = {
     input: NO_INPUT,
     response: z.object({
       profile: z.enum(['open', 'strict']),
+      // The login methods. A local admin is a trusted OS user on the node's host.
       ways: z
         .array(z.enum(['local', 'token', 'oidc']))
         .describe('`local` means that the client is a local admin, and needs no login.'),

@@ -26,12 +26,16 @@ const commands: Names = async (root) => {
   const { optionName } = await load<typeof Definitions>(root, 'src/cli/definition.ts');
   const shared = await load<typeof Options>(root, 'src/cli/parameters.ts');
   const flagsOf = (name: string, options: Options.Parameters) =>
-    Object.entries(options).flatMap(([key, { short, envVar: variable, choices = [] }]) => [
-      `${name} ${optionName(key)}`,
-      ...(short === undefined ? [] : [`${name} -${short}`]),
-      ...(variable === undefined ? [] : [`${name} $${variable}`]),
-      ...choices.map((choice) => `${name} ${optionName(key)} ${choice}`),
-    ]);
+    Object.entries(options).flatMap(([key, option]) => {
+      // Checkouts before 0.20.2 call it `variable`.
+      const { short, envVar = (option as { variable?: string }).variable, choices = [] } = option;
+      return [
+        `${name} ${optionName(key)}`,
+        ...(short === undefined ? [] : [`${name} -${short}`]),
+        ...(envVar === undefined ? [] : [`${name} $${envVar}`]),
+        ...choices.map((choice) => `${name} ${optionName(key)} ${choice}`),
+      ];
+    });
   const { USAGE } = await load<typeof CommandLine>(root, 'src/server/node/command-line.ts');
   const ofNode = USAGE.match(/(?<=[ [])--?[a-z][a-z-]*(?=[ ,\n\]])|(?<=^ {2})data \w+/gm) ?? [];
   return [

@@ -21,6 +21,7 @@ import type { Lines, View } from '../view.ts';
 import { folderOf } from './init.ts';
 
 const ALGORITHMS = ['EdDSA', 'HS256'] as const;
+/** `signs` is the current key, and `next` the one that a rotation promotes. */
 const ROLES = ['signs', 'next'] as const;
 const FILE = optional(
   parsed(

@@ -168,7 +168,7 @@ export class BoltStore implements DtmStore {
 
   fence(): Promise<void> {
     if (this.#stage === 'moved') return Promise.resolve();
-    // Node has no API for flock. If the `flock` tool is missing, `seal` detects a running dtm.
+    // Node has no API for flock. Without the `flock` tool, `seal` still detects a write by dtm.
     const flock = ['--nonblock', '--shared', '--conflict-exit-code', String(LOCKED_EXIT)];
     const fd = openSync(this.#name, 'r');
     const { status } = spawnSync('flock', [...flock, '3'], {

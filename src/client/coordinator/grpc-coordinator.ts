@@ -65,7 +65,7 @@ type Refusal = Exclude<GrpcResponse, { readonly kind: 'ok' }>;
 
 /**
  * Whether a failed request may have taken effect. UNAVAILABLE without an Assent error code may
- * follow a request that was sent. With `waitsForResult` (`wait_result`), a rejection proves nothing either:
+ * follow a request that was sent. With `wait_result`, a rejection proves nothing either:
  * dtm forwards a branch's status while the transaction continues (docs/protocol.md §3.3).
  */
 function outcomeOf({ code, details, assentCode }: Refusal, waitsForResult: boolean): Outcome {

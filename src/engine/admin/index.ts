@@ -13,7 +13,7 @@ export {
   raiseWatermark,
   restartHistoryMigration,
 } from './history.ts';
-export { holdLeader, recordLeaderMove, whyMoveMustWait } from './leader-moves.ts';
+export { holdLeader, recordLeaderMove, whyTransferMustWait } from './leader-moves.ts';
 export {
   DECLARATION,
   type Declaration,

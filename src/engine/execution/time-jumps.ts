@@ -29,8 +29,8 @@ const AHEAD = new Catalog<{ readonly untilMs: number }>('clock-ahead', 1);
 const AHEAD_PRECISION_MS = 1_000;
 const JUMPS_MAX = 64;
 /**
- * A confirmation period is extended by at least this much, or not at all. Otherwise every log entry
- * would write to the state while cluster time is ahead of the wall clocks.
+ * Confirmation periods are extended only once one would grow by this much. Otherwise every log
+ * entry would write to the state while cluster time is ahead of the wall clocks.
  */
 const CONFIRMATION_EXTENSION_MS_MIN = 500;
 
@@ -69,7 +69,7 @@ export function aheadOfWallUntilMsOf(state: ReadableState): number {
   return AHEAD.get(state, 'time')?.untilMs ?? 0;
 }
 
-/** Records that cluster time is ahead. Rounds the time up, so most log entries need no write. */
+/** Records that cluster time is ahead. Adds a margin, so most log entries need no write. */
 export function recordAheadOfWall(state: MutableState, timeMs: number): void {
   if (timeMs <= aheadOfWallUntilMsOf(state)) return;
   AHEAD.put(state, 'time', { untilMs: timeMs + AHEAD_PRECISION_MS });

@@ -54,7 +54,7 @@ export interface BatchPosition {
 
 export interface BatchHeader {
   /** The size of the whole batch, with its header and padding. */
-  readonly extentBytes: number;
+  readonly paddedBytes: number;
   readonly recordCount: number;
   readonly recordsBytes: number;
   readonly nearZeroSectors: number;
@@ -81,7 +81,7 @@ export interface EncodedBatch {
 export interface BatchLayout {
   readonly fields: readonly RecordFields[];
   readonly recordsBytes: number;
-  readonly extentBytes: number;
+  readonly paddedBytes: number;
 }
 
 /** Computes the size of a batch, so that its segment can be chosen before encoding. */
@@ -92,8 +92,8 @@ export function sizeBatch(records: readonly LogRecord[]): BatchLayout {
     recordsBytes += RECORD_HEADER_BYTES + alignUp(payload.length, RECORD_ALIGNMENT);
   }
   // Always with some padding (LB4).
-  const extentBytes = alignUp(HEADER_BYTES + recordsBytes + RECORD_ALIGNMENT, SECTOR_BYTES);
-  return { fields, recordsBytes, extentBytes };
+  const paddedBytes = alignUp(HEADER_BYTES + recordsBytes + RECORD_ALIGNMENT, SECTOR_BYTES);
+  return { fields, recordsBytes, paddedBytes };
 }
 
 export class BatchEncoder {
@@ -116,7 +116,7 @@ export class BatchEncoder {
       batchPosition.offset > 0 && batchPosition.offset % SECTOR_BYTES === 0,
       'a batch starts at a sector after the segment header',
     );
-    const bytes = this.#buffer(layout.extentBytes);
+    const bytes = this.#buffer(layout.paddedBytes);
     const placed: PlacedRecord[] = [];
     let at = HEADER_BYTES;
     let chain = previousChain;
@@ -136,7 +136,7 @@ export class BatchEncoder {
     bytes.fill(PAD_BYTE, at);
     const endChain = crc32(bytes.subarray(at), chain);
     this.#writeHeader(bytes, batchPosition, {
-      extentBytes: layout.extentBytes,
+      paddedBytes: layout.paddedBytes,
       recordCount: records.length,
       recordsBytes: layout.recordsBytes,
       // The header's sector is never near zero, so it is skipped, although the header is not in it
@@ -155,7 +155,7 @@ export class BatchEncoder {
     bytes.writeUInt16BE(FORMAT_VERSION, 8);
     bytes.writeUInt32BE(batchPosition.offset / SECTOR_BYTES, 12);
     writeUint(bytes, batchPosition.segment, 16);
-    bytes.writeUInt32BE(header.extentBytes / SECTOR_BYTES, 24);
+    bytes.writeUInt32BE(header.paddedBytes / SECTOR_BYTES, 24);
     bytes.writeUInt32BE(header.recordCount, 28);
     bytes.writeUInt32BE(header.recordsBytes, 32);
     bytes.writeUInt32BE(header.nearZeroSectors, 36);
@@ -210,7 +210,7 @@ export function parseBatchHeader(
   if (buffer.readUInt32BE(12) * SECTOR_BYTES !== batchPosition.offset) return undefined;
   if (readUint(buffer, 16) !== batchPosition.segment) return undefined;
   return {
-    extentBytes: buffer.readUInt32BE(24) * SECTOR_BYTES,
+    paddedBytes: buffer.readUInt32BE(24) * SECTOR_BYTES,
     recordCount: buffer.readUInt32BE(28),
     recordsBytes: buffer.readUInt32BE(32),
     nearZeroSectors: buffer.readUInt32BE(36),
@@ -224,10 +224,10 @@ export function parseBatchHeader(
  * Whether the write was torn within its last sector (LB4). A batch that an older version wrote may
  * have no padding.
  */
-export function endsEarly(extent: Uint8Array, { recordsBytes, extentBytes }: BatchHeader): boolean {
-  if (HEADER_BYTES + recordsBytes === extentBytes) return false;
+export function endsEarly(extent: Uint8Array, { recordsBytes, paddedBytes }: BatchHeader): boolean {
+  if (HEADER_BYTES + recordsBytes === paddedBytes) return false;
   // Each padding byte has four bits set, so no single bit flip turns it into zero.
-  return extent[extentBytes - 1] === 0;
+  return extent[paddedBytes - 1] === 0;
 }
 
 /** Whether the write was torn within the header: only zeros follow, not a record or padding. */
@@ -271,18 +271,18 @@ export function parseRecords(
   header: BatchHeader,
   offset: number,
 ): readonly PlacedRecord[] | undefined {
-  if (bytes.length < header.extentBytes) return undefined;
+  if (bytes.length < header.paddedBytes) return undefined;
   const placed: PlacedRecord[] = [];
   let at = HEADER_BYTES;
   let chain = header.previousChain;
   for (let count = 0; count < header.recordCount; count += 1) {
-    const parsed = parseRecord(bytes.subarray(0, header.extentBytes), at);
+    const parsed = parseRecord(bytes.subarray(0, header.paddedBytes), at);
     if (parsed?.previousCrc !== chain) return undefined;
     placed.push({ record: parsed.record, offset: offset + at });
     chain = parsed.crc;
     at = parsed.end;
   }
   if (at !== HEADER_BYTES + header.recordsBytes) return undefined;
-  const endChain = crc32(bytes.subarray(at, header.extentBytes), chain);
+  const endChain = crc32(bytes.subarray(at, header.paddedBytes), chain);
   return endChain === header.endChain ? placed : undefined;
 }

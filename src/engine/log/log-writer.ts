@@ -96,12 +96,12 @@ export class LogWriter {
     assertThat(!this.#isWriting, 'the log writes one batch at a time (LW3)');
     this.#isWriting = true;
     const layout = sizeBatch(records);
-    const active = await this.#segmentFor(layout.extentBytes);
+    const active = await this.#segmentFor(layout.paddedBytes);
     const place = { segment: active.sequence, offset: active.endOffset };
     const batch = this.#encoder.encode(records, layout, place, this.#lastChecksum);
     await active.handle.writeAt(place.offset, batch.bytes);
     await active.handle.datasync();
-    active.endOffset += layout.extentBytes;
+    active.endOffset += layout.paddedBytes;
     this.#lastChecksum = batch.endChain;
     for (const { record, offset } of batch.placed) {
       invalidateBases(this.#segments, record, this.state);

@@ -177,8 +177,8 @@ export class Replayer {
         this.#tail.apply(placed.record);
       }
       this.#chain = header.endChain;
-      this.#lastExtent = { offset, bytes: header.extentBytes };
-      offset += header.extentBytes;
+      this.#lastExtent = { offset, bytes: header.paddedBytes };
+      offset += header.paddedBytes;
     }
     return stopAt(undefined, false);
   }
@@ -206,7 +206,7 @@ export async function readBatch(context: ReadContext, offset: number): Promise<B
   const sector = await context.reader.read(offset, SECTOR_BYTES);
   const header = parseBatchHeader(sector, position, context.seed);
   if (header === undefined) return { kind: 'none', header: undefined };
-  const bytes = await context.reader.read(offset, header.extentBytes);
+  const bytes = await context.reader.read(offset, header.paddedBytes);
   const records = parseRecords(bytes, header, offset);
   if (records === undefined) return { kind: 'none', header };
   return { kind: 'batch', header, records };

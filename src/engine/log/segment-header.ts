@@ -136,7 +136,7 @@ export function encodeSegmentHeader(header: SegmentHeader, identity: Identity): 
 export interface ParsedSegmentHeader {
   readonly header: SegmentHeader;
   /** The header's size on disk, with its padding. */
-  readonly extentBytes: number;
+  readonly paddedBytes: number;
   /** The header's checksum, which the first batch continues. */
   readonly chain: number;
 }
@@ -149,10 +149,10 @@ export function parseSegmentHeader(
 ): ParsedSegmentHeader | undefined {
   const buffer = asBuffer(bytes);
   if (buffer.length < PREAMBLE_BYTES || buffer.readUInt32BE(4) !== MAGIC) return undefined;
-  const extentBytes = buffer.readUInt32BE(12) * SECTOR_BYTES;
-  if (extentBytes < PREAMBLE_BYTES || extentBytes > buffer.length) return undefined;
-  const chain = buffer.readUInt32BE(0);
-  if (crc32(buffer.subarray(4, extentBytes)) !== chain) return undefined;
+  const paddedBytes = buffer.readUInt32BE(12) * SECTOR_BYTES;
+  if (paddedBytes < PREAMBLE_BYTES || paddedBytes > buffer.length) return undefined;
+  const checksum = buffer.readUInt32BE(0);
+  if (crc32(buffer.subarray(4, paddedBytes)) !== checksum) return undefined;
   const format = buffer.readUInt16BE(8);
   if (format !== FORMAT_VERSION) {
     throw new LogError('UNKNOWN_FORMAT', `segment ${sequence} of format ${format}`);
@@ -168,7 +168,7 @@ export function parseSegmentHeader(
     );
   }
   if (readUint(buffer, 16) !== sequence) return undefined;
-  return { header: headerOf(body, sequence), extentBytes, chain };
+  return { header: headerOf(body, sequence), paddedBytes, chain: checksum };
 }
 
 function headerOf(body: Body, sequence: number): SegmentHeader {

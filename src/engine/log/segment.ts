@@ -28,9 +28,9 @@ export class Segment {
     this.handle = handle;
     this.parsed = parsed;
     this.header = parsed.header;
-    this.headerBytes = parsed.extentBytes;
+    this.headerBytes = parsed.paddedBytes;
     this.headerChain = parsed.chain;
-    this.endOffset = parsed.extentBytes;
+    this.endOffset = parsed.paddedBytes;
   }
 
   get sequence(): number {

@@ -73,9 +73,9 @@ async function inspectTail(
   header: BatchHeader | undefined,
 ): Promise<TailFinding> {
   if (header !== undefined) {
-    const extent = await context.reader.read(offset, header.extentBytes);
+    const extent = await context.reader.read(offset, header.paddedBytes);
     const missing = countZeroSectors(extent) - header.nearZeroSectors;
-    const rest = await scanRest(context, offset + header.extentBytes);
+    const rest = await scanRest(context, offset + header.paddedBytes);
     if (rest.validBatch) return { kind: 'damaged' };
     return missing > 0 || endsEarly(extent, header)
       ? { kind: 'torn', from: offset, to: rest.writtenEnd }

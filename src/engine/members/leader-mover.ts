@@ -4,7 +4,7 @@
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { isJoint, type LogIndex, type NodeId, type RaftNode } from '../../raft/index.ts';
-import { recordLeaderMove, whyMoveMustWait } from '../admin/index.ts';
+import { recordLeaderMove, whyTransferMustWait } from '../admin/index.ts';
 import { CLUSTER_ACTOR, ROUTES_VERSION } from '../commands/index.ts';
 import { type Admin, notFinalized, type PeerRpc } from '../operations/index.ts';
 import {
@@ -141,7 +141,7 @@ export class LeaderMover {
   async #move(zone: string, to: NodeId): Promise<void> {
     const { nodeId: leaderId, admin, nowMs, logger, transferLeadership } = this.#deps;
     const move = { leaderId, zone, to };
-    const waitReason = whyMoveMustWait(admin.state, move, nowMs());
+    const waitReason = whyTransferMustWait(admin.state, move, nowMs());
     this.#last = { zone, reason: waitReason ?? `node ${to} is about to take over` };
     if (waitReason !== undefined) return;
     const recorded = await admin.propose(recordLeaderMove, move, { actor: CLUSTER_ACTOR });

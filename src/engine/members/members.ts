@@ -66,7 +66,7 @@ export class Members {
     });
     this.#rpc = deps.rpc;
     this.#rpc.handle('report', () => this.#report());
-    // The peer RPC's field names are fixed: `wish` is the request, `remainingMs` its remaining time.
+    // The peer RPC's field names are fixed: `wish` is the request, `leftMs` its remaining time.
     this.#rpc.handle('step', ({ wish: request, leftMs: remainingMs }) =>
       isMembershipRequest(request) && typeof remainingMs === 'number'
         ? this.#steps.step(request, remainingMs)

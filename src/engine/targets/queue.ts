@@ -19,9 +19,10 @@ import type { RouteQueue, WaitLimit } from './route-queue.ts';
 import { RouteTable } from './route-table.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
+const UNLIMITED = Number.POSITIVE_INFINITY;
 /** The most reservations. Woken transactions of all targets share one queue of state reads. */
 const RESERVATIONS_MAX = 64;
-/** A target counts as having gone down or come back when it has stayed so for this long. */
+/** The delay before a change of a target's reachability is replicated. */
 export const DEBOUNCE_MS = 1_000;
 /**
  * A target gets this share of the node's concurrent calls. Its routes that have few calls in
@@ -46,14 +47,14 @@ export interface QueueLimits {
 interface TargetQueueConfig {
   readonly limits: QueueLimits;
   /** The interval between the probe calls to a target that is down. */
-  readonly probeGapMs: () => number;
+  readonly probeIntervalMs: () => number;
   readonly routeNamesMax: () => number;
 }
 
 export class TargetQueue {
   readonly health = new Health();
   readonly routes: RouteTable<TargetQueue>;
-  /** The value of the throttle's change counter when the pause or the limits last changed. */
+  /** `rulesVersion` of ./throttle.ts when this target's pause or limits last changed. */
   rulesVersion = 0;
   /** Whether the replicated state has the target as down. */
   isRecordedDown: boolean;
@@ -110,7 +111,7 @@ export class TargetQueue {
   adaptiveLimitOf(route: Route): number {
     return this.#config.limits.adaptiveConcurrency
       ? Math.min(route.adaptive.limit, route.firstAttemptQueue.adaptive.limit)
-      : NEVER;
+      : UNLIMITED;
   }
 
   /**
@@ -127,7 +128,7 @@ export class TargetQueue {
     if (this.#waitMs(route, isNew, isPaced, nowMs) > 0) return false;
     for (const gate of route.gates) if (gate.rules.limits.callsPerSecond !== null) gate.rate.take();
     if (isPaced) route.releasingGate?.release.take();
-    if (this.#isDown) this.#probeAtMs = nowMs + this.#config.probeGapMs();
+    if (this.#isDown) this.#probeAtMs = nowMs + this.#config.probeIntervalMs();
     return true;
   }
 
@@ -182,7 +183,7 @@ export class TargetQueue {
     const limits = route.gates.findLast((gate) => gate.isLimited)?.rules.limits;
     if (limits !== undefined) return limits.concurrency === null ? 'rate' : 'concurrency';
     if (this.#isContended) return 'connections';
-    return this.adaptiveLimitOf(route) === NEVER ? 'node' : 'adaptive';
+    return this.adaptiveLimitOf(route) === UNLIMITED ? 'node' : 'adaptive';
   }
 
   /**
@@ -195,7 +196,7 @@ export class TargetQueue {
     if (!this.#isDown && nowMs - this.#upMs >= DEBOUNCE_MS) this.#downMs = nowMs;
     if (!this.#isDown) for (const route of this.#waitingRoutes) route.moveLimitQueueToBacklog();
     this.#isDown = true;
-    this.#probeAtMs = nowMs + Math.max(retryAfterMs, this.#config.probeGapMs());
+    this.#probeAtMs = nowMs + Math.max(retryAfterMs, this.#config.probeIntervalMs());
   }
 
   matchesLastRespondingAuthority(url: string): boolean {
@@ -240,12 +241,12 @@ export class TargetQueue {
 
   #next(nowMs: number): Route | undefined {
     let next: Route | undefined;
-    let leastLoad = NEVER;
+    let leastLoad = UNLIMITED;
     for (const route of this.#waitingRoutes) {
       const competes =
         this.#isContended ||
         route.gates.some(hasConcurrency) ||
-        this.adaptiveLimitOf(route.firstAttemptQueue) < NEVER;
+        this.adaptiveLimitOf(route.firstAttemptQueue) < UNLIMITED;
       const load = competes ? route.inflight + route.reservations.size : 0;
       if (load >= leastLoad || this.#nextWakeOfRouteInMs(route, nowMs) > 0) continue;
       next = route;
@@ -280,7 +281,7 @@ export class TargetQueue {
     let waitMs = 0;
     for (const gate of route.gates) {
       const { callsPerSecond, concurrency } = gate.rules.limits;
-      if (gate.inflight + countAt(gate) > (concurrency ?? NEVER))
+      if (gate.inflight + countAt(gate) > (concurrency ?? UNLIMITED))
         return this.#heldBy('concurrency', NEVER);
       if (callsPerSecond !== null)
         waitMs = Math.max(waitMs, gate.rate.waitMs(countAt(gate), callsPerSecond, nowMs));

@@ -208,7 +208,7 @@ export class TargetThrottle {
       queue = new TargetQueue(record ?? defaultTargetRecord(target), {
         limits: this.#config,
         routeNamesMax: () => this.#routeNamesMax(),
-        probeGapMs: () =>
+        probeIntervalMs: () =>
           Math.max(PROBE_GAP_MS_MIN, (1_000 * this.#timers.size) / PROBES_PER_SECOND_MAX),
       });
       if (this.#evict() || record !== undefined) this.#queues.set(target, queue);

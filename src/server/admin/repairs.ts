@@ -86,7 +86,7 @@ export const repairHandlers = (repair = repairHandler(new Previews<string>(PREVI
       const stored = await find(input.gid, call);
       orBadRequest(() => checkCorrection(input, stored, inputLimits(call.deps.settings.current)));
       const refusal =
-        input.url === undefined ? undefined : call.deps.egress.refusalOfText(input.url);
+        input.url === undefined ? undefined : call.deps.egress.refusalOfUrl(input.url);
       if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
       const result = await repair({ ...input, action: 'edit-branch' }, call);
       const old =

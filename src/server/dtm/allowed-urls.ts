@@ -15,17 +15,17 @@ import type { RegistrationInput } from './registration-input.ts';
 
 /** @throws InvalidRequestError */
 export function checkAllowed(egress: Egress, url: string, field: string): void {
-  const refusal = egress.refusalOfText(url);
+  const refusal = egress.refusalOfUrl(url);
   if (refusal !== undefined) throw new InvalidRequestError(`${field} ${refusal}`);
 }
 
 /** Which of the transaction's URLs is forbidden and why, or undefined. */
 export function forbiddenUrlOf(
-  egress: Pick<Egress, 'refusalOfText' | 'refusalOfHost'>,
+  egress: Pick<Egress, 'refusalOfUrl' | 'refusalOfHost'>,
   input: Pick<TransactionInput, 'type' | 'queryPrepared' | 'options'> & Partial<TransactionInput>,
 ): string | undefined {
   const { type, protocol = 'http', steps = [], queryPrepared = '' } = input;
-  const refusalOf = (url: string) => egress.refusalOfText(unambiguousUrl(protocol, url));
+  const refusalOf = (url: string) => egress.refusalOfUrl(unambiguousUrl(protocol, url));
   const { branchHeaders } = input.options;
   for (const name in branchHeaders) {
     const hostRefusal = name.toLowerCase() === 'host' ? egress.refusalOfHost() : undefined;
@@ -62,7 +62,7 @@ export async function refusalIfNew(
   // would record it.
   const upgradeRefusal = forbiddenUrlOf(
     {
-      refusalOfText: (url) => egress.refusalUntilUpgrade(url),
+      refusalOfUrl: (url) => egress.refusalUntilUpgrade(url),
       refusalOfHost: () => egress.refusalOfHost(),
     },
     input,
@@ -92,7 +92,7 @@ export async function refusalOfBranch(
   { gid, registration }: RegistrationInput,
 ): Promise<ErrorReply | undefined> {
   const needsProtocol = fieldsOf(registration).some(
-    ([, url]) => unambiguousUrl('grpc', url) !== url && egress.refusalOfText(url) !== undefined,
+    ([, url]) => unambiguousUrl('grpc', url) !== url && egress.refusalOfUrl(url) !== undefined,
   );
   const found = needsProtocol ? readReply(await coordinator.query(gid)) : undefined;
   if (found !== undefined && found.kind !== 'success') return found;

@@ -107,8 +107,8 @@ export class WorkflowRequests {
   }
 
   /**
-   * A long poll, which responds at the workflow's end or after some seconds. `reserveMemory` is called with
-   * the workflow, to account for the memory that it occupies during the wait.
+   * A long poll, which responds at the workflow's end or after some seconds. `reserveMemory` is
+   * called with the workflow, to account for the memory that it occupies during the wait.
    */
   async poll(
     coordinator: Coordinator,
@@ -139,10 +139,10 @@ export class WorkflowRequests {
         if (refusal !== undefined) return `the child of step ${event.name}: ${refusal}`;
       }
       if (!('compensation' in event) || event.compensation === undefined) continue;
-      const refusal = this.#egress.refusalOfText(event.compensation.url);
+      const refusal = this.#egress.refusalOfUrl(event.compensation.url);
       if (refusal !== undefined) return `the compensation of step ${event.name} ${refusal}`;
       const isRepeated = event.type === 'step' && event.provider !== undefined;
-      const actionRefusal = isRepeated ? this.#egress.refusalOfText(event.url) : undefined;
+      const actionRefusal = isRepeated ? this.#egress.refusalOfUrl(event.url) : undefined;
       if (actionRefusal !== undefined) return `step ${event.name} ${actionRefusal}`;
     }
     return undefined;

@@ -122,7 +122,7 @@ export class Egress implements EgressPolicy {
    * Why a client's URL is refused, without a DNS lookup. The result is appended to the field's name
    * in an error message.
    */
-  refusalOfText(text: string): string | undefined {
+  refusalOfUrl(text: string): string | undefined {
     let violation = this.#byText.get(text);
     if (violation === undefined) {
       violation = this.#violationOfText(text);

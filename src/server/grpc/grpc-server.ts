@@ -185,7 +185,7 @@ export class GrpcServer {
     return true;
   }
 
-  /** Starts HTTP/2 on `socket`. `rawSocket` is the TCP socket beneath it, or without TLS the same. */
+  /** Starts HTTP/2 on `socket`. `rawSocket` is its TCP socket, or without TLS the same. */
   #begin(socket: Socket, rawSocket: Socket): void {
     if (!socket.destroyed)
       this.#sockets.set(socket, new ClientConnection(socket, rawSocket, this.#portDeps));

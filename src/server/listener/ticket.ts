@@ -15,7 +15,7 @@ const TOO_MANY_WAITING =
 
 /** The handler of a route that `mayWait` calls `work` or `wait` before it uses the engine. */
 export interface Ticket {
-  /** Ensures that the request holds a regular slot. @throws OverloadedError */
+  /** Exchanges an overflow slot, if it holds one, for a regular slot. @throws OverloadedError */
   work(priority: Priority): void;
   /** Exchanges the request's slot for a waiting slot. @throws OverloadedError */
   wait(): void;

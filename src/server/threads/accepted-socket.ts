@@ -24,12 +24,12 @@ export class AcceptedSocket extends ThreadDuplex {
   #endTimer: NodeJS.Timeout | undefined;
 
   /** `endTimeoutMs`: how long the last bytes may wait for the client to read. */
-  constructor(thread: SocketThread, id: number, ends: SocketAddresses, endTimeoutMs: number) {
+  constructor(thread: SocketThread, id: number, addresses: SocketAddresses, endTimeoutMs: number) {
     super(thread, id, true);
-    this.remoteAddress = ends.remoteAddress;
-    this.remotePort = ends.remotePort;
-    this.localAddress = ends.localAddress;
-    this.localPort = ends.localPort;
+    this.remoteAddress = addresses.remoteAddress;
+    this.remotePort = addresses.remotePort;
+    this.localAddress = addresses.localAddress;
+    this.localPort = addresses.localPort;
     this.#endTimeoutMs = endTimeoutMs;
   }
 
@@ -66,9 +66,9 @@ export class AcceptedSocket extends ThreadDuplex {
   override _write(bytes: Uint8Array, _encoding: string, done: () => void): void {
     this.#idleTimer?.refresh();
     this.#unconfirmedBytes += bytes.length;
-    const confirms = this.#unconfirmedBytes >= LONG_WRITE_BYTES;
-    this.thread.send({ kind: 'write', id: this.id, bytes, begins: undefined, confirms });
-    if (confirms) {
+    const needsAck = this.#unconfirmedBytes >= LONG_WRITE_BYTES;
+    this.thread.send({ kind: 'write', id: this.id, bytes, requestStart: undefined, needsAck });
+    if (needsAck) {
       this.#unconfirmedBytes = 0;
       this.#confirmed = done;
     } else done();

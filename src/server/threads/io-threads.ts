@@ -119,8 +119,8 @@ export class IoThreads {
     if (message.kind === 'listening') listener.settle(message.address);
     if (message.kind === 'notListening') listener.settle(message.error && errorOf(message.error));
     if (message.kind !== 'accepted') return;
-    const { id, ends } = message;
-    const socket = new AcceptedSocket(this.#clientThread, id, ends, listener.sendTimeoutMs);
+    const { id, addresses } = message;
+    const socket = new AcceptedSocket(this.#clientThread, id, addresses, listener.sendTimeoutMs);
     this.#clientThread.add(id, socket);
     // Prevents an unhandled `error` event: the socket has no listener until it is handed on.
     socket.on('error', () => undefined);

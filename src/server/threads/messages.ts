@@ -60,9 +60,9 @@ export type ToThread =
       readonly id: number;
       readonly bytes: Uint8Array;
       /** Set only where a request to a service may begin. */
-      readonly begins: RequestStart | undefined;
+      readonly requestStart: RequestStart | undefined;
       /** Whether the thread responds with `written`. */
-      readonly confirms: boolean;
+      readonly needsAck: boolean;
     }
   /** Flow control: the main thread has consumed this many bytes, so more may be read. */
   | { readonly kind: 'taken'; readonly id: number; readonly byteCount: number }
@@ -92,7 +92,7 @@ export interface RequestStart {
 export type ConnectionMessage =
   /** The handshake has succeeded, or has failed slowly. `wasSlow`: the thread stalled meanwhile. */
   | {
-      readonly kind: 'checked';
+      readonly kind: 'handshakeEnded';
       readonly id: number;
       readonly target: string;
       readonly wasSlow: boolean;
@@ -117,7 +117,7 @@ export type ConnectionMessage =
 
 type ListenerMessage =
   | { readonly kind: 'listening'; readonly address: AddressInfo }
-  | { readonly kind: 'accepted'; readonly id: number; readonly ends: SocketAddresses }
+  | { readonly kind: 'accepted'; readonly id: number; readonly addresses: SocketAddresses }
   /**
    * With an error, listening failed. Without, it has stopped and all its connections are closed.
    */
@@ -165,21 +165,21 @@ export const STALL_MS = 100;
 /** Encodes `write` messages as ring buffer records (channel.ts). */
 export const WRITES: Codec<ToThread> = {
   pack(message, numbers) {
-    if (message.kind !== 'write' || message.confirms) return undefined;
-    const { id, begins } = message;
+    if (message.kind !== 'write' || message.needsAck) return undefined;
+    const { id, requestStart } = message;
     numbers[1] = id;
-    numbers[2] = begins?.atMs ?? 0;
-    numbers[3] = begins?.receivedBytes ?? -1;
-    numbers[4] = begins?.policyVersion ?? 0;
+    numbers[2] = requestStart?.atMs ?? 0;
+    numbers[3] = requestStart?.receivedBytes ?? -1;
+    numbers[4] = requestStart?.policyVersion ?? 0;
     return message.bytes;
   },
   unpack(numbers, bytes) {
     const receivedBytes = numbers[3] ?? -1;
-    const begins =
+    const requestStart =
       receivedBytes < 0
         ? undefined
         : { atMs: numbers[2] ?? 0, receivedBytes, policyVersion: numbers[4] ?? 0 };
-    return { kind: 'write', id: numbers[1] ?? 0, bytes, begins, confirms: false };
+    return { kind: 'write', id: numbers[1] ?? 0, bytes, requestStart, needsAck: false };
   },
 };
 

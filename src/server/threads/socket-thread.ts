@@ -126,13 +126,13 @@ function timeHandshake(id: number, socket: TLSSocket, target: string, rawSocket:
     beat();
     stallsBefore = stallCount;
   });
-  const onHandshakeEnd = (hasWorked: boolean): void => {
+  const onHandshakeEnd = (hasSucceeded: boolean): void => {
     if (!handshakes.delete(socket)) return;
     beat();
     const wasSlow = stallCount > stallsBefore;
-    if (wasSlow || hasWorked) send({ kind: 'checked', id, target, wasSlow });
+    if (wasSlow || hasSucceeded) send({ kind: 'handshakeEnded', id, target, wasSlow });
     if (!wasSlow || !isShared) return;
-    // The target's other handshakes would stall this thread again, so they move to another one.
+    // The target's other handshakes would stall this thread again, so fail them to be redialled.
     for (const [other, name] of handshakes) if (name === target) other.destroy(localDelayError());
     dials.refuseAll(target);
   };
@@ -262,8 +262,8 @@ function listen({ host, port, backlog, connectionsMax }: ListenOptions): void {
     lastAcceptedId -= 1;
     acceptedIds.add(lastAcceptedId);
     const { remoteAddress, remotePort, localAddress, localPort } = socket;
-    const ends = { remoteAddress, remotePort, localAddress, localPort };
-    send({ kind: 'accepted', id: lastAcceptedId, ends });
+    const addresses = { remoteAddress, remotePort, localAddress, localPort };
+    send({ kind: 'accepted', id: lastAcceptedId, addresses });
     serve(lastAcceptedId, socket, false);
   });
   created.on('error', (cause) => {
@@ -289,14 +289,14 @@ function maySend({ atMs, policyVersion }: RequestStart): boolean {
  * Holds a request back until all data that has arrived on its connection is read. Anything beyond
  * what the main thread knew of is unsolicited, and would be mistaken for the response.
  */
-function holdUntilRead(connection: Connection, begins: RequestStart): void {
+function holdUntilRead(connection: Connection, requestStart: RequestStart): void {
   const { socket } = connection;
   socket.cork();
   afterReading(() => {
     if (socket.destroyed) return;
-    if (connection.readBytes > begins.receivedBytes) {
+    if (connection.readBytes > requestStart.receivedBytes) {
       socket.destroy(new Error('bytes that nobody asked for'));
-    } else if (!maySend(begins)) {
+    } else if (!maySend(requestStart)) {
       socket.destroy(localDelayError());
     } else {
       connection.requestsSent += 1;
@@ -320,17 +320,21 @@ function cacheSession(service: string, session: Buffer): void {
   }
 }
 
-function write(connection: Connection, { id, bytes, begins, confirms }: Message<'write'>): void {
+function write(
+  connection: Connection,
+  { id, bytes, requestStart, needsAck }: Message<'write'>,
+): void {
   const { socket } = connection;
-  if (begins !== undefined && !connection.isMultiplexed) holdUntilRead(connection, begins);
-  else if (begins !== undefined) {
-    if (!maySend(begins)) {
+  if (requestStart !== undefined && !connection.isMultiplexed)
+    holdUntilRead(connection, requestStart);
+  else if (requestStart !== undefined) {
+    if (!maySend(requestStart)) {
       socket.destroy(localDelayError());
       return;
     }
     connection.requestsSent += 1;
   }
-  if (confirms) socket.write(bytes, () => send({ kind: 'written', id }));
+  if (needsAck) socket.write(bytes, () => send({ kind: 'written', id }));
   else socket.write(bytes);
 }
 
@@ -350,7 +354,8 @@ function onMessage(message: ToThread): void {
   else if (message.kind === 'catchUp') afterReading(() => send({ kind: 'caughtUp' }));
   else if (message.kind === 'stopListening') server?.close(() => send({ kind: 'notListening' }));
   else if (message.kind === 'open') {
-    // HTTP/2 bypasses the dial queue: it needs few connections, and writes before they are open.
+    // Only TLS handshakes are queued, and not HTTP/2's: it needs few connections, and writes before
+    // they are open.
     if (message.isPlain === true || message.http2 !== undefined) tryToOpen(message);
     else dials.add(message);
   } else {

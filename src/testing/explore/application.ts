@@ -28,7 +28,7 @@ export class Application {
   readonly #restarts: (() => void)[] = [];
   readonly #onCrash = new Set<() => void>();
 
-  /** From now on the cluster hands out clients whose workers survive a crash. */
+  /** From now on the cluster hands out clients whose workers restart after a crash. */
   constructor(cluster: MemoryCluster) {
     this.#cluster = cluster;
     this.#process = new VirtualProcess(cluster);
@@ -42,10 +42,10 @@ export class Application {
   }
 
   crash({ deps, activity }: Sender): void {
-    const { work } = this.#cluster.time;
-    // Kill the calling code only if it used a plain client. The crash of a worker's background run
-    // does not kill the function that started it.
-    if (deps !== this.#process && activity !== undefined) work.kill(activity);
+    const { work: activities } = this.#cluster.time;
+    // Kill the calling code only if it used the test's own client. The crash of a worker's
+    // background run does not kill the function that started it.
+    if (deps !== this.#process && activity !== undefined) activities.kill(activity);
     this.#process.crash();
     this.#process = new VirtualProcess(this.#cluster);
     for (const restart of this.#restarts) restart();
@@ -67,12 +67,12 @@ export class Application {
     return client;
   }
 
-  /** Workflow handles use the `outside` client, which never crashes, so they outlive the worker. */
-  #worker(outside: DtmClient, make: () => Worker): Worker {
+  /** Workflow handles use `testClient`, which never crashes, so they outlive the worker. */
+  #worker(testClient: DtmClient, make: () => Worker): Worker {
     return this.#restartingProxy(make, (current) => ({
       handle: (workflow, gid) => {
         current().handle(workflow, gid);
-        return outside.workflow(workflow, gid);
+        return testClient.workflow(workflow, gid);
       },
       start: async (workflow, input, options) => {
         const start = (): Promise<{ readonly gid: string }> =>
@@ -81,7 +81,7 @@ export class Application {
             if (options?.gid === undefined) this.report?.(NO_GID);
             return start();
           });
-        return outside.workflow(workflow, (await start()).gid);
+        return testClient.workflow(workflow, (await start()).gid);
       },
     }));
   }
@@ -118,11 +118,11 @@ export class Application {
   }
 
   #killCallerOnCrash(result: unknown): unknown {
-    const { work } = this.#cluster.time;
-    const caller = work.current;
+    const { work: activities } = this.#cluster.time;
+    const caller = activities.current;
     if (!isPromise(result)) return result;
     return this.#unlessCrashed(result, () => {
-      if (caller !== undefined) work.kill(caller);
+      if (caller !== undefined) activities.kill(caller);
       return never();
     });
   }

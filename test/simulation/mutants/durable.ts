@@ -91,7 +91,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant('compensateUnderLease', 1, 'the cluster compensates while the run is live', [
     PATTERN,
-    'Math.max(retryMs, leasedMs, ',
+    'Math.max(retryMs, leaseEndMs, ',
     'Math.max(retryMs, ',
   ]),
   mutant('staleRunRecords', 4, 'a run that has lost its lease still records checkpoints', [

@@ -52,7 +52,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
       {
         file: 'engine/execution/operations.ts',
         replace:
-          '  if (stored !== undefined && isThrottled(stored) && requester?.isRescue !== true) return HELD_ERROR;\n',
+          '  if (stored !== undefined && isHeld(stored) && requester?.isRescue !== true) return HELD_ERROR;\n',
         by: '',
       },
     ],

@@ -76,7 +76,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/alerts/manager.ts',
-        replace: 'if (alert.endedMs === null) this.#tally',
+        replace: 'if (alert.endedMs === null)\n        this.#tally',
         by: 'if (false) this.#tally',
       },
     ],

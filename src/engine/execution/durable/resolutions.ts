@@ -4,7 +4,7 @@
 //
 // Invariants
 //   RS1. While a run holds the lease, only its checkpoint appends the result, after the run's own.
-//        So the journal keeps the order in which the function saw them (checkpoint.ts CP3).
+//        So the journal keeps the order in which the function saw the results (checkpoint.ts CP3).
 //   RS2. The operator's outcome waits for an attempt that may be in flight, and no further one
 //        starts. If that attempt has a result, the function has seen it, so that result is kept and
 //        the operator's is dropped.

@@ -65,7 +65,7 @@ const BRANCH_NAMES = [
 export class UnreadableBodyError extends InvalidRequestError {}
 
 /**
- * `sanitizesGids`: the HTTP routes sanitize a gid, and JSON-RPC does not (docs/protocol.md §1.1, §2).
+ * `sanitizesGids`: true for the HTTP routes, and false for JSON-RPC (docs/protocol.md §1.1, §2).
  */
 export class TransactionBodyReader {
   readonly #fields: BodyReader<(typeof NAMES)[number]>;

@@ -248,7 +248,7 @@ export class ThreadStream extends ThreadDuplex {
   onMessage(message: ConnectionMessage): void {
     if (this.destroyed) return;
     switch (message.kind) {
-      case 'checked':
+      case 'handshakeEnded':
         return;
       case 'opened':
         this.#attempt.succeeded(this);
@@ -278,8 +278,8 @@ export class ThreadStream extends ThreadDuplex {
             kind: 'write',
             id: this.id,
             bytes,
-            begins: undefined,
-            confirms: true,
+            requestStart: undefined,
+            needsAck: true,
           });
         }
         return;
@@ -318,10 +318,10 @@ export class ThreadStream extends ThreadDuplex {
     this.#unsent = chunks.map(({ chunk }) => chunk);
     const length = lengthOf(this.#unsent);
     if (this.#isMultiplexed) this.#bytesSinceConfirmRequest += length;
-    const confirms =
+    const needsAck =
       length >= LONG_WRITE_BYTES || this.#bytesSinceConfirmRequest >= UNCONFIRMED_HTTP2_BYTES_MAX;
-    this.#send(this.#nextPiece(), confirms);
-    if (confirms) {
+    this.#send(this.#nextPiece(), needsAck);
+    if (needsAck) {
       this.#written = done;
       this.#unconfirmedBytes = length;
       this.#bytesSinceConfirmRequest = 0;
@@ -347,17 +347,17 @@ export class ThreadStream extends ThreadDuplex {
     return taken.length === 1 && only !== undefined ? only : Buffer.concat(taken);
   }
 
-  #send(bytes: Uint8Array, confirms: boolean): void {
-    let begins: RequestStart | undefined;
+  #send(bytes: Uint8Array, needsAck: boolean): void {
+    let requestStart: RequestStart | undefined;
     if (this.#isMultiplexed ? this.#requestedAtMs !== undefined : this.#isBetweenRequests) {
       // The thread drops a request that has waited too long: another node may lead by then.
       const atMs = this.#requestedAtMs ?? this.#earlyResponseAtMs ?? this.#beginWait();
       this.#requestedAtMs = undefined;
       this.#earlyResponseAtMs = undefined;
-      begins = { atMs, receivedBytes: this.bytesRead, policyVersion: this.#policyVersion };
+      requestStart = { atMs, receivedBytes: this.bytesRead, policyVersion: this.#policyVersion };
       this.#requestsWritten += 1;
     }
-    this.thread.send({ kind: 'write', id: this.id, bytes, begins, confirms });
+    this.thread.send({ kind: 'write', id: this.id, bytes, requestStart, needsAck });
     this.#isBetweenRequests = false;
   }
 

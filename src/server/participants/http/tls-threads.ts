@@ -191,7 +191,7 @@ class TlsThread {
   #onMessage(message: FromThread): void {
     const tracked = 'id' in message ? this.#tracked.get(message.id) : undefined;
     if (message.kind === 'opened' && tracked !== undefined) this.#opened(tracked);
-    if (message.kind === 'checked') {
+    if (message.kind === 'handshakeEnded') {
       const { target, wasSlow } = message;
       if (wasSlow) this.#lastStall = { target, atMs: this.#deps.clock.monotonicMs() };
       const causedStall = !this.#isShared && tracked?.overlapped !== true;

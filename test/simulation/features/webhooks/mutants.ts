@@ -20,7 +20,7 @@ export const WEBHOOK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'features/webhooks/commands.ts',
-        replace: 'if (isGone) outbox.append(queue, letter);',
+        replace: 'if (isGone) outbox.append(queue, entry);',
         by: 'if (isGone) continue;',
       },
     ],

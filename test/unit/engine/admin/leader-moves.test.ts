@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { whyMoveMustWait } from '../../../../src/engine/admin/index.ts';
+import { whyTransferMustWait } from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { Replica } from '../machine/fixtures.ts';
 
@@ -19,7 +19,7 @@ function pauseAfterMove(replica: Replica, zone = 'east'): number {
     });
   expect([record().kind, record().kind]).toEqual(['success', 'error']);
   let minutes = 0;
-  for (; whyMoveMustWait(replica.state, move, replica.nowMs) !== undefined; minutes += 1)
+  for (; whyTransferMustWait(replica.state, move, replica.nowMs) !== undefined; minutes += 1)
     replica.nowMs += MINUTE_MS;
   return minutes;
 }

@@ -22,7 +22,7 @@ function inviting() {
         callsMax: 100,
         adaptiveConcurrency: false,
       },
-      probeGapMs: () => 250,
+      probeIntervalMs: () => 250,
       routeNamesMax: () => 8,
     },
   );

@@ -135,7 +135,7 @@ describe('the egress policy', () => {
     ['discovery://pay/in', 'the Nacos of discovery.target'],
   ])('refuses %s', async (url, words) => {
     const egress = testEgress({ 'egress.allow': '10.0.0.1' });
-    expect(egress.refusalOfText(url)).toContain(words);
+    expect(egress.refusalOfUrl(url)).toContain(words);
     expect((await egress.explain(url)).steps.at(-1)?.message).toContain(words);
   });
 
@@ -143,7 +143,7 @@ describe('the egress policy', () => {
     const urls = ['etcd://10.0.0.1/k', 'consul://10.0.0.1/k', 'direct:///10.0.0.1:1'];
     const allowedAt = (version: number) => {
       const egress = testEgress({}, undefined, undefined, version);
-      return urls.filter((url) => egress.refusalOfText(`${url}/p.S/M`) === undefined);
+      return urls.filter((url) => egress.refusalOfUrl(`${url}/p.S/M`) === undefined);
     };
     expect([7, 8].map(allowedAt)).toEqual([urls.slice(0, 1), urls]);
   });
@@ -154,9 +154,9 @@ describe('the egress policy', () => {
       'listen.host': '127.0.0.1',
       'egress.allow': '10.0.0.1',
     });
-    expect(egress.refusalOfText('consul://10.0.0.1/k?wait=1s/p.S/M')).toBeUndefined();
+    expect(egress.refusalOfUrl('consul://10.0.0.1/k?wait=1s/p.S/M')).toBeUndefined();
     for (const url of ['consul://10.0.0.1/k?wait=1s&token=t/p.S/M', 'nacos://u:p@10.0.0.1/k/p.S/M'])
-      expect(egress.refusalOfText(url)).toContain('no user or password');
+      expect(egress.refusalOfUrl(url)).toContain('no user or password');
   });
 });
 

@@ -23,7 +23,7 @@ it('echoes every message in order, in bursts that overflow the ring and one by o
   const sender = new Sender(worker, workerData.there, WRITES, (wake) => process.nextTick(wake));
   const textOf = (message: ToThread): string =>
     message.kind === 'write'
-      ? `${message.id} ${JSON.stringify(message.begins)} ${message.confirms} ${Buffer.from(message.bytes).toString()}`
+      ? `${message.id} ${JSON.stringify(message.requestStart)} ${message.needsAck} ${Buffer.from(message.bytes).toString()}`
       : JSON.stringify(message);
   let heard: (message: ToThread) => void = () => undefined;
   new Receiver(worker, workerData.back, WRITES, (message) => heard(message));
@@ -36,7 +36,7 @@ it('echoes every message in order, in bursts that overflow the ring and one by o
     const bytes = Buffer.alloc(below(below(10) === 0 ? 2 * RECORD_BYTES_MAX : 300), String(id));
     const begins =
       id % 2 === 0 ? { atMs: id / 3, receivedBytes: id % 4, policyVersion: 7 } : undefined;
-    return { kind: 'write', id: -id, bytes, begins, confirms: below(30) === 0 };
+    return { kind: 'write', id: -id, bytes, requestStart: begins, needsAck: below(30) === 0 };
   };
   for (let round = 0; round < 1_000; round += 1) {
     const burst = Array.from({ length: round % 100 === 0 ? 2_000 : 1 + below(3) }, next);

@@ -71,7 +71,13 @@ it.each([
   const { heard, tell } = threadTo(origin);
   await heard(unaskedBytes > 0 ? 'read' : 'opened');
   const begins = { atMs: sharedNowMs() - lateMs, receivedBytes: 0, policyVersion: 0 };
-  tell({ kind: 'write', id: 1, bytes: new Uint8Array([65]), begins, confirms: false });
+  tell({
+    kind: 'write',
+    id: 1,
+    bytes: new Uint8Array([65]),
+    requestStart: begins,
+    needsAck: false,
+  });
   expect(await heard('closed')).toHaveProperty('error');
   expect(received).toBe('');
 });
@@ -102,7 +108,13 @@ it('sends no request when the service has ended the connection before it', async
   await expect.poll(() => Atomics.load(until, 1)).toBe(1);
   const begins = { atMs: sharedNowMs(), receivedBytes: 0, policyVersion: 0 };
   await new Promise<void>((resolve) => socket.end(resolve));
-  tell({ kind: 'write', id: 1, bytes: new Uint8Array([65]), begins, confirms: false });
+  tell({
+    kind: 'write',
+    id: 1,
+    bytes: new Uint8Array([65]),
+    requestStart: begins,
+    needsAck: false,
+  });
   Atomics.store(until, 0, 1);
   Atomics.notify(until, 0);
   await closed;
@@ -275,7 +287,7 @@ it('has a request of HTTP/2 checked, also if earlier frames are confirmed before
   stream.beginRequest();
   stream.onMessage({ kind: 'written', id: 1 });
   await new Promise(setImmediate);
-  const checked = writes().find(({ begins }) => begins !== undefined);
+  const checked = writes().find(({ requestStart: begins }) => begins !== undefined);
   expect(String(checked?.bytes)).toContain('request');
 });
 
@@ -290,7 +302,7 @@ it('keeps the policy that allowed a waiting request of HTTP/2, whatever arrives 
   stream.onMessage({ kind: 'read', id: 1, bytes: Buffer.from('frame'), requestsSent: 0 });
   stream.onMessage({ kind: 'written', id: 1 });
   await new Promise(setImmediate);
-  expect(writes().map(({ begins }) => begins?.policyVersion)).toEqual([undefined, 1]);
+  expect(writes().map(({ requestStart: begins }) => begins?.policyVersion)).toEqual([undefined, 1]);
 });
 
 it('P8: shows a backlog of short frames that a service of HTTP/2 does not read', () => {
