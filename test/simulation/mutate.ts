@@ -85,13 +85,20 @@ async function mutator(edits: readonly Edit[]): Promise<Plugin> {
   };
 }
 
-/** `text` with the edit. @throws when what it replaces does not stand there exactly once. */
+/** `text` with the edit. @throws unless what it replaces occurs exactly once, as whole words. */
 export function applyEdit(text: string, { file, replace, by }: Edit): string {
   const [before = '', after, ...others] = text.split(replace);
   if (after === undefined || others.length > 0) {
     throw new Error(`src/${file} has ${text.split(replace).length - 1} times:\n${replace}`);
   }
+  // After a rename, such a mutant would fail with a ReferenceError, and not test its guard.
+  if (splitsWord(before, replace) || splitsWord(replace, after))
+    throw new Error(`in src/${file}, this is part of a longer name:\n${replace}`);
   return `${before}${by}${after}`;
+}
+
+function splitsWord(left: string, right: string): boolean {
+  return /\w/.test(left.slice(-1)) && /^\w/.test(right);
 }
 
 interface VitestReport {

@@ -13,3 +13,9 @@ test.each(ALL_PATCHES)('$name fits the program as it is now', ({ edits }) => {
     expect(applyEdit(text, edit)).toContain(edit.by);
   }
 });
+
+test.each(['passed.has(row)', 'bypassed.has(r'])('rejects %s, which splits a name', (replace) => {
+  expect(() => applyEdit('bypassed.has(row)', { file: 'a.ts', replace, by: 'true' })).toThrow(
+    'part of a longer name',
+  );
+});
