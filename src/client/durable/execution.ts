@@ -262,11 +262,8 @@ export class Execution {
     if (this.#unrecordable !== undefined) return this.#unrecordable;
     const broken = this.#ending?.kind === 'broken' ? this.#ending : undefined;
     if (broken !== undefined && this.#addedCompensations.length > 0) return broken.error;
-    const why = unknownCompensationProblem(
-      this.#workflow,
-      this.#unreachedWithoutCompensation(),
-      broken,
-    );
+    const unreached = this.#unreachedWithoutCompensation();
+    const why = unknownCompensationProblem(this.#workflow, unreached, broken);
     return why && new NondeterminismError(this.#gid, why);
   }
 
