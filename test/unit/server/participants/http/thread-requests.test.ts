@@ -70,12 +70,12 @@ it.each([
   });
   const { heard, tell } = threadTo(origin);
   await heard(unaskedBytes > 0 ? 'read' : 'opened');
-  const begins = { atMs: sharedNowMs() - lateMs, receivedBytes: 0, policyVersion: 0 };
+  const requestStart = { atMs: sharedNowMs() - lateMs, receivedBytes: 0, policyVersion: 0 };
   tell({
     kind: 'write',
     id: 1,
     bytes: new Uint8Array([65]),
-    requestStart: begins,
+    requestStart,
     needsAck: false,
   });
   expect(await heard('closed')).toHaveProperty('error');
@@ -106,13 +106,13 @@ it('sends no request when the service has ended the connection before it', async
   const until = new Int32Array(new SharedArrayBuffer(8));
   tell({ until } as unknown as ToThread);
   await expect.poll(() => Atomics.load(until, 1)).toBe(1);
-  const begins = { atMs: sharedNowMs(), receivedBytes: 0, policyVersion: 0 };
+  const requestStart = { atMs: sharedNowMs(), receivedBytes: 0, policyVersion: 0 };
   await new Promise<void>((resolve) => socket.end(resolve));
   tell({
     kind: 'write',
     id: 1,
     bytes: new Uint8Array([65]),
-    requestStart: begins,
+    requestStart,
     needsAck: false,
   });
   Atomics.store(until, 0, 1);
@@ -221,11 +221,11 @@ it('takes no answer for whole whose connection was reset', async () => {
 
 it('hears the answer to a long request before its end is confirmed, sends the next one, and says since when that waits', async () => {
   // Each answer is the time that came with its request. The end is confirmed when another connection writes.
-  const tls = scripted(`({ id, begins, bytes: { length } }, tell) => {
+  const tls = scripted(`({ id, requestStart, bytes: { length } }, tell) => {
     if (id === 2) return tell({ id: 1, kind: 'written' });
-    if (begins !== undefined) {
+    if (requestStart !== undefined) {
       globalThis.count = (globalThis.count ?? 0) + 1;
-      globalThis.said = String(begins.atMs);
+      globalThis.said = String(requestStart.atMs);
     }
     if (length < 16_384) return;
     const head = 'HTTP/1.1 200 OK\\r\\nContent-Length: ' + globalThis.said.length + '\\r\\n\\r\\n';
