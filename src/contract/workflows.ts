@@ -72,6 +72,7 @@ const idempotency = named(
   object({
     header: z.string().optional(),
     lifetime_ms: durationMs.min(1_000).optional(),
+    // `settle_ms`: how long an action may be in flight, before a lookup's "not found" is trusted.
     lookup: object({ url: z.string(), settle_ms: durationMs.min(1_000).optional() }).optional(),
   }),
 );
@@ -186,7 +187,9 @@ const events = z
         event('error', 'The program is broken. Releases the lease.', { detail, ...trace }),
         event('suspend', 'Releases the lease until something is due.', {
           retries: names.optional(),
+          // Suspend even if a worker-run compensation or a replay is due.
           force: flag,
+          // The run has not checked whether a deploy added compensations, so a replay stays due.
           unchecked: flag,
         }),
       ]),
@@ -217,6 +220,7 @@ const openStep = named(
     branch_id: z.string().optional().describe('For its barrier. Default: its name.'),
     attempts: count,
     retry_in_ms: count.describe('It may run only if this is 0.'),
+    // The step is delayed by a limit of its target service.
     queued: trueOrAbsent,
     exhausted: trueOrAbsent,
     resolve: trueOrAbsent.describe('The action must be repeated before its compensation.'),
@@ -244,10 +248,12 @@ const runView = named(
     start_ms: dateMs.optional(),
     now_ms: dateMs.optional().describe('The time of a node on which a test has skipped some.'),
     cleanups: names.optional(),
+    // The journal cursor after the rows of this response.
     rows: count.describe('The `known` of the next checkpoint.'),
     journal,
     open: z.array(openStep),
     timer_in_ms: count.optional(),
+    // Signals that arrived after a timer whose result is not yet in the journal. They must wait.
     late_signals: z.array(nameOrSlot).optional(),
     compensation: openStep.optional(),
   }).describe('Only for the holder of the lease.'),
@@ -306,11 +312,13 @@ export const WORKFLOW_ROUTES = {
         gid,
         run,
         seq: count.optional().describe('0 asks for the lease. Each further one counts up.'),
+        // The journal cursor: the response has the rows from here on.
         known: count.optional().describe('The `rows` of the last response.'),
         events: events.optional(),
         generation: generation.optional(),
         knows_generations: flag,
         workflow,
+        // The callback URLs that this worker serves. One must be the workflow's.
         callbacks: z.array(z.string().max(8_192)).max(16).optional(),
       }),
     ),

@@ -300,8 +300,8 @@ function abort(context: OperationContext, request: Request<'abort'>): OperationR
   if (stored === undefined) return unknownGid(request.gid);
   if (isHeld(stored) && request.requester?.isRescue !== true) return HELD_ERROR;
   const { definition, state } = stored;
-  // The type must match: a client of another transaction with the same gid must not abort a message
-  // whose sender may have committed.
+  // A stated type must match: a client of another transaction with the same gid must not abort a
+  // message whose sender may have committed.
   const isOther = request.type !== '' && request.type !== definition.type;
   const outcome = isOther
     ? undefined
@@ -402,7 +402,7 @@ function resetNextCronTime(
   };
 }
 
-/** dtm's text, with its spelling mistake, followed by the stored reason if there is one. */
+/** dtm's text, with its spelling mistake, and unless `strict`, the stored reason if any. */
 function cannotSubmit(
   { state }: Transaction,
   strict: boolean,

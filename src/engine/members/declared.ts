@@ -33,7 +33,7 @@ export interface MembersAtAddress {
 /** The members, grouped by declared address: `slots` has one item for each address. */
 export interface Assignment {
   readonly slots: readonly MembersAtAddress[];
-  /** The members that belong to no declared address. */
+  /** The members at an undeclared address, or superseded at a declared one. */
   readonly surplus: readonly Member[];
 }
 

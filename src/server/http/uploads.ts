@@ -1,6 +1,7 @@
 // Admission control for HTTP requests, each of which holds a concurrency slot. If none is free, an
-// unfinished upload of the address that has the most is evicted. So one address cannot hold all
-// slots with bodies that never arrive (Slowloris).
+// unfinished upload of the address that has the most is evicted, provided that it has at least two
+// more than the requester. So one address cannot hold all slots with bodies that never arrive
+// (Slowloris).
 
 import { networkOf } from '../../base/ip.ts';
 import type { Admission } from '../listener/admission.ts';
