@@ -18,20 +18,23 @@ import {
   SETUP_MS,
 } from './project.ts';
 
-const TOOLS = ['publint@0.3.25', '@arethetypeswrong/cli@0.18.5', 'jest@30', '@types/node@20'];
+const TOOLS = ['publint@0.3.25', '@arethetypeswrong/cli@0.18.5', 'jest@30'];
 const project = newProject('modules');
+const tools = newProject('tools');
 const bare = newProject('bare');
 const tarballs = new Map<string, string>();
 
 beforeAll(async () => {
   tarballs.set('assent', await packedAssent(project));
   tarballs.set('assent-client', await packedClient(project));
-  await install(project, '--omit=optional', ...tarballs.values(), ...TOOLS);
+  await install(project, '--omit=optional', ...tarballs.values(), '@types/node@20');
+  // In another project, because Jest needs its native resolver, an optional dependency.
+  await install(tools, ...TOOLS);
   await install(bare, tarballs.get('assent-client')!);
   symlinkSync(join(ROOT, 'node_modules/libsql'), join(project, 'node_modules/libsql'));
 }, SETUP_MS);
 
-const tool = (name: string) => join(project, 'node_modules/.bin', name);
+const tool = (name: string) => join(tools, 'node_modules/.bin', name);
 
 /** Writes the source in the module system of the file's extension. */
 function written(file: string, source: string, folder = project): string {
@@ -161,6 +164,7 @@ it.each(NODES)(
     const outcome = await outcomeOf(
       [program, tool('jest'), written('page.test.js', source)],
       project,
+      { SKIP_UNRS_RESOLVER_FALLBACK: '1' },
     );
     expect(outcome).toMatch(/^exit 0\n.*Tests: +5 passed/s);
     expect(outcome).not.toContain('did not exit');
