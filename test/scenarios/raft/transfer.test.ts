@@ -79,6 +79,20 @@ describe('transfer', () => {
     expect(leader.propose('b').accepted).toBe(true);
   });
 
+  test('T2: a target that has heard that its transfer ended ignores the late TimeoutNow', () => {
+    const { cluster, leader } = serving();
+    const { term } = leader;
+    leader.transferTo(2);
+    const [timeoutNow] = cluster.take({ kind: 'timeoutNow' });
+    if (timeoutNow === undefined) throw new Error('no TimeoutNow was sent');
+    cluster.advance(1.5 * ET);
+    expect(leader.transfers).toEqual([false]);
+    cluster.node(2).receive(timeoutNow);
+    cluster.advance(2 * HEARTBEAT);
+    expect(leader.status).toMatchObject({ role: 'leader', term });
+    expect(cluster.node(2).status).toMatchObject({ role: 'follower', term });
+  });
+
   test('T1: a second transfer to another target replaces the first; the same target changes nothing (thesis §3.10)', () => {
     const { cluster, leader } = serving();
     cluster.isolate(2);
