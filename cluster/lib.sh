@@ -71,8 +71,8 @@ require_base_port() {
 # Prints the pid in a pid file if that process is alive and has the expected command line.
 live_pid() {
   local pid words
-  [ -f "$1" ] || return 1
-  pid="$(<"$1")"
+  # The file can vanish at any time, and a failed $(<file) ends a script even inside a condition.
+  pid="$(cat "$1" 2>/dev/null)" || return 1
   [ -n "$pid" ] && kill -0 "$pid" 2>/dev/null || return 1
   mapfile -d '' -t words 2>/dev/null <"/proc/$pid/cmdline" && [[ "${words[*]} " = *"$2 "* ]] || return 1
   echo "$pid"
