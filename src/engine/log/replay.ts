@@ -31,7 +31,7 @@ export class TailWindow {
       }
     } else if (record.kind === 'entry') {
       // A copy: the payload is a view of a buffer many times its size.
-      this.#entries.push({ index: record.index, payload: record.payload.slice() });
+      this.#entries.push({ index: record.index, payload: Buffer.from(record.payload) });
       this.#bytes += record.payload.length;
       while (this.#bytes > this.#bytesMax) this.#dropOldest();
     }
