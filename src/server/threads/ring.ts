@@ -20,8 +20,13 @@ const TAKEN = 16;
 const AWAKE = 32;
 const CELLS_BYTES = 192;
 
-export function ringMemory(): SharedArrayBuffer {
-  return new SharedArrayBuffer(CELLS_BYTES + DATA_BYTES);
+/** `position` is where both counters start, a multiple of 8. Tests start near an overflow. */
+export function ringMemory(position = 0): SharedArrayBuffer {
+  const memory = new SharedArrayBuffer(CELLS_BYTES + DATA_BYTES);
+  const cells = new Int32Array(memory);
+  cells[WRITTEN] = position;
+  cells[TAKEN] = position;
+  return memory;
 }
 
 /** One end of the ring: a thread either puts or takes. */
@@ -32,12 +37,13 @@ export class Ring {
   readonly #words: Float64Array;
   readonly #bytes: Buffer;
   /** This end's position: the total bytes written or read, modulo 2^32. */
-  #count = 0;
+  #count: number;
 
   constructor(memory: SharedArrayBuffer) {
     this.#cells = new Int32Array(memory, 0, CELLS_BYTES / 4);
     this.#words = new Float64Array(memory, CELLS_BYTES);
     this.#bytes = Buffer.from(memory, CELLS_BYTES);
+    this.#count = Atomics.load(this.#cells, TAKEN);
   }
 
   /** The writer's position: the end of the records that were put so far. */

@@ -51,14 +51,14 @@ it('echoes every message in order, in bursts that overflow the ring and one by o
   }
 });
 
-it('keeps its records when its counters overflow', () => {
-  const memory = ringMemory();
+it.each([31, 32])('keeps its records when its counters pass 2^%i', (bits) => {
+  const memory = ringMemory(2 ** bits - 2 ** 20);
   const [writer, reader] = [new Ring(memory), new Ring(memory)];
   const bytes = Buffer.alloc(RECORD_BYTES_MAX - 1);
   let putCount = 0;
   let takenCount = 0;
   let wrongCount = 0;
-  while (takenCount * bytes.length < 2 ** 32) {
+  while (takenCount * bytes.length < 2 ** 21) {
     for (bytes.writeUInt32BE(putCount); writer.put(bytes); bytes.writeUInt32BE(putCount))
       putCount += 1;
     for (; reader.peek(reader.end); takenCount += 1) {
@@ -67,6 +67,7 @@ it('keeps its records when its counters overflow', () => {
     if (takenCount !== putCount) break;
   }
   expect([wrongCount, takenCount]).toEqual([0, putCount]);
+  expect(takenCount * bytes.length).toBeGreaterThanOrEqual(2 ** 21);
 });
 
 it('stops at a record that was never written, or whose length is corrupt', () => {
