@@ -78,6 +78,9 @@ live_pid() {
   echo "$pid"
 }
 
+# Succeeds too if the process has exited since its pid was read: send_signal NAME PID
+send_signal() { kill "-$1" "$2" 2>/dev/null || ! kill -0 "$2" 2>/dev/null; }
+
 node_pid() {
   local dir
   dir="$(node_dir "$1")" && live_pid "$dir/node.pid" "$dir/node.yaml"

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -21,4 +21,15 @@ it('a script goes on if a pid file is deleted just before it is read', () => {
     encoding: 'utf8',
   });
   expect(outcome).toMatchObject({ status: 0, stdout: 'ended\n', stderr: '' });
+  expect(existsSync(file)).toBe(false);
+});
+
+it('a signal ends a process, and is no error if that has already exited', () => {
+  const script = `set -euo pipefail; source ./lib.sh
+    sleep 30 & pid=$!
+    send_signal KILL $pid
+    wait $pid 2>/dev/null || echo "exit $?"
+    send_signal TERM $pid`;
+  const outcome = spawnSync('bash', ['-c', script], { cwd: CLUSTER, encoding: 'utf8' });
+  expect(outcome).toMatchObject({ status: 0, stdout: 'exit 137\n' });
 });
