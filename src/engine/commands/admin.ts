@@ -5,7 +5,7 @@
 
 /** Enables admin commands, replicated JSON documents, and an `Actor` in requests. */
 export const ADMIN_VERSION = 3;
-/** Enables the additions of release 0.8, such as tracing, webhooks and the archive. */
+/** Enables the additions of 0.8, such as tracing, webhooks and archiving expired transactions. */
 export const PLATFORM_VERSION = 4;
 /** Enables the additions of 0.9, such as mandatory peer authentication and workflow leases. */
 export const INTEGRITY_VERSION = 5;

@@ -22,7 +22,10 @@ const NEVER = Number.POSITIVE_INFINITY;
 const UNLIMITED = Number.POSITIVE_INFINITY;
 /** The most reservations. Woken transactions of all targets share one queue of state reads. */
 const RESERVATIONS_MAX = 64;
-/** The delay before a change of a target's reachability is replicated. */
+/**
+ * The delay before a change of a target's reachability is replicated. A target that goes down again
+ * within this time of coming up keeps the start time of its earlier outage.
+ */
 export const DEBOUNCE_MS = 1_000;
 /**
  * A target gets this share of the node's concurrent calls. Its routes that have few calls in

@@ -59,7 +59,7 @@ interface Failures {
   readonly untilMs: number;
 }
 
-/** Backoff starts after this many failures, so that a full disk is not flooded with snapshots. */
+/** Failures retried without delay. Later ones back off, so as not to flood a full disk. */
 const FAILURES_BEFORE_BACKOFF = 2;
 const BACKOFF_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 60_000;

@@ -54,7 +54,7 @@ function progressDetail(transaction: Transaction): string | undefined {
     ? 'the rollback goes on'
     : 'the transaction goes on and may still succeed';
   const error = lastError(transaction);
-  // The response itself says why it is rolled back.
+  // The response to a saga's submit already says why it is rolled back.
   if (error === undefined) return isAborting ? undefined : progress;
   const { text, retryAtMs } = error;
   const next =
@@ -67,9 +67,10 @@ function progressDetail(transaction: Transaction): string | undefined {
 /**
  * The reply for a transaction that continues, so a 409 does not mean rolled back.
  *
- * Returns undefined if the wait did not end with a service's response. No node can tell from its
- * state whether a call is slow or held back by a pause, a rate or concurrency limit or a backlog,
- * so neither FAILURE nor ONGOING would be true of the transaction (architecture.md P7).
+ * Except for an aborting saga and a delayed message, returns undefined if the wait did not end with
+ * a service's response. No node can tell from its state whether a call is slow or held back by a
+ * pause, a rate or concurrency limit or a backlog, so neither FAILURE nor ONGOING would be true of
+ * the transaction (architecture.md P7).
  */
 function unfinishedReply(
   { kind, transaction }: Extract<WaitOutcome, { readonly kind: 'notFinished' | 'timedOut' }>,
