@@ -378,7 +378,8 @@ export class ApiServer {
       this.#recordResponse(route, startedMs, sent.status, sent.code);
     };
     const reserveBytes = (count: number): void => {
-      if (!admission.tryReserveBytes(count, route.priority, bytes)) throw new OverloadedError();
+      if (!admission.tryReserveBytes(count, route.priority, bytes))
+        throw new OverloadedError('too many bytes in flight');
       bytes += count;
     };
     const enqueue = (body: Buffer | undefined): void => {

@@ -27,11 +27,12 @@ export class ConcurrencyLimit {
   async serve<T>({ isGone }: Pick<ApiRequest, 'isGone'>, work: () => Promise<T>): Promise<T> {
     const { concurrencyMax, waitingMax } = this.#limits;
     if (this.#running < concurrencyMax) this.#running += 1;
-    else if (this.#waiting.length >= waitingMax) throw new OverloadedError();
+    else if (this.#waiting.length >= waitingMax)
+      throw new OverloadedError('too many requests of this kind are queued on this node');
     // A request that finishes hands its slot to the next.
     else await new Promise<void>((begin) => this.#waiting.push(begin));
     try {
-      if (isGone()) throw new OverloadedError();
+      if (isGone()) throw new OverloadedError('the client has disconnected');
       return await work();
     } finally {
       const next = this.#waiting.shift();

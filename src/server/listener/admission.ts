@@ -35,10 +35,6 @@ const WAITING_PER_SLOT = 4;
 export class OverloadedError extends Error {
   override readonly name = 'OverloadedError';
   readonly code = 'OVERLOADED';
-
-  constructor(message = 'too many bytes in flight') {
-    super(message);
-  }
 }
 
 export class Admission {

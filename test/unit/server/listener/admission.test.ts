@@ -65,7 +65,9 @@ describe('requests that are much work', () => {
         return number;
       }),
     );
-    await expect(lists.serve(here, () => Promise.resolve())).rejects.toThrow(OverloadedError);
+    const refused = lists.serve(here, () => Promise.resolve());
+    await expect(refused).rejects.toThrow(OverloadedError);
+    await expect(refused).rejects.toThrow('too many requests of this kind are queued on this node');
     expect(begun).toEqual([0, 1]);
     for (const number of [0, 1, 2, 3, 4]) {
       ends[number]?.();
