@@ -184,7 +184,7 @@ const SCHEDULER: readonly Metric<SchedulerStatus>[] = [
   metric('scheduler_running', 'Transactions being processed.', (scheduler) => scheduler.running),
   metric(
     'scheduler_due',
-    'Transactions waiting for their next scheduled call.',
+    'Transactions whose next call or timeout is due within scheduler.dueHorizonMs, up to scheduler.dueEntriesMax.',
     (scheduler) => scheduler.due,
   ),
   metric(
