@@ -184,7 +184,7 @@ const SCHEDULER: readonly Metric<SchedulerStatus>[] = [
   metric('scheduler_running', 'Transactions being processed.', (scheduler) => scheduler.running),
   metric(
     'scheduler_due',
-    'Transactions whose next call or timeout is due within scheduler.dueHorizonMs, up to scheduler.dueEntriesMax.',
+    'Transactions whose next call or timeout the scheduler tracks in memory, at most scheduler.dueHorizonMs ahead.',
     (scheduler) => scheduler.due,
   ),
   metric(
