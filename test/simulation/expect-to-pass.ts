@@ -26,7 +26,10 @@ export async function expectToPass(
 /** One half of CI's seeds of each level. */
 export function half(number: 1 | 2): (Seeds & { readonly level: Level })[] {
   return LEVELS.map((level) => {
-    const count = definitionOf(level).ciSeeds / 2;
-    return { level, first: 1 + (number - 1) * count, count };
+    const { ciSeeds } = definitionOf(level);
+    const middle = Math.ceil(ciSeeds / 2);
+    return number === 1
+      ? { level, first: 1, count: middle }
+      : { level, first: middle + 1, count: ciSeeds - middle };
   });
 }

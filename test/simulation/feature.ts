@@ -12,7 +12,7 @@ export interface LevelDefinition {
   readonly name: Level;
   /** For `--help`. */
   readonly summary: string;
-  /** CI runs the seeds from 1 to this one. Even, because two processes share them. */
+  /** The full run of CI has the seeds from 1 to this one. `sim:forever` begins with the next. */
   readonly ciSeeds: number;
   /** Absent: the level has no whole nodes. */
   readonly drawOptions?: (random: Prng, nodes: number | undefined) => ReplicaOptions;

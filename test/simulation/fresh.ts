@@ -7,8 +7,8 @@
 // told as loudly as possible, with the line that repeats it, and is no failure of CI: it may be
 // as old as the program, and has to be understood first. Then its seed joins regressions.ts.
 //
-// `npm run sim:forever` goes on, round after round, until it is interrupted. The time draws its seeds, so that
-// two searches do not try the same ones.
+// `npm run sim:forever` goes on, round after round, until it is interrupted. It begins with the fixed seeds that
+// follow CI's. Then the time draws its seeds, so that two searches do not try the same ones.
 //
 // Owns: which seeds, the time, what is said at the end. Each level runs in a process of its own
 // (run.ts). Exit code 0, also when seeds fail; 1 when the seeds could not be run.
@@ -18,13 +18,16 @@ import { appendFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { LEVELS } from './levels.ts';
+import { definitionOf, LEVELS } from './levels.ts';
+import { type Seeds, wordsFor } from './run-level.ts';
 import type { Level } from './run-result.ts';
 
 const RUN = fileURLToPath(new URL('run.ts', import.meta.url));
 /** Above every seed that CI or a search runs. */
 const FIRST_SEED = 1_000_000;
 const SEEDS_MAX = 1_000_000;
+/** `sim:forever` has this many fixed seeds for each one of CI. */
+const FIXED_SEEDS_FACTOR = 3;
 /** Further failures are told by their line alone. */
 const REPORTS_MAX = 3;
 /** A run may begin just before the time is over; one that takes longer than this hangs. */
@@ -53,8 +56,8 @@ function commitHere(): string {
   }
 }
 
-function tryLevel(level: Level, firstSeed: number, seconds: number): Promise<Tried> {
-  const words = ['--level', level, '--seed', String(firstSeed), '--seeds', String(SEEDS_MAX)];
+function tryLevel(level: Level, seeds: Seeds, seconds: number): Promise<Tried> {
+  const words = wordsFor(level, seeds);
   const child = spawn(
     process.execPath,
     ['--import', 'tsx', RUN, ...words, '--seconds', String(seconds), '--keep-going'],
@@ -78,7 +81,7 @@ function tryLevel(level: Level, firstSeed: number, seconds: number): Promise<Tri
   });
   const timer = setTimeout(
     () => {
-      failures.push(`npm run sim -- --level ${level} --seed ${firstSeed + count} # does not end`);
+      failures.push(`npm run sim -- --level ${level} --seed ${seeds.first + count} # does not end`);
       child.kill('SIGKILL');
     },
     (seconds + LAST_RUN_SECONDS) * 1_000,
@@ -91,6 +94,15 @@ function tryLevel(level: Level, firstSeed: number, seconds: number): Promise<Tri
       else resolve({ level, count, failures });
     });
   });
+}
+
+/** The next fixed seeds of a level, or fresh ones from `firstFreshSeed` on when it has none left. */
+function nextSeeds(level: Level, triedCount: number, firstFreshSeed: number): Seeds {
+  const { ciSeeds } = definitionOf(level);
+  const count = FIXED_SEEDS_FACTOR * ciSeeds - triedCount;
+  return count > 0
+    ? { first: ciSeeds + triedCount + 1, count }
+    : { first: firstFreshSeed, count: SEEDS_MAX };
 }
 
 function describe(tried: readonly Tried[]): string {
@@ -120,8 +132,19 @@ async function main(): Promise<void> {
   const seconds = Number(values.seconds);
   if (!(seconds > 0)) throw new Error(`--seconds is a number above 0, not ${values.seconds}`);
   let firstSeed = values.forever ? Date.now() : firstSeedOf(values.commit ?? commitHere());
+  const triedCounts = new Map<Level, number>();
+  const tryNext = async (level: Level): Promise<Tried> => {
+    const before = triedCounts.get(level) ?? 0;
+    const seeds = values.forever
+      ? nextSeeds(level, before, firstSeed)
+      : { first: firstSeed, count: SEEDS_MAX };
+    const tried = await tryLevel(level, seeds, seconds);
+    // At least one, to get past a seed that hangs.
+    triedCounts.set(level, before + Math.max(1, tried.count));
+    return tried;
+  };
   do {
-    const tried = await Promise.all(LEVELS.map((level) => tryLevel(level, firstSeed, seconds)));
+    const tried = await Promise.all(LEVELS.map(tryNext));
     const report = describe(tried);
     process.stdout.write(report);
     if (values.report !== undefined && tried.some(({ failures }) => failures.length > 0)) {

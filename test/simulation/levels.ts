@@ -20,30 +20,30 @@ import { drawResultsOptions } from './scenarios/saga-results.ts';
 import { drawZonesOptions } from './scenarios/zones.ts';
 
 const BASIC: readonly LevelDefinition[] = [
-  { name: 'raft', summary: 'cores of consensus alone', ciSeeds: 500 },
-  { name: 'replica', summary: 'whole nodes', ciSeeds: 500, drawOptions: drawReplicaOptions },
+  { name: 'raft', summary: 'cores of consensus alone', ciSeeds: 125 },
+  { name: 'replica', summary: 'whole nodes', ciSeeds: 125, drawOptions: drawReplicaOptions },
   {
     name: 'cluster',
     summary: 'whole nodes that are added, removed, wiped and upgraded',
-    ciSeeds: 200,
+    ciSeeds: 50,
     drawOptions: drawClusterOptions,
   },
   {
     name: 'repair',
     summary: 'whole nodes whose transactions an operator repairs',
-    ciSeeds: 40,
+    ciSeeds: 10,
     drawOptions: drawRepairOptions,
   },
   {
     name: 'integrity',
     summary: 'whole nodes with backups, stale reads, restored disks and wrong clocks',
-    ciSeeds: 40,
+    ciSeeds: 10,
     drawOptions: drawIntegrityOptions,
   },
   {
     name: 'targets',
     summary: 'whole nodes with paused and dead services, alerts, and rival workflow runs',
-    ciSeeds: 16,
+    ciSeeds: 4,
     drawOptions: drawTargetOptions,
   },
   ...FEATURES.flatMap(({ level }) => level ?? []),
@@ -54,50 +54,50 @@ const DEFINITIONS: readonly LevelDefinition[] = [
   {
     name: 'history',
     summary: 'any of these with history files, which are merged, migrated, dropped and damaged',
-    ciSeeds: 120,
+    ciSeeds: 30,
     drawOptions: (random, nodes) => drawHistoryOptions(BASIC, random, nodes),
   },
   {
     name: 'results',
     summary: 'whole nodes with sagas that put the result of a step into later payloads',
-    ciSeeds: 24,
+    ciSeeds: 6,
     drawOptions: drawResultsOptions,
   },
   {
     name: 'payments',
     summary:
       'whole nodes with sagas, messages and workflows whose provider has idempotency keys and no barrier',
-    ciSeeds: 24,
+    ciSeeds: 6,
     drawOptions: drawPaymentOptions,
   },
   {
     name: 'copies',
     summary: 'whole nodes, a quorum of which starts on copied directories',
-    ciSeeds: 24,
+    ciSeeds: 6,
     drawOptions: drawCopiesOptions,
   },
   {
     name: 'managed',
     summary: 'whole nodes whose leader adds, replaces and removes members to match a declared list',
-    ciSeeds: 100,
+    ciSeeds: 25,
     drawOptions: drawManagedOptions,
   },
   {
     name: 'durable',
     summary: 'whole nodes with typed workflows, whose programs crash and freeze',
-    ciSeeds: 100,
+    ciSeeds: 25,
     drawOptions: drawDurableOptions,
   },
   {
     name: 'family',
     summary: 'whole nodes with typed workflows that have children and continue as new',
-    ciSeeds: 24,
+    ciSeeds: 6,
     drawOptions: drawFamilyOptions,
   },
   {
     name: 'zones',
     summary: 'whole nodes that are far apart, with a preferred zone for the leader that changes',
-    ciSeeds: 40,
+    ciSeeds: 10,
     drawOptions: drawZonesOptions,
   },
 ];

@@ -25,7 +25,7 @@ export const FEATURE: SimulatedFeature = {
   level: {
     name: 'archive',
     summary: 'whole nodes with an archive and scheduled backups whose destination fails',
-    ciSeeds: 12,
+    ciSeeds: 3,
     drawOptions,
   },
   mutants: ARCHIVE_MUTANTS,

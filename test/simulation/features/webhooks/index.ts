@@ -12,7 +12,7 @@ export const FEATURE: SimulatedFeature = {
     name: 'webhook',
     summary:
       'as repair, with a webhook that is edited and paused, and whose receiver is unreliable',
-    ciSeeds: 12,
+    ciSeeds: 3,
     drawOptions: drawRepairOptions,
   },
   mutants: WEBHOOK_MUTANTS,
