@@ -29,7 +29,7 @@ import { FEATURES } from './features.ts';
 import { imageOf, type StateImage } from './state-image.ts';
 import { InvariantViolated } from './violation.ts';
 
-/** The budget of read-budget.ts, and one more of the largest transactions that clients send. */
+/** The budget of command-budget.ts, and one more of the largest transactions that clients send. */
 const COMMAND_READ_BYTES_MAX = 2 * 1024 * 1024 + 128 * 1024;
 
 interface Executed {

@@ -101,7 +101,7 @@ interface MigrationBatch extends Pick<Migration, 'version'> {
 }
 
 /**
- * Migrates one batch, or as much as a command's read budget allows. An empty batch ends the
+ * Migrates one batch, or as much as a command's budget allows. An empty batch ends the
  * migration.
  */
 export const migrateHistory = adminCommand({
@@ -120,7 +120,7 @@ export const migrateHistory = adminCommand({
         if (!(error instanceof IncompleteTransactionError)) throw error;
       }
       after = key;
-      if (table.isReadBudgetSpent) break;
+      if (table.isBudgetSpent) break;
     }
     HISTORY_MIGRATION.put(state, 'migration', { after, version });
     return { kind: 'done', result: null };

@@ -25,6 +25,7 @@ export { endQuarantineAfterMove } from './quarantine.ts';
 export {
   BULK_COMMAND_BYTES_MAX,
   denialOfPlan,
+  propagateForceStops,
   repairTransaction,
   saveRepaired,
   stateBytesOf,

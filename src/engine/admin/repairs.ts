@@ -10,6 +10,7 @@ import {
   isUncertain,
   load,
   mayBeUncommitted,
+  orphanQueuedChildren,
   withHold,
 } from '../execution/index.ts';
 import { withReplayPlanned } from '../patterns/index.ts';
@@ -21,7 +22,12 @@ import {
   repairReport,
 } from '../repairs/index.ts';
 import { restorePointOf } from '../state/index.ts';
-import { calledTargetOf, isFinal, type Transaction } from '../transaction/index.ts';
+import {
+  calledTargetOf,
+  isFinal,
+  LONG_WORKFLOWS_VERSION,
+  type Transaction,
+} from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 const EXTRA_PERMISSIONS: Partial<Record<RepairRequest['action'], Permission>> = {
@@ -86,6 +92,17 @@ export const repairTransaction = adminCommand({
   },
 });
 
+/** Passes force stops on to the next batch of child workflows (execution/durable/orphans.ts). */
+export const propagateForceStops = adminCommand<null, null>({
+  name: 'propagateForceStops',
+  needs: 'cluster:admin',
+  since: LONG_WORKFLOWS_VERSION,
+  run(context): AdminOutcome<null> {
+    orphanQueuedChildren(context);
+    return { kind: 'done', result: null };
+  },
+});
+
 /**
  * Recording a response from which later calls take their inputs amounts to editing those calls, so
  * it needs the same permission (execution/principals.ts PR4).
@@ -110,7 +127,7 @@ export const suspendRestored = adminCommand({
     let count = 0;
     let bytes = 0;
     for (const gid of gids) {
-      if (bytes >= BULK_COMMAND_BYTES_MAX) break;
+      if (bytes >= BULK_COMMAND_BYTES_MAX || table.isBudgetSpent) break;
       count += 1;
       const stored = load(context, gid);
       if (stored === undefined) continue;

@@ -7,7 +7,6 @@ import {
   type AdminContext,
   gidAt,
   lengthOf,
-  load,
   type Queue,
   rowsOfWorker,
   StepLimiter,
@@ -17,8 +16,7 @@ import {
   WorkflowDraft,
 } from '../execution/index.ts';
 import { isWorkerFailing, leaseHolder } from '../patterns/index.ts';
-import { IncompleteTransactionError } from '../state/index.ts';
-import { isFinal, LONG_WORKFLOWS_VERSION, type Transaction } from '../transaction/index.ts';
+import { isFinal, LONG_WORKFLOWS_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 /** The most queue entries that one command examines for each target. */
@@ -36,7 +34,7 @@ export const wakeQueuedWorkflows = adminCommand({
     const { state, table } = context;
     for (const target of targets) {
       const limiter = new StepLimiter(state, target, context);
-      for (let examined = 0; examined < EXAMINED_MAX && !table.isReadBudgetSpent; examined += 1) {
+      for (let examined = 0; examined < EXAMINED_MAX && !table.isBudgetSpent; examined += 1) {
         const queue = limiter.nextQueue();
         if (queue === undefined) break;
         wakeFirst(context, limiter, queue);
@@ -54,10 +52,10 @@ export const wakeQueuedWorkflows = adminCommand({
 function wakeFirst(context: AdminContext, limiter: StepLimiter, queue: Queue): void {
   const { state, table, timeMs } = context;
   const { id, prefixes, first } = queue;
-  const gid = gidAt(state, queue, first) ?? '';
+  const gid = gidAt(state, queue, first);
   const share = Math.ceil(limiter.capacity(prefixes, 'leader') / lengthOf(queue));
   shift(state, queue);
-  const stored = loadIfIntact(context, gid);
+  const stored = gid === undefined ? undefined : table.loadIfIntact(gid);
   if (stored === undefined || isFinal(stored.state.status)) return;
   const draft = new WorkflowDraft(stored, context);
   const rows = rowsOfWorker(stored).filter((one) => throttleOf(draft, one)?.queue === id);
@@ -72,15 +70,5 @@ function wakeFirst(context: AdminContext, limiter: StepLimiter, queue: Queue): v
   if (isSuspended && stored.state.status === 'prepared') draft.planCallback(timeMs);
   table.save(stored, draft.transaction);
   if (stored.state.parked === undefined && !isWorkerFailing(stored))
-    limiter.recordWakeup(gid, queue, invited);
-}
-
-/** One damaged workflow must not block the queue. */
-function loadIfIntact(context: AdminContext, gid: string): Transaction | undefined {
-  try {
-    return load(context, gid);
-  } catch (error) {
-    if (error instanceof IncompleteTransactionError) return undefined;
-    throw error;
-  }
+    limiter.recordWakeup(stored.state.gid, queue, invited);
 }

@@ -4,7 +4,7 @@
 import { createPatterns } from '../patterns/index.ts';
 import { isLarge, type MutableState } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
-import { ReadBudget } from './read-budget.ts';
+import { CommandBudget } from './command-budget.ts';
 import { PartsCache } from './transaction-parts.ts';
 import { type TableDeps, TransactionCache, TransactionTable } from './transaction-table.ts';
 
@@ -19,7 +19,7 @@ export function transactionWriter(
     partsCache: new PartsCache(),
     transactionCache: new TransactionCache(),
     statusListeners: [],
-    budget: new ReadBudget(),
+    budget: new CommandBudget(),
   };
   return (transaction) => {
     const { dueMs } = transaction.state;

@@ -2,6 +2,7 @@
 
 export { advance, decide, park, postpone, purge } from './advance.ts';
 export { recordResult } from './branch-progress.ts';
+export { CommandBudget, CommandTooLargeError, MeteredState } from './command-budget.ts';
 export {
   type AdminContext,
   applyOutcome,
@@ -14,6 +15,7 @@ export { clearDeferredHistory, deferredExpiryMs, hasDeferredHistory } from './de
 export { WorkflowDraft } from './durable/draft.ts';
 export { rowsOfWorker } from './durable/keyed.ts';
 export { NOT_DURABLE } from './durable/operations.ts';
+export { ORPHAN_QUEUE, orphanQueuedChildren } from './durable/orphans.ts';
 export { resolveStep } from './durable/resolutions.ts';
 export { recordSignal } from './durable/signal.ts';
 export { repeatableNameOf } from './durable/signal-slots.ts';
@@ -26,7 +28,6 @@ export { guardPatterns, isParked, PatternFault, parkedUntilMs, unparked } from '
 export { gidAt, lengthOf, type Queue, shift } from './permits/queue.ts';
 export { setThrottle, throttleOf } from './permits/rows.ts';
 export { LIMITER_STATES, PERMIT_QUEUES, StepLimiter } from './permits/step-limiter.ts';
-export { ReadBudget } from './read-budget.ts';
 export { decodeResult, encodeResult, Sessions, sessionBootOf } from './sessions.ts';
 export {
   allRulesOf,

@@ -47,7 +47,7 @@ import {
   type Transaction,
   type TransactionDefinition,
 } from '../transaction/index.ts';
-import type { ReadBudget } from './read-budget.ts';
+import type { CommandBudget } from './command-budget.ts';
 
 /** The encoded size of all transactions in the cache of decoded parts. */
 const CACHE_BYTES_MAX = 8 * 1024 * 1024;
@@ -102,11 +102,11 @@ export class PartsCache {
 export class TransactionParts {
   readonly #state: MutableState;
   readonly #partsCache: PartsCache;
-  readonly #budget: ReadBudget;
+  readonly #budget: CommandBudget;
   /** The part counts and revisions of the transactions loaded or saved by this log entry. */
   readonly #extents = new Map<string, Extent>();
 
-  constructor(state: MutableState, cached: PartsCache, budget: ReadBudget) {
+  constructor(state: MutableState, cached: PartsCache, budget: CommandBudget) {
     this.#budget = budget;
     this.#state = state;
     this.#partsCache = cached;

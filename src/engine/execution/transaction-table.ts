@@ -66,11 +66,12 @@ import {
   type TransactionDefinition,
 } from '../transaction/index.ts';
 import { assertValidChange } from './assertions.ts';
+import type { CommandBudget } from './command-budget.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
-import { changesOfRelatives } from './durable/child-reports.ts';
+import { reportToParent } from './durable/child-reports.ts';
+import { orphanChildren } from './durable/orphans.ts';
 import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
-import type { ReadBudget } from './read-budget.ts';
 import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
 
 /** What the tables of all entries share. */
@@ -80,7 +81,7 @@ export interface TableDeps {
   readonly partsCache: PartsCache;
   readonly transactionCache: TransactionCache;
   readonly statusListeners: readonly StatusListener[];
-  readonly budget: ReadBudget;
+  readonly budget: CommandBudget;
 }
 
 interface SaveOptions {
@@ -189,10 +190,8 @@ export class TransactionTable {
     this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
   }
 
-  /**
-   * Whether the command has used up its read budget. One that scans transactions must then stop.
-   */
-  get isReadBudgetSpent(): boolean {
+  /** A command that spans transactions must then stop (command-budget.ts CB1). */
+  get isBudgetSpent(): boolean {
     return this.#deps.budget.isSpent;
   }
 
@@ -205,6 +204,16 @@ export class TransactionTable {
     return known?.state === state && known.definition === definition
       ? known.transaction
       : decodeTransaction(definition, state);
+  }
+
+  /** Treats a transaction that lacks records as absent, so that it blocks no queue. */
+  loadIfIntact(gid: string): Transaction | undefined {
+    try {
+      return this.load(gid);
+    } catch (error) {
+      if (error instanceof IncompleteTransactionError) return undefined;
+      throw error;
+    }
   }
 
   /** The encoded state, which changes with every change of the transaction. */
@@ -263,13 +272,15 @@ export class TransactionTable {
     const { definition, state } = stored;
     if (isInParts(state) && !this.#hasLargeHistory) return;
     if (this.#historyRecords(gid) !== undefined) return;
+    const { writtenBytes } = this.#deps.budget;
     if (isInParts(state)) {
       const large = this.#parts.load(gid, definition, state);
       if (this.#mayEnterHistory(large)) this.#enterHistoryFromParts(large, large);
-      return;
+    } else {
+      const small = decodeTransaction(definition, state);
+      if (this.#mayEnterHistory(small)) this.#enterHistory(small, small, stored);
     }
-    const small = decodeTransaction(definition, state);
-    if (this.#mayEnterHistory(small)) this.#enterHistory(small, small, stored);
+    this.#deps.budget.wroteTransaction(writtenBytes);
   }
 
   /**
@@ -285,7 +296,9 @@ export class TransactionTable {
     const dueMs = by.dueMs ?? this.#dueMs(decided);
     const saved = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
     if (before !== undefined) assertValidChange(before, saved);
+    const { writtenBytes } = this.#deps.budget;
     const stored = this.#store(before, saved);
+    this.#deps.budget.wroteTransaction(writtenBytes);
     if (by.isHistorical === true) return stored;
     if (before?.state.status !== saved.state.status) {
       for (const listener of this.#deps.statusListeners)
@@ -294,9 +307,9 @@ export class TransactionTable {
     // Listeners get the payloads that came with the command, even those stored out of line.
     this.#report(before, saved, by.opId);
     if (saved.state.type === 'workflow') {
-      const load = (gid: string): Transaction | undefined => this.load(gid);
-      for (const [old, changed] of changesOfRelatives(before, saved, load, this.#timeMs))
-        this.save(old, changed);
+      reportToParent(this, before, saved, this.#timeMs);
+      if (saved.state.forced !== undefined && before?.state.forced === undefined)
+        orphanChildren({ table: this, state: this.#state }, saved);
     }
     return stored;
   }

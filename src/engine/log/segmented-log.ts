@@ -132,6 +132,11 @@ export class SegmentedLog implements LogStorage {
     return this.#deps.writer.state.termAt(index);
   }
 
+  /** Zero if the log does not hold the entry. */
+  entryBytesAt(index: LogIndex): number {
+    return this.#deps.writer.state.entries.find(index)?.payloadBytes ?? 0;
+  }
+
   stats(): LogStats {
     const { writer, supply, space } = this.#deps;
     return {

@@ -6,7 +6,8 @@
 //        clock and no randomness are used.
 //   SM2. A command that throws an error changes nothing. A client's operation then returns an
 //        error, and a transaction whose call results were to be recorded is parked (suspended for a
-//        while). So an internal error affects one transaction only.
+//        while). So an internal error affects one transaction only. So does a command whose
+//        effects are too large for a log entry (execution/command-budget.ts).
 
 import { asError } from '../../base/errors.ts';
 import type { AdminCommands } from '../admin/index.ts';
@@ -23,10 +24,13 @@ import type {
 import { PROVIDERS_VERSION } from '../commands/index.ts';
 import {
   advance,
+  CommandBudget,
+  CommandTooLargeError,
   gidsOf,
   guardPatterns,
   type IsLarge,
   isFromClient,
+  MeteredState,
   PartsCache,
   PatternFault,
   park,
@@ -34,7 +38,6 @@ import {
   postpone,
   purge,
   QUARANTINED,
-  ReadBudget,
   recordAheadOfWall,
   recordClockCheck,
   recordTimeJump,
@@ -54,6 +57,7 @@ import {
   quarantineCopy,
 } from '../state/index.ts';
 import { ACCEPTED_BEFORE, error, type OperationResult } from '../transaction/index.ts';
+import { sizeOfCommand } from '../wire/index.ts';
 import { commandsByName } from './admin-commands.ts';
 import type { MachineFeature } from './feature.ts';
 
@@ -81,7 +85,7 @@ export class Machine {
       partsCache: new PartsCache(),
       transactionCache: new TransactionCache(),
       statusListeners: features.flatMap(({ statusListener }) => statusListener?.() ?? []),
-      budget: new ReadBudget(),
+      budget: new CommandBudget(),
     };
   }
 
@@ -108,12 +112,19 @@ function forgetCaches({ statusListeners }: MachineDeps): void {
   for (const listener of statusListeners) listener.forget();
 }
 
+/** The reason is stored, so it omits texts that differ between Node versions. */
+function reasonOf(fault: Error | undefined): string {
+  if (fault instanceof CommandTooLargeError) return fault.message;
+  return fault instanceof PatternFault ? fault.reason : 'internal error';
+}
+
 type EntryPosition = Omit<CommandEntry, 'commands'>;
 type OperationCommand = Extract<Command, { readonly kind: 'operation' }>;
 
 /** The execution of one log entry's commands. It collects their changes and outcomes. */
 export class Execution {
   readonly #position: EntryPosition;
+  readonly #unmetered: Pick<MutableState, 'savepoint'>;
   readonly #state: MutableState;
   readonly #deps: MachineDeps;
   readonly #sessions: Sessions;
@@ -128,10 +139,11 @@ export class Execution {
 
   constructor(position: EntryPosition, state: MutableState, deps: MachineDeps) {
     this.#position = position;
-    this.#state = state;
+    this.#unmetered = state;
+    this.#state = new MeteredState(state, deps.budget);
     this.#deps = deps;
     this.#sessions = new Sessions(state);
-    this.#topics = new TopicTable(state, position.timeMs);
+    this.#topics = new TopicTable(this.#state, position.timeMs);
     this.#table = this.#newTable();
     if (position.timeJump !== undefined) recordTimeJump(state, position.timeJump);
     if (position.clockCheck !== undefined)
@@ -145,7 +157,7 @@ export class Execution {
   }
 
   run(command: Command): void {
-    this.#deps.budget.reset();
+    this.#deps.budget.reset(sizeOfCommand(command));
     switch (command.kind) {
       case 'openSession': {
         const { nodeId, bootId } = command;
@@ -209,13 +221,13 @@ export class Execution {
 
   /**
    * Deletes expired transactions, unless an archive is configured, whose task does that. Stops
-   * early when the command has read its byte budget. The leader finds the rest in its next pass.
+   * early when the command has spent its budget. The leader finds the rest in its next pass.
    */
   #purge(gids: readonly string[]): void {
     if (hasArchive(this.#state)) return;
     const jumps = timeJumpsOf(this.#state);
     for (const gid of gids) {
-      if (this.#table.isReadBudgetSpent) return;
+      if (this.#table.isBudgetSpent) return;
       this.#try(gid, () => purge(this.#context, gid, jumps));
     }
   }
@@ -260,8 +272,7 @@ export class Execution {
       return { kind: 'error', code: 'OVERLOADED', message: fault.message };
     if (fault instanceof IncompleteTransactionError)
       return { kind: 'error', code: ACCEPTED_BEFORE, message: fault.message };
-    const reason = fault instanceof PatternFault ? fault.reason : 'internal error';
-    return error(`nothing was changed: ${reason}`);
+    return error(`nothing was changed: ${reasonOf(fault)}`);
   }
 
   /** Records the results of calls to services, and any decision to commit or roll back. */
@@ -272,7 +283,8 @@ export class Execution {
     if (fault !== undefined) return;
     // The command threw, so park the transaction. Otherwise the leader would propose the same
     // command again, at once and forever.
-    const reason = 'internal error while recording a result';
+    const reason = `${reasonOf(this.#faults.at(-1)?.fault)} while recording a result`;
+    this.#deps.budget.reset();
     const untilMs = parkedUntilMs(undefined, this.#position.timeMs);
     this.#try(gid, () => park(this.#context, { kind: 'park', gid, reason, untilMs }));
   }
@@ -282,10 +294,12 @@ export class Execution {
    * savepoints, any error but a `PatternFault` is rethrown instead.
    */
   #try<T>(gid: string, run: () => T): T | undefined {
-    const rollBack = this.#state.savepoint?.();
+    const rollBack = this.#unmetered.savepoint?.();
     const changeCount = this.#changes.length;
     try {
-      return run();
+      const result = run();
+      this.#deps.budget.checkLimit();
+      return result;
     } catch (thrown) {
       if (rollBack === undefined && !(thrown instanceof PatternFault)) throw thrown;
       rollBack?.();

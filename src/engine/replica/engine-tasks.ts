@@ -5,6 +5,7 @@ import type { AlertManager } from '../alerts/index.ts';
 import type { Scheduler } from '../scheduler/index.ts';
 import { PermitTask, type Targets } from '../targets/index.ts';
 import type { LeaderTask } from './leader-tasks.ts';
+import { orphanTask } from './orphan-task.ts';
 
 interface EngineTasksDeps {
   readonly scheduler: Scheduler;
@@ -30,6 +31,7 @@ export function engineTasks({
     ...retention,
     taskOf(targets),
     permits,
+    orphanTask,
     ...(alerts ? [taskOf(alerts)] : []),
   ];
 }

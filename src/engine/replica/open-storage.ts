@@ -37,6 +37,7 @@ import {
   restartWith,
   setMarker,
 } from './markers.ts';
+import { dropOversizedEntry } from './oversized-entries.ts';
 
 export interface StorageDeps {
   readonly files: Files;
@@ -164,6 +165,7 @@ export async function openStorage(
   const { store } = result;
   if (opened.opened.recovering === undefined) await deleteDamagedStates(files, directory);
   await alignLogWithState(opened, store, logger);
+  await dropOversizedEntry(opened.log, store.appliedIndex, logger);
   return { ...opened, opened: opened.log.opened(), store, wasStateDamaged, isCopy };
 }
 

@@ -114,4 +114,14 @@ export class Journal<T> {
     write(state, journalKey(this.name), { first: isFull ? first + 1 : first, last: seq });
     return record;
   }
+
+  /** Removes and returns the oldest record. */
+  shift(state: MutableState): T | undefined {
+    const { first, last } = this.bounds(state);
+    if (first > last) return undefined;
+    const record = this.get(state, first);
+    state.delete(journalKey(this.name, first));
+    write(state, journalKey(this.name), { first: first + 1, last });
+    return record;
+  }
 }

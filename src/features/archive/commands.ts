@@ -72,7 +72,7 @@ export const recordExport = adminCommand({
 
 /**
  * Deletes the archived transactions that have not changed since (AR2). Returns how many gids it has
- * handled: it stops early when the command's read budget is used up.
+ * handled: it stops early when the command's budget is used up.
  */
 export const purgeArchived = adminCommand({
   name: 'purgeArchived',
@@ -85,7 +85,7 @@ export const purgeArchived = adminCommand({
     const jumps = timeJumpsOf(context.state);
     let count = 0;
     for (const [gid, stateHash] of archived) {
-      if (context.table.isReadBudgetSpent) break;
+      if (context.table.isBudgetSpent) break;
       const stored = context.table.readState(gid);
       if (stored !== undefined && hashPayload(stored) === stateHash) purge(context, gid, jumps);
       count += 1;

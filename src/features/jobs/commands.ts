@@ -202,7 +202,7 @@ export const advanceJob = adminCommand({
       job = repairOne(context, job, stored, members);
       count += 1;
       bytes += stateBytesOf(stored);
-      if (bytes < BULK_COMMAND_BYTES_MAX && !context.table.isReadBudgetSpent) continue;
+      if (bytes < BULK_COMMAND_BYTES_MAX && !context.table.isBudgetSpent) continue;
       to = positionAfter(stored.state);
       break;
     }

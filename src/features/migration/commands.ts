@@ -146,7 +146,7 @@ export const importTransactions = adminCommand({
     const result: (string | null)[] = [];
     for (const record of input.records) {
       result.push(importOne(record));
-      if (table.isReadBudgetSpent) break;
+      if (table.isBudgetSpent) break;
     }
     if (
       migration.unsealedSinceMs === null &&

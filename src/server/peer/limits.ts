@@ -1,6 +1,8 @@
 // The limits and timeouts of the connections between nodes, with their defaults. Two nodes have one
 // connection ("lane") for each kind of traffic: control, append, forward and snapshot.
 
+import { ENTRY_BYTES_MAX } from '../../engine/replica/index.ts';
+
 export interface PeerLimits {
   /**
    * Largest frame after the handshake. An append always carries at least one entry, however large,
@@ -44,7 +46,7 @@ export interface PeerLimits {
 const MIB = 1024 * 1024;
 
 export const DEFAULT_PEER_LIMITS: PeerLimits = {
-  frameBytesMax: 520 * MIB,
+  frameBytesMax: ENTRY_BYTES_MAX,
   helloBytesMax: 8192,
   unauthenticatedMax: 64,
   controlQueueBytesMax: MIB,

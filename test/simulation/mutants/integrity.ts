@@ -93,8 +93,8 @@ export const INTEGRITY_MUTANTS: readonly Mutant[] = [
     knownSeed: 3,
     edits: [
       {
-        file: 'engine/execution/read-budget.ts',
-        replace: 'this.#bytes >= COMMAND_BYTES_MAX',
+        file: 'engine/execution/command-budget.ts',
+        replace: 'this.#readBytes >= BATCH_BYTES_MAX',
         by: 'false',
       },
     ],

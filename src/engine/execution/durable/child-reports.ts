@@ -1,7 +1,5 @@
-// Propagates the change of a typed (durable) workflow to its relatives. A child that ends or
-// returns reports its outcome to its parent, and a parent that is stopped by force orphans its
-// children. The same command saves all these changes, because a finished transaction is never
-// processed again.
+// A child workflow that ends or returns reports its outcome to its parent. The same command saves
+// both, because a finished transaction is never processed again.
 //
 // A parent has two branch rows for each child: `child` is the step that gets the report, and `join`
 // stays open until the child has finished.
@@ -23,39 +21,27 @@ const UNRECORDED = '!unrecorded: the results of a workflow have at most 4 MiB to
 const REASON_CHARS_MAX = 1_024;
 const COMMITTED_STEPS_LISTED_MAX = 20;
 
-type Load = (gid: string) => Transaction | undefined;
-type Change = readonly [before: Transaction, after: Transaction];
-
-/** The caller must save each change before it reads the next from the generator. */
-export function* changesOfRelatives(
-  before: Transaction | undefined,
-  after: Transaction,
-  load: Load,
-  timeMs: number,
-): Generator<Change> {
-  const { status, lineage, forced } = after.state;
-  const hasEnded = isFinal(status) && !(before !== undefined && isFinal(before.state.status));
-  const hasReturned = lineage?.hasReturned !== before?.state.lineage?.hasReturned;
-  if (lineage?.parent !== undefined && (hasEnded || hasReturned)) {
-    const parent = load(lineage.parent.gid);
-    if (parent !== undefined && !isFinal(parent.state.status) && awaits(parent, after))
-      yield [parent, withReport(parent, after, timeMs)];
-  }
-  if (hasEnded && forced !== undefined) yield* orphansOf(after, load);
+/** The part of the transaction table through which a workflow changes its relatives. */
+export interface Relatives {
+  readonly isBudgetSpent: boolean;
+  load(gid: string): Transaction | undefined;
+  loadIfIntact(gid: string): Transaction | undefined;
+  save(before: Transaction, after: Transaction): void;
 }
 
-function* orphansOf(after: Transaction, load: Load): Generator<Change> {
-  for (const [row, { op }] of after.definition.branches.entries()) {
-    const join = op === 'join' ? after.state.branches[row] : undefined;
-    const child = join?.status === 'prepared' ? load(join.details?.child ?? '') : undefined;
-    if (child?.state.status !== 'prepared') continue;
-    const { definition, state } = child;
-    if (state.lineage?.parent?.gid === after.state.gid)
-      yield [
-        child,
-        { definition, state: { ...state, lineage: { ...state.lineage, isOrphan: true } } },
-      ];
-  }
+export function reportToParent(
+  table: Relatives,
+  before: Transaction | undefined,
+  after: Transaction,
+  timeMs: number,
+): void {
+  const { status, lineage } = after.state;
+  const hasEnded = isFinal(status) && !(before !== undefined && isFinal(before.state.status));
+  const hasReturned = lineage?.hasReturned !== before?.state.lineage?.hasReturned;
+  if (lineage?.parent === undefined || !(hasEnded || hasReturned)) return;
+  const parent = table.load(lineage.parent.gid);
+  if (parent !== undefined && !isFinal(parent.state.status) && awaits(parent, after))
+    table.save(parent, withReport(parent, after, timeMs));
 }
 
 function awaits({ definition, state }: Transaction, child: Transaction): boolean {

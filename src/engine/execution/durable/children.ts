@@ -166,7 +166,7 @@ export function notifyChildren(context: Context, stored: Transaction): void {
       if (after.state.status === 'succeed') draft.close(row, 'succeed');
       changes.push([child, after]);
     }
-    if (table.isReadBudgetSpent) break;
+    if (table.isBudgetSpent) break;
   }
   // The parent is saved first, because a child that ends changes its parent again.
   table.save(stored, draft.transaction);

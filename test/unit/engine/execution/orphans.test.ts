@@ -1,0 +1,124 @@
+// A force stop reaches a large family in commands of bounded size.
+
+import { expect, it } from 'vitest';
+import { CLUSTER_ACTOR, type OperationRequest } from '../../../../src/engine/commands/index.ts';
+import { ORPHAN_QUEUE } from '../../../../src/engine/execution/index.ts';
+import { definitionKey } from '../../../../src/engine/state/index.ts';
+import { bareInput, DEFAULTS, Replica, START_MS } from '../machine/fixtures.ts';
+import { Cluster } from '../replica/simulated-cluster.ts';
+
+const MIB = 2 ** 20;
+const STOP = { kind: 'forceStop', gid: 'root', by: 'ada', reason: '' } as const;
+const gidsOf = (count: number) => Array.from({ length: count }, (_, at) => `item-${at}`);
+
+const childEvent = (gid: string) =>
+  ({
+    type: 'child',
+    name: gid,
+    fingerprint: '',
+    start: { gid, queryPrepared: undefined, customData: undefined, options: {} },
+  }) as const;
+
+const runOf = (gid: string, events): OperationRequest[] =>
+  [[], events].map((some, seq) => ({
+    kind: 'changeWorkflow',
+    gid,
+    change: { checkpoint: { run: 'r', seq, known: 999, events: some } },
+  }));
+
+/** root → slice → the items, which have returned 1 MiB each, and a last child that is running. */
+function family(items: readonly string[]): OperationRequest[] {
+  const transaction = bareInput('root', { type: 'workflow', queryPrepared: 'http://app/' });
+  const events = [childEvent('slice')];
+  return [
+    { kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: 'r', events },
+    ...runOf('slice', [...items, 'running'].map(childEvent)),
+    ...items.flatMap((gid) => runOf(gid, [{ type: 'complete', result: 'A'.repeat(MIB) }])),
+  ];
+}
+
+function scene(items: readonly string[]) {
+  const node = new Replica();
+  node.clusterVersion = 13;
+  for (const request of family(items)) expect(node.operate(request).kind).toBe('success');
+  const admin = (name: string, input: unknown = null) =>
+    node.operate({
+      kind: 'directive',
+      name,
+      input: JSON.stringify(input),
+      actor: CLUSTER_ACTOR,
+      reason: '',
+    });
+  const bounded = (command: () => unknown) => {
+    const before = node.state.bytesPut;
+    command();
+    expect(node.state.bytesPut - before).toBeLessThan(4 * MIB);
+  };
+  const drain = () => {
+    for (const _ of items) bounded(() => admin('propagateForceStops'));
+    expect(ORPHAN_QUEUE.newest(node.state)).toBeUndefined();
+  };
+  const isOrphan = (gid: string) => node.get(gid).state.lineage?.isOrphan === true;
+  return { node, admin, bounded, drain, isOrphan };
+}
+
+it.each(['an ancestor', 'forceStop', 'a repair'])(
+  'CB1, P8: a stop through %s marks running children at once, and the others in batches',
+  (way) => {
+    const items = gidsOf(8);
+    const { node, admin, bounded, drain, isOrphan } = scene(items);
+    bounded(() => {
+      if (way === 'a repair') admin('repairTransaction', { gid: 'slice', action: 'force-stop' });
+      else node.operate({ ...STOP, gid: way === 'forceStop' ? 'slice' : 'root' });
+      node.advance('slice', 'prepared', []);
+    });
+    expect(node.get('slice').state.status).toBe('failed');
+    expect(isOrphan('running')).toBe(true);
+    // The stored form, which later releases must read.
+    expect(ORPHAN_QUEUE.newest(node.state)).toEqual({
+      parent: 'slice',
+      stoppedMs: START_MS,
+      children: items.slice(2),
+    });
+    drain();
+    expect(items.filter(isOrphan)).toEqual(items);
+  },
+);
+
+it('a damaged child does not keep the stop from its siblings', () => {
+  const { node, drain, isOrphan } = scene(gidsOf(5));
+  node.state.delete(definitionKey('item-3'));
+  node.operate({ ...STOP, gid: 'slice' });
+  drain();
+  expect(isOrphan('item-4')).toBe(true);
+});
+
+it.each([
+  ['an earlier family with the same gids', { parent: 'slice', stoppedMs: START_MS - 1 }],
+  ['another parent', { parent: 'other', stoppedMs: START_MS }],
+])('the stop of %s orphans nobody', (_what, stop) => {
+  const { node, drain, isOrphan } = scene(gidsOf(1));
+  ORPHAN_QUEUE.append(node.state, () => ({ ...stop, children: ['running'] }));
+  drain();
+  expect(isOrphan('running')).toBe(false);
+});
+
+it('CB1: holding restored transactions counts the results of children', () => {
+  const gids = gidsOf(5);
+  const { json } = scene(gids).admin('holdInherited', { gids });
+  expect(Object.values(JSON.parse(json)).at(-1)).toBe(2);
+});
+
+it('P4: the next leader passes on a stop that the last one has only queued', async () => {
+  const items = gidsOf(6);
+  const cluster = await new Cluster(3, 1_000, { segmentBytes: 4 * MIB }).start();
+  for (const request of [...family(items), { ...STOP, gid: 'slice' }]) {
+    const outcome = await cluster.settled(cluster.replica(0).coordinator.execute(request, 9_000));
+    expect(outcome).toMatchObject({ result: { kind: 'success' } });
+  }
+  expect(ORPHAN_QUEUE.newest(cluster.replica(0).admin.state)?.children).toHaveLength(4);
+  cluster.hosts[0].kill(false);
+  await cluster.pass(10_000);
+  for (const gid of items) expect(await cluster.statusOf(1, gid)).toBe('succeed');
+  expect(await cluster.statusOf(1, 'running')).toBe('failed');
+});
