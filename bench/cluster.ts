@@ -1,9 +1,9 @@
 // Whole-cluster load: how many transactions per second, how long each, and what they cost per process.
 //
-//   npm run bench:cluster                          the whole table (about 12 minutes)
-//   npm run bench:cluster -- --nodes 3 --concurrency 64 --kinds two-branches-wait,grpc-saga-wait --delays 0
-//   npm run bench:cluster -- --rate 500,1000       transactions start at a fixed rate
-//   npm run bench:cluster -- --url http://127.0.0.1:36789/api/dtmsvr --grpc-url 127.0.0.1:36790
+//   npm run bench -- cluster                       the whole table (about 12 minutes)
+//   npm run bench -- cluster --nodes 3 --concurrency 64 --kinds two-branches-wait,grpc-saga-wait --delays 0
+//   npm run bench -- cluster --rate 500,1000       transactions start at a fixed rate
+//   npm run bench -- cluster --url http://127.0.0.1:36789/api/dtmsvr --grpc-url 127.0.0.1:36790
 //                                                  any dtm server
 //
 // Kinds of load: bench/lib/kinds.ts. Nodes, load and participants share the machine: compare rows of

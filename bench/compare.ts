@@ -1,13 +1,13 @@
 // Assent beside the floor (bench/floor.ts) and beside dtm: the same sagas, clients and participants, in
 // turn for several rounds, so that whatever else the machine does hits all of them.
 //
-//   npm run bench:compare                                    about eight minutes
-//   npm run bench:compare -- --systems assent,floor --clients 64 --rounds 5
-//   npm run bench:compare -- --rate 500,1000                 at a fixed rate, whatever the answers do
-//   npm run bench:compare -- --build 0.2=../old/dist/server/main.js     another version as well
-//   npm run bench:compare -- --systems assent --kinds tcc-wait,xa-wait   other transactions (bench/lib/kinds.ts)
-//   npm run bench:patterns                                   every pattern over HTTP and gRPC, beside dtm on Redis
-//   npm run bench:compare -- --json results.json             for npm run bench:page
+//   npm run bench -- compare                                 about eight minutes
+//   npm run bench -- compare --systems assent,floor --clients 64 --rounds 5
+//   npm run bench -- compare --rate 500,1000                 at a fixed rate, whatever the answers do
+//   npm run bench -- compare --build 0.2=../old/dist/server/main.js     another version as well
+//   npm run bench -- compare --systems assent --kinds tcc-wait,xa-wait   other transactions (bench/lib/kinds.ts)
+//   npm run bench -- patterns                                every pattern over HTTP and gRPC, beside dtm on Redis
+//   npm run bench -- compare --json results.json             for npm run bench -- page
 //
 // dtm is built from its Go module, and left out where that cannot be done. The table goes to standard
 // output, everything else to standard error.

@@ -1,8 +1,8 @@
 // The CPU time of a saga in this build, as a ratio to another build. Precise to a few percent on a noisy machine.
 //
-//   npm run bench:cpu -- --reference ../old/dist/server/main.js                  about 13 minutes
-//   npm run bench:cpu -- --reference dist/server/main.js --trials 4              this build against itself
-//   npm run bench:cpu -- --signing EdDSA                                         signed calls against unsigned ones; also HS256
+//   npm run bench -- cpu --reference ../old/dist/server/main.js                  about 13 minutes
+//   npm run bench -- cpu --reference dist/server/main.js --trials 4              this build against itself
+//   npm run bench -- cpu --signing EdDSA                                         signed calls against unsigned ones; also HS256
 //
 // Both clusters run at the same time, so changes in the machine's speed hit both. Two processes of one build differ by
 // several percent for as long as they live, so every trial starts new clusters, in alternating order.

@@ -1,8 +1,8 @@
 // The latency of a saga between distant nodes, in round trips, at the leader and through each follower.
 //
-//   npm run bench:distance
-//   npm run bench:distance -- --nodes 5 --round-trip-ms 20 --rates 50,2000
-//   npm run bench:distance -- --main ../old/dist/server/main.js       another version
+//   npm run bench -- distance
+//   npm run bench -- distance --nodes 5 --round-trip-ms 20 --rates 50,2000
+//   npm run bench -- distance --main ../old/dist/server/main.js       another version
 
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';

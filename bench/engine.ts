@@ -2,8 +2,8 @@
 // disk, with services that answer at once. It says how much of a saga's processor time is our own, and is
 // steadier than any measurement with real processes.
 //
-//   npm run bench:engine                                       sagas a second, and their processor time
-//   npm run bench:engine -- --rounds 20 --sagas 5000           more rounds of fewer sagas
+//   npm run bench -- engine                                    sagas a second, and their processor time
+//   npm run bench -- engine --rounds 20 --sagas 5000           more rounds of fewer sagas
 //   node --cpu-prof --import tsx bench/engine.ts               the same, with a profile
 //
 // Compare later rounds: in the first ones, V8 still compiles.

@@ -2,9 +2,9 @@
 // paused (SIGSTOP) or stopped gracefully (SIGTERM), under load, with default timeouts. And the
 // throughput of a leader that has never led, soon after it takes over (bench/lib/takeover.ts).
 //
-//   npm run bench:failover -- --kills 20 --pauses 10 --stops 10 --clients 16
-//   npm run bench:failover -- --kills 0 --pauses 0 --stops 0 --takeovers 3 --kind tcc-wait
-//   npm run bench:failover -- --main ../old/dist/server/main.js       another version
+//   npm run bench -- failover --kills 20 --pauses 10 --stops 10 --clients 16
+//   npm run bench -- failover --kills 0 --pauses 0 --stops 0 --takeovers 3 --kind tcc-wait
+//   npm run bench -- failover --main ../old/dist/server/main.js       another version
 
 import { parseArgs } from 'node:util';
 import type { LocalNode } from '../test/helpers/local-cluster.ts';

@@ -1,6 +1,6 @@
 // What the fast path saves: the leader's CPU time for a saga without it, as a ratio to that with it.
 //
-//   node --import tsx bench/fast-path.ts --nodes 3 --rounds 41          needs a build
+//   npm run bench -- fast-path --nodes 3 --rounds 41
 //
 // One process serves both ways in alternating rounds, so changes in the machine's speed hit both. A
 // first request with an empty header leaves the rest of its connection to Node's parser.

@@ -5,7 +5,7 @@
 // majority, and answers. It checks nothing, remembers nothing, repeats nothing and elects nobody.
 // No system that keeps its promises can be as cheap on the same platform.
 //
-//   npm run bench:compare -- --systems floor              measures it
+//   npm run bench -- compare --systems floor              measures it
 //   node --import tsx bench/floor.ts follower FILE        by hand: prints "listening PORT"
 //   node --import tsx bench/floor.ts leader FILE PORT PORT
 //

@@ -1,9 +1,9 @@
 // What changes when a cluster holds a million transactions: the same load on a full and on an empty cluster in turn, and how
 // long a node takes to start and the others to replace their leader.
 //
-//   npm run bench:full                                              (about eight minutes)
-//   npm run bench:full -- --finished 100000 --unfinished 10000 --rounds 5
-//   npm run bench:full -- --saga-bytes 32768 --unfinished 0 --nodes 1     (the stored sagas are large)
+//   npm run bench -- full                                           (about eight minutes)
+//   npm run bench -- full --finished 100000 --unfinished 10000 --rounds 5
+//   npm run bench -- full --saga-bytes 32768 --unfinished 0 --nodes 1     (the stored sagas are large)
 //
 // Both clusters run on this machine at the same time. Progress goes to standard error, the table to standard output.
 

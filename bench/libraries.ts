@@ -1,7 +1,7 @@
 // The CPU time that each hand-written replacement of a library saves.
 //
-//   npm run bench:libraries                       a few minutes
-//   npm run bench:libraries -- --filter Fastify   only the rows that contain a word
+//   npm run bench -- libraries                    a few minutes
+//   npm run bench -- libraries --filter Fastify   only the rows that contain a word
 //
 // Both sides run in one process in alternating order, so changes in the machine's speed hit both.
 // The other end of the connection is a separate process on loopback, and is not counted.

@@ -1,8 +1,8 @@
 // What it costs to find that a gid is in no history file: with the filter of each file alone, and
 // with the combined filter, in turn on the same files.
 //
-//   npm run bench:new-gid                                   about a minute, and 350 MB of disk
-//   npm run bench:new-gid -- --files 660 --gids 262144      the last row of docs/capacity.md; 5 GB
+//   npm run bench -- new-gid                                about a minute, and 350 MB of disk
+//   npm run bench -- new-gid --files 660 --gids 262144      the last row of docs/capacity.md; 5 GB
 //
 // The files have only their index by gid, which is all that a new gid reads.
 

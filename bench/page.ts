@@ -1,11 +1,11 @@
 // Puts results into docs/benchmarks.md, each between the marks of its section, and draws the pictures
 // beside the page. What is not given stays as it is.
 //
-//   npm run bench:compare -- --json comparison.json
-//   npm run --silent bench:patterns > PATTERNS
-//   npm run --silent bench:failover > FAILOVER
-//   npm run --silent bench:workflows > WORKFLOWS
-//   npm run bench:page -- --comparison comparison.json --patterns PATTERNS --failover FAILOVER --workflows WORKFLOWS
+//   npm run bench -- compare --json comparison.json
+//   npm run --silent bench -- patterns > PATTERNS
+//   npm run --silent bench -- failover > FAILOVER
+//   npm run --silent bench -- workflows > WORKFLOWS
+//   npm run bench -- page --comparison comparison.json --patterns PATTERNS --failover FAILOVER --workflows WORKFLOWS
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

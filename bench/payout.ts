@@ -1,7 +1,7 @@
 // A payout to 100,000 sellers on three nodes, while leaders and the worker are killed. A second one is
 // cancelled in the middle. It fails unless each seller is paid once, or reversed once. Linux only.
 //
-//   npm run bench:payout -- --sellers 100000 --concurrency 100 --kills 6 --provider-ms 20
+//   npm run bench -- payout --sellers 100000 --concurrency 100 --kills 6 --provider-ms 20
 
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';

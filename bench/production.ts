@@ -1,8 +1,8 @@
 // The production profile: slow services, TLS and tokens, distant nodes, a slow disk and a full store.
 // docs/benchmarks.md has the method, and production/options.ts the options.
 //
-//   npm run bench:production
-//   npm run bench:production -- --systems assent --stored 10000 --rounds 1
+//   npm run bench -- production
+//   npm run bench -- production --systems assent --stored 10000 --rounds 1
 //
 // This file sets what a process cannot change for itself: the CA that it trusts, and the time of an fsync.
 

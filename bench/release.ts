@@ -1,6 +1,6 @@
 // The bulk release of sleeping workflows on a restored node, and what they cost its overview then.
 //
-//   npm run bench:release -- --workflows 100000          about five minutes
+//   npm run bench -- release --workflows 100000          about five minutes
 
 import { createWriteStream, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

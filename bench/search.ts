@@ -1,7 +1,7 @@
 // The search by name and label among millions of finished transactions, through the API of a node.
 //
-//   npm run bench:search                          10 million; about twelve minutes, and 10 GB of disk
-//   npm run bench:search -- --stored 1000000
+//   npm run bench -- search                       10 million; about twelve minutes, and 10 GB of disk
+//   npm run bench -- search --stored 1000000
 //
 // The sagas are generated as in bench/steady.ts, and restored from a backup.
 

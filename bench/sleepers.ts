@@ -1,7 +1,7 @@
 // Sleeping workflows: the CPU and memory of three nodes that hold many of them, against the same
 // nodes while empty, and how late they wake after the leader was killed. Linux only.
 //
-//   npm run bench:sleepers -- --workflows 100000 --per-second 500
+//   npm run bench -- sleepers --workflows 100000 --per-second 500
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

@@ -1,8 +1,8 @@
 // Looks for stale reads: three nodes change the status of many transactions while each of them serves one slow backup
 // after the other, and every change is read back from every node when it has left the caches.
 //
-//   npm run bench:stale-reads                        a million changes
-//   npm run bench:stale-reads -- --changes 50000
+//   npm run bench -- stale-reads                     a million changes
+//   npm run bench -- stale-reads --changes 50000
 //
 // The nodes have real files and sockets, and share this process, so that a change costs no HTTP request.
 // Ends with 1 if a node has given a status that was not the newest.

@@ -1,6 +1,6 @@
 // The time from starting a node's process until /readyz responds with 200, and the size of the package.
 //
-//   npm run bench:start -- --reference ../old/dist/server/main.js        both builds, in turn
+//   npm run bench -- start --reference ../old/dist/server/main.js        both builds, in turn
 //
 // Each start is a restart on existing data: of a single node, and of a follower in a cluster of three.
 

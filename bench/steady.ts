@@ -2,9 +2,9 @@
 // ones arrive. A full cluster is measured in turn with an empty one, and so are its restore, the
 // catch-up of new members under load, and a restart of all nodes.
 //
-//   npm run bench:steady                                      10 million and 1 million; about 12 minutes
-//   npm run bench:steady -- --stored 2000000 --rounds 3
-//   npm run bench:steady -- --stored 1000000 --live --main ../0.10/dist/server/main.js     without history files
+//   npm run bench -- steady                                   10 million and 1 million; about 12 minutes
+//   npm run bench -- steady --stored 2000000 --rounds 3
+//   npm run bench -- steady --stored 1000000 --live --main ../0.10/dist/server/main.js     without history files
 //
 // It needs about 1.2 KB of disk for each saga. Progress goes to standard error, the table to standard output.
 

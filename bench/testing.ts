@@ -1,5 +1,5 @@
 // The test kit as a user gets it, from dist/: its start, a skip, and the speed of an exploration.
-// Usage: npm run bench:testing
+// Usage: npm run bench -- testing
 
 import type * as Kit from '../src/testing/index.ts';
 

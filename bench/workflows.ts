@@ -1,8 +1,8 @@
 // The same order workflow in Assent, Restate and Temporal. docs/benchmarks.md describes the method.
 //
-//   npm run bench:workflows -- --install         only install the SDKs and build Temporal
-//   npm run bench:workflows                      about twelve minutes after that
-//   npm run bench:workflows -- --systems assent,restate --nodes 3 --clients 256 --rounds 5
+//   npm run bench -- workflows --install         only install the SDKs and build Temporal
+//   npm run bench -- workflows                   about twelve minutes after that
+//   npm run bench -- workflows --systems assent,restate --nodes 3 --clients 256 --rounds 5
 //
 // The tables go to standard output, everything else to standard error.
 

@@ -1,8 +1,8 @@
 // The console on a node with a million transactions, of which 3 % are stuck: the times of its requests, and how its list scrolls.
 //
-//   npm run bench:console -- --directory FOLDER [--count 1000000] [--seconds 20] [--pixels 120]
+//   npm run bench -- console --directory FOLDER [--count 1000000] [--seconds 20] [--pixels 120]
 //
-// It needs a build. A FOLDER without data is filled first, and is kept for the next run. The list moves by `pixels` in each frame.
+// A FOLDER without data is filled first, and is kept for the next run. The list moves by `pixels` in each frame.
 
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';

@@ -79,7 +79,7 @@ export function section(comparison: Comparison, images: readonly string[]): stri
 
 /** The page with `text` between the marks of that section. */
 export function withSection(page: string, name: string, text: string): string {
-  const begin = `<!-- ${name}: written by npm run bench:page -->`;
+  const begin = `<!-- ${name}: written by bench/page.ts -->`;
   const end = `<!-- ${name}: end -->`;
   const [from, to] = [page.indexOf(begin), page.indexOf(end)];
   if (from === -1 || to < from) throw new Error(`the page lacks ${begin} or ${end}`);

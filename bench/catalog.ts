@@ -1,0 +1,75 @@
+// Everything that `npm run bench` can run, and how its arguments choose one.
+
+type BuildScript = 'build' | 'build:programs' | 'build:client';
+
+export interface Benchmark {
+  readonly name: string;
+  readonly summary: string;
+  /** The npm scripts that run first. */
+  readonly builds: readonly BuildScript[];
+  /** Below bench/. */
+  readonly file: string;
+  /** They precede those of the user, which can so override them. */
+  readonly args: readonly string[];
+}
+
+const NOTHING: readonly BuildScript[] = [];
+const PROGRAMS: readonly BuildScript[] = ['build:programs'];
+const EVERYTHING: readonly BuildScript[] = ['build'];
+
+const PATTERN_KINDS =
+  'two-branches-wait,grpc-saga-wait,tcc-wait,grpc-tcc-wait,xa-wait,grpc-xa-wait,msg-wait,grpc-msg-wait,workflow,grpc-workflow';
+
+function benchmark(name: string, builds: readonly BuildScript[], summary: string): Benchmark {
+  return { name, summary, builds, file: `${name}.ts`, args: [] };
+}
+
+export const BENCHMARKS: readonly Benchmark[] = [
+  benchmark('cluster', PROGRAMS, 'Throughput and latency of every pattern, or of any dtm server'),
+  benchmark('compare', EVERYTHING, 'Sagas in Assent, in dtm and in a minimal replicated server'),
+  {
+    ...benchmark('console', EVERYTHING, "The console's requests among a million transactions"),
+    file: 'console/run.ts',
+  },
+  benchmark('cpu', EVERYTHING, 'The CPU time of a saga, against another build or with signing'),
+  benchmark('distance', PROGRAMS, 'The latency between distant nodes, in round trips'),
+  benchmark('engine', NOTHING, 'Whole sagas in one process, without sockets or disk waits'),
+  benchmark('failover', PROGRAMS, 'The downtime when the leader is killed, paused or stopped'),
+  benchmark('fast-path', PROGRAMS, 'The CPU time that the HTTP fast path saves'),
+  benchmark('full', EVERYTHING, 'A cluster with a million transactions against an empty one'),
+  benchmark('libraries', NOTHING, 'The CPU time that each replacement of a library saves'),
+  benchmark('micro', NOTHING, 'Encoding, the log, consensus and command execution (the default)'),
+  benchmark('new-gid', NOTHING, 'The time to find that a gid is in no history file'),
+  benchmark('page', NOTHING, 'Writes the results of other benchmarks into docs/benchmarks.md'),
+  {
+    ...benchmark('patterns', EVERYTHING, 'Every pattern over HTTP and gRPC, beside dtm on Redis'),
+    file: 'compare.ts',
+    args: ['--systems', 'assent,dtm-redis', '--clients', '64', '--kinds', PATTERN_KINDS],
+  },
+  benchmark('payout', PROGRAMS, 'A payout to 100,000 sellers while leaders and workers are killed'),
+  benchmark('production', PROGRAMS, 'Slow services, TLS, distant nodes, slow disks, a full store'),
+  benchmark('release', PROGRAMS, 'The bulk release of sleeping workflows after a restore'),
+  benchmark('search', PROGRAMS, 'The search by name and label among millions of transactions'),
+  benchmark('sleepers', PROGRAMS, 'The CPU and memory that sleeping workflows take'),
+  benchmark('slow-services', PROGRAMS, 'Services that are slow, hang or collapse'),
+  benchmark('stale-reads', NOTHING, 'Looks for stale reads during continuous backups'),
+  benchmark('start', PROGRAMS, 'The time until a node is ready, and the size of the package'),
+  benchmark('steady', EVERYTHING, 'Millions of stored sagas, while retention deletes old ones'),
+  benchmark('testing', EVERYTHING, 'The test kit: its start, a time skip and an exploration'),
+  benchmark('workflows', [...PROGRAMS, 'build:client'], 'Assent beside Restate and Temporal'),
+];
+
+export type Choice =
+  | { readonly kind: 'list' }
+  | { readonly kind: 'unknown'; readonly name: string }
+  | { readonly kind: 'run'; readonly benchmark: Benchmark; readonly args: readonly string[] };
+
+export function choose(words: readonly string[]): Choice {
+  const [name, ...args] = words;
+  if (name === '--list' || name === '--help') return { kind: 'list' };
+  if (name === undefined || name.startsWith('-')) return choose(['micro', ...words]);
+  const found = BENCHMARKS.find((each) => each.name === name);
+  return found === undefined
+    ? { kind: 'unknown', name }
+    : { kind: 'run', benchmark: found, args: [...found.args, ...args] };
+}
