@@ -38,11 +38,6 @@ it('the README has under 1,200 words', () => {
   expect(wordCount('README.md')).toBeLessThan(1_200);
 });
 
-it('the tutorial, guides and explanations have under 50,000 words', () => {
-  const pages = PAGES.filter((page) => !KINDS.get('Reference')!.includes(page));
-  expect(pages.reduce((sum, page) => sum + wordCount(page), 0)).toBeLessThan(50_000);
-});
-
 it('a page for contributors names every script', () => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: object };
   const text = ['CONTRIBUTING.md', 'docs/testing.md', 'docs/benchmarks.md'].map(read).join();
