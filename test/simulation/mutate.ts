@@ -58,10 +58,14 @@ export async function withMutant<T>(
     return outfile;
   };
   const named = name === undefined ? [] : ['--mutated', name];
+  let simulator: Promise<string> | undefined;
   try {
     return await use({
       load: async <T>(file: string) => (await import(pathToFileURL(await bundle(file)).href)) as T,
-      run: async (words) => runScript(await bundle('simulation/run.ts'), [...named, ...words]),
+      run: async (words) => {
+        simulator ??= bundle('simulation/run.ts');
+        return runScript(await simulator, [...named, ...words]);
+      },
       test: async (file, namePattern) => runTests(await bundle(file), namePattern),
     });
   } finally {
@@ -77,11 +81,13 @@ async function mutator(edits: readonly Edit[]): Promise<Plugin> {
   }
   return {
     name: 'mutator',
-    setup: (bundler) =>
-      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
-        const contents = texts.get(path);
-        return contents === undefined ? undefined : { contents, loader: 'ts' };
-      }),
+    setup(bundler) {
+      // Exact filters, because each file that matches costs a round trip from esbuild's process.
+      for (const [path, contents] of texts) {
+        const filter = new RegExp(`^${path.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')}$`);
+        bundler.onLoad({ filter }, () => ({ contents, loader: 'ts' }));
+      }
+    },
   };
 }
 

@@ -1,7 +1,6 @@
 // Checks of the simulator itself: runs repeat exactly, mutants are found, old failures stay fixed.
 //
-// A mutant is tried with the seed that is known to find it, which is over at once. When
-// the code has changed so much that this seed no longer does, the search goes through all.
+// A mutant is tried only with its known seed. search.ts renews one that no longer finds it.
 
 import { describe, expect, test } from 'vitest';
 import { expectToPass } from './expect-to-pass.ts';
@@ -9,25 +8,24 @@ import { definitionOf, LEVELS } from './levels.ts';
 import { MUTANTS } from './mutants/index.ts';
 import { withMutant } from './mutate.ts';
 import { REGRESSIONS } from './regressions.ts';
-import { findMutant, requestOf, runLevel, SEARCH_SEEDS } from './run-level.ts';
-import type { Level } from './run-result.ts';
-
-/** The suites of fixed seeds run the first ones. */
-function mustBeTried(level: Level, seed: number): boolean {
-  return seed > definitionOf(level).ciSeeds;
-}
+import { findMutant, requestOf, runLevel } from './run-level.ts';
 
 describe('mutants', () => {
   test.each(MUTANTS)('$name is found ($level)', async ({ name, level, knownSeed }) => {
-    const mutant = await findMutant(level, name, [
-      { first: knownSeed, count: 1 },
-      { first: 1, count: SEARCH_SEEDS },
-    ]);
-    if (mutant === undefined) throw new Error(`no seed of ${SEARCH_SEEDS} finds ${name}`);
-    // It would prove nothing if it failed without the mutant, too.
-    if (mustBeTried(level, mutant.seed)) {
-      await expectToPass(level, [{ first: mutant.seed, count: 1 }]);
-    }
+    const found = await findMutant(level, name, [{ first: knownSeed, count: 1 }]);
+    const advice = `seed ${knownSeed} is stale. Renew it with: npm run sim:search -- ${name}\n`;
+    expect(found, advice).toBeDefined();
+  });
+
+  // A seed would prove nothing if it failed anyway. The suites of fixed seeds run the first ones.
+  const laterSeeds = LEVELS.flatMap((level) => {
+    const known = MUTANTS.filter((each) => each.level === level).map((each) => each.knownSeed);
+    const seeds = [...new Set(known)].filter((seed) => seed > definitionOf(level).ciSeeds);
+    return seeds.length === 0 ? [] : { level, seeds };
+  });
+  test.each(laterSeeds)('without a mutant, the seeds $seeds pass ($level)', ({ level, seeds }) => {
+    const ranges = seeds.map((first) => ({ first, count: 1 }));
+    return expectToPass(level, ranges);
   });
 });
 

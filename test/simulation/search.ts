@@ -1,73 +1,90 @@
-// `npm run sim:search`: looks for every mutant, and prints a table of them.
+// `npm run sim:search`: renews the stale seeds of mutants in their source files, and prints a table.
 //
-//   npm run sim:search -- --jobs 2 --only skipSlots
+//   npm run sim:search                            all mutants
+//   npm run sim:search -- skipSlots forgetVote    only these
+//   npm run sim:search -- --jobs 4                processes at a time (2)
 //
-// Owns: the distribution over processes; each runs `run.ts --mutant`. Exit code 1: one was not found.
+// A seed that still finds its mutant stays. Exit code 1: a mutant is left without a seed; 2: the
+// arguments are wrong.
 
-import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { expectToPass } from './expect-to-pass.ts';
+import { mutantSources, withKnownSeed } from './known-seeds.ts';
 import { MUTANTS, type Mutant } from './mutants/index.ts';
-import { SEARCH_SEEDS } from './run-level.ts';
+import { findMutant, type MutantFound, SEARCH_SEEDS } from './run-level.ts';
 
-const RUN = fileURLToPath(new URL('run.ts', import.meta.url));
-const OUTPUT_BYTES_MAX = 8 * 1024 * 1024;
-
-interface Row {
-  readonly mutant: Mutant;
-  readonly seed: string;
-  readonly invariant: string;
-  readonly seconds: number;
+function saveSeed(name: string, seed: number): void {
+  for (const { path, text } of mutantSources()) {
+    const renewed = withKnownSeed(text, name, seed);
+    if (renewed === undefined) continue;
+    writeFileSync(path, renewed);
+    // A seed of another length can change where its line breaks.
+    if (renewed.length !== text.length) execFileSync('npx', ['biome', 'format', '--write', path]);
+    return;
+  }
+  throw new Error(`seed ${seed} finds it, but its definition was not found`);
 }
 
-function search(mutant: Mutant): Promise<Row> {
+async function renew({ name, level, knownSeed }: Mutant): Promise<MutantFound> {
+  const found = await findMutant(level, name, [
+    { first: knownSeed, count: 1 },
+    { first: 1, count: SEARCH_SEEDS },
+  ]);
+  if (found === undefined) throw new Error(`none of ${SEARCH_SEEDS} seeds finds it`);
+  if (found.seed !== knownSeed) {
+    // The seed would prove nothing if it failed without the mutant, too.
+    await expectToPass(level, [{ first: found.seed, count: 1 }]);
+    saveSeed(name, found.seed);
+  }
+  return found;
+}
+
+/** Prints the mutant's row, or why it has no seed. */
+async function search(mutant: Mutant): Promise<'kept' | 'renewed' | 'failed'> {
+  const { name, what, level, knownSeed } = mutant;
   const beganMs = performance.now();
-  const words = ['--level', mutant.level, '--mutant', mutant.name, '--seeds', String(SEARCH_SEEDS)];
-  return new Promise((resolve) => {
-    execFile(
-      process.execPath,
-      ['--import', 'tsx', RUN, ...words],
-      { maxBuffer: OUTPUT_BYTES_MAX },
-      (error, stdout, stderr) => {
-        const found = /found by seed (\d+) \((.+)\)/.exec(stdout);
-        const isProof = error === null && found !== null;
-        if (!isProof) {
-          process.stderr.write(`${stdout}${stderr}`);
-        }
-        resolve({
-          mutant,
-          seed: isProof ? (found[1] ?? '') : `none in ${SEARCH_SEEDS}`,
-          invariant: isProof ? (found[2] ?? '') : '',
-          seconds: (performance.now() - beganMs) / 1_000,
-        });
-      },
-    );
-  });
+  try {
+    const { seed, invariant } = await renew(mutant);
+    const shown = seed === knownSeed ? seed : `${seed} (was ${knownSeed})`;
+    const seconds = ((performance.now() - beganMs) / 1_000).toFixed(0);
+    console.log(`| \`${name}\` | ${what} | ${level} | ${shown} | ${invariant} | ${seconds} |`);
+    return seed === knownSeed ? 'kept' : 'renewed';
+  } catch (error) {
+    console.error(`${name} has no seed: ${error instanceof Error ? error.message : String(error)}`);
+    return 'failed';
+  }
 }
 
 async function main(): Promise<number> {
-  const { values } = parseArgs({
+  const { values, positionals } = parseArgs({
     options: { jobs: { type: 'string', default: '2' }, only: { type: 'string', multiple: true } },
+    allowPositionals: true,
   });
-  const wanted = MUTANTS.filter(({ name }) => values.only?.includes(name) ?? true);
-  const queue = [...wanted];
-  const rows = new Map<Mutant, Row>();
+  const names = [...positionals, ...(values.only ?? [])];
+  const unknown = names.filter((name) => !MUTANTS.some((mutant) => mutant.name === name));
+  if (unknown.length > 0) {
+    console.error(`no mutant with a seed is called ${unknown.join(' or ')}`);
+    return 2;
+  }
+  if (!/^[1-9]\d*$/.test(values.jobs)) {
+    console.error(`--jobs is a whole number from 1 on, not ${values.jobs}`);
+    return 2;
+  }
+  const queue = MUTANTS.filter(({ name }) => names.length === 0 || names.includes(name));
+  const counts = { kept: 0, renewed: 0, failed: 0 };
   const worker = async (): Promise<void> => {
     for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
-      rows.set(mutant, await search(mutant));
+      const outcome = await search(mutant);
+      counts[outcome] += 1;
     }
   };
+  console.log('| mutant | what is wrong | level | seed | violates | seconds |');
+  console.log('|---|---|---|---|---|---|');
   await Promise.all(Array.from({ length: Number(values.jobs) }, worker));
-  process.stdout.write(
-    '| mutant | what is wrong | level | first seed | violates | seconds |\n|---|---|---|---|---|---|\n',
-  );
-  for (const mutant of wanted) {
-    const row = rows.get(mutant);
-    process.stdout.write(
-      `| \`${mutant.name}\` | ${mutant.what} | ${mutant.level} | ${row?.seed} | ${row?.invariant} | ${row?.seconds.toFixed(0)} |\n`,
-    );
-  }
-  return [...rows.values()].every((row) => row.invariant !== '') ? 0 : 1;
+  console.log(`\n${counts.kept} kept, ${counts.renewed} renewed, ${counts.failed} without a seed`);
+  return counts.failed === 0 ? 0 : 1;
 }
 
 process.exitCode = await main();

@@ -4,7 +4,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { ALL_PATCHES } from '../simulation/mutants/index.ts';
+import { mutantSources, seedLiterals, withKnownSeed } from '../simulation/known-seeds.ts';
+import { ALL_PATCHES, MUTANTS } from '../simulation/mutants/index.ts';
 import { applyEdit } from '../simulation/mutate.ts';
 
 test.each(ALL_PATCHES)('$name fits the program as it is now', ({ edits }) => {
@@ -18,4 +19,18 @@ test.each(['passed.has(row)', 'bypassed.has(r'])('rejects %s, which splits a nam
   expect(() => applyEdit('bypassed.has(row)', { file: 'a.ts', replace, by: 'true' })).toThrow(
     'part of a longer name',
   );
+});
+
+test('sim:search finds the seed of every mutant in the source, once', () => {
+  const literals = mutantSources().flatMap(({ text }) => seedLiterals(text));
+  expect(literals.map(({ name, seed }) => `${name} ${seed}`).sort()).toEqual(
+    MUTANTS.map(({ name, knownSeed }) => `${name} ${knownSeed}`).sort(),
+  );
+});
+
+test.each([
+  "[{ name: 'ab', knownSeed: 1 }, { name: 'a', what: '1 … 1', knownSeed: SEED }]",
+  "[mutant('b', 1, 'a'), mutant('a', 'after 1 s', SEED, { by: '1' })]",
+])('sim:search rewrites only the seed in %s', (text) => {
+  expect(withKnownSeed(text.replace('SEED', '1'), 'a', 27)).toBe(text.replace('SEED', '27'));
 });

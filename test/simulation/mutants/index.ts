@@ -1,7 +1,7 @@
 // The mutants that the simulator must find: a checker that never saw a violation proves nothing.
 //
 // A mutant is applied to a copy of the program, as text (simulation/mutate.ts), so that the program itself knows
-// nothing of it. `npm run sim:search` finds out which seeds belong here.
+// nothing of it. `npm run sim:search` renews their seeds.
 
 import { FEATURES } from '../features.ts';
 import { CONSENSUS_MUTANTS } from './consensus.ts';

@@ -21,6 +21,6 @@ export interface Mutant extends Variation {
   readonly level: Level;
   /** What is wrong then. */
   readonly what: string;
-  /** The first seed that finds it. */
+  /** A seed that finds it. `npm run sim:search` rewrites this literal when it no longer does. */
   readonly knownSeed: number;
 }
