@@ -1,0 +1,90 @@
+// After a restore, the old cluster may have begun a workflow's children and later runs too, with the
+// same idempotency keys. So their keys are as old as those of the workflow itself would be.
+
+import { describe, expect, it } from 'vitest';
+import { repairTransaction } from '../../../../src/engine/admin/index.ts';
+import { blockersOf } from '../../../../src/engine/descriptions/index.ts';
+import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
+import { DAY_MS } from '../machine/fixtures.ts';
+import { HOUR_MS, keyedStep, restore } from '../machine/keyed-fixtures.ts';
+import { propose } from '../repairs/operated-replica.ts';
+import { CONTINUE, child, SUSPEND, Workflows } from './lineage-fixtures.ts';
+
+const sleep = (durationMs: number): WorkflowEvent => ({ type: 'sleep', name: 'nap', durationMs });
+
+/** The backup is taken as `g` begins to sleep. Returns when it is both released and awake. */
+function restored(sleepMs: number, releaseMs: number): Workflows {
+  const node = new Workflows(sleep(sleepMs), SUSPEND);
+  const backupMs = node.nowMs;
+  node.nowMs += releaseMs;
+  restore(node.state, backupMs, () => {
+    propose(node, repairTransaction, { action: 'release', gid: 'g' });
+  });
+  node.nowMs = backupMs + Math.max(sleepMs, releaseMs);
+  return node;
+}
+
+/** Records a step with a key. Returns the time that the key has left, or else why there is none. */
+function keyLeftMs(node: Workflows, gid: string): number | string | undefined {
+  const run = node.work(gid, [keyedStep('pay')]);
+  const { open } = runView(node.get(gid), run, 0)['run'] as {
+    open: { name: string; idempotency?: { expires_in_ms: number } }[];
+  };
+  const key = open.find(({ name }) => name === 'pay')?.idempotency;
+  return key?.expires_in_ms ?? blockersOf(node.get(gid), node.nowMs).at(-1)?.errorKind;
+}
+
+const newKeyMs = (): number => Number(keyLeftMs(new Workflows(SUSPEND), 'g'));
+
+describe.each([
+  ['a child', [child('c')]],
+  ['a grandchild', [child('c'), child('d')]],
+  ['the next run', [CONTINUE]],
+  ['the run after the next', [CONTINUE, CONTINUE]],
+  ['the next run of a child', [child('c'), CONTINUE]],
+  ['a child of the next run', [CONTINUE, child('c')]],
+])('the key of %s', (_, path) => {
+  function descend(node: Workflows): string {
+    return path.reduce((gid, event) => {
+      node.work(gid, [event]);
+      return event.type === 'child' ? event.start.gid : gid;
+    }, 'g');
+  }
+
+  it('is withheld if the provider may have forgotten it', () => {
+    const node = restored(HOUR_MS, 2 * DAY_MS);
+    expect(keyLeftMs(node, descend(node))).toBe('outcome_unknown');
+  });
+
+  it('has aged since the old cluster could have got that far', () => {
+    const late = (): Workflows => restored(3 * DAY_MS, 3 * DAY_MS + 5 * HOUR_MS);
+    const node = late();
+    const leftMs = Number(keyLeftMs(node, descend(node)));
+    expect(leftMs).toBe(keyLeftMs(late(), 'g'));
+    expect((newKeyMs() - leftMs) / HOUR_MS).toBeCloseTo(5);
+  });
+
+  it('is new if the restored workflow slept past its release', () => {
+    const node = restored(3 * DAY_MS, 2 * DAY_MS);
+    node.nowMs += 9 * DAY_MS;
+    expect(keyLeftMs(node, descend(node))).toBe(newKeyMs());
+  });
+
+  it.each([
+    ['is new behind a sleep of its own that outlasts the release', 3 * DAY_MS, true],
+    ['is withheld behind a shorter one', HOUR_MS, false],
+  ])('%s', (_title, sleepMs, isNew) => {
+    const node = restored(HOUR_MS, 2 * DAY_MS);
+    const gid = descend(node);
+    node.work(gid, [sleep(sleepMs), SUSPEND]);
+    node.nowMs += sleepMs;
+    expect(keyLeftMs(node, gid)).toBe(isNew ? newKeyMs() : 'outcome_unknown');
+  });
+
+  it('is new if the workflow began after the restore', () => {
+    const node = new Workflows(SUSPEND);
+    restore(node.state, node.nowMs - 2 * DAY_MS, () => undefined);
+    expect(keyLeftMs(node, descend(node))).toBe(newKeyMs());
+  });
+});
