@@ -48,7 +48,9 @@ func TestResponsesOfTheCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			client := newClient(t, assent.Options{Endpoints: []string{serve(t, test.node)}, TotalTimeout: time.Second})
+			// The client gives up after one round, because the pause would outlast its total timeout.
+			endpoints := []string{serve(t, test.node), serve(t, test.node)}
+			client := newClient(t, assent.Options{Endpoints: endpoints, Backoff: time.Hour, BackoffMax: time.Hour})
 			is(t, send(t.Context(), client), test.want...)
 		})
 	}
@@ -100,14 +102,31 @@ func TestTheCauseOfACancellationIsNoFailure(t *testing.T) {
 	is(t, send(ctx, client), context.Canceled)
 }
 
+// A manualDeadline expires when its channel is closed.
+type manualDeadline struct {
+	context.Context
+	expired chan struct{}
+}
+
+func (d manualDeadline) Done() <-chan struct{} { return d.expired }
+
+func (d manualDeadline) Err() error {
+	select {
+	case <-d.expired:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}
+
 func TestAShortDeadlineGetsAwayFromASilentNode(t *testing.T) {
+	ctx := manualDeadline{context.Background(), make(chan struct{})}
 	silent := serve(t, func(_ http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
+		close(ctx.expired)
 		<-r.Context().Done()
 	})
 	client := newClient(t, assent.Options{Endpoints: []string{silent, serve(t, reply(409, `{}`))}})
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
 	if err := send(ctx, client); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}

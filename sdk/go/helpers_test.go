@@ -1,6 +1,7 @@
 package assent_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -82,7 +83,7 @@ func newClient(t *testing.T, options assent.Options) *assent.Client {
 	if options.Endpoints == nil {
 		options.Endpoints = []string{down()}
 	}
-	options.Backoff, options.Logger = time.Millisecond, slog.New(slog.DiscardHandler)
+	options.Backoff, options.Logger = cmp.Or(options.Backoff, time.Millisecond), slog.New(slog.DiscardHandler)
 	client, err := assent.NewClient(options)
 	is(t, err)
 	t.Cleanup(client.Close)

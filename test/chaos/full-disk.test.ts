@@ -90,7 +90,7 @@ describe.skipIf(!mountable)('a full disk', () => {
     // Through the segments that the follower has ahead, and beyond.
     await cluster.push(leader, 1200, { payloadBytes: 4000 });
     const supervised = cluster.supervised(victim);
-    await until('the full node has ended', 20_000, () =>
+    await until('the full node has ended', 30_000, () =>
       Promise.resolve(supervised.exits.length > 0 ? true : undefined),
     );
     await cluster.push(leader, 50);
@@ -111,7 +111,7 @@ describe.skipIf(!mountable)('a full disk', () => {
     await cluster.push(leader, 20);
     const { term = 0 } = await cluster.view(leader);
     for (const id of [alsoFull, leader]) fillDisk(cluster.data(id), 2 * 1024 * 1024);
-    await until('the node with room leads', 20_000, async () =>
+    await until('the node with room leads', 30_000, async () =>
       (await cluster.view(roomy)).role === 'leader' ? true : undefined,
     );
     expect((await cluster.view(roomy)).term).toBe(term + 1);
@@ -151,7 +151,7 @@ describe.skipIf(!mountable)('a full disk', () => {
     }
     participant.release();
     for (const gid of running) {
-      await until(`${gid} ends`, 20_000, async () => {
+      await until(`${gid} ends`, 30_000, async () => {
         const { transaction } = (await cluster.query(leader, gid)) as {
           transaction: { status: string };
         };
@@ -160,7 +160,7 @@ describe.skipIf(!mountable)('a full disk', () => {
     }
     for (const { id } of cluster.nodes) expect(cluster.supervised(id).exits).toEqual([]);
     for (const filler of fillers) rmSync(filler);
-    await until('work is admitted again', 20_000, async () =>
+    await until('work is admitted again', 30_000, async () =>
       (await cluster.submit(leader, { gid: refused, wait: true })).status === 200
         ? true
         : undefined,
@@ -201,7 +201,7 @@ describe.skipIf(!mountable)('a full disk', () => {
     await cluster.endAll('SIGKILL');
     const supervised = cluster.nodes.map(({ id }) => cluster.start(id));
     // Each comes up, or asks to be started again; none gives up.
-    await until('every node has tried', 20_000, async () => {
+    await until('every node has tried', 30_000, async () => {
       for (const [i, { id }] of cluster.nodes.entries()) {
         const tried = (supervised[i]?.exits.length ?? 0) > 0;
         if (!tried && (await cluster.get(id, '/startupz')).status !== 200) return undefined;

@@ -29,12 +29,11 @@ describe.skipIf(reason !== undefined)('a disk in an ext4 image', () => {
     rmSync(directory, { recursive: true });
   }, HANGS_AFTER_MS);
 
-  // Any process of the machine can flush all disks at the wrong moment, hence the retries.
-  it('keeps what was flushed over a power cut, and loses the rest', { retry: 2 }, async () => {
+  it('keeps what was flushed over a power cut, and loses the rest', async () => {
     writeFileSync(file, 'flushed', { flush: true });
     writeFileSync(file, 'written', { flag: 'r+' });
     await disk.cutPower();
-    expect(readFileSync(file, 'utf8')).toBe('flushed');
+    expect(readFileSync(file, 'utf8'), 'unless another process has called sync').toBe('flushed');
   });
 
   it('holds a write back while it is frozen', async () => {

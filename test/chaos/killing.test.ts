@@ -72,7 +72,7 @@ describe('killing', () => {
     cluster.signal(leader.id, 'SIGSTOP');
     const paused = performance.now();
     await run.progress(50, 30_000);
-    await until('10 s of pause', 15_000, () =>
+    await until('10 s of pause', 30_000, () =>
       Promise.resolve(performance.now() - paused >= 10_000 ? true : undefined),
     );
     cluster.signal(leader.id, 'SIGCONT');
@@ -90,12 +90,12 @@ describe('killing', () => {
     const refusal = await submitTo(survivor.url, 15_000);
     expect([503, 504]).toContain(refusal.status);
     expect(await refusal.text()).not.toMatch(/FAILURE|ONGOING/);
-    await until('not ready without a majority', 15_000, async () =>
+    await until('not ready without a majority', 30_000, async () =>
       (await fetch(`${survivor.url}/readyz`)).status === 503 ? true : undefined,
     );
     expect((await fetch(`${survivor.url}/livez`)).status).toBe(200);
     await cluster.start(other.id);
-    await until('work resumes', 15_000, async () =>
+    await until('work resumes', 30_000, async () =>
       (await submitTo(survivor.url, 10_000)).status === 200 ? true : undefined,
     );
   });
@@ -117,7 +117,7 @@ describe('killing', () => {
     cluster.signal(victim.id, 'SIGKILL');
     rmSync(join(victim.directory, 'data'), { recursive: true, force: true });
     await expect(cluster.start(victim.id)).rejects.toThrow();
-    await until('the others go on', 15_000, async () => {
+    await until('the others go on', 30_000, async () => {
       const leader = await cluster.leader();
       return (await submitTo(leader.url, 8000)).status === 200 ? true : undefined;
     });

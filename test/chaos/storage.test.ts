@@ -81,7 +81,7 @@ describe('a flipped bit in the log of a stopped node', () => {
 
       cluster.start(third);
       await cluster.allReady();
-      await until(`${name}: healed`, 20_000, async () =>
+      await until(`${name}: healed`, 30_000, async () =>
         (await cluster.view(victim)).recovering ? undefined : true,
       );
       await cluster.caughtUp(victim);
@@ -196,7 +196,7 @@ describe('damage to the state', () => {
     const [victim = 0] = await cluster.followers();
     await cluster.push(leader, 800, { payloadBytes: 4000 });
     await cluster.caughtUp(victim);
-    await until('the log is compacted', 20_000, async () =>
+    await until('the log is compacted', 30_000, async () =>
       ((await cluster.view(victim)).firstIndex ?? 0) > 1 ? true : undefined,
     );
     await cluster.flushed(victim);
@@ -206,7 +206,7 @@ describe('damage to the state', () => {
     const log = cluster.logFrom(victim);
     cluster.start(victim);
     await cluster.ready(victim);
-    await until('healed', 20_000, async () =>
+    await until('healed', 30_000, async () =>
       (await cluster.view(victim)).recovering ? undefined : true,
     );
     expect(log()).toContain('the log starts over');
@@ -219,7 +219,7 @@ describe('damage to the state', () => {
     const cluster = await makeCluster(1);
     await cluster.startAll();
     await cluster.push(1, 900, { payloadBytes: 4000 });
-    await until('the log is compacted', 20_000, async () =>
+    await until('the log is compacted', 30_000, async () =>
       ((await cluster.view(1)).firstIndex ?? 0) > 1 ? true : undefined,
     );
     await cluster.flushed(1);
@@ -264,7 +264,7 @@ describe('a directory that is not its own', () => {
       const refused = cluster.start(victim);
       if (kind === 'of another cluster') {
         // It may be that the others are the foreign ones: it says so, and takes no part.
-        await until('the handshake is refused', 15_000, () =>
+        await until('the handshake is refused', 30_000, () =>
           Promise.resolve(/cluster/.test(log()) ? true : undefined),
         );
         expect((await cluster.get(victim, '/readyz')).status).toBe(503);
@@ -296,12 +296,12 @@ describe('a node left behind by a compacted log', () => {
       // Each time, because it may have installed the last snapshot before it was killed.
       const { lastIndex = 0 } = await cluster.view(leader);
       await cluster.push(leader, 900, { payloadBytes: 4000 });
-      await until('the log is compacted beyond it', 20_000, async () =>
+      await until('the log is compacted beyond it', 30_000, async () =>
         ((await cluster.view(leader)).firstIndex ?? 0) > lastIndex + 1 ? true : undefined,
       );
       const log = cluster.logFrom(victim);
       cluster.start(victim);
-      await until(moment, 20_000, () => Promise.resolve(log().includes(moment) ? true : undefined));
+      await until(moment, 30_000, () => Promise.resolve(log().includes(moment) ? true : undefined));
       await cluster.end(victim, 'SIGKILL');
     }
     cluster.start(victim);

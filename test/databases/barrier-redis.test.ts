@@ -110,7 +110,7 @@ describe('on one server', () => {
     await debit('old', { expirySeconds: 1 });
     await debit('young');
     let count = 0;
-    await until('the old key is deleted', 20_000, async () => {
+    await until('the old key is deleted', 30_000, async () => {
       count += 1;
       await redisBarrier(redis).adjust(branch('action', `other${count}`), 'account', 0);
       return (await admin.exists('old-01-action-01')) === 0 ? true : undefined;

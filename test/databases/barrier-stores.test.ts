@@ -51,6 +51,7 @@ describe('the barrier on Redis', () => {
   const balance = async () => Number(await redis.get('account'));
 
   it('adjusts once, under the keys of the other clients, with an expiry', async () => {
+    const begunMs = Date.now();
     expect(await barrier.adjust(branch('action', gid), 'account', -10)).toEqual({
       kind: 'done',
       value: 20,
@@ -58,7 +59,8 @@ describe('the barrier on Redis', () => {
     expect((await barrier.adjust(branch('action', gid), 'account', -10)).kind).toBe('skipped');
     expect(await balance()).toBe(20);
     expect(await redis.get(`${gid}-01-action-01`)).toBe('op');
-    expect(await redis.ttl(`${gid}-01-action-01`)).toBeGreaterThan(90);
+    const leftMs = await redis.pttl(`${gid}-01-action-01`);
+    expect(Date.now() + leftMs).toBeGreaterThanOrEqual(begunMs + 99_000);
   });
 
   it('knows a repeat although the account has been emptied by the first', async () => {

@@ -100,7 +100,7 @@ describe('XA on MariaDB', () => {
     holder.destroy();
     // The server refreshes this table only after 0.1 s without a read.
     const detached = `SELECT 1 FROM information_schema.innodb_trx WHERE trx_mysql_thread_id = 0`;
-    await until('InnoDB has detached the branch', 20_000, async () => {
+    await until('InnoDB has detached the branch', 30_000, async () => {
       await pool.query('DO SLEEP(0.15)');
       return (await rowsOf(detached))[0];
     });

@@ -171,7 +171,7 @@ describe.each([
       outcome = await bench.resource.prepare(branch, take).then(() => 'prepared', String);
       return outcome;
     };
-    await expect.poll(retry, { timeout: 10_000 }).not.toContain('XAER_DUPID');
+    await expect.poll(retry).not.toContain('XAER_DUPID');
     expect(outcome).toBe('prepared');
     await bench.resource.finish(branch, 'commit');
     expect(await balance()).toBe(70);

@@ -12,6 +12,7 @@ import { Connections } from '../../src/server/listener/listening.ts';
 import { Metrics } from '../../src/server/metrics/index.ts';
 import { Certificates } from '../../src/server/tls/index.ts';
 import { Keyring } from '../../src/server/tls/keyring.ts';
+import { holdTimers } from '../helpers/held-timers.ts';
 import { ManualClock } from '../helpers/manual-clock.ts';
 import { certificatesWith, configWith, RecordingLog } from '../unit/server/fakes.ts';
 import { startCluster } from '../unit/server/real-nodes.ts';
@@ -80,8 +81,10 @@ describe('HTTPS', () => {
 
   it('ends a request whose headers never end', async () => {
     const { httpPort } = await started({ 'api.headersTimeoutMs': '200' });
-    const begin = () => heardUntilClosed(connect(httpPort, host, own.client), 'GET / HTTP/1.1\r\n');
-    await expect.poll(begin).toMatch(/^HTTP\/1.1 408/);
+    // The handshake has the same limit, but on a timer of its own.
+    holdTimers((delayMs) => delayMs === 200);
+    const heard = await heardUntilClosed(connect(httpPort, host, own.client), 'GET / HTTP/1.1\r\n');
+    expect(heard).toMatch(/^HTTP\/1.1 408/);
   });
 });
 

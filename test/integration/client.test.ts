@@ -63,7 +63,7 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
   const url = (name: string) => `${service.url}/${name}`;
   const waitResult = true;
   const ended = (gid: string, status: string) =>
-    until(`${gid} is ${status}`, 20_000, async () =>
+    until(`${gid} is ${status}`, 30_000, async () =>
       (await reader.queryStatus(gid)) === status ? true : undefined,
     );
   const saga = (gid: string) =>

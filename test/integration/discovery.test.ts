@@ -19,7 +19,6 @@ import { startCluster } from '../unit/server/real-nodes.ts';
 
 const TRANSPORTS = ['http', 'https', 'json-rpc', 'grpc'] as const;
 type Transport = (typeof TRANSPORTS)[number];
-const LONG_WAIT = { timeout: 20_000, interval: 2 };
 const OFTEN = { 'participants.addressRefreshMs': '20' };
 
 async function listening(server: Server, address: string, at: number) {
@@ -235,7 +234,7 @@ it.each(['A', 'SRV'])(
     ]);
     dns.isBroken = false;
     dns.hosts.clear();
-    await expect.poll(() => call(), LONG_WAIT).toBe('dns');
+    await expect.poll(() => call(), { interval: 2 }).toBe('dns');
   },
 );
 

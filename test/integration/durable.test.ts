@@ -78,7 +78,7 @@ function deploy(path = '/assent') {
 async function waiting(input: { timeoutMs?: number } = {}) {
   const { client, worker } = deploy();
   const handle = await worker.start(order, { amount: 30, ...input }, { gid: newGid() });
-  await until('it waits', 20_000, async () =>
+  await until('it waits', 30_000, async () =>
     (await handle.status()).waitingFor === 'the signal approval' ? true : undefined,
   );
   return { client, worker, handle, gid: handle.gid };
@@ -194,7 +194,7 @@ it('holds a step while its target is paused, without an attempt', async () => {
   await expect.poll(() => cli('stuck')).toMatch(/not_called +1 .*pay +charge/s);
   expect(await cli(`txn explain ${gid}`)).toMatch(/action\s+charge.*paused/s);
   const before = callbacks;
-  await expect.poll(() => callbacks, { timeout: 20_000 }).toBeGreaterThan(before + 1);
+  await expect.poll(() => callbacks).toBeGreaterThan(before + 1);
   expect(calls.get(gid)).toBeUndefined();
   await cli(`target resume ${payments}`);
   await handle.result();

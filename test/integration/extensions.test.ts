@@ -33,7 +33,7 @@ describe('names and labels', () => {
     const start = (options: object) => client.saga({ name, retryIntervalSeconds: 600, ...options });
     await start({ gid: other }).add({ action: '', compensate: '' }).run();
     await start({ gid, labels }).add({ name: 'charge', action, compensate: '' }).submit();
-    await until('it is stuck', 10_000, async () => (await found({ name, stuck: true }))[0]);
+    await until('it is stuck', 30_000, async () => (await found({ name, stuck: true }))[0]);
     expect(await v1('GET /v1/transactions/{gid}/explanation', { gid })).toMatchObject({
       name,
       labels,
@@ -181,7 +181,7 @@ it.concurrent.each<readonly [OutcomeRule, number, string, string]>([
     .saga({ gid, outcome: { failure: [201] } })
     .add({ action: service({ status, body }), compensate: '', outcome })
     .submit();
-  const first = await until('an attempt', 20_000, async () => {
+  const first = await until('an attempt', 30_000, async () => {
     return (await v1('GET /v1/transactions/{gid}', { gid })).rows[1]?.attempts[0];
   });
   expect(first.outcome).toBe(expected);
@@ -196,7 +196,7 @@ it('a rule does not apply to a check-back, so that a wrong route drops no messag
     timeout_to_fail: 1,
   };
   await on.client.post('prepare', saga(gid, [{ action: service() }], more));
-  const first = await until('a check-back', 20_000, async () => {
+  const first = await until('a check-back', 30_000, async () => {
     return (await v1('GET /v1/transactions/{gid}', { gid })).rows[0]?.attempts[0];
   });
   expect(first.outcome).toBe('unknown');

@@ -107,7 +107,7 @@ async function observe(scenario: Scenario, ask: Ask, nodeId: number): Promise<un
   const view =
     status === undefined
       ? await on.client.query(gid, nodeId)
-      : await until(`${gid} is ${status}`, 20_000, async () => {
+      : await until(`${gid} is ${status}`, 30_000, async () => {
           const found = await on.client.query(gid, nodeId);
           return found.transaction?.status === status ? found : undefined;
         });

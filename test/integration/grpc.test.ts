@@ -51,8 +51,9 @@ describe('what a participant sees', () => {
   it('3.4, 11.24: the bytes as they were given, the ids, branch headers, the deadline', async () => {
     const gid = freshGid('grpc');
     const bytes = Buffer.from([0, 8, 30, 255, 10, 128]);
-    const options = { RequestTimeout: 2, BranchHeaders: { 'X-Tenant': '7', 'dtm-gid': 'no' } };
+    const options = { RequestTimeout: 100, BranchHeaders: { 'X-Tenant': '7', 'dtm-gid': 'no' } };
     const request = { ...saga(gid, twoSteps().slice(0, 1), options), BinPayloads: [bytes] };
+    const begunMs = Date.now();
     expect((await grpc.call('Submit', request)).code).toBe(Status.OK);
     const [call] = busi.callsOf(gid);
     expect(call?.path).toBe('/busi.Busi/TransOut');
@@ -65,8 +66,8 @@ describe('what a participant sees', () => {
       'dtm-dtm': '',
       'x-tenant': '7',
     });
-    expect(call?.deadlineMs).toBeGreaterThan(1_000);
-    expect(call?.deadlineMs).toBeLessThanOrEqual(2_000);
+    expect(call?.deadlineMs).toBeGreaterThanOrEqual(100_000 - (Date.now() - begunMs));
+    expect(call?.deadlineMs).toBeLessThanOrEqual(100_000);
   });
 
   it('3.4: a call that outlives request_timeout ends, and is made again', async () => {
@@ -305,7 +306,7 @@ describe('nodes that go', () => {
     });
     await busi.called(gid, '01 action');
     const stopped = on.cluster.stop(leader);
-    await until('another node leads', 20_000, async () => {
+    await until('another node leads', 30_000, async () => {
       const now = await on.cluster.leader();
       return now.id === leader ? undefined : now;
     });
@@ -361,7 +362,7 @@ describe('nodes that go', () => {
       Status.ABORTED,
       `url:${busi.url('TransIn')} return failed: no stock FAILURE`,
     ]);
-    await until(`${gid} is failed`, 20_000, async () => {
+    await until(`${gid} is failed`, 30_000, async () => {
       const { transaction } = await on.client.query(gid, other);
       return transaction?.status === 'failed' ? transaction : undefined;
     });

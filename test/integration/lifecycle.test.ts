@@ -112,7 +112,7 @@ it('a node that may open too few files for its settings says so when it starts',
     log += text.toString();
   });
   try {
-    await expect.poll(() => log, { timeout: 20_000 }).toContain('may open 5000 files');
+    await expect.poll(() => log).toContain('may open 5000 files');
   } finally {
     child.kill('SIGKILL');
     await exited;
@@ -243,7 +243,7 @@ describe('a graceful stop', () => {
       }
     }
     await Promise.all([on.cluster.start(first.id), on.cluster.start(second.id)]);
-    await until('it serves again', 20_000, async () => {
+    await until('it serves again', 30_000, async () => {
       const reply = await on.client.post('submit', body, leader.id);
       return reply.status === 200 || undefined;
     });

@@ -318,9 +318,7 @@ describe('abort, forceStop, resetNextCronTime', () => {
     expectReply(await on.client.post('forceStop', { gid }), 200, SUCCESS_TEXT);
     expect(await on.client.branches(gid)).toEqual(['prepared', 'prepared']);
     open();
-    await expect
-      .poll(() => on.client.branches(gid), { timeout: 10_000 })
-      .toEqual(['prepared', 'succeed']);
+    await expect.poll(() => on.client.branches(gid)).toEqual(['prepared', 'succeed']);
     expect((await on.client.transaction(gid)).status).toBe('failed');
   });
 

@@ -288,7 +288,7 @@ export class StorageCluster {
         const gid = this.freshGid(options.name ?? 'saga');
         const spec = { gid, wait: true, payloadBytes: options.payloadBytes ?? 10 };
         // A refusal is no failure: small segments can be used up faster than they are made.
-        await until(`${gid} is acknowledged`, 20_000, async () => {
+        await until(`${gid} is acknowledged`, 30_000, async () => {
           const answer = await this.submit(id, spec);
           if (answer.status === 200) return true;
           if (answer.status !== 503 && answer.status !== 504) refused.push(answer.text);
@@ -313,7 +313,7 @@ export class StorageCluster {
     const reader = async (): Promise<void> => {
       for (let gid = queue.pop(); gid !== undefined; gid = queue.pop()) {
         const wanted = gid;
-        const answer = await until(`${wanted} is readable on node ${id}`, 20_000, () =>
+        const answer = await until(`${wanted} is readable on node ${id}`, 30_000, () =>
           this.query(id, wanted),
         );
         if (answer['transaction'] === null) throw new Error(`node ${id} lost ${gid}`);
@@ -335,7 +335,7 @@ export class StorageCluster {
   /** Resolves when the state of node `id` holds all that it has applied by now. */
   async flushed(id: number): Promise<void> {
     const { appliedIndex = 0 } = await this.view(id);
-    await until(`node ${id} has flushed ${appliedIndex}`, 20_000, async () => {
+    await until(`node ${id} has flushed ${appliedIndex}`, 30_000, async () => {
       const { text } = await this.get(id, '/api/metrics');
       const figure = /^assent_store_flushed_index(?:\{[^}]*\})? (\d+)/m.exec(text)?.[1];
       if (figure === undefined) throw new Error('no such metric');

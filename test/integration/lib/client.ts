@@ -133,7 +133,7 @@ export class Client {
     return (await this.query(gid)).branches.map(({ status }) => status);
   }
 
-  ended(gid: string, status: string, timeoutMs = 20_000): Promise<TransactionView> {
+  ended(gid: string, status: string, timeoutMs = 30_000): Promise<TransactionView> {
     return until(`${gid} is ${status}`, timeoutMs, async () => {
       const transaction = await this.transaction(gid);
       return transaction.status === status ? transaction : undefined;

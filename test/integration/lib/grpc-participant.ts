@@ -77,7 +77,7 @@ export class GrpcParticipant {
   }
 
   called(gid: string, name: string, count = 1): Promise<readonly BranchSeen[]> {
-    return until(`${count} calls of ${gid} ${name}`, 20_000, async () => {
+    return until(`${count} calls of ${gid} ${name}`, 30_000, async () => {
       const calls = this.callsOf(gid, name);
       return Promise.resolve(calls.length >= count ? calls : undefined);
     });

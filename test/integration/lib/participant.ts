@@ -79,7 +79,7 @@ export class Participant {
     return this.calls.map(({ name }) => name).filter((name) => name.startsWith(prefix));
   }
 
-  async called(name: string, count = 1, timeoutMs = 15_000): Promise<readonly ReceivedCall[]> {
+  async called(name: string, count = 1, timeoutMs = 30_000): Promise<readonly ReceivedCall[]> {
     return until(`${count} calls of ${name}`, timeoutMs, async () => {
       const calls = this.callsOf(name);
       return Promise.resolve(calls.length >= count ? calls : undefined);

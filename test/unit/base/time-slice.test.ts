@@ -1,38 +1,32 @@
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '../../../src/base/system.ts';
 import { type Pace, REQUEST_PACE, TimeSlice } from '../../../src/base/time-slice.ts';
-import { ManualClock } from '../../helpers/manual-clock.ts';
+import { ManualClock } from '../../helpers/scheduler-clock.ts';
 
 const PIECE_MS = 3;
 
-function work(): void {
-  const endMs = performance.now() + PIECE_MS;
-  while (performance.now() < endMs);
-}
-
-async function makeAnswer(pieces: number, done: (piece: number) => void): Promise<void> {
-  const timeSlice = new TimeSlice(systemClock, REQUEST_PACE);
+async function makeAnswer(
+  clock: ManualClock,
+  pieces: number,
+  done: (piece: number) => void,
+): Promise<void> {
+  const timeSlice = new TimeSlice(clock, REQUEST_PACE);
   for (let piece = 0; piece < pieces; piece += 1) {
     if (piece > 0) await timeSlice.yieldIfOver();
-    work();
+    clock.nowMs += PIECE_MS;
     done(piece);
   }
 }
 
 describe('time slices of requests', () => {
   it('lets one of many large answers go on in each turn of the event loop, that with the fewest first', async () => {
+    const clock = new ManualClock();
     const turns: string[][] = [[]];
-    let isRunning = true;
-    const nextTurn = (): void => {
+    for (const name of ['a', 'b', 'c'])
+      void makeAnswer(clock, 4, (piece) => turns.at(-1)?.push(`${name}${piece}`));
+    while (clock.timerCount > 0) {
       turns.push([]);
-      if (isRunning) setImmediate(nextTurn);
-    };
-    setImmediate(nextTurn);
-    const answers = ['a', 'b', 'c'].map((name) =>
-      makeAnswer(4, (piece) => turns.at(-1)?.push(`${name}${piece}`)),
-    );
-    await Promise.all(answers);
-    isRunning = false;
+      await clock.advance(1);
+    }
     const [first = [], ...others] = turns;
     // The beginning of each waits for nobody: most answers are no longer.
     expect(first).toEqual(['a0', 'b0', 'c0']);
@@ -40,33 +34,25 @@ describe('time slices of requests', () => {
     expect(others.flat()).toEqual(['a1', 'b1', 'c1', 'a2', 'b2', 'c2', 'a3', 'b3', 'c3']);
   });
 
-  it('leaves others many turns after each of its own', async () => {
-    let [turns, isRunning] = [0, true];
-    const nextTurn = (): void => {
-      turns += 1;
-      if (isRunning) setImmediate(nextTurn);
-    };
-    setImmediate(nextTurn);
-    const timeSlice = new TimeSlice(systemClock, REQUEST_PACE);
-    for (let piece = 0; piece < 20; piece += 1) {
-      const endMs = performance.now() + 3;
-      while (performance.now() < endMs);
-      await timeSlice.yieldIfOver();
-    }
-    isRunning = false;
-    expect(turns).toBeGreaterThan(200);
+  it('leaves others 8 ms after each slice of its own', async () => {
+    const clock = new ManualClock();
+    const endsMs: number[] = [];
+    void makeAnswer(clock, 4, () => endsMs.push(clock.nowMs));
+    await clock.advance(1_000);
+    expect(endsMs.slice(1).map((endMs, at) => endMs - PIECE_MS - endsMs[at]!)).toEqual([8, 8, 8]);
   });
 
   it('lets short answers pass long ones that were begun before', async () => {
+    const clock = new ManualClock();
     const ended: string[] = [];
-    const make = async (name: string, pieces: number): Promise<void> => {
-      await makeAnswer(pieces, () => undefined);
-      ended.push(name);
-    };
-    let pieces = 0;
-    const long = makeAnswer(20, () => (pieces += 1)).then(() => ended.push('long'));
-    while (pieces < 8) await new Promise(setImmediate);
-    await Promise.all([long, make('longer', 20), make('short', 4)]);
+    let pieceCount = 0;
+    const begin = (name: string, pieces: number): void =>
+      void makeAnswer(clock, pieces, () => (pieceCount += 1)).then(() => ended.push(name));
+    begin('long', 20);
+    while (pieceCount < 8) await clock.advance(1);
+    begin('longer', 20);
+    begin('short', 4);
+    await clock.advance(1_000);
     expect(ended).toEqual(['short', 'long', 'longer']);
   });
 });

@@ -12,6 +12,7 @@ import { ExplorationError } from '../../../src/testing/index.ts';
 import { freePort } from '../../helpers/free-ports.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
 import { begun, S, status, undoable, world } from './durable/world.ts';
+import { ONE_ROUND } from './lib/timeouts.ts';
 
 type Client = typeof own;
 
@@ -140,7 +141,7 @@ it("knows another test kit's error", async () => {
 
 it("reads Node's errors, so a refused connection has done nothing", async () => {
   const endpoints = [`http://127.0.0.1:${await freePort()}`];
-  const client = new other.DtmClient({ endpoints, totalTimeoutMs: 300 });
+  const client = new other.DtmClient({ endpoints, ...ONE_ROUND });
   const submitted = client.saga().add({ action: `${S}/a`, compensate: '' });
   await expect(submitted.submit()).rejects.toMatchObject({ code: 'UNAVAILABLE', outcome: 'none' });
 });

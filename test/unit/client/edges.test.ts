@@ -24,6 +24,7 @@ import {
   serveBranch,
 } from '../../../src/client/index.ts';
 import { deadUrl, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
+import { ONE_ROUND } from './lib/timeouts.ts';
 
 afterEach(stopServers);
 
@@ -261,11 +262,7 @@ describe('an attempt of unknown outcome', () => {
   it('is not undone by a later refusal whose transaction is still open', async () => {
     const losing = await startServer(() => ({ drop: true }));
     const dead = await deadUrl();
-    const client = new DtmClient({
-      endpoints: [losing.url, dead],
-      totalTimeoutMs: 200,
-      pauseMs: 1,
-    });
+    const client = new DtmClient({ endpoints: [losing.url, dead], ...ONE_ROUND });
     const run = client.tcc(() => Promise.resolve());
     await expect(run).rejects.toMatchObject({ code: 'UNAVAILABLE', outcome: 'unknown' });
   });

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { DtmClient, defineWorkflow } from '../../../src/client/index.ts';
+import { holdTimers } from '../../helpers/held-timers.ts';
 import { deadUrl, refusal, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
 import { LONG_TIMEOUTS, ONE_ROUND } from './lib/timeouts.ts';
 
@@ -33,12 +34,15 @@ describe('failover', () => {
   });
 
   it('asks the next endpoint when an answer never comes, or the connection drops', async () => {
-    const silent = await startServer(() => ({ hang: true }));
+    const expire = holdTimers((delayMs) => delayMs === 200);
+    const silent = await startServer(() => {
+      expire();
+      return { hang: true };
+    });
     const dropping = await startServer(() => ({ drop: true }));
     const third = await startServer();
     await submit([silent.url, dropping.url, third.url], { attemptTimeoutMs: 200 });
-    // On a busy machine the third one can be too late as well, and is asked again in the next round.
-    expect(new Set(third.routes)).toEqual(new Set(['submit']));
+    for (const server of [silent, dropping, third]) expect(server.routes).toEqual(['submit']);
   });
 
   it('retries a long poll without waiting, and then waits again', async () => {
@@ -99,9 +103,7 @@ describe('failover', () => {
 
   it('says outcome unknown once one attempt may have been carried out', async () => {
     const dropping = await startServer(() => ({ drop: true }));
-    await expect(
-      submit([dropping.url, await deadUrl()], { totalTimeoutMs: 400 }),
-    ).rejects.toMatchObject({
+    await expect(submit([dropping.url, await deadUrl()], ONE_ROUND)).rejects.toMatchObject({
       code: 'UNAVAILABLE',
       outcome: 'unknown',
     });

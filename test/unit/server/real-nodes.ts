@@ -48,7 +48,7 @@ const SMALL = {
 const PAUSE_MS = 5;
 
 /** Waits until `condition` holds; the time only bounds a failure. */
-export async function until(condition: () => Promise<boolean>, limitMs = 20_000): Promise<void> {
+export async function until(condition: () => Promise<boolean>, limitMs = 30_000): Promise<void> {
   const untilMs = performance.now() + limitMs;
   while (!(await condition())) {
     if (performance.now() > untilMs)

@@ -183,19 +183,20 @@ export function reflectionStatus(flags: Flags): Promise<string> {
   });
 }
 
-/** Sends one alert to a webhook that takes it and never answers. */
-export async function alertOf(flags: Flags) {
+/** Sends one alert to a webhook that takes it. */
+export async function alertOf(flags: Flags, { isSilent = false } = {}) {
   let path: string | undefined;
   let headers = {};
-  const hook = createServer((request) => {
+  const hook = createServer((request, response) => {
     path = request.url;
     headers = request.headers;
+    if (!isSilent) response.end();
   });
   await new Promise<void>((done) => hook.listen(0, '127.0.0.1', done));
   const { port } = hook.address() as AddressInfo;
   const sender = alertWebHook(
     configWith({
-      'alerts.timeoutMs': '100',
+      'alerts.timeoutMs': '30s',
       ...flags,
       'alerts.webHook': `http://127.0.0.1:${port}/hook?a=1`,
     }),

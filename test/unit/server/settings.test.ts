@@ -253,25 +253,21 @@ const PROOFS: Proofs = {
   },
   ...CALL_SECRET_PROOFS,
   'alerts.webHook': {
-    // On a busy machine the time of an alert can be over before it is sent.
-    shows: () => expect.poll(async () => (await alertOf({})).path).toBe('/hook?a=1'),
+    shows: async () => expect((await alertOf({})).path).toBe('/hook?a=1'),
   },
   'alerts.signingSecret': {
     shows: async () => {
       const secrets = ['a', 'b'].map((letter) => `whsec_${btoa(letter.repeat(32))}`);
-      const verified = async () => {
-        const { headers } = await alertOf({ 'alerts.signingSecret': secrets.join() });
-        return secrets.map((secret) => new Webhook(secret).verify(alertBody(ALERT), headers));
-      };
-      await expect
-        .poll(verified, { timeout: 20_000 })
-        .toMatchObject([{ id: ALERT.id }, { id: ALERT.id }]);
+      const { headers } = await alertOf({ 'alerts.signingSecret': secrets.join() });
+      const verified = secrets.map((one) => new Webhook(one).verify(alertBody(ALERT), headers));
+      expect(verified).toMatchObject([{ id: ALERT.id }, { id: ALERT.id }]);
     },
   },
   'alerts.retryLimit': number(4, 'replica.alerts.retryLimit'),
   'alerts.timeoutMs': {
     shows: async () => {
-      const { outcome, durationMs } = await alertOf({ 'alerts.timeoutMs': '150' });
+      const flags = { 'alerts.timeoutMs': '150' };
+      const { outcome, durationMs } = await alertOf(flags, { isSilent: true });
       expect(outcome).toEqual({ delivered: false, reason: 'timeout: no response within 150 ms' });
       expect(durationMs).toBeGreaterThanOrEqual(149);
     },

@@ -1,12 +1,14 @@
 // The adapter of alerts: one POST per attempt, against a real socket on loopback.
 
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { AlertOutcome } from '../../../../src/engine/alerts/index.ts';
 import { AlertWebHook, alertBody } from '../../../../src/server/dtm/alert-payload.ts';
 import { ALERT } from '../../../helpers/alert.ts';
+import { holdTimers } from '../../../helpers/held-timers.ts';
 import { testEgress } from '../fakes.ts';
 
 interface Seen {
@@ -100,13 +102,12 @@ describe('the alert webhook (docs/protocol.md §9)', () => {
     opened.server?.close();
     // Its status has said that it was delivered; nobody waits for more.
     const endless = await serve((response) => response.writeHead(200).write('…'));
-    // On a busy machine the status itself can be too late.
-    const sendAgain = async () => {
-      const outcome = await send(`http://127.0.0.1:${endless.port}/`, 50);
-      if (!outcome.delivered) await opened.hook?.close();
-      return outcome;
-    };
-    await expect.poll(sendAgain).toEqual({ delivered: true });
+    const timeoutMs = 600_001;
+    const expire = holdTimers((delayMs) => delayMs === timeoutMs);
+    const onStatus = (): void => void setImmediate(expire);
+    subscribe('undici:request:headers', onStatus);
+    onTestFinished(() => void unsubscribe('undici:request:headers', onStatus));
+    expect(await send(`http://127.0.0.1:${endless.port}/`, timeoutMs)).toEqual({ delivered: true });
   });
 
   it('obeys the egress policy', async () => {

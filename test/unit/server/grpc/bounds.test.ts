@@ -3,6 +3,7 @@
 import { connect } from 'node:net';
 import { compressionAlgorithms, status as Status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
+import { holdTimers } from '../../../helpers/held-timers.ts';
 import { applied, transaction } from '../fakes.ts';
 import {
   closeAfterEach,
@@ -38,11 +39,13 @@ describe('bounds', () => {
       });
     coordinator.wait = { kind: 'final', transaction: transaction() };
     const request = saga({ TransOptions: { WaitResult: true } });
-    let outcome: Outcome;
-    // On a busy machine the time can be over before the call has arrived.
-    do outcome = await call('Submit', request, { deadlineMs: 50 });
-    while (coordinator.requests.length === 0);
-    expect(outcome.code).toBe(Status.DEADLINE_EXCEEDED);
+    // Both ends set a timer for what is left of the deadline.
+    const deadlineMs = 36_000_000;
+    const expire = holdTimers((delayMs) => delayMs > deadlineMs / 2 && delayMs <= deadlineMs);
+    const outcome = call('Submit', request, { deadlineMs });
+    await until(() => coordinator.requests.length === 1);
+    expire();
+    expect((await outcome).code).toBe(Status.DEADLINE_EXCEEDED);
     expect(finished).toBe(false);
     finish();
     await until(() => coordinator.waits.length === 1);

@@ -60,7 +60,7 @@ describe('which connections are closed', () => {
     const [flood, gone] = [connection(), connection()];
     gone.destroy();
     flood.bytesRead += 2 * MIB;
-    await expect.poll(() => flood.isClosed, { timeout: 10_000 }).toBe(true);
+    await expect.poll(() => flood.isClosed).toBe(true);
   });
 
   it('one that sends less at a time but never stops', () => {

@@ -87,13 +87,12 @@ describe('when too many watch', () => {
 });
 
 it('those who watch are told that a node is ready again', async () => {
-  const longWait = { timeout: 10_000 };
   let leaderMissingMs = 0;
   const { service, watch } = fixture(statusSource({ leaderMissingMs: () => leaderMissingMs }));
   const [call] = watch('one:1');
   leaderMissingMs = 60_000;
-  await expect.poll(() => call?.told.at(-1), longWait).toBe('NOT_SERVING');
+  await expect.poll(() => call?.told.at(-1)).toBe('NOT_SERVING');
   leaderMissingMs = 0;
-  await expect.poll(() => call?.told, longWait).toEqual(['SERVING', 'NOT_SERVING', 'SERVING']);
+  await expect.poll(() => call?.told).toEqual(['SERVING', 'NOT_SERVING', 'SERVING']);
   service.close();
 });

@@ -20,6 +20,7 @@ import { Admission } from '../../../../src/server/listener/admission.ts';
 import { Health } from '../../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
 import { createGrpcServer } from '../../../../src/server/node/grpc-api.ts';
+import { holdTimers } from '../../../helpers/held-timers.ts';
 import {
   configWith,
   FakeCoordinator,
@@ -32,6 +33,8 @@ import {
 
 const MIB = 1024 * 1024;
 const SHORT_TIMEOUT = { 'api.headersTimeoutMs': '800', 'api.receiveTimeoutMs': '800' };
+/** For the calls that follow, which must not run out of time. */
+const holdShortTimeout = () => holdTimers((delayMs) => delayMs === 800);
 const servers: GrpcServer[] = [];
 const sessions: ClientHttp2Session[] = [];
 
@@ -146,6 +149,7 @@ describe('gRPC messages that are still arriving', () => {
     const codes = await Promise.all(streams.map(closed));
     expect(codes).toEqual([constants.NGHTTP2_CANCEL, constants.NGHTTP2_CANCEL]);
     await expect.poll(bytesInFlight).toBe(0);
+    holdShortTimeout();
     expect(await newGid(port)).toBeUndefined();
   });
 
@@ -155,6 +159,7 @@ describe('gRPC messages that are still arriving', () => {
     // A whole message, but the client never says that it is the last.
     stream.write(Buffer.from('\0\0\0\0\x09\x0a\x01g\x12\x04saga', 'latin1'));
     expect(await closed(stream)).toBe(constants.NGHTTP2_CANCEL);
+    holdShortTimeout();
     expect(await newGid(port)).toBeUndefined();
     expect(coordinator.requests).toEqual([]);
   });

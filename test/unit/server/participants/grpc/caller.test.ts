@@ -12,8 +12,8 @@ import { encodeWorkflowData } from '../../../../../src/server/participants/grpc/
 import { metadataText, parseGrpcUrl } from '../../../../../src/server/participants/grpc/request.ts';
 import { answerOk, answerStatus } from '../../../../helpers/grpc-service.ts';
 import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
-import { realClock } from '../../../../helpers/scheduler-clock.ts';
 import { branchCall, callOnce, until } from '../../../../helpers/scheduler-http.ts';
+import { turnClock } from '../../../../helpers/turn-clock.ts';
 import { caller, closeAfterEach, grpcCall, like, listen, service } from './caller-fixture.ts';
 
 closeAfterEach();
@@ -77,17 +77,32 @@ describe('the call (docs/protocol.md §3.4)', () => {
   });
 
   it('3.4 tells the service its deadline, and is over when that has passed', async () => {
-    const s = await service(() => undefined);
-    // The service counts in real time, so the caller must too.
-    const c = caller({}, OPEN_EGRESS, dns.lookup, realClock);
-    const outcome = await callOnce(c, grpcCall(s.address, { timeoutMs: 1_000 }));
+    const cancelled: unknown[] = [];
+    const silent = createServer().on('stream', (stream: ServerHttp2Stream, headers) => {
+      stream.on('close', () => cancelled.push(headers['grpc-timeout']));
+    });
+    const outcome = await callOnce(caller(), grpcCall(await listen(silent), { timeoutMs: 250 }));
     expect(outcome).toMatchObject({
       kind: 'unknown',
-      detail: 'busi.Busi/TransIn did not answer within 1000 ms',
+      detail: 'busi.Busi/TransIn did not answer within 250 ms',
     });
-    expect(s.seen[0]?.deadlineMs).toBeGreaterThan(0);
-    expect(s.seen[0]?.deadlineMs).toBeLessThanOrEqual(1_000);
-    await until(() => s.seen[0]?.cancelled() === true);
+    await until(() => cancelled.length > 0);
+    expect(cancelled).toEqual(['250m']);
+  });
+
+  it('3.4 has timed out too if the service is the first to notice the deadline', async () => {
+    const timeoutMs = 600_000;
+    let aheadMs = 0;
+    const clock = { ...turnClock, monotonicMs: () => turnClock.monotonicMs() + aheadMs };
+    const s = await service((_call, answer) => {
+      aheadMs = timeoutMs;
+      answer({ code: Status.DEADLINE_EXCEEDED });
+    });
+    const c = caller({}, OPEN_EGRESS, dns.lookup, clock);
+    expect(await callOnce(c, grpcCall(s.address, { timeoutMs }))).toMatchObject({
+      kind: 'unknown',
+      detail: 'busi.Busi/TransIn did not answer within 600000 ms',
+    });
   });
 
   it.each([

@@ -80,7 +80,7 @@ it('reads no more of an answer than its reader takes', async () => {
         before = sentBytes;
         return isStill;
       },
-      { interval: 300, timeout: 20_000 },
+      { interval: 300 },
     )
     .toBe(true);
   // What the system keeps for a connection of this machine is a few megabytes.
