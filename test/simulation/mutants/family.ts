@@ -67,8 +67,8 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
     'false',
   ]),
   mutant('orphanRunsOn', 5, 'the children of a parent that was stopped by force never end', [
-    REPORTS,
-    'hasEnded && forced !== undefined',
+    'engine/execution/transaction-table.ts',
+    'saved.state.forced !== undefined && before?.state.forced === undefined',
     'false',
   ]),
   mutant('nextRunUndoesChild', 2, 'a rollback cancels the child of an earlier run', [
