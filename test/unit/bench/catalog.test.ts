@@ -12,7 +12,7 @@ const NO_BENCHMARKS = ['catalog.ts', 'run.ts', 'floor.ts', 'production/run.ts'];
 
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
-it('lists every bench/NAME.ts and bench/NAME/run.ts, and nothing else', () => {
+it('lists every program of the folder, and nothing else', () => {
   const files = readdirSync(join(ROOT, 'bench'), { withFileTypes: true }).flatMap((entry) => {
     const { name } = entry;
     if (!entry.isDirectory()) return name.endsWith('.ts') ? [name] : [];
