@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs, from Debian's own packages, what `npm run test:interop` and `npm run test:databases` need
 # and this machine lacks: the databases, a JDK with Maven, Python's venv, Go where Debian's is new
-# enough. Needs root and apt-get; without them, or for what cannot be had, it says so and leaves the
-# rest to the run, which skips what is absent. Nothing is started: tests start their own servers.
+# enough. Needs root and apt-get; without them it says so, and installs nothing. Debian keeps only the
+# latest patch of a package, so its release is the pin. Nothing is started: tests start their own servers.
 set -euo pipefail
 
 if [ "$(id -u)" -ne 0 ] || ! command -v apt-get > /dev/null; then
@@ -25,6 +25,7 @@ needs mariadb-client-core mariadb
 needs postgresql /usr/lib/postgresql/*/bin/postgres
 needs redis-server redis-server
 needs rsync rsync
+needs iproute2 ip /usr/sbin/ip
 needs default-jdk-headless javac
 needs maven mvn
 # A Python that is not Debian's brings its own.
@@ -41,7 +42,8 @@ needs etcd-server etcd
 needs etcd-client etcdctl
 needs systemd systemd-analyze
 
-if [ "${#wanted[@]}" -eq 0 ]; then
+# An interrupted install leaves programs whose packages are not configured, or lack their libraries.
+if [ "${#wanted[@]}" -eq 0 ] && [ -z "$(dpkg --audit)" ]; then
   echo "interop: nothing to install"
   exit 0
 fi
@@ -56,10 +58,13 @@ fi
 if ! apt-get update --quiet --quiet; then
   echo "interop: Debian's package lists cannot be had; trying with those that are here"
 fi
-for package in "${wanted[@]}"; do
-  if apt-get install --quiet --quiet --yes --no-install-recommends "$package" > /dev/null; then
-    echo "interop: installed $package"
-  else
-    echo "interop: $package cannot be had here"
-  fi
-done
+install() {
+  apt-get install --quiet --quiet --yes --no-install-recommends --option DPkg::Lock::Timeout=600 "$@" > /dev/null
+}
+if [ -n "$(dpkg --audit)$(ls /var/lib/dpkg/updates)" ]; then
+  # What this cannot configure, apt completes.
+  dpkg --configure --pending || true
+  install --fix-broken
+fi
+install "${wanted[@]}"
+echo "interop: installed ${wanted[*]}"

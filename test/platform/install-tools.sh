@@ -3,5 +3,8 @@
 # Name this folder in ASSENT_TOOLS. The others come from test/interop/install-debian.sh.
 set -euo pipefail
 folder="${1:?usage: test/platform/install-tools.sh FOLDER}"
-micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge \
-  'kubernetes-helm=4' 'kubernetes-server=1.34' 'kubernetes-client=1.34' 'docker-compose=5' minio-server rclone consul syft
+packages=(kubernetes-helm==4.2.0)
+# The smoke test of the chart needs no more.
+[[ -n "${ONLY_HELM:-}" ]] || packages+=(kubernetes-server==1.34.3 kubernetes-client==1.34.3 docker-compose==5.5.1
+  minio-server==2025.01.20.14.49.07 rclone==1.73.3 consul==1.7.3 syft==1.44.0)
+micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge "${packages[@]}"
