@@ -56,8 +56,18 @@ const INTEGRATION_WITH_LIBRARIES = [
 ];
 const LIBRARIES = { ASSENT_API__STACK: 'libraries' };
 
+/** They say which run of CI has a test (docs/testing.md §CI). */
+const TAGS = [
+  { name: 'smoke', description: 'Stands for its suite in the default run.' },
+  { name: 'release', description: 'A slow variant, which only `.ci/run release` has.' },
+];
+
+/** For real nodes (test/helpers/chosen-timeouts.ts). */
+const LONG_TIMEOUTS = { ASSENT_TEST_TIMEOUTS: 'long' };
+
 /** What every kind of test has, so that a slow machine does not fail it. */
 const STEADY = {
+  tags: TAGS,
   testTimeout: HANGS_AFTER_MS,
   hookTimeout: HANGS_AFTER_MS,
   expect: { poll: { timeout: HANGS_AFTER_MS / 2, interval: 10 } },
@@ -139,6 +149,7 @@ export default defineConfig({
         test: {
           name: 'integration',
           include: ['test/integration/**/*.test.ts'],
+          env: LONG_TIMEOUTS,
           ...STEADY,
           fileParallelism: false,
         },
@@ -147,7 +158,7 @@ export default defineConfig({
         test: {
           name: 'integration-libraries',
           include: INTEGRATION_WITH_LIBRARIES,
-          env: LIBRARIES,
+          env: { ...LIBRARIES, ...LONG_TIMEOUTS },
           ...STEADY,
           fileParallelism: false,
         },
@@ -157,6 +168,7 @@ export default defineConfig({
         test: {
           name: 'console',
           include: ['test/console/**/*.test.ts'],
+          env: LONG_TIMEOUTS,
           ...STEADY,
           expect: { poll: { timeout: HANGS_AFTER_MS / 2, interval: 100 } },
           testTimeout: 3 * HANGS_AFTER_MS,
@@ -169,6 +181,7 @@ export default defineConfig({
         test: {
           name: 'platform',
           include: ['test/platform/**/*.test.ts'],
+          env: LONG_TIMEOUTS,
           ...STEADY,
           testTimeout: 3 * HANGS_AFTER_MS,
           hookTimeout: 3 * HANGS_AFTER_MS,
@@ -189,17 +202,20 @@ export default defineConfig({
         // Needs a build and PostgreSQL, and for some files Go. A case has its own timeout.
         test: {
           name: 'conformance',
+          tags: TAGS,
           include: ['test/conformance/*.test.ts'],
+          env: LONG_TIMEOUTS,
           testTimeout: 10 * HANGS_AFTER_MS,
           hookTimeout: 10 * HANGS_AFTER_MS,
           fileParallelism: false,
-          maxConcurrency: 16,
+          maxConcurrency: 4,
         },
       },
       {
         // Needs a build, root, and the folder of test/lab/install.sh.
         test: {
           name: 'lab',
+          tags: TAGS,
           include: ['test/lab/**/*.test.ts'],
           expect: { poll: { timeout: 5 * HANGS_AFTER_MS, interval: 1_000 } },
           testTimeout: 15 * HANGS_AFTER_MS,
@@ -225,6 +241,7 @@ export default defineConfig({
         test: {
           name: 'abuse',
           include: ['test/hostile/abuse/**/*.test.ts'],
+          env: LONG_TIMEOUTS,
           ...STEADY,
           ...SHARED_WORKERS,
         },
@@ -234,6 +251,7 @@ export default defineConfig({
         test: {
           name: 'databases',
           include: ['test/databases/**/*.test.ts'],
+          env: LONG_TIMEOUTS,
           ...STEADY,
           fileParallelism: false,
           hookTimeout: 120_000,
@@ -243,6 +261,7 @@ export default defineConfig({
         test: {
           name: 'migration',
           include: ['test/migration/**/*.test.ts'],
+          env: LONG_TIMEOUTS,
           ...STEADY,
           fileParallelism: false,
           testTimeout: 10 * HANGS_AFTER_MS,

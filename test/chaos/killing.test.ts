@@ -1,6 +1,6 @@
 // Real processes, real signals, money at stake (P1–P6).
 //
-// ASSENT_CHAOS_KILLS (10) and ASSENT_CHAOS_CLIENTS (64) size the first test; CI runs it whole.
+// ASSENT_CHAOS_KILLS (10) and ASSENT_CHAOS_CLIENTS (64) size the first test.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -50,7 +50,9 @@ const submitTo = (url: string, timeoutMs: number) =>
   });
 
 describe('killing', () => {
-  it(`loses nothing while the leader is killed ${KILLS} times under ${CLIENTS} clients`, async () => {
+  it(`loses nothing while the leader is killed ${KILLS} times under ${CLIENTS} clients`, {
+    tags: 'smoke',
+  }, async () => {
     const cluster = await threeNodes();
     const run = await transfers(cluster, CLIENTS);
     await run.progress(200, 30_000);

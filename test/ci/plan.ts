@@ -1,64 +1,51 @@
-// Orders the suites of a run, and decides which of them fit into its time. Pure.
+// Turns the arguments of .ci/run into steps. Pure: neither the commit nor the machine selects a suite.
 
-import { AREAS } from './areas.ts';
+import type { Step } from './step.ts';
 import { SUITES, type Suite } from './suites.ts';
 
-export interface Planned {
-  readonly suite: Suite;
-  readonly reason: 'required' | 'changed' | 'rotation' | 'named';
+function smokeTestOf(suite: Suite): readonly Step[] {
+  if (suite.isRequired || suite.coveredBy !== undefined) return [];
+  const { name, load: _load, smoke, ...shared } = suite;
+  return [{ ...shared, name: `smoke-${name}`, tag: 'smoke', isRequired: true, ...smoke }];
 }
 
-export interface Changes {
-  /** Not committed, or in the last commit. */
-  readonly latest: readonly string[];
-  /** Since the previous release. Undefined: git lacks its commit, so all counts as changed. */
-  readonly all: readonly string[] | undefined;
-  /** Varies with the commit. */
-  readonly rotation: number;
-}
+export const DEFAULT_RUN: readonly Step[] = [
+  ...SUITES.filter(({ isRequired }) => isRequired),
+  ...SUITES.flatMap(smokeTestOf),
+];
 
-export function areaOf(path: string): string | undefined {
-  const rows = Object.keys(AREAS).filter((row) => path.startsWith(row));
-  return rows.toSorted((a, b) => b.length - a.length)[0];
-}
-
-export function suitesOf(paths: readonly string[]): readonly Suite[] {
-  const names = new Set(paths.flatMap((path) => AREAS[areaOf(path) ?? ''] ?? []));
-  const hasChangedTest = ({ files = [] }: Suite): boolean =>
-    paths.some((path) => files.some((file) => path.startsWith(file)));
-  return SUITES.filter((suite) => names.has(suite.name) || hasChangedTest(suite));
-}
-
-export function plan({ latest, all, rotation }: Changes): readonly Planned[] {
-  const required = SUITES.filter(({ isRequired }) => isRequired);
-  const changed = [...suitesOf(latest), ...(all === undefined ? SUITES : suitesOf(all))];
-  const others = SUITES.filter((suite) => !required.includes(suite) && !changed.includes(suite));
-  const first = rotation % Math.max(1, others.length);
-  const order = new Set([...required, ...changed, ...others.slice(first), ...others]);
-  return [...order].map((suite) => {
-    if (suite.isRequired) return { suite, reason: 'required' };
-    return { suite, reason: changed.includes(suite) ? 'changed' : 'rotation' };
-  });
-}
-
-/** For a run without a budget. No core idles while a suite waits to run alone, or for a long last one. */
-export function longestFirst(suites: readonly Suite[]): readonly Suite[] {
+/** After the required ones, the longest go first, so that no core idles beside a long last one. */
+function ordered(suites: readonly Suite[]): readonly Suite[] {
   const isAlone = ({ load }: Suite): number => Number(load === 'alone');
-  return suites.toSorted((a, b) => isAlone(b) - isAlone(a) || b.seconds - a.seconds);
+  return [
+    ...suites.filter(({ isRequired }) => isRequired),
+    ...suites
+      .filter(({ isRequired }) => !isRequired)
+      .toSorted((a, b) => isAlone(a) - isAlone(b) || b.seconds - a.seconds),
+  ];
 }
 
-export interface Progress {
-  readonly elapsedSeconds: number;
-  readonly budgetSeconds: number;
-  /** The suites that have ended: what the table says, and what they took. */
-  readonly expectedSeconds: number;
-  readonly tookSeconds: number;
+/** Empty if the word is no run, lane or suite. */
+export function suitesOf(word: string): readonly Step[] {
+  const suites = SUITES.filter(({ name, lane, isForRelease }) =>
+    [name, lane, isForRelease ? 'release' : 'full'].includes(word),
+  );
+  return suites.length > 0 ? ordered(suites) : DEFAULT_RUN.filter(({ name }) => name === word);
 }
 
-/** A required suite always starts. Another one only if it can be expected to end within the budget. */
-export function fits({ suite, reason }: Planned, progress: Progress): boolean {
-  if (reason === 'required' || reason === 'named') return true;
-  const { elapsedSeconds, budgetSeconds, expectedSeconds, tookSeconds } = progress;
-  const slowdown = expectedSeconds === 0 ? 1 : tookSeconds / expectedSeconds;
-  return elapsedSeconds + suite.seconds * slowdown <= budgetSeconds;
+/** Downloads go first. Any other setup goes before the first suite that needs it. */
+export function withSetups(suites: readonly Step[], setups: readonly Step[]): readonly Step[] {
+  const afterItsNeeds = (step: Step): readonly Step[] => [
+    ...setups.filter(({ name }) => step.needs?.includes(name)).flatMap(afterItsNeeds),
+    step,
+  ];
+  const steps = suites.flatMap((suite) =>
+    afterItsNeeds(suite.node ? { ...suite, needs: [...(suite.needs ?? []), 'nodes'] } : suite),
+  );
+  return [...new Set([...steps.filter(({ load }) => load === 'download'), ...steps])];
+}
+
+/** For a machine that makes no namespaces: the same steps, but those with ports run in turn. */
+export function withoutNamespaces(steps: readonly Step[]): readonly Step[] {
+  return steps.map((step) => ({ network: 'host', ...step }));
 }

@@ -1,61 +1,99 @@
 // The runner behind .ci/run, which describes its arguments.
 
 import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { readChanges } from './changes.ts';
-import { longestFirst, type Planned, plan } from './plan.ts';
+import { homedir, tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { DEFAULT_RUN, suitesOf, withoutNamespaces, withSetups } from './plan.ts';
+import { PassedSuites } from './record.ts';
 import { schedule } from './schedule.ts';
-import { Shell } from './shell.ts';
+import { setupsIn } from './setups.ts';
+import { hasNamespaces, Shell } from './shell.ts';
+import type { Step } from './step.ts';
 import { SUITES } from './suites.ts';
 
 const { env } = process;
-const BUDGET_SECONDS = Number(env['ASSENT_CI_BUDGET_SECONDS'] ?? 45 * 60);
-/** What still runs then fails, so that the run ends within 70 minutes. */
-const DEADLINE_SECONDS = 69 * 60;
+/** A default run that takes this long hangs, and fails. */
+const DEADLINE_MINUTES = 60;
 
-const words = process.argv.slice(2);
-const isDefault = words.length === 0 || words[0] === 'plan';
 const elapsedSeconds = (): number =>
   Number(env['ASSENT_CI_ELAPSED_SECONDS'] ?? 0) + process.uptime();
 
-function named(word: string): readonly Planned[] {
-  const suites = SUITES.filter(({ name, lane }) => ['full', name, lane].includes(word));
-  if (suites.length > 0) return longestFirst(suites).map((suite) => ({ suite, reason: 'named' }));
+function named(word: string): readonly Step[] {
+  const found = suitesOf(word);
+  if (found.length > 0) return found;
   console.error(`.ci/run: ${word} is no lane and no suite. The suites are:`);
-  console.error(SUITES.map(({ name }) => name).join(' '));
+  console.error([...new Set([...SUITES, ...DEFAULT_RUN])].map(({ name }) => name).join(' '));
   process.exit(2);
 }
 
-const planned = isDefault ? plan(readChanges()) : words.flatMap(named);
-if (words[0] === 'plan') {
-  for (const { suite, reason } of planned) console.log(`${reason.padEnd(9)} ${suite.name}`);
+const isPlan = process.argv[2] === 'plan';
+const words = process.argv.slice(isPlan ? 3 : 2);
+const isDefault = words.length === 0;
+const resumes = words.includes('full') || words.includes('release');
+const suites = isDefault ? DEFAULT_RUN : [...new Set(words.flatMap(named))];
+if (isPlan) {
+  console.log(suites.map(({ name }) => name).join('\n'));
   process.exit(0);
 }
 
+// Some tests run the installed programs as another user, who cannot enter root's home.
+const caches = process.getuid?.() === 0 ? '/var/cache' : join(homedir(), '.cache');
+const cache = resolve(env['ASSENT_CI_TOOLS'] ?? join(caches, 'assent-ci'));
 const scratch = mkdtempSync(join(tmpdir(), 'assent-ci-'));
-const tools = env['ASSENT_CI_TOOLS'] ?? join(scratch, 'tools');
-mkdirSync(tools, { recursive: true });
-// Some tests run the installed programs as another user.
-for (const folder of [scratch, tools]) chmodSync(folder, 0o755);
-const shell = new Shell(scratch, tools);
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => shell.stop());
-if (isDefault)
-  setTimeout(() => shell.stop(), 1_000 * (DEADLINE_SECONDS - elapsedSeconds())).unref();
+mkdirSync(cache, { recursive: true });
+for (const folder of [scratch, cache]) chmodSync(folder, 0o755);
 
-const unitStatus = env['ASSENT_CI_UNIT_STATUS'];
-const hasUnitFailed = unitStatus !== undefined && unitStatus !== '0';
-const stopsAtFailure = words[0] !== 'full';
-const { passed, failed, leftOut } = await schedule(
-  hasUnitFailed && stopsAtFailure ? [] : planned,
-  { run: (suite) => shell.run(suite), elapsedSeconds },
-  { budgetSeconds: BUDGET_SECONDS, stopsAtFailure },
-);
-if (unitStatus !== undefined) (hasUnitFailed ? failed : passed).push('npm install-test');
+const record = resumes ? new PassedSuites(cache, '.') : undefined;
+const due = suites.filter(({ name }) => record?.has(name) !== true);
+if (record !== undefined)
+  console.log(
+    `${suites.length - due.length} of ${suites.length} suites are recorded in ${record.folder}`,
+  );
+
+const stop = new AbortController();
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+  process.on(signal, () => stop.abort(`it was stopped by ${signal}`));
+if (isDefault) {
+  const leftMs = 1_000 * (60 * DEADLINE_MINUTES - elapsedSeconds());
+  setTimeout(() => stop.abort(`it has taken ${DEADLINE_MINUTES} minutes`), leftMs).unref();
+}
+
+const setups = setupsIn(cache);
+const shell = new Shell(scratch, setups, console.log);
+
+async function run(step: Step, signal: AbortSignal): Promise<string | undefined> {
+  const reason = await shell.run(step, signal);
+  const isPassedSuite = reason === undefined && due.some(({ name }) => name === step.name);
+  if (isPassedSuite && record?.add(step.name) === false)
+    console.log(`${step.name} is not recorded: the files have changed, or are not in git`);
+  return reason;
+}
+
+let steps = withSetups(due, setups);
+if (!hasNamespaces()) {
+  console.log('Namespaces need root, unshare and ip. Without them, suites with ports run in turn.');
+  steps = withoutNamespaces(steps);
+}
+const { passed, failed } = await schedule(steps, {
+  run,
+  signal: stop.signal,
+  stopsAtFailure: !resumes,
+});
 rmSync(scratch, { recursive: true, force: true });
+if (stop.signal.aborted) failed.set('the run', String(stop.signal.reason));
 
-for (const line of leftOut) console.log(`left out: ${line}`);
-for (const line of failed) console.log(`failed: ${line}`);
-console.log(`it took ${Math.round(elapsedSeconds())} s`);
-console.log(`${passed.length} passed, ${failed.length} failed, ${leftOut.length} skipped`);
-process.exitCode = failed.length > 0 ? 1 : 0;
+const total = {
+  name: 'total',
+  wallSeconds: Math.round(elapsedSeconds()),
+  cpuSeconds: shell.timings.reduce((sum, { cpuSeconds }) => sum + cpuSeconds, 0),
+};
+console.log('\nwall, s  CPU, s');
+for (const { name, wallSeconds, cpuSeconds } of [...shell.timings, total])
+  console.log(`${String(wallSeconds).padStart(7)} ${String(cpuSeconds).padStart(7)}  ${name}`);
+
+const notPassed = due.map(({ name }) => name).filter((name) => !passed.has(name));
+const unfinished = notPassed.filter((name) => !failed.has(name));
+if (unfinished.length > 0) console.log(`not finished: ${unfinished.join(' ')}`);
+for (const [name, reason] of failed) console.log(`failed: ${name}: ${reason}`);
+console.log(`${suites.length - notPassed.length} passed, ${failed.size} failed`);
+process.exitCode = failed.size > 0 ? 1 : 0;

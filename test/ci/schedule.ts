@@ -1,77 +1,76 @@
-// Runs a plan, two suites at a time, and says what became of each.
+// Runs steps in their order, as soon as their setups have passed and a slot is free.
 
-import { fits, type Planned } from './plan.ts';
-import type { Suite } from './suites.ts';
+import assert from 'node:assert/strict';
+import type { Step } from './step.ts';
 
-/** `unavailable`: something that it needs could not be installed. */
-export type Result = 'passed' | 'failed' | 'skippedTests' | 'unavailable';
-
-export interface Ports {
-  run(suite: Suite): Promise<Result>;
-  elapsedSeconds(): number;
-}
-
-export interface Options {
-  readonly budgetSeconds: number;
+export interface ScheduleDeps {
+  /** Why it has failed, or undefined. The signal ends it. */
+  run(step: Step, signal: AbortSignal): Promise<string | undefined>;
+  readonly signal: AbortSignal;
   readonly stopsAtFailure: boolean;
 }
 
+/** A step that is in neither was stopped, or was never started. */
 export interface Summary {
-  readonly passed: string[];
-  readonly failed: string[];
-  /** Each with the reason. None of them is required. */
-  readonly leftOut: string[];
+  readonly passed: Set<string>;
+  /** With the reasons. */
+  readonly failed: Map<string, string>;
 }
 
-const AT_ONCE = 2;
+const SLOTS = 2;
 
-export async function schedule(
-  planned: readonly Planned[],
-  ports: Ports,
-  { budgetSeconds, stopsAtFailure }: Options,
-): Promise<Summary> {
-  const summary: Summary = { passed: [], failed: [], leftOut: [] };
-  const running = new Map<Suite, Promise<void>>();
-  const times = { budgetSeconds, expectedSeconds: 0, tookSeconds: 0 };
-  const isStopped = (): boolean => stopsAtFailure && summary.failed.length > 0;
-  const fitsNow = (one: Planned): boolean =>
-    fits(one, { ...times, elapsedSeconds: ports.elapsedSeconds() });
-  const mustWait = (suite: Suite): boolean => {
-    const isAlone = [suite, ...running.keys()].some(({ load }) => load === 'alone');
-    return running.size >= (isAlone ? 1 : AT_ONCE);
-  };
+function canRunTogether(steps: readonly Step[]): boolean {
+  const count = (load: Step['load']): number => steps.filter((step) => step.load === load).length;
+  if (count('alone') > 0) return steps.length === 1;
+  return (
+    count('download') <= 1 &&
+    steps.filter(({ network }) => network === 'host').length <= 1 &&
+    steps.length - count('download') - Math.min(1, count('waiting')) <= SLOTS
+  );
+}
 
-  async function run(one: Planned): Promise<void> {
-    const { suite } = one;
-    const startedSeconds = ports.elapsedSeconds();
-    const result = await ports.run(suite);
-    if (result === 'passed' || result === 'skippedTests') {
-      times.expectedSeconds += suite.seconds;
-      times.tookSeconds += ports.elapsedSeconds() - startedSeconds;
+function nextStep(
+  steps: readonly Step[],
+  running: readonly Step[],
+  { passed, failed }: Summary,
+): Step | undefined {
+  const hasEnded = (name: string): boolean => passed.has(name) || failed.has(name);
+  for (const step of steps.filter(({ name }) => !hasEnded(name))) {
+    const isReady = !running.includes(step) && (step.needs ?? []).every(hasEnded);
+    if (isReady && canRunTogether([...running, step])) return step;
+    if (step.load === 'first') break;
+  }
+  return undefined;
+}
+
+export async function schedule(steps: readonly Step[], deps: ScheduleDeps): Promise<Summary> {
+  const summary: Summary = { passed: new Set(), failed: new Map() };
+  const running = new Map<Step, Promise<unknown>>();
+  const failure = new AbortController();
+  const signal = AbortSignal.any([deps.signal, failure.signal]);
+
+  async function run(step: Step): Promise<void> {
+    const missing = step.needs?.find((name) => summary.failed.has(name));
+    const reason =
+      missing === undefined ? await deps.run(step, signal).catch(String) : `it needs ${missing}`;
+    if (signal.aborted) return;
+    if (reason === undefined) summary.passed.add(step.name);
+    else {
+      summary.failed.set(step.name, reason);
+      if (deps.stopsAtFailure) failure.abort();
     }
-    record(summary, one, result);
-    running.delete(suite);
   }
 
-  for (const one of planned) {
-    while (mustWait(one.suite) && fitsNow(one) && !isStopped())
+  while (!signal.aborted && summary.passed.size + summary.failed.size < steps.length) {
+    const step = nextStep(steps, [...running.keys()], summary);
+    if (step === undefined) {
+      assert.ok(running.size > 0, 'a step needs a setup that cannot start');
       await Promise.race(running.values());
-    if (isStopped()) break;
-    if (fitsNow(one)) running.set(one.suite, run(one));
-    else summary.leftOut.push(`${one.suite.name} (${one.reason}): no time was left`);
+    } else {
+      const ended = run(step).then(() => running.delete(step));
+      running.set(step, ended);
+    }
   }
   await Promise.all(running.values());
   return summary;
-}
-
-function record(summary: Summary, { suite, reason }: Planned, result: Result): void {
-  const { name, isRequired = false, maySkip = false } = suite;
-  if (result === 'failed') summary.failed.push(name);
-  else if (result === 'unavailable') {
-    const why = 'what it needs could not be installed';
-    if (reason === 'required' || reason === 'named') summary.failed.push(`${name}: ${why}`);
-    else summary.leftOut.push(`${name} (${reason}): ${why}`);
-  } else if (result === 'skippedTests' && isRequired && !maySkip) {
-    summary.failed.push(`${name}: it is required, and has skipped tests`);
-  } else summary.passed.push(name);
 }

@@ -1,92 +1,115 @@
-// Runs the commands of suites and setups. Each has a process group of its own, so that all of it can be ended.
+// Runs the command of a step, and prints its output and its times.
 
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Result } from './schedule.ts';
-import { nodeFolder, type SetupName, setupCommands, setupEnvironment } from './setups.ts';
-import type { Suite } from './suites.ts';
+import type { Setup } from './setups.ts';
+import type { Step } from './step.ts';
+import { judgeReport, type Report, vitestCommand } from './vitest.ts';
 
 /** Of a command that has passed. */
-const SHOWN_LINES = 12;
-/** Not a session of its own: Linux would give that an equal share of the CPU, whatever its niceness. */
-const IN_GROUP =
-  'set -m; nice --adjustment="$0" bash -c "$1" & job=$!; set +m; trap "kill -KILL -- -$job" TERM; wait $job';
+const SHOWN_LINES = 8;
+const ISOLATED = 'test/ci/isolated.sh';
 
-const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
+export interface Timing {
+  readonly name: string;
+  readonly wallSeconds: number;
+  readonly cpuSeconds: number;
+}
+
+export function hasNamespaces(): boolean {
+  return spawnSync(ISOLATED, ['true']).status === 0;
+}
+
+/** Adds up what bash's `times` has written. A stopped command has no file. */
+function cpuSecondsIn(path: string): number {
+  const parts = existsSync(path)
+    ? [...readFileSync(path, 'utf8').matchAll(/(\d+)m(\d+)\D(\d+)s/g)]
+    : [];
+  return parts.reduce((sum, [, m, s, ms]) => sum + 60 * Number(m) + Number(`${s}.${ms}`), 0);
+}
 
 export class Shell {
+  readonly timings: Timing[] = [];
   readonly #scratch: string;
-  readonly #tools: string;
-  readonly #setups = new Map<SetupName, Promise<boolean>>();
-  readonly #stops = new Set<() => void>();
-  #isStopped = false;
+  readonly #setups: readonly Setup[];
+  readonly #print: (text: string) => void;
 
-  constructor(scratch: string, tools: string) {
+  constructor(scratch: string, setups: readonly Setup[], print: (text: string) => void) {
     this.#scratch = scratch;
-    this.#tools = tools;
+    this.#setups = setups;
+    this.#print = print;
   }
 
-  async run(suite: Suite): Promise<Result> {
-    const { name, needs = [], node, vitest, files = [], load } = suite;
-    for (const setup of [...needs, ...(node === undefined ? [] : ['nodes' as const])]) {
-      if (!(await this.#setUp(setup))) return setup === 'build' ? 'failed' : 'unavailable';
-    }
-    const report = join(this.#scratch, `${name}.json`);
-    const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
-    const command =
-      vitest === undefined
-        ? suite.command!
-        : ['npx', 'vitest', 'run', ...reporters, ...vitest, ...files].map(quoted).join(' ');
-    const path = [
-      ...(node === undefined ? [] : [nodeFolder(this.#tools, node)]),
-      process.env['PATH'],
-    ];
-    const env = { ...suite.env, PATH: path.join(':') };
-    if (!(await this.#execute(name, command, env, load === 'busy' ? 10 : 0))) return 'failed';
-    if (!existsSync(report)) return 'passed';
-    const counts = JSON.parse(readFileSync(report, 'utf8')) as Record<string, number>;
-    if (counts['numPassedTests'] === 0) return 'failed';
-    return counts['numPassedTests'] === counts['numTotalTests'] ? 'passed' : 'skippedTests';
-  }
-
-  /** What runs fails, and so does all that is started later. */
-  stop(): void {
-    this.#isStopped = true;
-    for (const stop of this.#stops) stop();
-  }
-
-  #setUp(name: SetupName): Promise<boolean> {
-    // One at a time, because apt and micromamba hold locks.
-    const done =
-      this.#setups.get(name) ??
-      Promise.all(this.#setups.values()).then(() =>
-        this.#execute(`set up ${name}`, setupCommands(this.#tools)[name], {}, 0),
-      );
-    this.#setups.set(name, done);
-    return done;
-  }
-
-  async #execute(name: string, command: string, env: object, niceness: number): Promise<boolean> {
-    if (this.#isStopped) return false;
-    console.log(`::: ${name}`);
+  /** Why it has failed, or undefined. */
+  async run(step: Step, signal: AbortSignal): Promise<string | undefined> {
+    const { name } = step;
+    this.#print(`::: ${name}`);
     const startedMs = performance.now();
-    const log = join(this.#scratch, `${name}.log`);
-    const output = openSync(log, 'w');
-    const child = spawn('bash', ['-c', IN_GROUP, String(niceness), command], {
+    const code = await this.#execute(step, signal);
+    const wallSeconds = Math.round((performance.now() - startedMs) / 1_000);
+    const cpuSeconds = Math.round(cpuSecondsIn(this.#path(step, 'times')));
+    this.timings.push({ name, wallSeconds, cpuSeconds });
+
+    const output = readFileSync(this.#path(step, 'log'), 'utf8').trimEnd();
+    const reason = code === 0 ? this.#judge(step, output) : `it has exited with ${code}`;
+    const isShort = reason === undefined || signal.aborted;
+    if (output !== '')
+      this.#print(isShort ? output.split('\n').slice(-SHOWN_LINES).join('\n') : output);
+    const result = reason === undefined ? 'ok' : 'FAILED';
+    this.#print(
+      `::: ${name}: ${signal.aborted ? 'stopped' : result} (${wallSeconds} s, ${cpuSeconds} s of CPU)`,
+    );
+    return reason;
+  }
+
+  #path({ name }: Step, extension: 'log' | 'json' | 'times'): string {
+    return join(this.#scratch, `${name}.${extension}`);
+  }
+
+  #judge(step: Step, output: string): string | undefined {
+    if (step.command === undefined)
+      return judgeReport(
+        step,
+        JSON.parse(readFileSync(this.#path(step, 'json'), 'utf8')) as Report,
+      );
+    return step.prints?.test(output) === false
+      ? `it has not printed ${String(step.prints)}`
+      : undefined;
+  }
+
+  #environment(step: Step): NodeJS.ProcessEnv {
+    const env = {
+      ...process.env,
+      NO_COLOR: '1',
+      // Hundreds of nodes are started. From Node 22 on, they need not all compile the same code.
+      NODE_COMPILE_CACHE: join(this.#scratch, 'compiled'),
+      ASSENT_TEST_PACKAGES: this.#scratch,
+    };
+    for (const setup of this.#setups)
+      if (step.needs?.includes(setup.name)) Object.assign(env, setup.provides?.(step));
+    return { ...env, ...step.env };
+  }
+
+  async #execute(step: Step, signal: AbortSignal): Promise<number | null> {
+    const words = [
+      ...(step.load === 'busy' ? ['nice'] : []),
+      ...(step.network === undefined ? [ISOLATED] : []),
+      ...(step.command === undefined
+        ? vitestCommand(step, this.#path(step, 'json'))
+        : ['bash', '-c', step.command]),
+    ];
+    const output = openSync(this.#path(step, 'log'), 'w');
+    const child = spawn('test/ci/supervised.sh', [this.#path(step, 'times'), ...words], {
       stdio: ['ignore', output, output],
-      env: { ...process.env, NO_COLOR: '1', ...setupEnvironment(this.#tools), ...env },
+      env: this.#environment(step),
     });
     closeSync(output);
     const stop = (): void => void child.kill('SIGTERM');
-    this.#stops.add(stop);
+    signal.addEventListener('abort', stop);
     const [code] = (await once(child, 'exit')) as [number | null];
-    this.#stops.delete(stop);
-    const lines = readFileSync(log, 'utf8').trimEnd().split('\n');
-    console.log((code === 0 ? lines.slice(-SHOWN_LINES) : lines).join('\n'));
-    const seconds = Math.round((performance.now() - startedMs) / 1_000);
-    console.log(`::: ${name}: ${code === 0 ? 'ok' : 'FAILED'} (${seconds} s)`);
-    return code === 0;
+    signal.removeEventListener('abort', stop);
+    return code;
   }
 }

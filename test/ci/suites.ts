@@ -1,30 +1,18 @@
-// Every suite that CI can run, the most valuable first. areas.ts says which changes need which.
+// Every suite that CI can run. The default run has the required ones, and a smoke test of the others.
 
 import { definitionOf, LEVELS } from '../simulation/levels.ts';
-import type { SetupName } from './setups.ts';
+import type { Step } from './step.ts';
 
-export const LANES = ['quick', 'cluster', 'system', 'lab'] as const;
-
-export interface Suite {
-  readonly name: string;
-  readonly lane: (typeof LANES)[number];
-  /** On two cores, beside another suite. The runner scales it by what the earlier suites took. */
+export interface Suite extends Step {
+  readonly lane: 'quick' | 'cluster' | 'system' | 'lab';
+  /** An estimate, which only orders the long runs. */
   readonly seconds: number;
-  /** Arguments of `vitest run`, followed by `files`. */
-  readonly vitest?: readonly string[];
-  /** For bash, instead of `vitest`. */
-  readonly command?: string;
-  /** Its test files, or their folders. A change in one selects the suite. */
-  readonly files?: readonly string[];
-  readonly needs?: readonly SetupName[];
-  /** A line of Node that users should run. Absent: the installed one. */
-  readonly node?: 24 | 26;
-  readonly env?: Readonly<Record<string, string>>;
-  /** Every run has it. A test that it skips fails the run, unless `maySkip`. */
-  readonly isRequired?: boolean;
-  readonly maySkip?: boolean;
-  /** `busy`: it never waits, so it yields to the suite beside it. `alone`: nothing runs beside it. */
-  readonly load?: 'busy' | 'alone';
+  /** `.ci/run release` has it instead of `.ci/run full`. */
+  readonly isForRelease?: boolean;
+  /** Its smoke test runs the tests with the tag `smoke`, with these differences. */
+  readonly smoke?: Partial<Step>;
+  /** Instead of a smoke test: the suite of the default run that tests the same area. */
+  readonly coveredBy?: string;
 }
 
 type More = Partial<Suite>;
@@ -44,7 +32,7 @@ function integration(name: string, seconds: number, files: string, more: More = 
 }
 
 /** Each of `paths` is in test/platform. */
-function platform(name: string, seconds: number, paths: string): Suite {
+function platform(name: string, seconds: number, paths: string, more: More = {}): Suite {
   return {
     name,
     lane: 'system',
@@ -52,7 +40,9 @@ function platform(name: string, seconds: number, paths: string): Suite {
     vitest: projects('platform'),
     files: paths.split(' ').map((path) => `test/platform/${path}`),
     needs: ['build', 'debian', 'tools'],
+    smoke: { needs: ['build', 'debian'] },
     node: 24,
+    ...more,
   };
 }
 
@@ -64,15 +54,15 @@ function conformance(name: string, seconds: number, files: string, more: More = 
     seconds,
     vitest: projects('conformance'),
     files: files.split(' ').map((file) => `test/conformance/${file}.test.ts`),
-    needs: ['build', 'debian'],
-    // Its cases run at once, and beside another suite they exceed the SDKs' timeouts.
-    load: 'alone',
+    needs: ['build', 'debian', 'go-drivers'],
     ...more,
   };
 }
 
-const SAMPLE_SEEDS =
-  'raft:40 replica:40 cluster:10 repair:8 webhook:2 integrity:8 targets:2 history:16 copies:4 managed:4 durable:6 zones:4 payments:2 family:2';
+/** For commands. vitest.config.ts sets it for its projects. */
+const LONG_TIMEOUTS = { ASSENT_TEST_TIMEOUTS: 'long' };
+
+const SIMULATED = { load: 'busy', network: 'noPorts', coveredBy: 'sample-seeds' } as const;
 
 const REQUIRED: readonly Suite[] = [
   {
@@ -80,15 +70,18 @@ const REQUIRED: readonly Suite[] = [
     lane: 'quick',
     seconds: 400,
     command: 'npm run typecheck && npm run lint && npm run deps && npm run unused',
-    load: 'busy',
+    network: 'noPorts',
   },
   {
-    name: 'databases',
-    lane: 'system',
-    seconds: 190,
-    vitest: projects('databases'),
-    files: ['test/databases/'],
-    needs: ['build', 'debian', 'databases'],
+    name: 'unit',
+    lane: 'quick',
+    seconds: 300,
+    command: 'npm install-test',
+    prints: /Tests +\d+ passed \(/,
+    files: ['test/unit/', 'test/scenarios/'],
+    network: 'host',
+    // The README's command must pass without a build.
+    load: 'first',
   },
   {
     name: 'adapters',
@@ -96,15 +89,26 @@ const REQUIRED: readonly Suite[] = [
     seconds: 190,
     vitest: projects('adapters', 'threads'),
     needs: ['build'],
-    maySkip: true,
+    // It runs only without I/O threads.
+    maySkip: ['that no connection came about in time'],
   },
   {
-    name: 'mutants',
+    name: 'sample-seeds',
     lane: 'quick',
-    seconds: 650,
-    vitest: projects('simulation'),
-    files: ['test/simulation/mutation.test.ts'],
+    seconds: 150,
+    command: 'npm run --silent sim:sample',
+    network: 'noPorts',
     load: 'busy',
+  },
+  conformance('conformance', 60, 'sdk'),
+  conformance('conformance-go', 100, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
+  {
+    name: 'databases',
+    lane: 'system',
+    seconds: 190,
+    vitest: projects('databases'),
+    files: ['test/databases/'],
+    needs: ['build', 'debian', 'database-servers'],
   },
   integration(
     'recorded-data',
@@ -112,15 +116,27 @@ const REQUIRED: readonly Suite[] = [
     'upgrade migrate history features/archive/upgrade features/tracing/upgrade features/webhooks/upgrade',
     { node: 24 },
   ),
-  integration('rolling-upgrade', 150, 'changes-under-load', { node: 24 }),
+  integration('rolling-upgrade', 150, 'changes-under-load', {
+    needs: ['build', 'old-releases'],
+    node: 24,
+  }),
   {
-    name: 'sample-seeds',
-    lane: 'quick',
-    seconds: 200,
-    command: `for each in ${SAMPLE_SEEDS}; do npm run --silent sim -- --level "\${each%:*}" --seeds "\${each#*:}" || exit; done`,
-    load: 'busy',
+    // `go-sdk` adds staticcheck and the race detector, which take minutes to build.
+    name: 'go-test',
+    lane: 'system',
+    seconds: 120,
+    command: `for module in $(find sdk/go -name go.mod -printf '%h '); do go vet -C "$module" ./... || exit; done
+      npm run --silent test:go-sdk -- -race=false`,
+    env: { ...LONG_TIMEOUTS, GOWORK: 'off', GOFLAGS: '-buildvcs=false' },
+    needs: ['build', 'debian', 'database-servers', 'go-drivers'],
   },
 ];
+
+/** A suite, and its tests with the tag `release` as another one. */
+function withReleasePart(suite: Suite, seconds: number): readonly Suite[] {
+  const part = { name: `${suite.name}-release`, coveredBy: `smoke-${suite.name}`, seconds };
+  return [suite, { ...suite, ...part, tag: 'release', isForRelease: true }];
+}
 
 /** The seconds of one seed. */
 const SEED_SECONDS: Readonly<Record<string, number>> = { raft: 0.15, payments: 3, family: 5 };
@@ -133,7 +149,7 @@ const FIXED_SEEDS = LEVELS.map(
     vitest: [...projects('simulation'), '--testNamePattern', `\\(.?${level}.?\\)`],
     files: ['test/simulation/seeds-1.test.ts', 'test/simulation/seeds-2.test.ts'],
     node: 24,
-    load: 'busy',
+    ...SIMULATED,
   }),
 );
 
@@ -143,6 +159,7 @@ export const SUITES: readonly Suite[] = [
     'protocol',
     110,
     'saga patterns resubmit outcomes replies request-bodies grpc grpc-parity extensions queries listing statements-survival dtm-chart',
+    { load: 'waiting' },
   ),
   integration(
     'client',
@@ -152,16 +169,16 @@ export const SUITES: readonly Suite[] = [
       needs: ['build', 'debian'],
     },
   ),
-  conformance('conformance', 60, 'sdk'),
-  conformance('conformance-go', 100, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
-  conformance('conformance-bugs', 90, 'bugs'),
+  conformance('conformance-bugs', 90, 'bugs', { coveredBy: 'conformance' }),
   {
     name: 'go-sdk',
     lane: 'system',
     seconds: 300,
     command: 'npm run --silent test:go-sdk',
-    files: ['test/interop/go-sdk/', 'test/interop/go-sdk.ts'],
-    needs: ['build', 'debian', 'databases'],
+    needs: ['build', 'debian', 'database-servers'],
+    env: LONG_TIMEOUTS,
+    network: 'host',
+    coveredBy: 'go-test',
   },
   {
     name: 'console',
@@ -175,7 +192,10 @@ export const SUITES: readonly Suite[] = [
   integration('storage', 150, 'damage copies replica-storage replica-rebuild backup bulk-release', {
     node: 24,
   }),
-  integration('members', 110, 'managed-members member-routes lifecycle', { node: 24 }),
+  integration('members', 110, 'managed-members member-routes lifecycle', {
+    load: 'waiting',
+    node: 24,
+  }),
   integration(
     'access',
     50,
@@ -202,14 +222,18 @@ export const SUITES: readonly Suite[] = [
     seconds: 60,
     vitest: projects('providers'),
     files: ['test/providers/'],
-    needs: ['debian', 'providers'],
+    needs: ['payment-servers'],
   },
-  integration('manual', 240, 'operations-pages incident cluster-scripts', { node: 24 }),
+  integration('manual', 240, 'operations-pages incident cluster-scripts', {
+    load: 'waiting',
+    node: 24,
+  }),
   {
     name: 'libraries',
     lane: 'cluster',
     seconds: 150,
     vitest: projects('libraries', 'integration-libraries'),
+    smoke: { files: ['test/integration/saga.test.ts', 'test/integration/grpc.test.ts'] },
     needs: ['build'],
     node: 24,
   },
@@ -219,7 +243,7 @@ export const SUITES: readonly Suite[] = [
     seconds: 90,
     vitest: projects('fuzz'),
     files: ['test/fuzz/'],
-    needs: ['build', 'debian'],
+    needs: ['build', 'go-peers'],
   },
   {
     name: 'simulator',
@@ -229,6 +253,7 @@ export const SUITES: readonly Suite[] = [
     files: ['test/simulation/guards.test.ts', 'test/simulation/random-tests.test.ts'],
     node: 24,
     load: 'busy',
+    coveredBy: 'sample-seeds',
   },
   {
     name: 'abuse',
@@ -238,6 +263,14 @@ export const SUITES: readonly Suite[] = [
     files: ['test/hostile/abuse/'],
     needs: ['build'],
   },
+  {
+    name: 'mutants',
+    lane: 'quick',
+    seconds: 650,
+    vitest: projects('simulation'),
+    files: ['test/simulation/mutation.test.ts'],
+    ...SIMULATED,
+  },
   ...FIXED_SEEDS,
   {
     name: 'chaos',
@@ -245,6 +278,7 @@ export const SUITES: readonly Suite[] = [
     seconds: 640,
     vitest: projects('chaos'),
     files: ['test/chaos/'],
+    smoke: { env: { ASSENT_CHAOS_KILLS: '2', ASSENT_CHAOS_CLIENTS: '16' } },
     needs: ['build', 'debian'],
     node: 24,
     load: 'alone',
@@ -255,30 +289,32 @@ export const SUITES: readonly Suite[] = [
     lane: 'system',
     seconds: 330,
     command: 'npm run --silent soak -- --minutes 4',
-    files: ['test/soak/'],
-    needs: ['build'],
+    needs: ['build', 'old-releases'],
+    isForRelease: true,
+    coveredBy: 'smoke-chaos',
   },
   {
     name: 'grpc-go',
     lane: 'system',
     seconds: 90,
     command: 'npm run --silent test:grpc-go',
-    files: ['test/interop/grpc-go/', 'test/interop/grpc-go.ts'],
-    needs: ['build', 'debian'],
+    needs: ['build', 'go-peers'],
+    coveredBy: 'smoke-interop',
   },
   {
     name: 'signatures',
     lane: 'system',
     seconds: 90,
     command: 'npm run --silent test:signatures',
-    files: ['test/interop/signatures/', 'test/interop/signatures.ts'],
+    network: 'host',
+    coveredBy: 'conformance-go',
     needs: ['build', 'debian'],
   },
-  platform('monitoring', 150, 'monitoring/'),
-  platform('integrations', 420, 'features/ proxies/'),
-  platform('packages', 600, 'package/ container/'),
-  platform('frameworks', 600, 'frameworks/'),
-  platform('chart', 90, 'kubernetes/'),
+  platform('monitoring', 150, 'monitoring/', { load: 'waiting' }),
+  platform('integrations', 420, 'features/ proxies/', { network: 'host' }),
+  ...withReleasePart(platform('packages', 400, 'package/ container/', { network: 'host' }), 200),
+  platform('frameworks', 600, 'frameworks/', { network: 'host' }),
+  platform('chart', 90, 'kubernetes/', { smoke: { needs: ['helm'] } }),
   {
     name: 'drills',
     lane: 'system',
@@ -293,7 +329,8 @@ export const SUITES: readonly Suite[] = [
     lane: 'cluster',
     seconds: 400,
     command: 'npm run --silent test:hostile -- --minutes 5',
-    files: ['test/hostile/cases/', 'test/hostile/lib/'],
+    isForRelease: true,
+    coveredBy: 'smoke-abuse',
     needs: ['build'],
     load: 'alone',
   },
@@ -306,6 +343,8 @@ export const SUITES: readonly Suite[] = [
       env: { PROPERTY_SEED: String(node) },
       needs: ['build'],
       node,
+      isForRelease: node === 26,
+      coveredBy: 'unit',
     }),
   ),
   {
@@ -313,21 +352,31 @@ export const SUITES: readonly Suite[] = [
     lane: 'system',
     seconds: 400,
     command: 'npm run --silent test:interop -- --check',
-    files: ['test/interop/'],
-    needs: ['build', 'debian', 'dtm'],
+    needs: ['build', 'debian', 'go-peers'],
+    network: 'host',
+    smoke: {
+      command: 'npm run --silent test:interop -- --only go --scenario saga-rollback',
+      prints: /\] [1-9]\d* passed, 0 failed/,
+      env: LONG_TIMEOUTS,
+    },
   },
-  {
-    name: 'dtm-migration',
-    lane: 'system',
-    seconds: 600,
-    vitest: projects('migration'),
-    files: ['test/migration/'],
-    needs: ['build', 'debian', 'dtm'],
-  },
+  ...withReleasePart(
+    {
+      name: 'dtm-migration',
+      lane: 'system',
+      seconds: 250,
+      vitest: projects('migration'),
+      files: ['test/migration/'],
+      needs: ['build', 'debian', 'dtm'],
+      smoke: { needs: ['build', 'debian'] },
+    },
+    350,
+  ),
   {
     ...integration('upgrade-from-0.8', 150, 'changes-under-load', { node: 24 }),
     vitest: [...projects('integration'), '--testNamePattern', 'is upgraded|has failed no request'],
     env: { ASSENT_UPGRADE_FROM: '0.8.0' },
+    coveredBy: 'rolling-upgrade',
   },
   {
     // A seed that fails is printed, and fails nothing: the bug may be old (docs/testing.md).
@@ -336,7 +385,7 @@ export const SUITES: readonly Suite[] = [
     seconds: 110,
     command: 'npm run --silent sim:fresh -- --seconds 90',
     node: 24,
-    load: 'busy',
+    ...SIMULATED,
   },
   {
     name: 'lab',
@@ -344,11 +393,11 @@ export const SUITES: readonly Suite[] = [
     seconds: 1_500,
     vitest: projects('lab'),
     files: ['test/lab/'],
-    needs: ['build', 'lab'],
+    needs: ['build', 'lab-images'],
+    network: 'host',
+    isForRelease: true,
+    coveredBy: 'smoke-chart',
     // Its clusters take both cores, and a suite beside it times out.
     load: 'alone',
   },
 ];
-
-/** `npm install-test` runs these before any suite. */
-export const UNIT_FOLDERS = ['test/unit/', 'test/scenarios/'];

@@ -238,7 +238,9 @@ describe('bulk repairs', () => {
 });
 
 describe('one transaction', () => {
-  it('shows foreign text as text, gives a curl that repeats the call, and is edited, aborted and resolved', async () => {
+  it('shows foreign text as text, gives a curl that repeats the call, and is edited, aborted and resolved', {
+    tags: 'smoke',
+  }, async () => {
     const { service, target, urls, untilStuck } = await failing();
     const gid = `one'$(id)%41${MARKUP}`;
     const payload = `@'$(id)\n${MARKUP}\u202e`;

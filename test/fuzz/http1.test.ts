@@ -70,7 +70,9 @@ function parserOf(isFed: boolean) {
   };
 }
 
-it('Node reads every simple head alike, and the next request where its body ends', async () => {
+it('Node reads every simple head alike, and the next request where its body ends', {
+  tags: 'smoke',
+}, async () => {
   const [parse, heads] = [parserOf(false), new SimpleHeads()];
   const next = latin1('GET /next HTTP/1.1\r\nHost: a\r\n\r\n');
   const inputs = damaged(

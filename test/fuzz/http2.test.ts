@@ -91,7 +91,9 @@ function call(id: number): fc.Arbitrary<Buffer> {
 
 const calls = fc.tuple(call(1), call(3), call(5)).map((all) => joined([SETTINGS, ...all]));
 
-it('the frame reader tells the same however its bytes are cut, and fails only the connection', () => {
+it('the frame reader tells the same however its bytes are cut, and fails only the connection', {
+  tags: 'smoke',
+}, () => {
   const told = (reads: readonly Buffer[]): unknown[] => {
     const events: unknown[] = [];
     const decoder = new HpackDecoder({ headersMax: 16, headerBytesMax: 1_000 });

@@ -17,6 +17,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { CHOSEN_TIMEOUTS } from './chosen-timeouts.ts';
 import { freePorts } from './free-ports.ts';
 import { stopProcess } from './processes.ts';
 
@@ -56,6 +57,13 @@ export interface NodeReport {
 
 function lastLines(node: LocalNode): string {
   return readFileSync(join(node.directory, 'node.log'), 'utf8').split('\n').slice(-60).join('\n');
+}
+
+/** Without those that the YAML sets, by Assent's name or by dtm's. */
+function timeoutsBeside(yaml: string): Record<string, string> {
+  const isSet = (path: string): boolean =>
+    new RegExp(path.replace(/^\w+\.|Ms$/g, ''), 'i').test(yaml);
+  return Object.fromEntries(Object.entries(CHOSEN_TIMEOUTS).filter(([path]) => !isSet(path)));
 }
 
 async function stopNode(node: LocalNode): Promise<void> {
@@ -267,7 +275,7 @@ export class LocalCluster {
       peerAddress: `127.0.0.1:${peerPort}`,
       directory,
       main: this.#main,
-      settings: {},
+      settings: timeoutsBeside(extraConfig),
       child: undefined,
     };
     this.#everMade.push(node);

@@ -8,15 +8,21 @@ const read = (name: string): string =>
 
 const minorOf = (version: string): string => version.replace(/\.\d+$/, '');
 
+export function commitOf(version: string): string {
+  const sections = read('CHANGELOG.md').split(/^## /m);
+  const section = sections.find((text) => text.startsWith(`${version} `)) ?? '';
+  const commit = /Its commit: ([0-9a-f]+)/.exec(section)?.[1];
+  if (commit === undefined) throw new Error(`CHANGELOG.md names no commit for ${version}`);
+  return commit;
+}
+
 /** The newest one before the minor version in package.json: a patch has no upgrade to finalize. */
 export function previousRelease(): { readonly version: string; readonly commit: string } {
   const current = (JSON.parse(read('package.json')) as { version: string }).version;
   for (const section of read('CHANGELOG.md').split(/^## /m)) {
     const version = /^\d+\.\d+\.\d+/.exec(section)?.[0];
     if (version === undefined || minorOf(version) === minorOf(current)) continue;
-    const commit = /Its commit: ([0-9a-f]+)/.exec(section)?.[1];
-    if (commit === undefined) throw new Error(`CHANGELOG.md names no commit for ${version}`);
-    return { version, commit };
+    return { version, commit: commitOf(version) };
   }
   throw new Error('CHANGELOG.md has no earlier release');
 }

@@ -75,7 +75,7 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
     return { try: url(name), confirm: url(name), cancel: url(name), payload: 1 };
   };
 
-  it('runs a saga to its end', async () => {
+  it('runs a saga to its end', { tags: 'smoke' }, async () => {
     const gid = fresh();
     await saga(gid).submit();
     expect(executed).toEqual(['out action 01', 'in action 02']);
@@ -156,7 +156,7 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
     expect(executed).toEqual(['out try 01', 'in try 0101', 'in confirm 0101', 'out confirm 01']);
   });
 
-  it('cancels a tcc whose second try fails', async () => {
+  it('cancels a tcc whose second try fails', { tags: 'smoke' }, async () => {
     const gid = fresh('in try');
     const run = client.tcc(
       async (tcc) => {
@@ -170,7 +170,9 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
     expect(executed).toEqual(['out try 01', 'in cancel 02', 'out cancel 01']);
   });
 
-  it('sends a message after its local transaction, and none without it', async () => {
+  it('sends a message after its local transaction, and none without it', {
+    tags: 'smoke',
+  }, async () => {
     const gid = fresh();
     const message = (id: string) =>
       client.msg({ gid: id, waitResult }).add({ action: url('in'), payload: 1 });

@@ -14,7 +14,9 @@ function submit(action: string, nodeId: number) {
   return on.client.post('submit', saga(freshGid(), [step, step], { wait_result: true }), nodeId);
 }
 
-it('runs sagas through every node, before and after its leader stops', async () => {
+it('runs sagas through every node, before and after its leader stops', {
+  tags: 'smoke',
+}, async () => {
   for (const node of on.cluster.nodes) {
     await on.cluster.stop(node.id);
     node.settings['node.ioThreads'] = String(node.id);

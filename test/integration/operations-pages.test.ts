@@ -35,7 +35,7 @@ const PAGES = [
   'lost-quorum.md',
 ];
 
-it('no command of docs/operations is left out', () => {
+it('no command of docs/operations is left out', { tags: 'smoke' }, () => {
   const run = [...PAGES, ...PAGES_UNDER_LOAD, MIGRATION_PAGE].filter(
     (page) => !page.startsWith('../'),
   );
@@ -52,5 +52,8 @@ describe('the commands of docs/operations', { timeout: HANGS_AFTER_MS }, () => {
   }, HANGS_AFTER_MS);
   afterAll(() => cluster.destroy(), HANGS_AFTER_MS);
 
-  it.each(PAGES)('work as %s shows them', (page) => runPage(cluster, page));
+  for (const page of PAGES) {
+    const tags = page === 'README.md' ? ['smoke'] : [];
+    it(`work as ${page} shows them`, { tags }, () => runPage(cluster, page));
+  }
 });

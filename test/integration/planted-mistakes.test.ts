@@ -54,17 +54,21 @@ describe('an order service', { timeout: 600_000 }, () => {
   });
 
   // With the jitter of these gids, a callback is due just when a leap of time has ended the lease.
-  it.each(['g120', 'g141', 'g158'])('is not taken for stuck in an outage of %s', async (gid) => {
-    const result = await explore({
-      ...orderScenario(),
-      async transaction(_cluster, { order, worker }) {
-        const handle = await worker.start(order, undefined, { gid });
-        await handle.signal('approval', true);
-      },
-      seed: '4c-8o',
-    });
-    expect(result.summary).toContain('keeps failing');
-  });
+  it.each(['g120', 'g141', 'g158'])(
+    'is not taken for stuck in an outage of %s',
+    { tags: 'smoke' },
+    async (gid) => {
+      const result = await explore({
+        ...orderScenario(),
+        async transaction(_cluster, { order, worker }) {
+          const handle = await worker.start(order, undefined, { gid });
+          await handle.signal('approval', true);
+        },
+        seed: '4c-8o',
+      });
+      expect(result.summary).toContain('keeps failing');
+    },
+  );
 
   it('passes without a mistake', async () => {
     expect(await explore(orderScenario())).toMatchObject({ depth: 2, isComplete: true });

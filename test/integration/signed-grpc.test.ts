@@ -29,7 +29,9 @@ const method = (name: string) => ({
   responseDeserialize: String,
 });
 
-it('serves the calls of a saga, and none that is unsigned or changed', async () => {
+it('serves the calls of a saga, and none that is unsigned or changed', {
+  tags: 'smoke',
+}, async () => {
   const server = new Server();
   onTestFinished(() => server.forceShutdown());
   const bind = promisify(server.bindAsync.bind(server));

@@ -99,10 +99,18 @@ async function query(url: string, gid: string) {
   };
 }
 
+/** These pairs have every store and every fault. The other eight run before a release. */
+const USUAL_VICTIM: Readonly<Record<Store, string>> = {
+  mysql: 'the importer',
+  postgres: 'the leader',
+  redis: 'the importer',
+  boltdb: 'nothing',
+};
+
 describe.each(STORES)('dtm on %s', (store) => {
-  it.each(['nothing', 'the importer', 'the leader'])(
-    'is moved under load, and %s is killed',
-    async (victim) => {
+  for (const victim of ['nothing', 'the importer', 'the leader']) {
+    const tags = victim === USUAL_VICTIM[store] ? [] : ['release'];
+    it(`is moved under load, and ${victim} is killed`, { tags }, async () => {
       const world = await setUp(store);
       const { ledger, dtm, cluster, launch, systemctl } = world;
       const router = `http://127.0.0.1:${world.port}`;
@@ -228,8 +236,8 @@ describe.each(STORES)('dtm on %s', (store) => {
       console.log(
         `${store}, ${victim} killed: ${report.imported} imported and verified in ${report.durationMs} ms (${rate}/s); ${clients.requestCount} requests, held for up to ${stats!.longestHoldMs} ms`,
       );
-    },
-  );
+    });
+  }
 });
 
 function grpcAt(port: number) {

@@ -169,7 +169,9 @@ describe.each(SERVERS)('on %s', (kind) => {
   });
 });
 
-it('on bolt, a store belongs to one cluster, which can also adopt it when it is sealed', async () => {
+it('on bolt, a store belongs to one cluster, which can also adopt it when it is sealed', {
+  tags: 'smoke',
+}, async () => {
   const [first, second] = await Promise.all([startAssent(), startAssent()]);
   const path = recordedBolt();
   const [store, other] = [path, recordedBolt()].map((one) => ({ options: `--bolt-file ${one}` }));

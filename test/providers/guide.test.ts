@@ -79,6 +79,7 @@ const balance = async () =>
 describe.each(['bare', 'keyed'] as const)('localstripe, %s', (server) => {
   it.each(COURSES)(
     'with the cards %j and a webhook (%s) ends as %s',
+    { tags: 'smoke' },
     async (cards, isConfirmed, status) => {
       const cluster = await startCluster();
       onTestFinished(() => cluster.close());

@@ -35,7 +35,7 @@ export async function startStage() {
   // A browser can keep both cores busy for a while, which must not look like a dead leader.
   const cluster = await LocalCluster.create({
     nodes: 3,
-    extraConfig: 'raft: { electionTimeoutMs: 1500 }',
+    extraConfig: 'raft: { electionTimeoutMs: 3000 }',
   });
   const balancer = await startBalancer(cluster.nodes.map((node) => node.url));
   const { url } = balancer;

@@ -18,7 +18,7 @@ import {
   SETUP_MS,
 } from './project.ts';
 
-const TOOLS = ['publint@0.3.25', '@arethetypeswrong/cli@0.18.5', 'jest@30'];
+const TOOLS = ['publint@0.3.25', '@arethetypeswrong/cli@0.18.5', 'jest@30.5.2'];
 const project = newProject('modules');
 const tools = newProject('tools');
 const bare = newProject('bare');
@@ -27,14 +27,19 @@ const tarballs = new Map<string, string>();
 beforeAll(async () => {
   tarballs.set('assent', await packedAssent(project));
   tarballs.set('assent-client', await packedClient(project));
-  await install(project, '--omit=optional', ...tarballs.values(), '@types/node@20');
-  // In another project, because Jest needs its native resolver, an optional dependency.
-  await install(tools, ...TOOLS);
+  await install(project, '--omit=optional', ...tarballs.values(), '@types/node@20.19.43');
   await install(bare, tarballs.get('assent-client')!);
   symlinkSync(join(ROOT, 'node_modules/libsql'), join(project, 'node_modules/libsql'));
 }, SETUP_MS);
 
-const tool = (name: string) => join(tools, 'node_modules/.bin', name);
+let toolsInstalled: Promise<void> | undefined;
+
+/** In another project, because Jest needs its native resolver, an optional dependency. */
+async function tool(name: string): Promise<string> {
+  toolsInstalled ??= install(tools, ...TOOLS);
+  await toolsInstalled;
+  return join(tools, 'node_modules/.bin', name);
+}
 
 /** Writes the source in the module system of the file's extension. */
 function written(file: string, source: string, folder = project): string {
@@ -50,12 +55,12 @@ const node = (file: string, folder = project) =>
 
 describe.each(['assent', 'assent-client'])('the package %s', (name) => {
   it('passes publint', async () => {
-    const command = [tool('publint'), '--strict', tarballs.get(name)!];
+    const command = [await tool('publint'), '--strict', tarballs.get(name)!];
     expect(await outcomeOf(command, project)).toMatch(/^exit 0\n/);
   });
 
   it('has the right types for every resolution', async () => {
-    const outcome = await outcomeOf([tool('attw'), tarballs.get(name)!], project);
+    const outcome = await outcomeOf([await tool('attw'), tarballs.get(name)!], project);
     expect(outcome).toMatch(/^exit 0\n.*No problems found/s);
   });
 });
@@ -129,7 +134,7 @@ it.each(NODES)('import and require load one copy on %s', async (program) => {
   expect(outcome).toBe('exit 0\ntrue\ntrue\ntrue\n');
 });
 
-it("the four copies know each other's errors", async () => {
+it("the four copies know each other's errors", { tags: 'smoke' }, async () => {
   const code = `import { createRequire } from 'node:module';
     const names = ['assent/client', 'assent-client'];
     const imported = await Promise.all(names.map((name) => import(name)));
@@ -140,14 +145,18 @@ it("the four copies know each other's errors", async () => {
   expect(await node(written('copies.mjs', code))).toBe('exit 0\n4 16 0\n');
 });
 
-it.each(['esm', 'cjs'] as const)('the client is bundled as %s, without gRPC', async (format) => {
-  const contents = `import { newGid } from 'assent-client';
+it.each(['esm', 'cjs'] as const)(
+  'the client is bundled as %s, without gRPC',
+  { tags: 'smoke' },
+  async (format) => {
+    const contents = `import { newGid } from 'assent-client';
     console.log(newGid === require('assent-client').newGid, typeof newGid());`;
-  const outfile = join(bare, format === 'esm' ? 'bundle.mjs' : 'bundle.cjs');
-  const stdin = { contents, resolveDir: bare };
-  buildSync({ stdin, outfile, format, bundle: true, minify: true, platform: 'node' });
-  expect(await node(outfile, bare)).toBe('exit 0\ntrue string\n');
-});
+    const outfile = join(bare, format === 'esm' ? 'bundle.mjs' : 'bundle.cjs');
+    const stdin = { contents, resolveDir: bare };
+    buildSync({ stdin, outfile, format, bundle: true, minify: true, platform: 'node' });
+    expect(await node(outfile, bare)).toBe('exit 0\ntrue string\n');
+  },
+);
 
 it.each(NODES)(
   'the tests of testing-applications.md pass under Jest without a configuration, on %s',
@@ -162,7 +171,7 @@ it.each(NODES)(
         client.close();
       });`;
     const outcome = await outcomeOf(
-      [program, tool('jest'), written('page.test.js', source)],
+      [program, await tool('jest'), written('page.test.js', source)],
       project,
       { SKIP_UNRS_RESOLVER_FALLBACK: '1' },
     );

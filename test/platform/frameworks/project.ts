@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll } from 'vitest';
 import { ROOT } from '../../helpers/pattern-pages.ts';
-import { copyCheckout, pack, run } from '../package/installation.ts';
+import { pack, packedTarball, run } from '../package/installation.ts';
 
 export const SETUP_MS = 600_000;
 
@@ -23,9 +23,7 @@ export function newProject(name: string): string {
 }
 
 export function packedAssent(project: string): Promise<string> {
-  const checkout = join(project, '../checkout');
-  copyCheckout(checkout);
-  return pack(checkout, join(project, '..'), '--ignore-scripts=false');
+  return packedTarball(join(project, '..'));
 }
 
 export function packedClient(project: string): Promise<string> {

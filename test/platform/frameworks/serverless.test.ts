@@ -15,12 +15,12 @@ const FRAMEWORKS = [
 ];
 const NEXT = 'node_modules/next/dist/bin/next';
 const QUIET = { NEXT_TELEMETRY_DISABLED: '1' };
-/** Longer than the cluster waits for a call by default. */
+/** Longer than the cluster's `RequestTimeout`, which is the default. */
 const SLOW_MS = 4_000;
 const SLOWLY = { timeout: 90_000, interval: 50 };
 
 const project = newProject('web');
-const cluster = await LocalCluster.create({ nodes: 1 });
+const cluster = await LocalCluster.create({ nodes: 1, extraConfig: 'RequestTimeout: 3' });
 const payout = defineWorkflow({ name: 'payout', run: () => Promise.resolve() });
 
 beforeAll(async () => {

@@ -1,4 +1,5 @@
 // What can be said of the rules and the dashboards without a cluster.
+// @module-tag smoke
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -2,8 +2,18 @@
 
 import { execFile, type SpawnOptionsWithoutStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished } from 'vitest';
 import { makeArchive } from '../../../deploy/package/archive.ts';
@@ -58,13 +68,41 @@ export async function pack(
   return join(to, `${name}-${version}.tgz`);
 }
 
-/** The release archive of the last build. */
+/**
+ * Copies the file that `make` writes into `to`. Test files that run in turn on one build make it only
+ * once, if ASSENT_TEST_PACKAGES names a folder for them.
+ */
+async function madeOnce(
+  name: string,
+  to: string,
+  make: (folder: string) => Promise<string>,
+): Promise<string> {
+  const shared = process.env['ASSENT_TEST_PACKAGES'] ?? to;
+  const link = join(shared, `made-${name}`);
+  mkdirSync(shared, { recursive: true });
+  if (!existsSync(link)) symlinkSync(await make(mkdtempSync(`${link}-`)), link);
+  const made = readlinkSync(link);
+  const copy = join(to, basename(made));
+  cpSync(made, copy);
+  return copy;
+}
+
+/** The tarball of the package `assent`. */
+export function packedTarball(to: string): Promise<string> {
+  return madeOnce('tarball', to, (folder) => {
+    const checkout = join(folder, 'checkout');
+    copyCheckout(checkout);
+    return pack(checkout, folder, '--ignore-scripts=false');
+  });
+}
+
+/** The release archive, which contains this Node. Both tarballs are put beside it. */
 export async function packedArchive(to: string): Promise<string> {
-  const checkout = join(to, 'checkout-of-archive');
-  copyCheckout(checkout);
-  const assent = await pack(checkout, to, '--ignore-scripts=false');
+  const assent = await packedTarball(to);
   const client = await pack(join(ROOT, 'src/client'), to, '--ignore-scripts');
-  return makeArchive({ assent, client }, to);
+  return madeOnce(`archive-${process.version}`, to, (folder) =>
+    Promise.resolve(makeArchive({ assent, client }, folder)),
+  );
 }
 
 export function packagesIn(folder: string): readonly Manifest[] {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ROOT } from '../../helpers/pattern-pages.ts';
-import { copyCheckout, pack, run } from './installation.ts';
+import { pack, packedTarball, run } from './installation.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'assent-kit-'));
 const project = join(directory, 'project');
@@ -26,9 +26,8 @@ function written(name: string, source: string): string {
 }
 
 beforeAll(async () => {
-  copyCheckout(join(directory, 'checkout'));
   const tarballs = [
-    await pack(join(directory, 'checkout'), directory, '--ignore-scripts=false'),
+    await packedTarball(directory),
     await pack(join(ROOT, 'src/client'), directory, '--ignore-scripts'),
   ];
   mkdirSync(project);

@@ -78,20 +78,20 @@ async function expectSaga(
 
 it('the page names four ways', () => expect(COMMANDS).toHaveLength(4));
 
-it.each(COMMANDS)(
-  '%s',
-  async (command) => {
+for (const command of COMMANDS) {
+  const isGlobal = command.includes('--global');
+  // Each build from git takes minutes.
+  const tags = isGlobal && command.includes('git+URL') ? ['release'] : [];
+  it(command, { tags, timeout: INSTALL_MS_MAX }, async () => {
     const folder = newProject();
     await install(command, folder);
-    const isGlobal = command.includes('--global');
     const project = isGlobal ? join(folder, 'lib') : folder;
     const cache = `program.cjs.${process.version}-${process.platform}-${process.arch}.cache`;
     expect(existsSync(join(project, 'node_modules/assent/dist/server', cache))).toBe(true);
     const bin = join(folder, isGlobal ? 'bin' : 'node_modules/.bin');
     await expectSaga(bin, project, 'assent/client', dirname(process.execPath));
-  },
-  INSTALL_MS_MAX,
-);
+  });
+}
 
 it('a global install from git without its flag fails, and names the flag', async () => {
   const installing = install('npm install --global git+URL', newProject());

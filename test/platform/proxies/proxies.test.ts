@@ -51,7 +51,9 @@ function grpcSaga(action: string, payload = '{}'): object {
 }
 
 describe.each(PROXIES)('%s', (name) => {
-  it('passes sagas on over HTTP and gRPC, and brings back success and failure', async () => {
+  it('passes sagas on over HTTP and gRPC, and brings back success and failure', {
+    tags: 'smoke',
+  }, async () => {
     const proxy = proxies[name];
     const [works, refuses] = [service.on(name, {}), service.on('refuses', FAILURE)];
     const waited = (action: string) =>

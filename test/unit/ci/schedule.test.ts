@@ -1,110 +1,70 @@
-// What a run of CI has, on fast and on slow machines, and when it fails.
+// What runs beside what in CI, and what a failure stops.
 
+import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type Changes, longestFirst, plan } from '../../ci/plan.ts';
-import { type Result, schedule } from '../../ci/schedule.ts';
-import { SUITES, type Suite } from '../../ci/suites.ts';
+import { DEFAULT_RUN, suitesOf, withoutNamespaces, withSetups } from '../../ci/plan.ts';
+import { schedule } from '../../ci/schedule.ts';
+import { setupsIn } from '../../ci/setups.ts';
+import type { Step } from '../../ci/step.ts';
 
-const BUDGET_SECONDS = 45 * 60;
-const REQUIRED = SUITES.filter(({ isRequired }) => isRequired).map(({ name }) => name);
-const NOTHING: Changes = { latest: [], all: [], rotation: 0 };
+const SETUPS = setupsIn('cache');
+const DEFAULT = withSetups(DEFAULT_RUN, SETUPS);
+const FULL = withSetups(suitesOf('full'), SETUPS);
 
-/** In virtual time. */
-async function run(changes: Changes, slowdown = 1, results: Record<string, Result> = {}) {
-  let now = 0;
-  const open: { suite: Suite; endsAt: number; end: () => void }[] = [];
-  const together: Suite[][] = [];
-  const runSuite = (suite: Suite) =>
-    new Promise<Result>((resolve) => {
-      const end = () => resolve(results[suite.name] ?? 'passed');
-      open.push({ suite, endsAt: now + slowdown * suite.seconds, end });
-      together.push(open.map((one) => one.suite));
-    });
-  const options = { budgetSeconds: BUDGET_SECONDS, stopsAtFailure: true };
-  const summary = schedule(plan(changes), { run: runSuite, elapsedSeconds: () => now }, options);
-  for (;;) {
-    await new Promise(setImmediate);
-    const next = open.sort((a, b) => a.endsAt - b.endsAt).shift();
-    if (next === undefined) return { ...(await summary), seconds: now, together };
-    now = next.endsAt;
-    next.end();
+/** `turns`: how many turns of the event loop each step takes. A failing one takes one. */
+async function play(steps: readonly Step[], { turns = [5], failing = '', stopsAtFailure = true }) {
+  const running = new Set<Step>();
+  const ended: string[] = [];
+  const stopped: string[] = [];
+  const starts: { step: Step; beside: Step[]; after: string[] }[] = [];
+  async function run(step: Step, signal: AbortSignal): Promise<string | undefined> {
+    starts.push({ step, beside: [...running], after: [...ended] });
+    running.add(step);
+    const count = step.name === failing ? 1 : turns[starts.length % turns.length]!;
+    for (let turn = 0; turn < count; turn += 1) await new Promise(setImmediate);
+    running.delete(step);
+    (signal.aborted ? stopped : ended).push(step.name);
+    return step.name === failing ? 'a bug' : undefined;
   }
+  const { signal } = new AbortController();
+  return { ...(await schedule(steps, { run, signal, stopsAtFailure })), starts, stopped };
 }
 
-it('barriers, XA, recorded data and the rolling upgrade are required', () => {
-  expect(REQUIRED).toEqual(
-    expect.arrayContaining(['databases', 'recorded-data', 'rolling-upgrade']),
-  );
-});
-
-it.each([0.5, 1, 2.5, 4])(
-  'a machine with a slowdown of %d runs all that is required, in time',
-  async (slowdown) => {
-    const { passed, failed, leftOut, seconds } = await run(
-      { ...NOTHING, all: undefined },
-      slowdown,
-    );
-    expect(passed).toEqual(expect.arrayContaining(REQUIRED));
-    expect([failed, passed.length + leftOut.length]).toEqual([[], SUITES.length]);
-    expect(seconds).toBeLessThanOrEqual(slowdown < 4 ? BUDGET_SECONDS : 69 * 60);
-  },
-);
-
 it.each([
-  ['console/src/pages/targets/page.tsx', 'console'],
-  ['src/server/peer/codec.ts', 'members'],
-  ['src/features/webhooks/delivery.ts', 'features'],
-  ['test/integration/tls.test.ts', 'access'],
-])(
-  'the last change, in %s, is tested even on a slow machine after many others',
-  async (path, suite) => {
-    const { passed } = await run({ latest: [path], all: undefined, rotation: 0 }, 2);
-    expect(passed).toContain(suite);
-  },
+  ['the default run', DEFAULT],
+  ['the default run without namespaces', withoutNamespaces(DEFAULT)],
+  ['the full run', FULL],
+])('%s has every step once at any speed, and none beside one that disturbs it', (_name, steps) =>
+  fc.assert(
+    fc.asyncProperty(fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1 }), async (turns) => {
+      const { passed, starts } = await play(steps, { turns });
+      expect([passed.size, starts.length]).toEqual([steps.length, steps.length]);
+      for (const { step, beside, after } of starts) {
+        const all = [step, ...beside];
+        expect(after).toEqual(expect.arrayContaining([...(step.needs ?? [])]));
+        expect(all.filter(({ network }) => network === 'host').length).toBeLessThan(2);
+        expect(all.filter(({ load }) => load === 'download').length).toBeLessThan(2);
+        expect(all.filter(({ load = 'busy' }) => load === 'busy').length).toBeLessThan(3);
+        if (all.some(({ load }) => load === 'alone')) expect(beside).toEqual([]);
+        if (step.name === 'build') expect(after).toContain('unit');
+      }
+    }),
+    { numRuns: 10 },
+  ),
 );
 
-it('the suites of a change come before the others, which take turns', () => {
-  const firstOthers = new Set<string>();
-  for (let rotation = 0; rotation < SUITES.length; rotation += 1) {
-    const planned = plan({ latest: [], all: ['deploy/grafana/dashboards.ts'], rotation });
-    const [changed, other] = planned.slice(REQUIRED.length);
-    expect(changed).toMatchObject({ reason: 'changed', suite: { name: 'monitoring' } });
-    firstOthers.add(other!.suite.name);
-  }
-  expect(firstOthers.size).toBe(SUITES.length - REQUIRED.length - 1);
+it('a failure of the static checks ends the download and the unit tests beside them', async () => {
+  const { passed, failed, stopped, starts } = await play(DEFAULT, { failing: 'static' });
+  expect([...failed]).toEqual([['static', 'a bug']]);
+  expect(stopped).toEqual(['debian', 'unit']);
+  expect([passed.size, starts.length]).toEqual([0, 3]);
 });
 
-it.each(['skippedTests', 'unavailable', 'failed'] as const)(
-  'a required suite fails the run: %s',
-  async (result) => {
-    const { failed } = await run(NOTHING, 1, { databases: result });
-    expect(failed).toEqual([expect.stringContaining('databases')]);
-  },
-);
-
-it('another suite that cannot be installed is reported, and one that fails ends the run', async () => {
-  const { failed, leftOut, passed } = await run(NOTHING, 1, {
-    protocol: 'unavailable',
-    console: 'failed',
+it('the full run goes on after a failed setup, and fails the suites that need it', async () => {
+  const { passed, failed } = await play(FULL, {
+    failing: 'payment-servers',
+    stopsAtFailure: false,
   });
-  expect(leftOut).toEqual([expect.stringMatching(/^protocol.*could not be installed/)]);
-  expect(failed).toEqual(['console']);
-  expect(passed).not.toContain('abuse');
-});
-
-it('two suites run at a time, but one that measures time runs alone', async () => {
-  const { together } = await run(NOTHING, 0.01);
-  const hasAlone = (suites: Suite[]) => suites.some(({ load }) => load === 'alone');
-  expect(new Set(together.filter(hasAlone).map(({ length }) => length))).toEqual(new Set([1]));
-  expect(Math.max(...together.map(({ length }) => length))).toBe(2);
-});
-
-it('a full run begins with the suites that run alone, and ends with the shortest', () => {
-  const suites = SUITES.filter(({ name }) => ['static', 'runtime', 'abuse', 'lab'].includes(name));
-  expect(longestFirst(suites).map(({ name }) => name)).toEqual([
-    'lab',
-    'runtime',
-    'static',
-    'abuse',
-  ]);
+  expect([...failed.keys()]).toEqual(['payment-servers', 'providers']);
+  expect(passed.size).toBe(FULL.length - 2);
 });

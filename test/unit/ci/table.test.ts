@@ -1,54 +1,60 @@
-// No source folder and no test file escapes CI.
+// No test file escapes CI, and no suite escapes its default run.
 
-import { existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { AREAS } from '../../ci/areas.ts';
-import { SUITES, UNIT_FOLDERS } from '../../ci/suites.ts';
+import { DEFAULT_RUN, suitesOf, withSetups } from '../../ci/plan.ts';
+import { setupsIn } from '../../ci/setups.ts';
+import type { Step } from '../../ci/step.ts';
+import { SUITES } from '../../ci/suites.ts';
+import { testFilesOf } from '../../ci/vitest.ts';
 
-const ROOT = join(import.meta.dirname, '../../..');
-const BUILT = ['node_modules', 'dist', 'coverage', 'release'];
+const namesOf = (steps: readonly Step[]): readonly string[] => steps.map(({ name }) => name);
 
-function entriesOf(folder: string): { readonly folders: string[]; readonly files: string[] } {
-  const entries = readdirSync(join(ROOT, folder), { withFileTypes: true }).filter(
-    ({ name }) => !name.startsWith('.') && !BUILT.includes(name),
-  );
-  return {
-    folders: entries.filter((one) => one.isDirectory()).map(({ name }) => `${folder}${name}/`),
-    files: entries.filter((one) => one.isFile()).map(({ name }) => folder + name),
-  };
-}
+it('the default run starts with the static checks and the test command of the README', () => {
+  expect(namesOf(DEFAULT_RUN).filter((name) => !name.startsWith('smoke-'))).toEqual([
+    ...['static', 'unit', 'adapters', 'sample-seeds', 'conformance', 'conformance-go'],
+    ...['databases', 'recorded-data', 'rolling-upgrade', 'go-test'],
+  ]);
+  expect(readFileSync('README.md', 'utf8')).toContain(`\n${DEFAULT_RUN[1]!.command}\n`);
+  expect(DEFAULT_RUN.filter(({ isRequired }) => !isRequired)).toEqual([]);
+});
 
-function filesUnder(folder: string): readonly string[] {
-  const { folders, files } = entriesOf(folder);
-  return [...files, ...folders.flatMap(filesUnder)];
-}
-
-it('every source folder has a row', () => {
-  const inSource = entriesOf('src/').folders;
-  const folders = [
-    ...entriesOf('').folders.filter((one) => !['src/', 'deploy/', 'test/'].includes(one)),
-    ...entriesOf('deploy/').folders,
-    ...inSource.filter((folder) => entriesOf(folder).files.length > 0),
-    ...inSource.flatMap((folder) => entriesOf(folder).folders),
-  ];
-  expect(folders.length).toBeGreaterThan(50);
-  expect(folders.filter((folder) => !(folder in AREAS))).toEqual([]);
+it('every other suite has a smoke test, or names the suite of the default run that covers it', () => {
+  const without = SUITES.filter(({ name, isRequired, coveredBy, smoke }) => {
+    if (isRequired || smoke?.command !== undefined) return false;
+    if (coveredBy !== undefined) return !namesOf(DEFAULT_RUN).includes(coveredBy);
+    return suitesOf(`smoke-${name}`).flatMap(testFilesOf).length === 0;
+  });
+  expect(namesOf(without)).toEqual([]);
 });
 
 it('every test file is in a suite', () => {
-  const covered = [...UNIT_FOLDERS, ...SUITES.flatMap(({ files = [] }) => files)];
-  const tests = filesUnder('test/').filter((path) => /[.]test[.]tsx?$/.test(path));
+  const covered = new Set(SUITES.flatMap(testFilesOf));
+  const tests = testFilesOf({ files: ['test/'] });
   expect(tests.length).toBeGreaterThan(400);
-  expect(tests.filter((path) => !covered.some((one) => path.startsWith(one)))).toEqual([]);
+  expect(tests.filter((path) => !covered.has(path))).toEqual([]);
 });
 
-it('the table names only what exists', () => {
-  const names = SUITES.map(({ name }) => name);
-  const paths = [...Object.keys(AREAS), ...SUITES.flatMap(({ files = [] }) => files)];
-  expect(new Set(names).size).toBe(names.length);
-  expect(Object.values(AREAS).flatMap((row) => row.filter((one) => !names.includes(one)))).toEqual(
+it.each([
+  ['smoke', DEFAULT_RUN],
+  ['release', suitesOf('release')],
+] as const)('every test with the tag %s is in its run', (tag, run) => {
+  const selected = run.filter((step) => step.tag === tag).flatMap(testFilesOf);
+  expect(new Set(selected)).toEqual(new Set(testFilesOf({ files: ['test/'], tag })));
+});
+
+it.each(['full release', 'quick cluster system lab'])('%s have every suite once', (words) => {
+  expect(namesOf(words.split(' ').flatMap(suitesOf)).toSorted()).toEqual(
+    namesOf(SUITES).toSorted(),
+  );
+});
+
+it('the table names only what exists, and each name once', () => {
+  const steps = withSetups([...new Set([...SUITES, ...DEFAULT_RUN])], setupsIn('cache'));
+  const names = namesOf(steps);
+  expect(names).toEqual([...new Set(names)]);
+  expect(steps.flatMap(({ needs = [] }) => needs).filter((one) => !names.includes(one))).toEqual(
     [],
   );
-  expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+  expect(steps.flatMap(({ files = [] }) => files).filter((path) => !existsSync(path))).toEqual([]);
 });

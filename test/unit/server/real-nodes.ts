@@ -7,6 +7,7 @@ import { format } from '../../../src/server/cluster/format.ts';
 import type { Config } from '../../../src/server/config/index.ts';
 import { Node } from '../../../src/server/node/node.ts';
 import { localReplicas } from '../../../src/server/node/replica.ts';
+import { CHOSEN_TIMEOUTS } from '../../helpers/chosen-timeouts.ts';
 import { freePorts } from '../../helpers/free-ports.ts';
 import { SOCKET_THREAD } from '../../helpers/socket-thread.ts';
 import { type V1, v1At } from '../../helpers/v1.ts';
@@ -38,7 +39,8 @@ export interface RealCluster {
   readonly close: () => Promise<void>;
 }
 
-const SMALL = {
+const TEST_SETTINGS = {
+  ...CHOSEN_TIMEOUTS,
   'listen.host': '127.0.0.1',
   'log.segmentBytes': '8MiB',
   'log.ballastBytes': '0',
@@ -119,7 +121,7 @@ export async function startCluster(
   const peers = ids.map((id, position) => `${id}=${peerHost}:${peerPort(position)}`).join(',');
   const nodes = ids.map((id, position) =>
     realNode({
-      ...SMALL,
+      ...TEST_SETTINGS,
       'node.id': String(id),
       'node.dataDir': join(directory, String(id)),
       'cluster.peers': peers,
@@ -155,7 +157,7 @@ export async function startCluster(
     startAnother: async (more, former) => {
       const [http, grpc, peer] = await freePorts(3);
       const another = realNode({
-        ...SMALL,
+        ...TEST_SETTINGS,
         'node.dataDir': join(directory, `at-${String(http)}`),
         'listen.httpPort': String(http),
         'listen.grpcPort': String(grpc),

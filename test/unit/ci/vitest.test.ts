@@ -1,0 +1,40 @@
+// Vitest exits with 0 after it has skipped tests. CI must not.
+
+import { expect, it } from 'vitest';
+import type { Step } from '../../ci/step.ts';
+import { judgeReport, vitestCommand } from '../../ci/vitest.ts';
+
+const REQUIRED: Step = { name: 'suite', isRequired: true };
+const SMOKE: Step = { ...REQUIRED, tag: 'smoke' };
+
+/** A test is its status, followed by its tags. */
+function judged(step: Step, ...files: readonly (readonly string[])[]): string | undefined {
+  const testResults = files.map((tests, at) => ({
+    name: `file ${at}`,
+    assertionResults: tests.map((test, position) => {
+      const [status = '', ...tags] = test.split(' ');
+      return { title: `test ${position}`, status, tags };
+    }),
+  }));
+  return judgeReport(step, { testResults });
+}
+
+it('a required suite may skip only the tests that it names', () => {
+  expect(judged(REQUIRED, ['passed', 'skipped'])).toBe('it has skipped "test 1"');
+  expect(judged({ ...REQUIRED, maySkip: ['test 1'] }, ['passed', 'skipped'])).toBeUndefined();
+});
+
+it('another suite may skip some tests, but not all', () => {
+  expect(judged({ name: 'suite' }, ['passed', 'skipped'])).toBeUndefined();
+  expect(judged({ name: 'suite' }, ['skipped'])).toBe('it has run no test');
+});
+
+it('a smoke test may skip only the tests without its tag', () => {
+  expect(judged(SMOKE, ['passed smoke', 'skipped'])).toBeUndefined();
+  expect(judged(SMOKE, ['passed smoke', 'skipped smoke'])).toBe('it has skipped "test 1"');
+});
+
+it('a selection that matches nothing fails', () => {
+  expect(judged(SMOKE, ['passed smoke'], ['skipped'])).toBe('it selects no test of file 1');
+  expect(() => vitestCommand({ ...SMOKE, files: ['test/scenarios/'] }, '')).toThrow('no test has');
+});
