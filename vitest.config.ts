@@ -254,7 +254,8 @@ export default defineConfig({
           env: LONG_TIMEOUTS,
           ...STEADY,
           fileParallelism: false,
-          hookTimeout: 120_000,
+          testTimeout: 3 * HANGS_AFTER_MS,
+          hookTimeout: 3 * HANGS_AFTER_MS,
         },
       },
       {

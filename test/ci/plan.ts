@@ -5,8 +5,8 @@ import { SUITES, type Suite } from './suites.ts';
 
 function smokeTestOf(suite: Suite): readonly Step[] {
   if (suite.isRequired || suite.coveredBy !== undefined) return [];
-  const { name, load: _load, smoke, ...shared } = suite;
-  return [{ ...shared, name: `smoke-${name}`, tag: 'smoke', isRequired: true, ...smoke }];
+  const name = `smoke-${suite.name}`;
+  return [{ ...suite, name, tag: 'smoke', isRequired: true, load: undefined, ...suite.smoke }];
 }
 
 export const DEFAULT_RUN: readonly Step[] = [

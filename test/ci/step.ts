@@ -33,5 +33,5 @@ export interface Step {
    * `first`: the steps after it wait for its end.
    * `alone`: nothing runs beside it.
    */
-  readonly load?: 'busy' | 'waiting' | 'download' | 'first' | 'alone';
+  readonly load?: 'busy' | 'waiting' | 'download' | 'first' | 'alone' | undefined;
 }

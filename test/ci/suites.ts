@@ -119,6 +119,8 @@ const REQUIRED: readonly Suite[] = [
   integration('rolling-upgrade', 150, 'changes-under-load', {
     needs: ['build', 'old-releases'],
     node: 24,
+    // Its clients never pause, so they take both cores.
+    load: 'alone',
   }),
   {
     // `go-sdk` adds staticcheck and the race detector, which take minutes to build.
