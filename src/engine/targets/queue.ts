@@ -250,7 +250,7 @@ export class TargetQueue {
         this.#isContended ||
         route.gates.some(hasConcurrency) ||
         this.adaptiveLimitOf(route.firstAttemptQueue) < UNLIMITED;
-      const load = competes ? route.inflight + route.reservations.size : 0;
+      const load = competes ? route.loadPerWeight : 0;
       if (load >= leastLoad || this.#nextWakeOfRouteInMs(route, nowMs) > 0) continue;
       next = route;
       leastLoad = load;

@@ -29,13 +29,9 @@ export type WaitLimit =
   /** The scheduler's capacity for running transactions. */
   | 'node';
 
-/**
- * Each successful first attempt raises the concurrency limit of retries by this step, because it
- * shows that the fault is with the retried transactions and not the route. The step is below one,
- * because each failed retry lowers the route's limit by one.
- */
-const RETRY_RAISE = 0.5;
-const RETRY_RAISE_MAX = 128;
+/** The weight of one call in the moving average of the retries' successes. */
+const SUCCESS_SMOOTHING = 0.1;
+const RETRY_WEIGHT_MIN = 0.05;
 
 export interface Permits {
   readonly routePermit: Permit;
@@ -72,6 +68,8 @@ export class RouteQueue<Target> {
   readonly deferred = new Map<string, number>();
   /** Since when each call has waited in its transport for a connection. */
   readonly unsent = new Map<string, number>();
+  /** A moving average. It stays at one in the queue of first attempts. */
+  #successShare = 1;
 
   constructor(
     target: Target,
@@ -87,6 +85,14 @@ export class RouteQueue<Target> {
 
   get isOfRetries(): boolean {
     return this.firstAttemptQueue !== this;
+  }
+
+  /**
+   * Of the queues that compete for a slot, the one with the least gets it. Retries weigh as much as
+   * they succeed, or those that always time out would hold half of the slots.
+   */
+  get loadPerWeight(): number {
+    return this.#load(true) / Math.max(RETRY_WEIGHT_MIN, this.#successShare);
   }
 
   /** How many more calls the adaptive limits allow. The flag also counts reserved slots as used. */
@@ -121,39 +127,34 @@ export class RouteQueue<Target> {
     );
   }
 
-  /** Counts a call as in flight. Pass the result to `ended`. */
+  /**
+   * Counts a call as in flight. Pass the result to `ended`. Each limit samples only the calls of its
+   * own queue, because transactions that always fail make up far more of the retries.
+   */
   began(): Permits {
     this.#addInflight(1);
+    const { adaptive, retries } = this.firstAttemptQueue;
+    const inflight = this.#routeInflight;
     return {
-      routePermit: this.firstAttemptQueue.adaptive.began(this.#routeInflight),
-      retryPermit: this.isOfRetries ? this.adaptive.began(this.inflight) : undefined,
+      routePermit: adaptive.began(inflight, !this.isOfRetries),
+      retryPermit: retries?.adaptive.began(inflight, this.isOfRetries),
     };
   }
 
-  /** Counts a call as ended. Without `end`, its result does not affect the adaptive limits. */
+  /** Counts a call as ended. Without a result, it says nothing about the service. */
   ended(
     { routePermit, retryPermit }: Permits,
-    end: Pick<CallResult, 'errorKind' | 'durationMs'> | undefined,
+    result: CallResult | undefined,
     nowMs: number,
   ): void {
+    const { adaptive, retries, inflight, held } = this.firstAttemptQueue;
+    const retryDemand = retries === undefined ? 0 : retries.inflight + retries.held.size;
+    adaptive.ended(routePermit, result, inflight + held.size + retryDemand, nowMs);
+    if (retryPermit !== undefined) retries?.adaptive.ended(retryPermit, result, retryDemand, nowMs);
     this.#addInflight(-1);
-    if (end === undefined) return;
-    const { errorKind, durationMs } = end;
-    const { firstAttemptQueue } = this;
-    const inflight = this.#routeInflight;
-    const demand =
-      inflight + 1 + firstAttemptQueue.held.size + (firstAttemptQueue.retries?.held.size ?? 0);
-    const isRetry = this.isOfRetries;
-    firstAttemptQueue.adaptive.ended(
-      routePermit,
-      { errorKind, durationMs, demand, isRetry },
-      inflight,
-      nowMs,
-    );
-    if (errorKind === undefined) this.retries?.adaptive.raise(RETRY_RAISE, RETRY_RAISE_MAX);
-    if (retryPermit === undefined) return;
-    const own = { ...end, demand: this.inflight + 1 + this.held.size, isRetry: false };
-    this.adaptive.ended(retryPermit, own, this.inflight, nowMs);
+    if (!this.isOfRetries || result === undefined) return;
+    const success = result.errorKind === undefined ? 1 : 0;
+    this.#successShare += SUCCESS_SMOOTHING * (success - this.#successShare);
   }
 
   /** Takes the next gid to wake from one of the two queues, and reserves a slot for it. */
