@@ -1,4 +1,4 @@
-// Services that are slow, hang or collapse, with default settings, beside dtm on Redis.
+// Services that are slow, fail, hang or collapse, with default settings, beside dtm on Redis.
 // docs/benchmarks.md has the method.
 //
 //   npm run bench:slow-services
@@ -11,12 +11,14 @@ import { hangingRoute } from './slow-services/hanging-route.ts';
 import { type Options, readOptions, type ScenarioName } from './slow-services/options.ts';
 import { rate } from './slow-services/rate.ts';
 import { AUTHORITY_FILE } from './slow-services/stage.ts';
+import { steadyErrors } from './slow-services/steady-errors.ts';
 
 const SCENARIOS: Readonly<Record<ScenarioName, (options: Options) => Promise<void>>> = {
   rate,
   crowd,
   'hanging-route': hangingRoute,
   collapse,
+  'steady-errors': steadyErrors,
 };
 
 const options = readOptions();

@@ -6,7 +6,7 @@ import { type Headers, type Http2Stream, ServerSession } from '../../src/server/
 import { SESSION_PARTS } from './grpc-session.ts';
 import { HttpMessages } from './http-messages.ts';
 
-export type Result = 'success' | 'failure' | 'unavailable';
+export type Result = 'success' | 'failure' | 'unavailable' | 'rateLimited';
 
 export interface ServiceCall {
   readonly path: string;
@@ -27,6 +27,7 @@ const HTTP_RESPONSES: Readonly<Record<Result, string>> = {
   success: httpResponse('200 OK', '{"dtm_result":"SUCCESS"}'),
   failure: httpResponse('409 Conflict', '{"dtm_result":"FAILURE"}'),
   unavailable: httpResponse('503 Service Unavailable', '{}'),
+  rateLimited: httpResponse('429 Too Many Requests\r\nretry-after: 1', '{}'),
 };
 
 function serveHttp(socket: Socket, handle: Handler): void {
@@ -48,6 +49,7 @@ const TRAILERS: Readonly<Record<Result, Headers>> = {
   success: { 'grpc-status': '0' },
   failure: { 'grpc-status': '10', 'grpc-message': 'FAILURE' },
   unavailable: { 'grpc-status': '14' },
+  rateLimited: { 'grpc-status': '8' },
 };
 
 function serveGrpc(stream: Http2Stream, headers: Headers, handle: Handler): void {

@@ -3,7 +3,7 @@
 import { parseArgs } from 'node:util';
 import { PROTOCOLS, type Protocol } from '../production/saga-plan.ts';
 
-const SCENARIO_NAMES = ['rate', 'crowd', 'hanging-route', 'collapse'] as const;
+const SCENARIO_NAMES = ['rate', 'crowd', 'hanging-route', 'collapse', 'steady-errors'] as const;
 const SYSTEM_NAMES = ['assent', 'dtm-redis'] as const;
 export type ScenarioName = (typeof SCENARIO_NAMES)[number];
 export type SystemName = (typeof SYSTEM_NAMES)[number];

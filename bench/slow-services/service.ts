@@ -4,6 +4,9 @@
 //   Hang               never responds
 //   Refuse100, Stall100   as After100, but all calls that run while more than CONCURRENCY_MAX do get
 //                      503 at their end, or hang until their caller gives up
+//   Busy10After200, Lost10After200   as After200, but at any load a random 10 % get 503 at once, or hang
+//
+// The calls of one account always get 429.
 //
 // Run as its own process with a protocol, a certificate file, a key file and a port for its counts. Prints
 // "listening PORT", and serves until its standard input closes.
@@ -12,8 +15,9 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { seededRandom } from '../../test/helpers/scheduler-clock.ts';
 import { type ServiceCall, serviceServer } from '../lib/service-server.ts';
-import { CONCURRENCY_MAX } from './service-counts.ts';
+import { CONCURRENCY_MAX, OVER_QUOTA } from './service-counts.ts';
 
 const [protocol = '', certificate = '', key = '', countsPort] = process.argv.slice(2);
 const counts = { callCount: 0, successCount: 0, runningMax: 0 };
@@ -21,7 +25,17 @@ let runningCount = 0;
 /** How often a call has begun above the limit. */
 let overloadCount = 0;
 
-function handle({ path, respond }: ServiceCall): () => void {
+const random = seededRandom(1);
+
+function handle(call: ServiceCall): (() => void) | undefined {
+  const [, fault, percent = 0] = /(Busy|Lost)(\d+)/.exec(call.path) ?? [];
+  if (call.field('gid').startsWith(OVER_QUOTA)) call.respond('rateLimited');
+  else if (100 * random.next() >= Number(percent)) return work(call);
+  else if (fault === 'Busy') call.respond('unavailable');
+  return undefined;
+}
+
+function work({ path, respond }: ServiceCall): () => void {
   const [, kind, afterMs] = /([A-Z][a-z]+)(\d*)$/.exec(path) ?? [];
   const overloadsBefore = overloadCount;
   runningCount += 1;

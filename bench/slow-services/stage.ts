@@ -46,16 +46,19 @@ export async function withService<T>(
   }
 }
 
-/** With an HTTP service. The wire leads to dtm, or to the leader of three nodes. */
+/** With an HTTP service. The wire leads to dtm, or to Assent's leader. */
 export async function withSystem<T>(
   name: SystemName,
-  { settings }: Options,
-  use: (wire: Wire, service: Service) => Promise<T>,
+  { settings, nodes = 3 }: Options & { readonly nodes?: number },
+  use: (wire: Wire, service: Service, url: string) => Promise<T>,
 ): Promise<T> {
-  const system = await (name === 'assent' ? startAssent({ settings }) : startDtmOn('redis'));
+  const system = await (name === 'assent' ? startAssent({ settings, nodes }) : startDtmOn('redis'));
   try {
-    const wire = new HttpWire((await system.target()).urls[0] ?? '', CONNECTIONS_MAX);
-    return await withService('http', (service) => use(wire, service).finally(() => wire.close()));
+    const url = (await system.target()).urls[0] ?? '';
+    const wire = new HttpWire(url, CONNECTIONS_MAX);
+    return await withService('http', (service) =>
+      use(wire, service, url).finally(() => wire.close()),
+    );
   } finally {
     await system.stop();
   }
@@ -64,10 +67,10 @@ export async function withSystem<T>(
 let sagaCount = 0;
 
 /** Submits the saga with a new gid each time. */
-export function submitter(wire: Wire, saga: Body): () => Promise<boolean> {
+export function submitter(wire: Wire, saga: Body, gidPrefix = 'slow'): () => Promise<boolean> {
   const send = wire.toServer('submit', saga);
   return () => {
     sagaCount += 1;
-    return send(`slow-${sagaCount}`);
+    return send(`${gidPrefix}-${sagaCount}`);
   };
 }
