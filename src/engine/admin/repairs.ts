@@ -11,6 +11,7 @@ import {
   load,
   mayBeUncommitted,
   orphanQueuedChildren,
+  splitQueuedChildren,
   withHold,
 } from '../execution/index.ts';
 import { withReplayPlanned } from '../patterns/index.ts';
@@ -93,12 +94,13 @@ export const repairTransaction = adminCommand({
 });
 
 /** Passes force stops on to the next batch of child workflows (execution/durable/orphans.ts). */
-export const propagateForceStops = adminCommand<null, null>({
+export const propagateForceStops = adminCommand<'mark' | 'split', null>({
   name: 'propagateForceStops',
   needs: 'cluster:admin',
   since: LONG_WORKFLOWS_VERSION,
-  run(context): AdminOutcome<null> {
-    orphanQueuedChildren(context);
+  run(context, step): AdminOutcome<null> {
+    if (step === 'split') splitQueuedChildren(context.state);
+    else orphanQueuedChildren(context);
     return { kind: 'done', result: null };
   },
 });

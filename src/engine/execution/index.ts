@@ -15,7 +15,7 @@ export { clearDeferredHistory, deferredExpiryMs, hasDeferredHistory } from './de
 export { WorkflowDraft } from './durable/draft.ts';
 export { rowsOfWorker } from './durable/keyed.ts';
 export { NOT_DURABLE } from './durable/operations.ts';
-export { ORPHAN_QUEUE, orphanQueuedChildren } from './durable/orphans.ts';
+export { ORPHAN_QUEUE, orphanQueuedChildren, splitQueuedChildren } from './durable/orphans.ts';
 export { resolveStep } from './durable/resolutions.ts';
 export { recordSignal } from './durable/signal.ts';
 export { repeatableNameOf } from './durable/signal-slots.ts';

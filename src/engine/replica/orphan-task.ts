@@ -17,6 +17,7 @@ function start({ admin, clock, watch }: Leader): RunningTask {
   /** Set from the scheduling of a batch until its result, so that one runs at a time. */
   let cancel: Cancel | undefined;
   let isStopped = false;
+  let step: 'mark' | 'split' = 'mark';
 
   function schedule(delayMs: number): void {
     if (isStopped || cancel !== undefined) return;
@@ -26,8 +27,9 @@ function start({ admin, clock, watch }: Leader): RunningTask {
 
   async function proposeBatch(): Promise<void> {
     const startedMs = clock.monotonicMs();
-    const { kind } = await admin.propose(propagateForceStops, null, { actor: CLUSTER_ACTOR });
+    const { kind } = await admin.propose(propagateForceStops, step, { actor: CLUSTER_ACTOR });
     cancel = undefined;
+    step = kind === 'done' ? 'mark' : 'split';
     // Pausing for as long as the batch took leaves half of the time to other work.
     const tookMs = Math.ceil(clock.monotonicMs() - startedMs);
     schedule(kind === 'done' ? Math.min(tookMs, PAUSE_MS_MAX) : PAUSE_MS_MAX);

@@ -19,7 +19,7 @@ interface Context {
   readonly state: MutableState;
 }
 
-/** It never drops a record. Its bound is one for each stopped parent with unfinished children. */
+/** It never drops a record. It is bounded by the unfinished children, each of which it lists once. */
 export const ORPHAN_QUEUE = new Journal<PendingOrphans>('orphans', Number.POSITIVE_INFINITY);
 
 export function orphanChildren(context: Context, parent: Transaction): void {
@@ -31,6 +31,15 @@ export function orphanChildren(context: Context, parent: Transaction): void {
 export function orphanQueuedChildren(context: Context): void {
   const pending = ORPHAN_QUEUE.shift(context.state);
   if (pending !== undefined) orphanBatch(context, pending);
+}
+
+/** Bisects a batch that has failed, so that a child that always throws blocks no other. */
+export function splitQueuedChildren(state: MutableState): void {
+  const pending = ORPHAN_QUEUE.shift(state);
+  if (pending === undefined) return;
+  const half = Math.ceil(pending.children.length / 2);
+  for (const children of [pending.children.slice(0, half), pending.children.slice(half)])
+    if (children.length > 0) ORPHAN_QUEUE.append(state, () => ({ ...pending, children }));
 }
 
 /** The running children come first, because they go on calling services until they are marked. */

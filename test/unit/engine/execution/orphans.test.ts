@@ -1,8 +1,8 @@
 // A force stop reaches a large family in commands of bounded size.
 
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { CLUSTER_ACTOR, type OperationRequest } from '../../../../src/engine/commands/index.ts';
-import { ORPHAN_QUEUE } from '../../../../src/engine/execution/index.ts';
+import { ORPHAN_QUEUE, TransactionTable } from '../../../../src/engine/execution/index.ts';
 import { definitionKey } from '../../../../src/engine/state/index.ts';
 import { bareInput, DEFAULTS, Replica, START_MS } from '../machine/fixtures.ts';
 import { Cluster } from '../replica/simulated-cluster.ts';
@@ -41,7 +41,7 @@ function scene(items: readonly string[]) {
   const node = new Replica();
   node.clusterVersion = 13;
   for (const request of family(items)) expect(node.operate(request).kind).toBe('success');
-  const admin = (name: string, input: unknown = null) =>
+  const admin = (name: string, input: unknown) =>
     node.operate({
       kind: 'directive',
       name,
@@ -55,7 +55,7 @@ function scene(items: readonly string[]) {
     expect(node.state.bytesPut - before).toBeLessThan(4 * MIB);
   };
   const drain = () => {
-    for (const _ of items) bounded(() => admin('propagateForceStops'));
+    for (const _ of items) bounded(() => admin('propagateForceStops', 'mark'));
     expect(ORPHAN_QUEUE.newest(node.state)).toBeUndefined();
   };
   const isOrphan = (gid: string) => node.get(gid).state.lineage?.isOrphan === true;
@@ -109,7 +109,7 @@ it('CB1: holding restored transactions counts the results of children', () => {
   expect(Object.values(JSON.parse(json)).at(-1)).toBe(2);
 });
 
-it('P4: the next leader passes on a stop that the last one has only queued', async () => {
+it('P4: the next leader passes on a stop that the last one has only queued, past a child that throws', async () => {
   const items = gidsOf(6);
   const cluster = await new Cluster(3, 1_000, { segmentBytes: 4 * MIB }).start();
   for (const request of [...family(items), { ...STOP, gid: 'slice' }]) {
@@ -117,8 +117,19 @@ it('P4: the next leader passes on a stop that the last one has only queued', asy
     expect(outcome).toMatchObject({ result: { kind: 'success' } });
   }
   expect(ORPHAN_QUEUE.newest(cluster.replica(0).admin.state)?.children).toHaveLength(4);
+  const faulty = vi
+    .spyOn(TransactionTable.prototype, 'loadIfIntact')
+    .mockImplementation(function (this: TransactionTable, gid) {
+      if (gid === 'item-2') throw new Error('a deliberate fault');
+      return this.load(gid);
+    });
+  onTestFinished(() => faulty.mockRestore());
   cluster.hosts[0].kill(false);
   await cluster.pass(10_000);
+  for (const gid of items)
+    expect(await cluster.statusOf(1, gid)).toBe(gid === 'item-2' ? 'prepared' : 'succeed');
+  faulty.mockRestore();
+  await cluster.pass(3_000);
   for (const gid of items) expect(await cluster.statusOf(1, gid)).toBe('succeed');
   expect(await cluster.statusOf(1, 'running')).toBe('failed');
 });
