@@ -11,7 +11,7 @@ import {
   type RepairContext,
   type Resolution,
 } from '../commands/index.ts';
-import { isRunByWorker, pathOfRow, targetOfRow } from '../descriptions/index.ts';
+import { awaitedRows, isRunByWorker, pathOfRow, targetOfRow } from '../descriptions/index.ts';
 import { pauseOf, recordResult, TARGETS, targetAsOf, WorkflowDraft } from '../execution/index.ts';
 import {
   isDurable,
@@ -48,6 +48,20 @@ export function rowsInDoubt({ definition, state }: Transaction): readonly number
     const mayBeSent = key?.sinceMs !== undefined || attemptCount > 0;
     return key !== undefined && status === 'prepared' && isNeeded && mayBeSent ? [row] : [];
   });
+}
+
+/**
+ * The cluster's calls with an idempotency key that are due, and were never sent. An operator may
+ * settle them too, as after a refund by hand.
+ */
+export function queuedRows(stored: Transaction, nowMs: number): readonly number[] {
+  const inDoubt = new Set(rowsInDoubt(stored));
+  return awaitedRows(stored, nowMs).filter(
+    (row) =>
+      stored.state.branches[row]?.key !== undefined &&
+      !inDoubt.has(row) &&
+      !isRunByWorker(stored, row),
+  );
 }
 
 /** Plans a repair that records the outcome of a call with an idempotency key. */
@@ -112,8 +126,10 @@ function outcomeRefusal(
   { outcome = 'succeeded', response }: Resolution,
   context: RepairContext,
 ): RefusedRepair | undefined {
-  const isDecided = outcome !== 'not-done' && hasStepOutcomes(context);
-  if (!rowsInDoubt(stored).includes(row) && !(isDecided && openStepRows(stored).includes(row)))
+  const isDue = (): boolean =>
+    (hasStepOutcomes(context) && openStepRows(stored).includes(row)) ||
+    queuedRows(stored, context.timeMs).includes(row);
+  if (!rowsInDoubt(stored).includes(row) && (outcome === 'not-done' || !isDue()))
     return impossible(`the ${name} has ended, or was never sent`);
   if (context.timeMs < leasedUntilMs(stored))
     return impossible('its program is running it, and may get the outcome; try again shortly');

@@ -51,7 +51,7 @@ import {
   transportOf,
 } from '../transaction/index.ts';
 import { mayHaveTakenEffect } from './effects.ts';
-import { planKeyedOutcome, refusalWhileInFlight, rowsInDoubt } from './keyed.ts';
+import { planKeyedOutcome, queuedRows, refusalWhileInFlight, rowsInDoubt } from './keyed.ts';
 import { planStepOutcome } from './steps.ts';
 
 /** Bounded, because every correction is stored with its payload (architecture.md P8). */
@@ -112,6 +112,7 @@ export function resolvableRows(transaction: Transaction, nowMs: number): readonl
   return [
     ...rowsAwaitedNow(transaction, nowMs).filter(hasNoIdempotencyKey),
     ...rowsInDoubt(transaction),
+    ...queuedRows(transaction, nowMs),
   ];
 }
 

@@ -18,6 +18,8 @@
 //       target ends.
 //   CL4. Every call passes the throttle of its target: its pauses, and rate and concurrency limits
 //       (targets/throttle.ts). A call that is held back there does not count as an attempt.
+//   CL5. A call with an idempotency key gets its slot before the log records that it may be sent.
+//       So a change of leader puts no queued call in doubt.
 
 import type { Cancel } from '../../base/ports.ts';
 import { keyMayHaveExpired, type Pattern } from '../patterns/index.ts';
@@ -37,7 +39,7 @@ import {
 import type { SchedulerConfig } from './config.ts';
 import { clockReadingsOf, keyedResult, verdictOf } from './keyed-calls.ts';
 import type { SchedulerDeps } from './ports.ts';
-import type { Run } from './run.ts';
+import type { CallSlot, Run } from './run.ts';
 import { type Capacity, isLowLoadRoute, TargetSlots } from './target-slots.ts';
 
 export interface CallEvents {
@@ -120,44 +122,66 @@ export class Calls {
     this.#cancelLeasePoll = undefined;
   }
 
-  /** Starts the calls that may start now. Returns when to try the others again. */
-  start(run: Run, pattern: Pattern, rows: readonly number[], nowMs: number): number | undefined {
-    if (rows.length === 0) {
-      return undefined;
-    }
-    if (!this.#hasLease()) {
-      this.#waitForLease(run);
-      return undefined;
-    }
-    if (run.waitsForLease) {
-      run.waitsForLease = false;
-      this.#waitingForLease.delete(run);
-    }
-    let wakeMs: number | undefined;
+  /** Starts the calls that may start now. */
+  start(run: Run, pattern: Pattern, rows: readonly number[], nowMs: number): void {
+    if (rows.length === 0 || !this.#checkLease(run)) return;
     for (const row of rows) {
-      if (run.inflight.size >= this.#config.callsPerTransactionMax) {
-        // Capacity is freed when a call ends.
-        break;
-      }
-      const { target, path } = run.destinationOf(row);
-      if (this.#hasCapacity(run, target)) {
-        const isRetry = followsOverload(run.transaction, row);
-        const route = this.#throttle.routeOf(target, path, isRetry, nowMs);
-        if (this.#isAdmitted(run, route, nowMs)) this.#call(run, pattern, { row, route }, nowMs);
-      }
-      const deferredMs = run.deferred?.get(target);
-      if (deferredMs !== undefined && deferredMs > nowMs) {
-        wakeMs = Math.min(wakeMs ?? deferredMs, deferredMs);
-      }
+      if (run.inflight.size >= this.#config.callsPerTransactionMax) return;
+      const slot = this.#slotFor(run, row, nowMs);
+      if (slot !== undefined) this.#call(run, pattern, { row, slot }, nowMs);
     }
-    return wakeMs;
+  }
+
+  /** Gets or keeps a slot for a later `start` (CL5). False: the call waits, as it would there. */
+  reserve(run: Run, row: number, nowMs: number): boolean {
+    const slot = this.#checkLease(run) ? this.#slotFor(run, row, nowMs) : undefined;
+    if (slot === undefined) return false;
+    run.reserved = (run.reserved ?? new Map<number, CallSlot>()).set(row, slot);
+    return true;
+  }
+
+  /** Call after each evaluation. A slot is kept only for a due call that waits for a commit. */
+  releaseUnused(run: Run): void {
+    if (run.reserved === undefined) return;
+    for (const [row, slot] of run.reserved) {
+      if (run.outstanding !== undefined && run.actions?.call.includes(row) === true) continue;
+      run.reserved.delete(row);
+      this.#release(run, slot);
+    }
+  }
+
+  #release(run: Run, { route, permits }: CallSlot): void {
+    const { target } = route.target.record;
+    this.#discharge(run, target, true);
+    this.#throttle.ended(route, permits, '', undefined);
+  }
+
+  /** Takes the row's reserved slot, or a new one. Undefined: the call must wait. */
+  #slotFor(run: Run, row: number, nowMs: number): CallSlot | undefined {
+    const { target, path } = run.destinationOf(row);
+    const reserved = run.reserved?.get(row);
+    if (reserved !== undefined) {
+      run.reserved?.delete(row);
+      // An operator may have changed the URL, a pause or a limit since.
+      const isValid =
+        reserved.url === run.transaction.definition.branches[row]?.url &&
+        this.#throttle.mayWrite(target, reserved.rulesVersion);
+      if (isValid) return reserved;
+      this.#release(run, reserved);
+    }
+    if (!this.#hasCapacity(run, target)) return undefined;
+    const isRetry = followsOverload(run.transaction, row);
+    const route = this.#throttle.routeOf(target, path, isRetry, nowMs);
+    if (!this.#isAdmitted(run, route, nowMs)) return undefined;
+    this.#charge(run, target);
+    const url = run.transaction.definition.branches[row]?.url;
+    return { route, url, permits: route.began(), rulesVersion: this.#throttle.rulesVersion };
   }
 
   /** Whether the transaction may start one more call to the target (CL2). */
-  #hasCapacity(run: Run, target: string): boolean {
-    const inflightCount = run.callsByTarget.get(target)?.count ?? 0;
-    const remainingCount = this.#config.callsPerTransactionMax - run.inflight.size;
-    return inflightCount === 0 || inflightCount < remainingCount;
+  #hasCapacity({ callsByTarget, inflight, reserved }: Run, target: string): boolean {
+    const usedCount = inflight.size + (reserved?.size ?? 0);
+    return (callsByTarget.get(target)?.count ?? 0) < this.#config.callsPerTransactionMax - usedCount;
   }
 
   /**
@@ -195,14 +219,21 @@ export class Calls {
   #call(
     run: Run,
     pattern: Pattern,
-    { row, route }: { readonly row: number; readonly route: Route },
+    { row, slot }: { readonly row: number; readonly slot: CallSlot },
     nowMs: number,
   ): void {
-    const bare = branchCall(run.transaction, pattern, row, {
-      route: route.route,
-      term: this.#term,
-    });
-    const request = this.#deps.observer?.withContext(bare, run.transaction) ?? bare;
+    const { route, permits } = slot;
+    let request: BranchCall;
+    try {
+      const bare = branchCall(run.transaction, pattern, row, {
+        route: route.route,
+        term: this.#term,
+      });
+      request = this.#deps.observer?.withContext(bare, run.transaction) ?? bare;
+    } catch (error) {
+      this.#release(run, slot);
+      throw error;
+    }
     const { target } = route.target.record;
     const call: StartedCall = {
       row,
@@ -224,13 +255,15 @@ export class Calls {
       return this.#events.guard(run, isWanted) === true;
     };
     run.started.add(row);
-    this.#began(run, row, target);
-    const permits = route.began();
+    run.inflight.add(row);
+    this.#inflightCount += 1;
     let isInFlight = true;
     const finish = (outcome?: CallOutcome): void => {
       if (!isInFlight) return;
       isInFlight = false;
-      this.#finished(run, row, target, leadershipId === this.#leadershipId);
+      run.inflight.delete(row);
+      this.#inflightCount -= 1;
+      this.#discharge(run, target, leadershipId === this.#leadershipId);
       leaveQueue();
       this.#throttle.ended(route, permits, request.url, outcome);
     };
@@ -294,9 +327,8 @@ export class Calls {
     };
   }
 
-  #began(run: Run, row: number, target: string): void {
-    this.#inflightCount += 1;
-    run.inflight.add(row);
+  /** Counts a call against the target's share of the transaction slots (CL3). */
+  #charge(run: Run, target: string): void {
     const calls = run.callsByTarget.get(target);
     if (calls === undefined) {
       const bytes = run.memoryBytes;
@@ -307,9 +339,7 @@ export class Calls {
     }
   }
 
-  #finished(run: Run, row: number, target: string, current: boolean): void {
-    this.#inflightCount -= 1;
-    run.inflight.delete(row);
+  #discharge(run: Run, target: string, current: boolean): void {
     const calls = run.callsByTarget.get(target);
     if (calls === undefined) return;
     calls.count -= 1;
@@ -386,10 +416,15 @@ export class Calls {
     return !this.#paused && this.#deps.lease();
   }
 
-  #waitForLease(run: Run): void {
-    run.waitsForLease = true;
-    this.#waitingForLease.add(run);
-    this.#pollLease();
+  /** Without the lease, the run is driven again when it is back. */
+  #checkLease(run: Run): boolean {
+    const hasLease = this.#hasLease();
+    if (!hasLease) {
+      this.#waitingForLease.add(run);
+      this.#pollLease();
+    } else if (run.waitsForLease) this.#waitingForLease.delete(run);
+    run.waitsForLease = !hasLease;
+    return hasLease;
   }
 
   #pollLease(): void {

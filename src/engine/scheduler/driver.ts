@@ -183,6 +183,7 @@ export class Driver {
     run.throttledRoutes = undefined;
     run.isDeferred = false;
     if (run.isFinal && run.isIdle) {
+      this.#calls.releaseUnused(run);
       this.#throttle.evaluated(run.gid);
       this.#events.idle(run, undefined);
       return;
@@ -192,6 +193,7 @@ export class Driver {
     if (run.fault !== undefined) {
       wakeMs = this.#park(run, run.fault, nowMs);
     }
+    this.#calls.releaseUnused(run);
     // A run that waits for the dispatch lease (the leader's right to call services) keeps its
     // reservation at the throttle. Otherwise all queued transactions would be woken one by one.
     if (!run.waitsForLease) this.#throttle.evaluated(run.gid, run.throttledRoutes, run.isDeferred);
@@ -231,7 +233,7 @@ export class Driver {
           run,
           actions.call,
           this.#clockReadingsAt(nowMs),
-          this.#config.callsPerTransactionMax,
+          (row) => !run.isDeciding && this.#calls.reserve(run, row, nowMs),
         )
       : undefined;
     // Check the inputs before logging that a call with an idempotency key may be sent. If it threw
@@ -240,10 +242,9 @@ export class Driver {
     const changesKeys = gate !== undefined && gate.sendIntents.length + gate.unsent.length > 0;
     const record = actions.record ?? (changesKeys ? recordOfUncommitted(run) : undefined);
     const recordMs = record === undefined ? undefined : this.#record(run, record, nowMs, gate);
-    const callMs = run.isDeciding
-      ? undefined
-      : this.#calls.start(run, pattern, (gate ?? actions).call, nowMs);
-    return earliest(actions.waitUntilMs, recordMs, callMs);
+    if (run.isDeciding) return earliest(actions.waitUntilMs, recordMs);
+    this.#calls.start(run, pattern, (gate ?? actions).call, nowMs);
+    return earliest(actions.waitUntilMs, recordMs, run.deferredUntilMs(actions.call, nowMs));
   }
 
   #clockReadingsAt(nowMs: number): ClockReadings {

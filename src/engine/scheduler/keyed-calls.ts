@@ -63,27 +63,30 @@ export function verdictOf(transaction: Transaction, row: number, at: ClockReadin
 }
 
 /**
- * Sorts the due rows by verdict. `callsMax` limits how many intents to send are logged, because
- * after a change of leader each of those calls counts as possibly sent.
+ * Sorts the due rows by verdict. After a change of leader, every logged intent counts as possibly
+ * sent. So a call has one only while `reserve` gives it a slot at its target: the intent of a
+ * queued call is not logged, or is withdrawn.
  */
 export function gateKeyedCalls(
   run: Run,
   rows: readonly number[],
   at: ClockReadings,
-  callsMax: number,
+  reserve: (row: number) => boolean,
 ): KeyChanges & { readonly call: readonly number[] } {
-  const verdicts = rows.map((row) => verdictOf(run.transaction, row, at));
-  const rowsWith = (verdict: Verdict): number[] =>
-    rows.filter((_, one) => verdicts[one] === verdict);
   const command = run.outstanding?.command;
   const withdrawn = (command?.kind === 'advance' && command.keys?.unsent) || [];
-  const call = rowsWith('call').filter((row) => !withdrawn.includes(row));
-  const capacity = Math.max(call.length > 0 ? 0 : 1, callsMax - call.length - run.inflight.size);
-  return {
-    call,
-    sendIntents: rowsWith('logIntent').slice(0, capacity),
-    unsent: rowsWith('unsent'),
-  };
+  const call: number[] = [];
+  const sendIntents: number[] = [];
+  const unsent: number[] = [];
+  for (const row of rows) {
+    const verdict = verdictOf(run.transaction, row, at);
+    if (verdict === 'unsent') unsent.push(row);
+    if (verdict === 'logIntent' && reserve(row)) sendIntents.push(row);
+    if (verdict !== 'call' || withdrawn.includes(row)) continue;
+    const isFirstCall = progressOf(run.transaction, row).key?.sender === at.term;
+    (isFirstCall && !reserve(row) ? unsent : call).push(row);
+  }
+  return { call, sendIntents, unsent };
 }
 
 /**

@@ -44,6 +44,15 @@ export interface PendingCommand {
   index: number | undefined;
 }
 
+/** A slot at a target, which the throttle has granted to one call. */
+export interface CallSlot {
+  readonly url: string | undefined;
+  readonly route: Route;
+  readonly permits: ReturnType<Route['began']>;
+  /** The version of the pauses and limits under which it was granted. */
+  readonly rulesVersion: number;
+}
+
 /** A transaction that the leader has loaded, with its calls in flight and uncommitted results. */
 export class Run implements UncommittedProgress {
   readonly gid: string;
@@ -63,6 +72,8 @@ export class Run implements UncommittedProgress {
   refusedCount = 0;
   /** By target: the calls in progress, and the memory that this transaction is charged there. */
   readonly callsByTarget = new Map<string, { count: number; readonly bytes: number }>();
+  /** By row: the slots of the calls that wait for the commit of their intent to send. */
+  reserved: Map<number, CallSlot> | undefined;
   /** Targets that did not accept a call, and when to try them again. */
   deferred: Map<string, number> | undefined;
   /**
@@ -119,6 +130,17 @@ export class Run implements UncommittedProgress {
     if (this.isWide)
       this.#destinations = (this.#destinations ?? new Map<string, Destination>()).set(url, found);
     return found;
+  }
+
+  /** When the first of these rows whose target is in `deferred` is to be tried again. */
+  deferredUntilMs(rows: readonly number[], nowMs: number): number | undefined {
+    if (this.deferred === undefined) return undefined;
+    let firstMs: number | undefined;
+    for (const row of rows) {
+      const untilMs = this.deferred.get(this.destinationOf(row).target) ?? 0;
+      if (untilMs > nowMs) firstMs = Math.min(firstMs ?? untilMs, untilMs);
+    }
+    return firstMs;
   }
 
   get rowCount(): number {

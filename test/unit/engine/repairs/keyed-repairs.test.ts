@@ -116,9 +116,8 @@ describe('resolving', () => {
   );
 
   it('can deny an overdue call, one timeout after its target was paused', async () => {
-    const node = new KeyedLeader();
-    node.changeTarget('http://s0:80', PAUSE);
-    await node.start(TWO);
+    const node = await new KeyedLeader().start(TWO, { 'action 01': { kind: 'hang' } });
+    await node.outage(0, () => node.changeTarget('http://s0:80', PAUSE));
     expect(() => node.repair(NOT_DONE)).toThrow('may be on its way');
     await node.clock.advance(3_000);
     expect(node.repair(NOT_DONE)).toMatchObject({ changed: true });

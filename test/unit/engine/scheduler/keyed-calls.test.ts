@@ -125,11 +125,9 @@ describe('one leader', () => {
 
 describe('a new leader', () => {
   it('doubts a call that an earlier one has announced', async () => {
-    const node = await paused();
-    await node.outage(0, () => {
-      node.repair({ action: 'abort' });
-      node.changeTarget('http://s0:80', { kind: 'resume' });
-    });
+    const node = await new KeyedLeader().start(ONE, { 'action 01': { kind: 'success', queueMs: 800 } });
+    node.plans = {};
+    await node.outage(0, () => node.repair({ action: 'abort' }));
     await node.clock.advance(15_000);
     expect(node.lines).toEqual(['action 01', 'compensate 01']);
   });

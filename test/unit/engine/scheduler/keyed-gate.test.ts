@@ -54,7 +54,7 @@ it('does not call while its proposal says that nothing was sent', async () => {
     const advance = { kind: 'advance', results: [] } as never;
     const command = withKeyChanges(advance, { sendIntents: [], unsent });
     const run = { transaction, inflight: new Set(), outstanding: { command } } as unknown as Run;
-    return gateKeyedCalls(run, [ACTION], at, 8).call;
+    return gateKeyedCalls(run, [ACTION], at, () => true).call;
   };
   expect([callsWith([]), callsWith([ACTION])]).toEqual([[ACTION], []]);
 });
