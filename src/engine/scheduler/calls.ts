@@ -181,7 +181,9 @@ export class Calls {
   /** Whether the transaction may start one more call to the target (CL2). */
   #hasCapacity({ callsByTarget, inflight, reserved }: Run, target: string): boolean {
     const usedCount = inflight.size + (reserved?.size ?? 0);
-    return (callsByTarget.get(target)?.count ?? 0) < this.#config.callsPerTransactionMax - usedCount;
+    return (
+      (callsByTarget.get(target)?.count ?? 0) < this.#config.callsPerTransactionMax - usedCount
+    );
   }
 
   /**

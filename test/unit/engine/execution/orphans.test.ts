@@ -117,12 +117,13 @@ it('P4: the next leader passes on a stop that the last one has only queued, past
     expect(outcome).toMatchObject({ result: { kind: 'success' } });
   }
   expect(ORPHAN_QUEUE.newest(cluster.replica(0).admin.state)?.children).toHaveLength(4);
-  const faulty = vi
-    .spyOn(TransactionTable.prototype, 'loadIfIntact')
-    .mockImplementation(function (this: TransactionTable, gid) {
-      if (gid === 'item-2') throw new Error('a deliberate fault');
-      return this.load(gid);
-    });
+  const faulty = vi.spyOn(TransactionTable.prototype, 'loadIfIntact').mockImplementation(function (
+    this: TransactionTable,
+    gid,
+  ) {
+    if (gid === 'item-2') throw new Error('a deliberate fault');
+    return this.load(gid);
+  });
   onTestFinished(() => faulty.mockRestore());
   cluster.hosts[0].kill(false);
   await cluster.pass(10_000);

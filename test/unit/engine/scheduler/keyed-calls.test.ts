@@ -125,7 +125,9 @@ describe('one leader', () => {
 
 describe('a new leader', () => {
   it('doubts a call that an earlier one has announced', async () => {
-    const node = await new KeyedLeader().start(ONE, { 'action 01': { kind: 'success', queueMs: 800 } });
+    const node = await new KeyedLeader().start(ONE, {
+      'action 01': { kind: 'success', queueMs: 800 },
+    });
     node.plans = {};
     await node.outage(0, () => node.repair({ action: 'abort' }));
     await node.clock.advance(15_000);

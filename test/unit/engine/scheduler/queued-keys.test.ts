@@ -12,7 +12,9 @@ const ONE = keyedInput([KEYED]);
 const isInDoubt = (node: KeyedLeader, gid = 'g') =>
   node.committedNow(gid)!.state.branches[1].key.sinceMs !== undefined;
 const slotsInUse = (node: KeyedLeader) =>
-  node.scheduler.throttle.queues.get(TARGET)!.routes.all.reduce((sum, one) => sum + one.inflight, 0);
+  node.scheduler.throttle.queues
+    .get(TARGET)!
+    .routes.all.reduce((sum, one) => sum + one.inflight, 0);
 
 function submit(node: KeyedLeader, transaction = ONE) {
   node.applyNow(node.request({ kind: 'submit', transaction, defaults: NODE_DEFAULTS }));
@@ -62,17 +64,23 @@ it.each<[string, (node: KeyedLeader) => unknown]>([
   ['the loss of the lease', (node) => (node.lease = false)],
   [
     'an open circuit',
-    (node) => (node.plans = { 'action 01': { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 9_000 } }),
+    (node) =>
+      (node.plans = {
+        'action 01': { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 9_000 },
+      }),
   ],
   ['an abort', (node) => node.repair({ action: 'abort' })],
   ['a force stop', (node) => node.repair({ action: 'force-stop' })],
-])('CL5: %s during the commit of the intent leaves no doubt, and frees the slot', async (_, act) => {
-  const node = await awaitingIntent();
-  expect(slotsInUse(node)).toBe(1);
-  act(node);
-  await node.settle();
-  expect([node.lines, isInDoubt(node), slotsInUse(node)]).toEqual([[], false, 0]);
-});
+])(
+  'CL5: %s during the commit of the intent leaves no doubt, and frees the slot',
+  async (_, act) => {
+    const node = await awaitingIntent();
+    expect(slotsInUse(node)).toBe(1);
+    act(node);
+    await node.settle();
+    expect([node.lines, isInDoubt(node), slotsInUse(node)]).toEqual([[], false, 0]);
+  },
+);
 
 it("CL2: reserved slots count towards a transaction's share of a target", async () => {
   const steps = Array(12).fill({ action: 'http://s0/do', compensate: 'http://s0/undo' });
@@ -86,12 +94,15 @@ it("CL2: reserved slots count towards a transaction's share of a target", async 
 it.each([
   ['succeeded', 'succeed'],
   ['refused', 'failed'],
-] as const)('an operator can settle a queued call as %s, and it is never sent', async (outcome, status) => {
-  const node = new KeyedLeader();
-  node.changeTarget(TARGET, PAUSE);
-  await node.start(ONE);
-  node.repair({ action: 'resolve-branch', branchId: '01', op: 'action', outcome });
-  node.changeTarget(TARGET, RESUME);
-  await node.settle();
-  expect([await node.status(), node.lines]).toEqual([status, []]);
-});
+] as const)(
+  'an operator can settle a queued call as %s, and it is never sent',
+  async (outcome, status) => {
+    const node = new KeyedLeader();
+    node.changeTarget(TARGET, PAUSE);
+    await node.start(ONE);
+    node.repair({ action: 'resolve-branch', branchId: '01', op: 'action', outcome });
+    node.changeTarget(TARGET, RESUME);
+    await node.settle();
+    expect([await node.status(), node.lines]).toEqual([status, []]);
+  },
+);
