@@ -225,17 +225,7 @@ export class Calls {
     nowMs: number,
   ): void {
     const { route, permits } = slot;
-    let request: BranchCall;
-    try {
-      const bare = branchCall(run.transaction, pattern, row, {
-        route: route.route,
-        term: this.#term,
-      });
-      request = this.#deps.observer?.withContext(bare, run.transaction) ?? bare;
-    } catch (error) {
-      this.#release(run, slot);
-      throw error;
-    }
+    const request = this.#requestOf(run, pattern, row, slot);
     const { target } = route.target.record;
     const call: StartedCall = {
       row,
@@ -295,6 +285,18 @@ export class Calls {
       throw error;
     }
     if (transport.hasQueued && !route.unsent.has(run.gid)) route.unsent.set(run.gid, nowMs);
+  }
+
+  /** Releases the slot if it throws. */
+  #requestOf(run: Run, pattern: Pattern, row: number, slot: CallSlot): BranchCall {
+    try {
+      const { route } = slot.route;
+      const bare = branchCall(run.transaction, pattern, row, { route, term: this.#term });
+      return this.#deps.observer?.withContext(bare, run.transaction) ?? bare;
+    } catch (error) {
+      this.#release(run, slot);
+      throw error;
+    }
   }
 
   /** Returns the last check before the request is written (CL1), for a call requested now. */

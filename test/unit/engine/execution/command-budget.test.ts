@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { adminCommand } from '../../../../src/engine/admin/index.ts';
-import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
+import { CLUSTER_ACTOR, type StatusListener } from '../../../../src/engine/commands/index.ts';
 import { CommandBudget, CommandTooLargeError } from '../../../../src/engine/execution/index.ts';
 import { ENTRY_BYTES_MAX } from '../../../../src/engine/replica/index.ts';
 import type { MutableState } from '../../../../src/engine/state/index.ts';
@@ -25,7 +25,7 @@ const flood = adminCommand({
 });
 
 function replica() {
-  const statusListener = () => ({
+  const statusListener = (): StatusListener => ({
     forget: () => undefined,
     statusChanged: (state, _before, after) =>
       write(state, after.state.status === 'succeed' ? 33 : 0),

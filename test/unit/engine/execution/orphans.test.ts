@@ -2,9 +2,11 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { CLUSTER_ACTOR, type OperationRequest } from '../../../../src/engine/commands/index.ts';
-import { ORPHAN_QUEUE, TransactionTable } from '../../../../src/engine/execution/index.ts';
+import { isHeld, ORPHAN_QUEUE, TransactionTable } from '../../../../src/engine/execution/index.ts';
 import { definitionKey } from '../../../../src/engine/state/index.ts';
+import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DEFAULTS, Replica, START_MS } from '../machine/fixtures.ts';
+import { restore } from '../machine/keyed-fixtures.ts';
 import { Cluster } from '../replica/simulated-cluster.ts';
 
 const MIB = 2 ** 20;
@@ -19,7 +21,7 @@ const childEvent = (gid: string) =>
     start: { gid, queryPrepared: undefined, customData: undefined, options: {} },
   }) as const;
 
-const runOf = (gid: string, events): OperationRequest[] =>
+const runOf = (gid: string, events: WorkflowEvent[]): OperationRequest[] =>
   [[], events].map((some, seq) => ({
     kind: 'changeWorkflow',
     gid,
@@ -55,7 +57,8 @@ function scene(items: readonly string[]) {
     expect(node.state.bytesPut - before).toBeLessThan(4 * MIB);
   };
   const drain = () => {
-    for (const _ of items) bounded(() => admin('propagateForceStops', 'mark'));
+    for (let left = items.length; left > 0; left -= 1)
+      bounded(() => admin('propagateForceStops', 'mark'));
     expect(ORPHAN_QUEUE.newest(node.state)).toBeUndefined();
   };
   const isOrphan = (gid: string) => node.get(gid).state.lineage?.isOrphan === true;
@@ -105,8 +108,9 @@ it.each([
 
 it('CB1: holding restored transactions counts the results of children', () => {
   const gids = gidsOf(5);
-  const { json } = scene(gids).admin('holdInherited', { gids });
-  expect(Object.values(JSON.parse(json)).at(-1)).toBe(2);
+  const { node, admin } = scene(gids);
+  restore(node.state, node.nowMs, () => admin('holdInherited', { gids }));
+  expect(gids.filter((gid) => isHeld(node.get(gid)))).toEqual(gids.slice(0, 2));
 });
 
 it('P4: the next leader passes on a stop that the last one has only queued, past a child that throws', async () => {
