@@ -197,7 +197,7 @@ export class LocalCluster {
   /** Resolves once every member is ready and has applied what the leader had committed at the call. */
   async whole(): Promise<void> {
     const leader = await this.leader();
-    const { commitIndex } = await this.report(leader.id);
+    const { commitIndex } = await until('the leader reports', 30_000, () => this.report(leader.id));
     for (const node of this.nodes.filter(({ id }) => id > 0)) {
       await until(`node ${node.id} is ready`, 30_000, async () => {
         if ((await fetch(`${node.url}/readyz`)).status !== 200) return undefined;
