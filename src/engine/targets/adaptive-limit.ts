@@ -11,11 +11,11 @@
 //   rests on a *plateau* just below the one that failed.
 // - No call succeeds: the service is down or has collapsed, and gets the least limit for a while.
 //
-// Errors that come in bursts can make a trial look better by chance. They then return on the
-// plateau, and after a few such *recurrences* they become the baseline too.
+// Errors that come in bursts can make a trial look better by chance. They then return at a
+// concurrency that has worked, and after a few such *recurrences* they become the baseline too.
 
 import { backoffMs } from '../../base/backoff.ts';
-import { isWorse, SAMPLE_CALLS_MIN, Sample, sumOf, type Tally } from './sample.ts';
+import { isWorse, SAMPLE_CALLS_MIN, type Sample, Sampler, sumOf, type Tally } from './sample.ts';
 
 const UNLIMITED = Number.POSITIVE_INFINITY;
 /** More than one, so that a single call that hangs does not block all calls to its URL path. */
@@ -39,9 +39,14 @@ const PLATEAU_TIME_FACTOR = 20;
 /** Unless the failed call alone, times the factor, took longer. */
 const PLATEAU_MS_MAX = 120_000;
 const NO_PLATEAU = { limit: UNLIMITED, untilMs: 0 };
-/** A service has collapsed if this fraction of a limit's calls, and so many, fail in a row. */
-const COLLAPSE_RATIO = 0.75;
+/** A service has collapsed if this fraction of a limit's calls, and so many, fail in long runs. */
+const COLLAPSE_RATIO = 0.5;
 const COLLAPSE_ERRORS_MIN = 10;
+const COLLAPSE_RUN_MIN = 8;
+/** Two probes, of one call and of two, can begin before a collapse shows. Either may be its cause. */
+const COLLAPSE_MARGIN = 3;
+/** After a collapse, so many successes without an error decide a trial. */
+const RECOVERY_CALLS = 10;
 const RECURRENCES_MAX = 3;
 /**
  * A trial without a success is given up after this time, or after so many call timeouts, because
@@ -50,6 +55,9 @@ const RECURRENCES_MAX = 3;
 const OUTAGE_MS_MIN = 30_000;
 const OUTAGE_TIMEOUTS_MIN = 10;
 const OUTAGE_GROWTH_MAX = 16;
+/** It is given up sooner if a whole sample has failed, and then the least limit does not help. */
+const LEAST_LIMIT_MS_MIN = 1_000;
+const LEAST_LIMIT_ROUNDS = 3;
 /** A trial is also given up if so many calls in a row succeed, and none of them is sampled. */
 const UNSAMPLED_CALLS_MAX = 100;
 /** A limit that has not restricted any call for this long is lifted. */
@@ -81,9 +89,8 @@ interface Trial {
   readonly sinceMs: number;
   readonly callMs: number;
   readonly limitBefore: number;
-  readonly successDueMs: number;
+  successDueMs: number;
   hasSuccess: boolean;
-  hasCollapsed: boolean;
   unsampledCount: number;
 }
 
@@ -94,6 +101,8 @@ export interface Permit {
   /** The calls in flight, including this one. */
   readonly inflight: number;
   readonly sample: Sample | undefined;
+  /** Numbers the sampled calls in the order in which they began. */
+  readonly sequence: number;
 }
 
 export interface CallResult {
@@ -109,14 +118,20 @@ export class AdaptiveLimit {
   #baseline = NO_ERRORS;
   #baselineUntilMs = 0;
   #trial: Trial | undefined;
-  /** Changes when a trial begins or ends. Samples of earlier epochs are not judged. */
+  /** Changes at each stage of a trial, and at its end. Samples of earlier epochs are not judged. */
   #epoch = 0;
-  #sample: Sample | undefined;
+  #sampler = new Sampler();
+  #sequence = 0;
+  /** Samples are long while the baseline is one of bursts, so that each spans several. */
+  #sampleCalls = SAMPLE_CALLS_MIN;
   /** The highest concurrency at which a call has succeeded lately, outside of trials. */
   #proven = new RecentMax();
+  /** The highest concurrency at which a whole sample has passed, since the limit was set. */
+  #clean = 0;
   #errorsInRow = 0;
   #outageCount = 0;
-  #recurrenceCount = 0;
+  /** Of the trials that follow each other closely, with all sampled calls since the first. */
+  #series = { recurrenceCount: 0, calls: 0, errors: 0, untilMs: 0 };
   #plateau = NO_PLATEAU;
   /** The next probe waits for this many successes. */
   #successesDue = 0;
@@ -135,48 +150,60 @@ export class AdaptiveLimit {
 
   /** A call that is not sampled can raise the limit, but not lower it. */
   began(inflight: number, isSampled: boolean): Permit {
-    const sample = isSampled ? this.#joinSample(inflight) : undefined;
-    return { epoch: this.#epoch, capacity: this.#capacity, inflight, sample };
+    const sample = isSampled ? this.#sampler.join(inflight, this.#sampleCalls) : undefined;
+    if (isSampled) this.#sequence += 1;
+    return {
+      epoch: this.#epoch,
+      capacity: this.#capacity,
+      inflight,
+      sample,
+      sequence: this.#sequence,
+    };
   }
 
   /** `demand` counts this call, and those that run or wait. */
   ended(permit: Permit, result: CallResult | undefined, demand: number, nowMs: number): void {
     const { sample } = permit;
     if (2 * demand > this.#limit) this.#usedMs = nowMs;
-    if (result !== undefined && result.errorKind === undefined) {
+    const isSuccess = result !== undefined && result.errorKind === undefined;
+    if (isSuccess) {
       this.#succeeded(permit, demand, nowMs);
     } else if (this.#trial?.hasSuccess === false && nowMs >= this.#trial.successDueMs) {
       this.#outageCount += 1;
       this.#lift();
     }
     if (sample === undefined) return;
-    sample.endedCount += 1;
-    if (isOverload(result?.errorKind)) {
-      sample.errors += 1;
-      this.#errorsInRow += 1;
+    const isCurrent = permit.epoch === this.#epoch;
+    if (result === undefined || !(isSuccess || isOverload(result.errorKind))) {
+      // It says nothing about the load, so another call takes its place.
+      sample.begunCount -= 1;
+      if (isCurrent) this.#sampler.refill(sample);
+      return;
     }
-    if (permit.epoch !== this.#epoch) return;
-    if (this.#trial === undefined) this.#judge(sample, result?.durationMs ?? 0, nowMs);
+    this.#count(sample, permit.sequence, isSuccess);
+    if (!isCurrent) return;
+    if (this.#trial === undefined) this.#judge(sample, result.durationMs, nowMs);
     else this.#judgeTrial(this.#trial, sample, nowMs);
+  }
+
+  #count(sample: Sample, sequence: number, isSuccess: boolean): void {
+    sample.endedCount += 1;
+    this.#series.calls += 1;
+    if (isSuccess) return;
+    sample.addError(sequence);
+    this.#series.errors += 1;
+    this.#errorsInRow += 1;
   }
 
   get #ceiling(): number {
     return this.#trial === undefined ? this.#capacity : limitOf(this.#proven.value / 2);
   }
 
-  #joinSample(inflight: number): Sample {
-    if (this.#sample === undefined || this.#sample.isFull)
-      this.#sample = new Sample(inflight, this.#sample);
-    this.#sample.begunCount += 1;
-    return this.#sample;
-  }
-
   #succeeded(permit: Permit, demand: number, nowMs: number): void {
     const trial = this.#trial;
-    if (trial !== undefined && this.#errorsInRow >= COLLAPSE_ERRORS_MIN)
-      trial.hasCollapsed ||= this.#errorsInRow >= COLLAPSE_RATIO * trial.limitBefore;
     this.#errorsInRow = 0;
-    this.#outageCount = 0;
+    // A service that took long to recover under a limit will take as long the next time.
+    if (this.#limit === UNLIMITED) this.#outageCount = 0;
     if (this.#limit < this.#ceiling) this.#limit += 1;
     if (trial === undefined) {
       this.#proven.add(permit.inflight);
@@ -206,24 +233,42 @@ export class AdaptiveLimit {
   #judge(sample: Sample, callMs: number, nowMs: number): void {
     // Without a limit, wait for the sample's successes: they show which concurrency works.
     if (this.#limit === UNLIMITED && !sample.isComplete) return;
-    if (nowMs >= this.#baselineUntilMs) this.#baseline = NO_ERRORS;
+    if (nowMs >= this.#baselineUntilMs) {
+      this.#baseline = NO_ERRORS;
+      this.#sampleCalls = SAMPLE_CALLS_MIN;
+    }
     // Nothing is worse than a baseline of only errors, so a long run of them counts too.
     if (
       isWorse(sample, this.#baseline, BASELINE_SIGNIFICANCE) ||
       this.#errorsInRow >= BASELINE_CALLS
     )
       this.#beginTrial(sample, callMs, nowMs);
-    else if (sample.isComplete && this.#baseline.calls < BASELINE_CALLS)
-      this.#baseline = sumOf(this.#baseline, sample);
+    else if (sample.isComplete) this.#passed(sample);
+  }
+
+  #passed(sample: Sample): void {
+    if (this.#limit !== UNLIMITED) this.#clean = Math.max(this.#clean, sample.inflight);
+    if (this.#baseline.calls < BASELINE_CALLS) this.#baseline = sumOf(this.#baseline, sample);
+  }
+
+  /** Single successes prove a limit only against bursts: a service that sheds load has them too. */
+  #isRecurrence({ isBurst }: Sample): boolean {
+    if (this.#limit <= this.#clean) return true;
+    const isProbe = this.#step > 0 || this.#capacity === UNLIMITED;
+    return isBurst && (!isProbe || this.#limit <= this.#proven.value);
   }
 
   #beginTrial(suspect: Sample, callMs: number, nowMs: number): void {
-    this.#recurrenceCount = nowMs < this.#plateau.untilMs ? this.#recurrenceCount + 1 : 0;
-    if (this.#recurrenceCount > RECURRENCES_MAX) {
-      this.#tolerate(suspect, nowMs);
+    if (nowMs >= this.#series.untilMs)
+      this.#series = { recurrenceCount: 0, calls: 0, errors: 0, untilMs: 0 };
+    else if (this.#isRecurrence(suspect)) this.#series.recurrenceCount += 1;
+    if (this.#series.recurrenceCount > RECURRENCES_MAX) {
+      this.#tolerate(this.#series, nowMs);
+      this.#sampleCalls = BASELINE_CALLS;
       this.#lift();
       return;
     }
+    this.#sampleCalls = SAMPLE_CALLS_MIN;
     const limitBefore = this.#limit;
     const sinceMs = nowMs - callMs;
     const outageMs = Math.max(OUTAGE_MS_MIN, OUTAGE_TIMEOUTS_MIN * callMs);
@@ -235,7 +280,6 @@ export class AdaptiveLimit {
       callMs,
       limitBefore,
       successDueMs,
-      hasCollapsed: false,
       hasSuccess: false,
       unsampledCount: 0,
     };
@@ -247,15 +291,17 @@ export class AdaptiveLimit {
   /** A verdict comes as soon as the calls that still run can no longer change it. */
   #judgeTrial(trial: Trial, sample: Sample, nowMs: number): void {
     const { suspect } = trial;
+    const hasRecovered =
+      hasCollapsed(trial) && sample.errors === 0 && sample.endedCount >= RECOVERY_CALLS;
     if (!trial.hasSuccess) {
-      if (sample.hasOnlyErrors) this.#limit = LIMIT_MIN;
+      if (sample.hasOnlyErrors) this.#tryLeastLimit(trial, nowMs);
     } else if (!isWorse(suspect.onwards('worst'), sample, TRIAL_SIGNIFICANCE)) {
       this.#tolerate(suspect, nowMs);
       this.#limit = trial.limitBefore;
       this.#plateau = NO_PLATEAU;
       this.#searchFrom(this.#capacity);
     } else if (
-      sample.isFull &&
+      (sample.isFull || hasRecovered) &&
       isWorse(suspect.onwards('best'), sample.worstCase, TRIAL_SIGNIFICANCE)
     ) {
       this.#setBaseline(sample, nowMs);
@@ -263,18 +309,34 @@ export class AdaptiveLimit {
     }
   }
 
-  #lowerCapacity({ limitBefore, sinceMs, callMs, hasCollapsed }: Trial, nowMs: number): void {
+  #tryLeastLimit(trial: Trial, nowMs: number): void {
+    const firstMs = Math.max(LEAST_LIMIT_MS_MIN, LEAST_LIMIT_ROUNDS * trial.callMs);
+    trial.successDueMs = nowMs + backoffMs(this.#outageCount, firstMs, trial.successDueMs - nowMs);
+    // The calls that began at the higher limit must not decide the trial.
+    if (this.#limit > LIMIT_MIN) this.#beginEpoch();
+    this.#limit = LIMIT_MIN;
+  }
+
+  #lowerCapacity(trial: Trial, nowMs: number): void {
+    const { limitBefore, sinceMs, callMs, suspect } = trial;
     const durationMsMax = Math.max(PLATEAU_MS_MAX, PLATEAU_TIME_FACTOR * callMs);
     const durationMs = Math.min(durationMsMax, PLATEAU_TIME_FACTOR * (nowMs - sinceMs));
+    const margin = hasCollapsed(trial) && this.#step > 1 ? COLLAPSE_MARGIN : 1;
     const plateau = {
-      limit: limitOf(Math.min(PLATEAU_RATIO * limitBefore, limitBefore - 1)),
+      limit: limitOf(Math.min(PLATEAU_RATIO * limitBefore, limitBefore - margin)),
       untilMs: nowMs + durationMs,
     };
+    this.#series.untilMs = plateau.untilMs;
+    this.#clean = Math.max(this.#clean, this.#limit);
     // If calls succeeded even at the limit that failed, they do not show where the overload begins.
+    // For scattered errors, bisection finds that.
     const proven = this.#proven.value;
-    this.#limit = proven < limitBefore ? limitOf(HEADROOM * proven) : plateau.limit;
+    const lower = this.#clean < limitBefore ? this.#clean : this.#limit;
+    if (proven < limitBefore) this.#limit = limitOf(HEADROOM * proven);
+    else if (suspect.isBurst) this.#limit = plateau.limit;
+    else this.#limit = Math.min(plateau.limit, limitOf((lower + limitBefore) / 2));
     // The errors may just have ended. So a plateau takes a collapse, or a second better trial.
-    this.#plateau = hasCollapsed || this.#capacity !== UNLIMITED ? plateau : NO_PLATEAU;
+    this.#plateau = hasCollapsed(trial) || this.#capacity !== UNLIMITED ? plateau : NO_PLATEAU;
     this.#proven = new RecentMax();
     this.#searchFrom(this.#limit);
   }
@@ -291,6 +353,8 @@ export class AdaptiveLimit {
 
   #lift(): void {
     this.#limit = UNLIMITED;
+    this.#clean = 0;
+    this.#series.untilMs = 0;
     this.#plateau = NO_PLATEAU;
     this.#searchFrom(UNLIMITED);
   }
@@ -306,8 +370,13 @@ export class AdaptiveLimit {
 
   #beginEpoch(): void {
     this.#epoch += 1;
-    this.#sample = undefined;
+    this.#sampler = new Sampler();
   }
+}
+
+function hasCollapsed({ suspect, limitBefore }: Trial): boolean {
+  const errorsMin = Math.max(COLLAPSE_ERRORS_MIN, COLLAPSE_RATIO * limitBefore);
+  return suspect.meanRun >= COLLAPSE_RUN_MIN && suspect.onwards('best').errors >= errorsMin;
 }
 
 function limitOf(concurrency: number): number {

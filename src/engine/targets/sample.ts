@@ -4,6 +4,7 @@
 // timeouts later, so counting calls as they end would be biased after each change of the load.
 
 export const SAMPLE_CALLS_MIN = 40;
+const BURST_RUN_MIN = 4;
 /** A smaller loss of successes is not worth a limit, however certain it is. */
 const SUCCESS_RATIO_MAX = 0.8;
 /** The value of the G statistic that chance exceeds with each probability, on one side. */
@@ -17,15 +18,39 @@ export interface Tally {
 /** Consecutive calls. Until all have ended, its share of errors is a lower bound. */
 export class Sample implements Tally {
   readonly calls: number;
-  errors = 0;
+  /** The concurrency at which it began. */
+  readonly inflight: number;
   begunCount = 0;
   endedCount = 0;
   #next: Sample | undefined;
+  /** The sequence numbers of the calls that failed. */
+  readonly #failed = new Set<number>();
+  #runCount = 0;
 
   /** It spans at least one round of the calls in flight. */
-  constructor(inflight: number, previous: Sample | undefined) {
+  constructor(inflight: number, callsMin: number, previous: Sample | undefined) {
     if (previous !== undefined) previous.#next = this;
-    this.calls = Math.max(SAMPLE_CALLS_MIN, inflight);
+    this.calls = Math.max(callsMin, inflight);
+    this.inflight = inflight;
+  }
+
+  get errors(): number {
+    return this.#failed.size;
+  }
+
+  /** The mean length of its runs of errors, in the order in which the calls began. */
+  get meanRun(): number {
+    return this.errors / Math.max(1, this.#runCount);
+  }
+
+  /** Whether its errors are of consecutive calls, unlike those of calls that are shed at random. */
+  get isBurst(): boolean {
+    return this.meanRun >= BURST_RUN_MIN;
+  }
+
+  addError(sequence: number): void {
+    const failed = this.#failed.add(sequence);
+    this.#runCount += 1 - Number(failed.has(sequence - 1)) - Number(failed.has(sequence + 1));
   }
 
   get isFull(): boolean {
@@ -56,6 +81,27 @@ export class Sample implements Tally {
       if (one.#next !== undefined) samples.push(one.#next);
     }
     return { calls, errors };
+  }
+}
+
+/** Assigns calls to a series of samples. */
+export class Sampler {
+  #last: Sample | undefined;
+  /** One entry for each withdrawn call. They are filled first, so that all samples reach their size. */
+  readonly #vacancies: Sample[] = [];
+
+  join(inflight: number, callsMin: number): Sample {
+    let sample = this.#vacancies.pop() ?? this.#last;
+    if (sample === undefined || sample.isFull) {
+      sample = new Sample(inflight, callsMin, this.#last);
+      this.#last = sample;
+    }
+    sample.begunCount += 1;
+    return sample;
+  }
+
+  refill(sample: Sample): void {
+    this.#vacancies.push(sample);
   }
 }
 

@@ -4,17 +4,18 @@
 import type { Cancel, Clock } from '../../../../src/base/ports.ts';
 import { nextAttempt } from '../../../../src/engine/patterns/attempts.ts';
 import { DEFAULT_SCHEDULER_CONFIG } from '../../../../src/engine/scheduler/config.ts';
-import { TargetThrottle } from '../../../../src/engine/targets/index.ts';
+import { type CallOutcome, TargetThrottle } from '../../../../src/engine/targets/index.ts';
 import { seededRandom } from '../../../helpers/scheduler-clock.ts';
 
 const TARGET = 'http://s1:80';
 const START_MS = 1_000_000;
-const REJECTION_MS = 2;
 const ERRORS = {
   '503': { detail: 'POST /a answered 503; only 200 means done', retryAfterMs: 0 },
   '429': { detail: 'POST /a answered 429; only 200 means done', retryAfterMs: 0 },
   'Retry-After': { detail: 'POST /a answered 429; only 200 means done', retryAfterMs: 30_000 },
   timeout: { detail: 'POST /a did not answer within 3000 ms', retryAfterMs: 0 },
+  '502': { detail: 'POST /a answered 502; only 200 means done', retryAfterMs: 0 },
+  'no result': { detail: '', retryAfterMs: 0 },
 } as const;
 export type ErrorName = keyof typeof ERRORS;
 
@@ -25,6 +26,9 @@ export interface Call {
   /** New for each attempt. */
   readonly random: number;
   readonly second: number;
+  readonly isOfBatch: boolean;
+  /** The calls in flight, including this one. */
+  readonly inflight: number;
 }
 
 export interface Scenario {
@@ -32,9 +36,25 @@ export interface Scenario {
   readonly latencyMs: number;
   readonly seconds: number;
   readonly timeoutMs?: number;
+  readonly rejectionMs?: number;
+  /** Latencies vary by this fraction, up and down. */
+  readonly spread?: number;
+  /** A busy machine: requests, and responses, are delivered in bunches up to this far apart. */
+  readonly stallMs?: number;
+  /** Transactions arrive at equal intervals, as in the benchmarks. */
+  readonly isPaced?: boolean;
+  /** More transactions, on the first route unless they have a path. `waitMsMax` leaves them out. */
+  readonly batch?: {
+    readonly count: number;
+    readonly fromSecond: number;
+    readonly perSecond: number;
+    readonly path?: string;
+    /** No other transaction arrives meanwhile. */
+    readonly isConsecutive?: boolean;
+  };
   readonly routeCount?: number;
   readonly retryIntervalMs?: number;
-  /** The error that a call gets at any concurrency. */
+  /** The error that a call gets within the capacity. */
   readonly errorOf?: (call: Call) => ErrorName | undefined;
   /** Above this concurrency, the excess calls get the error or, if it collapses, all that run. */
   readonly capacity?: {
@@ -55,6 +75,8 @@ export interface Run {
 interface Pending {
   readonly index: number;
   readonly account: number;
+  readonly path: string;
+  readonly isOfBatch: boolean;
   dueMs: number;
   /** Zero until the first error. */
   intervalMs: number;
@@ -102,7 +124,14 @@ function serviceOf(
   scenario: Scenario,
   clock: Clock,
 ): (call: Call, jitter: number, respond: Respond) => void {
-  const { capacity, errorOf, latencyMs, timeoutMs = 3_000 } = scenario;
+  const {
+    capacity,
+    errorOf,
+    latencyMs,
+    timeoutMs = 3_000,
+    rejectionMs = 2,
+    spread = 0.2,
+  } = scenario;
   let runningCount = 0;
   let excessCount = 0;
   return (call, jitter, respond) => {
@@ -117,8 +146,8 @@ function serviceOf(
     const isExcess = capacity !== undefined && runningCount > capacity.calls;
     if (isExcess) excessCount += 1;
     const error = isExcess && !capacity.collapses ? capacity.error : errorOf?.(call);
-    const workMs = latencyMs * (0.8 + 0.4 * jitter);
-    if (error !== undefined) endIn(error === 'timeout' ? timeoutMs : REJECTION_MS, error);
+    const workMs = latencyMs * (1 - spread + 2 * spread * jitter);
+    if (error !== undefined) endIn(error === 'timeout' ? timeoutMs : rejectionMs, error);
     else if (capacity?.collapses !== true) endIn(workMs, undefined);
     else
       clock.after(workMs, () => {
@@ -128,13 +157,49 @@ function serviceOf(
   };
 }
 
-/** Arrivals are a Poisson process, which depends only on the seed. */
+function linkOf({ stallMs }: Scenario, clock: Clock, seed: number): (deliver: () => void) => void {
+  if (stallMs === undefined) return (deliver) => deliver();
+  const random = seededRandom(seed);
+  let nextMs = 0;
+  return (deliver) => {
+    const nowMs = clock.monotonicMs();
+    if (nextMs < nowMs) nextMs = nowMs + Math.round(stallMs * random.next() ** 2);
+    clock.after(nextMs - nowMs, deliver);
+  };
+}
+
+function outcomeOf(error: ErrorName | undefined, durationMs: number): CallOutcome | undefined {
+  if (error === undefined) return { kind: 'success', detail: '', durationMs };
+  if (error === 'no result') return undefined;
+  return { kind: 'unknown', detail: ERRORS[error].detail, durationMs };
+}
+
+/** Unless they are paced, arrivals are a Poisson process, which depends only on the seed. */
+function* arrivalsOf({ perSecond, seconds, isPaced, batch }: Scenario, seed: number) {
+  const random = seededRandom(seed);
+  const gapMs = (): number =>
+    (1_000 * (isPaced === true ? 1 : -Math.log(1 - random.next()))) / perSecond;
+  const {
+    count = 0,
+    fromSecond = 0,
+    perSecond: batchRate = 1,
+    isConsecutive = false,
+  } = batch ?? {};
+  const batchMs = (n: number): number => 1_000 * (fromSecond + n / batchRate);
+  for (let ms = 0; ms < 1_000 * seconds; ms += gapMs()) {
+    if (isConsecutive && ms >= batchMs(0) && ms < batchMs(count)) continue;
+    yield { ms, account: random.next(), isOfBatch: false };
+  }
+  for (let n = 0; n < count; n += 1) yield { ms: batchMs(n), account: 0, isOfBatch: true };
+}
+
 export function simulate(scenario: Scenario, seed: number, adaptiveConcurrency = true): Run {
-  const { perSecond, seconds, routeCount = 1, retryIntervalMs = 10_000 } = scenario;
+  const { seconds, routeCount = 1, retryIntervalMs = 10_000 } = scenario;
   const clock = new WheelClock(1_000 * seconds);
   const nowMs = clock.monotonicMs;
-  const [arrivals, random] = [seededRandom(seed), seededRandom(-seed)];
+  const random = seededRandom(-seed);
   const serve = serviceOf(scenario, clock);
+  const [send, receive] = [linkOf(scenario, clock, 7 * seed), linkOf(scenario, clock, 11 * seed)];
   const throttle = new TargetThrottle(
     { clock, nowMs, records: () => new Map(), wake: attempt, reachabilityChanged: () => undefined },
     { ...DEFAULT_SCHEDULER_CONFIG, adaptiveConcurrency },
@@ -146,9 +211,9 @@ export function simulate(scenario: Scenario, seed: number, adaptiveConcurrency =
 
   function attempt(gid: string): void {
     const one = pending[Number(gid)]!;
-    const { index, account } = one;
+    const { index, account, path, isOfBatch } = one;
     const beganMs = nowMs();
-    const route = throttle.routeOf(TARGET, paths[index % routeCount]!, one.intervalMs > 0, beganMs);
+    const route = throttle.routeOf(TARGET, path, one.intervalMs > 0, beganMs);
     if (throttle.admit(route, gid, one.dueMs, beganMs) !== 'start') {
       throttle.evaluated(gid, new Set([route]));
       return;
@@ -156,16 +221,14 @@ export function simulate(scenario: Scenario, seed: number, adaptiveConcurrency =
     if (one.intervalMs === 0) waitsMs[index] = beganMs - one.dueMs;
     const permits = route.began();
     throttle.evaluated(gid);
-    const call = { index, account, random: random.next(), second: clock.elapsedMs / 1_000 };
-    serve(call, random.next(), (error) => {
-      throttle.ended(route, permits, TARGET, {
-        kind: error === undefined ? 'success' : 'unknown',
-        detail: error === undefined ? '' : ERRORS[error].detail,
-        durationMs: nowMs() - beganMs,
-      });
+    const [second, inflight] = [clock.elapsedMs / 1_000, route.target.inflight];
+    const call = { index, account, random: random.next(), second, isOfBatch, inflight };
+    const ended: Respond = (error) => {
+      throttle.ended(route, permits, TARGET, outcomeOf(error, nowMs() - beganMs));
       endedMs[error === undefined ? 'successes' : 'errors'].push(clock.elapsedMs);
       if (error !== undefined) retry(one, ERRORS[error].retryAfterMs);
-    });
+    };
+    send(() => serve(call, random.next(), (error) => receive(() => ended(error))));
   }
 
   function retry(one: Pending, retryAfterMs: number): void {
@@ -183,10 +246,10 @@ export function simulate(scenario: Scenario, seed: number, adaptiveConcurrency =
     clock.after(one.dueMs - nowMs(), () => attempt(String(one.index)));
   }
 
-  const gapMs = (): number => (-1_000 * Math.log(1 - arrivals.next())) / perSecond;
-  for (let ms = 0; ms < 1_000 * seconds; ms += gapMs()) {
+  for (const { ms, account, isOfBatch } of arrivalsOf(scenario, seed)) {
     const index = pending.length;
-    pending.push({ index, account: arrivals.next(), dueMs: START_MS + ms, intervalMs: 0 });
+    const path = isOfBatch ? (scenario.batch?.path ?? '/a') : paths[index % routeCount]!;
+    pending.push({ index, account, path, isOfBatch, dueMs: START_MS + ms, intervalMs: 0 });
     waitsMs.push(1_000 * seconds - ms);
     clock.after(ms, () => attempt(String(index)));
   }
@@ -196,6 +259,9 @@ export function simulate(scenario: Scenario, seed: number, adaptiveConcurrency =
   return {
     goodput: rateOf(endedMs.successes),
     errorRate: rateOf(endedMs.errors),
-    waitMsMax: waitsMs.reduce((most, ms) => Math.max(most, ms), 0),
+    waitMsMax: waitsMs.reduce(
+      (most, ms, at) => (pending[at]!.isOfBatch ? most : Math.max(most, ms)),
+      0,
+    ),
   };
 }

@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { type Call, type ErrorName, type Scenario, simulate } from './open-loop.ts';
 
 const SEED_COUNT = Number(process.env['LIMIT_SEEDS'] ?? 0);
+const SEEDS = Array.from({ length: SEED_COUNT || 1 }, (_, n) => 2 + n);
 const ERRORS: readonly ErrorName[] = ['503', '429', 'Retry-After', 'timeout'];
 const PATTERNS = {
   random: ({ random }, share) => random < share,
@@ -91,6 +92,29 @@ describe('a service with room for all calls', () => {
     const errorOf = (call: Call) => (call.account < 0.4 ? quota(call) : undefined);
     expect(simulate({ ...USUAL, errorOf }, seed).waitMsMax).toBeLessThan(3_000);
   });
+
+  it.each(SEEDS)("hardly delays others for one account's rejected batch (seed %i)", (seed) => {
+    const batch = { count: 2_000, fromSecond: 10, perSecond: 1_000, isConsecutive: true };
+    const errorOf = ({ isOfBatch }: Call) => (isOfBatch ? '429' : undefined);
+    const run = simulate({ ...USUAL, rejectionMs: 200, batch, errorOf }, seed);
+    expect(run.waitMsMax).toBeLessThan(3_000);
+  });
+
+  it.each(SEEDS)(
+    'keeps 0.9 of its goodput with runs of errors among slow calls (seed %i)',
+    (seed) => {
+      const errorOf = ({ index }: Call) => (index % 100 < 50 ? '429' : undefined);
+      const scenario = { perSecond: 30, latencyMs: 2_000, seconds: 120, errorOf };
+      expect(compare(scenario, seed).ratio).toBeGreaterThanOrEqual(0.9);
+    },
+  );
+
+  it('delays no call beside the hanging route of the benchmark', () => {
+    const batch = { count: 5_000, fromSecond: 1, perSecond: 2_000, path: '/hang' };
+    const errorOf = ({ isOfBatch }: Call) => (isOfBatch ? 'timeout' : undefined);
+    const load = { perSecond: 200, latencyMs: 50, isPaced: true, seconds: 78 };
+    expect(simulate({ ...load, batch, errorOf }, 1).waitMsMax).toBe(0);
+  });
 });
 
 describe('a service that is offered more than its capacity', () => {
@@ -142,6 +166,47 @@ describe('a service that is offered more than its capacity', () => {
       expect(run.goodput(seconds / 2) / perSecond).toBeGreaterThanOrEqual(0.8);
     },
   );
+
+  // The first two are the benchmark `collapse`, with its second window.
+  describe.each([
+    ['503', 50, 200],
+    ['timeout', 50, 200],
+    ['timeout', 20, 1_000],
+  ] as const)('if it collapses with %s above %i calls of %i ms', (error, calls, latencyMs) => {
+    it.each(SEEDS)('keeps 0.8 of it from second 28 on a busy machine (seed %i)', (seed) => {
+      const perSecond = (1_000 * calls) / latencyMs;
+      const timing = { latencyMs: latencyMs + 1, spread: 1 / latencyMs, stallMs: latencyMs / 20 };
+      const load = { perSecond: 3 * perSecond, isPaced: true, seconds: 56 };
+      const run = simulate(
+        { ...load, ...timing, capacity: { calls, error, collapses: true } },
+        seed,
+      );
+      expect(run.goodput(28) / perSecond).toBeGreaterThanOrEqual(0.8);
+    });
+  });
+
+  it.each(SEEDS)('keeps its limit if it sheds half of the calls at random (seed %i)', (seed) => {
+    const errorOf = ({ inflight, random }: Call) =>
+      inflight > 110 && random < 0.5 ? '503' : undefined;
+    const load = { perSecond: 200, latencyMs: 1_000, rejectionMs: 1_000, isPaced: true };
+    const run = simulate({ ...load, seconds: 60, errorOf }, seed);
+    expect(run.goodput(30)).toBeGreaterThanOrEqual(0.8 * 110);
+    expect(run.errorRate(30)).toBeLessThan(10);
+  });
+
+  describe.each(['502', 'no result'] as const)('if a fifth of the calls end with %s', (error) => {
+    it.each(SEEDS)('is limited when its capacity falls (seed %i)', (seed) => {
+      const errorOf = ({ random, second, inflight }: Call) => {
+        if (random < 0.2) return error;
+        return second > 10 && inflight > 10 ? '503' : undefined;
+      };
+      const load = { perSecond: 100, latencyMs: 500, rejectionMs: 500, seconds: 70 };
+      const possiblePerSecond = 16;
+      expect(
+        simulate({ ...load, errorOf }, seed).goodput(40) / possiblePerSecond,
+      ).toBeGreaterThanOrEqual(0.8);
+    });
+  });
 
   it('is spared most rejections by its rate limit', () => {
     const run = simulate({ ...LOAD, errorOf: quotaOf(20) }, 1);
