@@ -103,7 +103,7 @@ export const MANAGED_MUTANTS: readonly Mutant[] = [
     name: 'replaceAgainAndAgain',
     level: 'managed',
     what: 'a machine that keeps losing its disk is replaced without a pause (plan.ts ML6)',
-    knownSeed: 23,
+    knownSeed: 47,
     edits: [
       {
         file: 'engine/members/plan.ts',
