@@ -32,6 +32,12 @@ const ADAPTERS = [
   'test/unit/**/*.adapter.test.ts',
 ];
 
+/** They try every combination of failures in the test kit, and take minutes. */
+const EXPLORATIONS = [
+  'test/unit/docs/payments.adapter.test.ts',
+  'test/unit/testing/{explore,payment-keys}.adapter.test.ts',
+];
+
 /** They run once more with I/O threads (test/helpers/chosen-threads.ts). */
 const WITH_THREADS = [
   'test/unit/server/http/{fast-path.adapter,raw-targets.adapter,one-connection,refused-bodies,sockets}.test.ts',
@@ -90,6 +96,16 @@ export default defineConfig({
         test: {
           name: 'adapters',
           include: ADAPTERS,
+          exclude: EXPLORATIONS,
+          setupFiles: ['test/helpers/property-seed.ts'],
+          ...STEADY,
+          ...SHARED_WORKERS,
+        },
+      },
+      {
+        test: {
+          name: 'explorations',
+          include: EXPLORATIONS,
           setupFiles: ['test/helpers/property-seed.ts'],
           ...STEADY,
           ...SHARED_WORKERS,

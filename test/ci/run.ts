@@ -12,7 +12,7 @@ import type { Step } from './step.ts';
 import { SUITES } from './suites.ts';
 
 const { env } = process;
-/** A default run that takes this long hangs, and fails. */
+/** A default run, or one step of any run, that takes this long hangs, and fails. */
 const DEADLINE_MINUTES = 60;
 
 const elapsedSeconds = (): number =>
@@ -62,7 +62,9 @@ const setups = setupsIn(cache);
 const shell = new Shell(scratch, setups, console.log);
 
 async function run(step: Step, signal: AbortSignal): Promise<string | undefined> {
-  const reason = await shell.run(step, signal);
+  const deadline = AbortSignal.timeout(60_000 * DEADLINE_MINUTES);
+  const failure = await shell.run(step, AbortSignal.any([signal, deadline]));
+  const reason = deadline.aborted ? `it has taken ${DEADLINE_MINUTES} minutes` : failure;
   const isPassedSuite = reason === undefined && due.some(({ name }) => name === step.name);
   if (isPassedSuite && record?.add(step.name) === false)
     console.log(`${step.name} is not recorded: the files have changed, or are not in git`);

@@ -64,6 +64,9 @@ const LONG_TIMEOUTS = { ASSENT_TEST_TIMEOUTS: 'long' };
 
 const SIMULATED = { load: 'busy', network: 'noPorts', coveredBy: 'sample-seeds' } as const;
 
+/** The clients never pause, so they take both cores. The tag `smoke` selects the upgrade and its audit. */
+const UNDER_LOAD = { needs: ['build', 'old-releases'], node: 24, load: 'alone' } as const;
+
 const REQUIRED: readonly Suite[] = [
   {
     name: 'static',
@@ -87,16 +90,15 @@ const REQUIRED: readonly Suite[] = [
     name: 'adapters',
     lane: 'quick',
     seconds: 190,
-    vitest: projects('adapters', 'threads'),
-    needs: ['build'],
-    // It runs only without I/O threads.
-    maySkip: ['that no connection came about in time'],
+    vitest: projects('adapters'),
+    needs: ['build', 'debian'],
   },
   {
     name: 'sample-seeds',
     lane: 'quick',
     seconds: 150,
     command: 'npm run --silent sim:sample',
+    node: 24,
     network: 'noPorts',
     load: 'busy',
   },
@@ -116,12 +118,7 @@ const REQUIRED: readonly Suite[] = [
     'upgrade migrate history features/archive/upgrade features/tracing/upgrade features/webhooks/upgrade',
     { node: 24 },
   ),
-  integration('rolling-upgrade', 150, 'changes-under-load', {
-    needs: ['build', 'old-releases'],
-    node: 24,
-    // Its clients never pause, so they take both cores.
-    load: 'alone',
-  }),
+  integration('rolling-upgrade', 100, 'changes-under-load', { ...UNDER_LOAD, tag: 'smoke' }),
   {
     // `go-sdk` adds staticcheck and the race detector, which take minutes to build.
     name: 'go-test',
@@ -217,7 +214,27 @@ export const SUITES: readonly Suite[] = [
   integration('runtime', 90, 'burst io-threads isolation log-output stuck-threads', {
     load: 'alone',
   }),
+  {
+    name: 'threads',
+    lane: 'quick',
+    seconds: 60,
+    vitest: projects('threads'),
+    needs: ['build'],
+    coveredBy: 'smoke-runtime',
+  },
+  integration('changes-under-load', 200, 'changes-under-load', {
+    ...UNDER_LOAD,
+    coveredBy: 'rolling-upgrade',
+  }),
   integration('test-kit', 80, 'planted-mistakes'),
+  {
+    name: 'explorations',
+    lane: 'quick',
+    seconds: 150,
+    vitest: projects('explorations'),
+    needs: ['build'],
+    coveredBy: 'smoke-test-kit',
+  },
   {
     name: 'providers',
     lane: 'system',
@@ -341,7 +358,7 @@ export const SUITES: readonly Suite[] = [
       name: `node-${node}`,
       lane: 'cluster',
       seconds: 240,
-      vitest: projects('unit', 'scenarios', 'adapters'),
+      vitest: projects('unit', 'scenarios', 'adapters', 'explorations'),
       env: { PROPERTY_SEED: String(node) },
       needs: ['build'],
       node,
@@ -376,7 +393,7 @@ export const SUITES: readonly Suite[] = [
   ),
   {
     ...integration('upgrade-from-0.8', 150, 'changes-under-load', { node: 24 }),
-    vitest: [...projects('integration'), '--testNamePattern', 'is upgraded|has failed no request'],
+    tag: 'smoke',
     env: { ASSENT_UPGRADE_FROM: '0.8.0' },
     coveredBy: 'rolling-upgrade',
   },

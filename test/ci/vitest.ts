@@ -51,5 +51,6 @@ export function judgeReport(step: Step, { testResults }: Report): string | undef
   const skipped = selected.find(
     ({ status, title }) => status !== 'passed' && !maySkip.includes(title),
   );
-  return isRequired && skipped !== undefined ? `it has skipped "${skipped.title}"` : undefined;
+  const isStrict = isRequired || tag !== undefined;
+  return isStrict && skipped !== undefined ? `it has skipped "${skipped.title}"` : undefined;
 }
