@@ -10,6 +10,7 @@ import { judgeReport, type Report, vitestCommand } from './vitest.ts';
 
 /** Of a command that has passed. */
 const SHOWN_LINES = 8;
+const SUPERVISED = 'test/ci/supervised.sh';
 const ISOLATED = 'test/ci/isolated.sh';
 
 export interface Timing {
@@ -101,7 +102,7 @@ export class Shell {
         : ['bash', '-c', step.command]),
     ];
     const output = openSync(this.#path(step, 'log'), 'w');
-    const child = spawn('test/ci/supervised.sh', [this.#path(step, 'times'), ...words], {
+    const child = spawn(SUPERVISED, [this.#path(step, 'times'), ...words], {
       stdio: ['ignore', output, output],
       env: this.#environment(step),
     });

@@ -45,12 +45,13 @@ it.each(['committed', 'untracked'])(
   },
 );
 
+const CACHED = 'test/ci/cached.sh';
+
 describe.runIf(process.platform === 'linux')('on Linux', () => {
   it('an install counts as cached only when it has succeeded', () => {
     const folder = join(newFolder(), 'tool');
     const install = (script: string) =>
-      spawnSync('test/ci/cached.sh', [folder, 'sh', '-c', `mkdir -p "$0" && cd "$0" && ${script}`])
-        .status;
+      spawnSync(CACHED, [folder, 'sh', '-c', `mkdir -p "$0" && cd "$0" && ${script}`]).status;
     expect(install('touch failed; exit 3')).toBe(3);
     expect(install('touch killed; kill -KILL $PPID')).toBe(null);
     expect(install('touch whole')).toBe(0);
