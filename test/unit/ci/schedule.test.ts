@@ -68,3 +68,15 @@ it('the full run goes on after a failed setup, and fails the suites that need it
   expect([...failed.keys()]).toEqual(['payment-servers', 'providers']);
   expect(passed.size).toBe(FULL.length - 2);
 });
+
+it('a step that throws has failed', async () => {
+  const run = () => Promise.reject(new Error('no report'));
+  const { signal } = new AbortController();
+  const { passed, failed } = await schedule([{ name: 'suite' }], {
+    run,
+    signal,
+    stopsAtFailure: true,
+  });
+  expect([...failed]).toEqual([['suite', 'Error: no report']]);
+  expect(passed.size).toBe(0);
+});

@@ -38,3 +38,8 @@ it('a selection that matches nothing fails', () => {
   expect(judged(SMOKE, ['passed smoke'], ['skipped'])).toBe('it selects no test of file 1');
   expect(() => vitestCommand({ ...SMOKE, files: ['test/scenarios/'] }, '')).toThrow('no test has');
 });
+
+it('a tagged test may not be skipped, even if its suite is not required', () => {
+  const step: Step = { name: 'suite', tag: 'smoke' };
+  expect(judged(step, ['passed smoke', 'skipped smoke'])).toBe('it has skipped "test 1"');
+});

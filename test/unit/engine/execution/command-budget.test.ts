@@ -119,3 +119,12 @@ it.each([
   else expect(run).toThrow(CommandTooLargeError);
   expect(budget.isSpent).toBe(true);
 });
+
+it('CB2: a large transaction does not raise the limit of the next command', () => {
+  const budget = new CommandBudget();
+  budget.countWrite(100 * MIB);
+  budget.wroteTransaction(0);
+  budget.reset();
+  budget.countWrite(33 * MIB);
+  expect(() => budget.checkLimit()).toThrow(CommandTooLargeError);
+});

@@ -138,3 +138,14 @@ it('P4: the next leader passes on a stop that the last one has only queued, past
   for (const gid of items) expect(await cluster.statusOf(1, gid)).toBe('succeed');
   expect(await cluster.statusOf(1, 'running')).toBe('failed');
 });
+
+it('a child that has ended before its batch is not rewritten', () => {
+  const { node, drain } = scene(gidsOf(1));
+  const pending = { parent: 'slice', stoppedMs: START_MS, children: ['running'] };
+  ORPHAN_QUEUE.append(node.state, () => pending);
+  node.operate({ ...STOP, gid: 'running' });
+  const ended = node.get('running').state;
+  expect(ended.status).toBe('failed');
+  drain();
+  expect(node.get('running').state).toEqual(ended);
+});

@@ -106,3 +106,18 @@ it.each([
     expect([await node.status(), node.lines]).toEqual([status, []]);
   },
 );
+
+it('CL4: a call whose URL is edited during the commit of the intent obeys the pause of its new target', async () => {
+  const other = 'http://other:80';
+  const node = new KeyedLeader({ commitMs: 50 });
+  node.changeTarget(other, PAUSE);
+  submit(node);
+  await node.clock.advance(10);
+  expect(slotsInUse(node)).toBe(1);
+  node.repair({ action: 'edit-branch', branchId: '01', op: 'action', url: 'http://other/do' });
+  await node.settle();
+  expect([node.lines, isInDoubt(node), slotsInUse(node)]).toEqual([[], false, 0]);
+  node.changeTarget(other, RESUME);
+  await node.clock.advance(15_000);
+  expect(node.caller.written.map(({ call }) => call.url)).toEqual(['http://other/do']);
+});
