@@ -12,9 +12,8 @@ export interface Step {
   readonly files?: readonly string[];
   /** Selects the tests that have this tag. */
   readonly tag?: 'smoke' | 'release';
-  /** The default run has it. It fails if it skips a test whose title is not in `maySkip`. */
+  /** The default run has it. It fails if it skips a test. */
   readonly isRequired?: boolean;
-  readonly maySkip?: readonly string[];
   /** The setups that must have passed. */
   readonly needs?: readonly string[];
   /** A line of Node that users should run. Absent: the installed one. */

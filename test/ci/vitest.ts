@@ -39,7 +39,7 @@ export function vitestCommand(step: Step, reportPath: string): readonly string[]
 
 /** Why a run that has exited with 0 fails nevertheless, or undefined. */
 export function judgeReport(step: Step, { testResults }: Report): string | undefined {
-  const { tag, isRequired = false, maySkip = [] } = step;
+  const { tag, isRequired = false } = step;
   const files = testResults.map(({ name, assertionResults }) => ({
     name,
     tests: assertionResults.filter(({ tags }) => tag === undefined || tags.includes(tag)),
@@ -48,9 +48,7 @@ export function judgeReport(step: Step, { testResults }: Report): string | undef
   if (empty !== undefined) return `it selects no test of ${empty.name}`;
   const selected = files.flatMap(({ tests }) => tests);
   if (!selected.some(({ status }) => status === 'passed')) return 'it has run no test';
-  const skipped = selected.find(
-    ({ status, title }) => status !== 'passed' && !maySkip.includes(title),
-  );
+  const skipped = selected.find(({ status }) => status !== 'passed');
   const isStrict = isRequired || tag !== undefined;
   return isStrict && skipped !== undefined ? `it has skipped "${skipped.title}"` : undefined;
 }

@@ -87,4 +87,9 @@ async function main(): Promise<number> {
   return counts.failed === 0 ? 0 : 1;
 }
 
-process.exitCode = await main();
+process.exitCode = await main().catch((error: unknown) => {
+  const { code, message } = error as NodeJS.ErrnoException;
+  if (code?.startsWith('ERR_PARSE_ARGS') !== true) throw error;
+  console.error(`${message}\nusage: npm run sim:search -- [--jobs N] [MUTANT…]`);
+  return 2;
+});

@@ -19,9 +19,9 @@ function judged(step: Step, ...files: readonly (readonly string[])[]): string | 
   return judgeReport(step, { testResults });
 }
 
-it('a required suite may skip only the tests that it names', () => {
+it('a required suite may skip no test', () => {
   expect(judged(REQUIRED, ['passed', 'skipped'])).toBe('it has skipped "test 1"');
-  expect(judged({ ...REQUIRED, maySkip: ['test 1'] }, ['passed', 'skipped'])).toBeUndefined();
+  expect(judged(REQUIRED, ['passed', 'passed'])).toBeUndefined();
 });
 
 it('another suite may skip some tests, but not all', () => {
