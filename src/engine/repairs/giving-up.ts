@@ -25,6 +25,7 @@ import {
   committedSteps,
   compensationsOfAnyLeader,
   createPatterns,
+  hasOpenJoins,
   isDurable,
   returnedText,
 } from '../patterns/index.ts';
@@ -126,7 +127,7 @@ export function planForceStop(stored: Transaction, context: RepairContext): Plan
   if (forced !== undefined) return unchanged(stored, 'it was stopped already');
   if (isFinal(status)) return refuseAsEnded(stored);
   const uncompensated = uncompensatedBranches(stored, context);
-  const summary = `The ${type} ends as failed at once. No further call is made, and nothing is undone.`;
+  const summary = forceStopSummary(stored);
   const warnings =
     uncompensated.length === 0
       ? []
@@ -136,6 +137,22 @@ export function planForceStop(stored: Transaction, context: RepairContext): Plan
   if (type === 'msg') warnings.push('Whoever has not got the message yet never gets it.');
   const after = forceStopped(stored, context, context.timeMs);
   return { kind: 'planned', after, summary, warnings, notUndone: uncompensated };
+}
+
+function forceStopSummary(stored: Transaction): string {
+  const { type, lineage } = stored.state;
+  const family: string[] = [];
+  if (hasOpenJoins(stored))
+    family.push(
+      'Its running children are stopped in batches, and continue until then. Those that have returned succeed, and those that are rolling back go on.',
+    );
+  if (lineage?.parent !== undefined)
+    family.push(
+      `This can roll back its parent ${lineage.parent.gid}, with all other children. To let the parent continue, settle the step with "assent txn resolve" instead.`,
+    );
+  return family.length === 0
+    ? `The ${type} ends as failed at once. No further call is made, and nothing is undone.`
+    : `The ${type} ends as failed at once, and its own steps are not undone. ${family.join(' ')}`;
 }
 
 /**

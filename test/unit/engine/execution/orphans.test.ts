@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { CLUSTER_ACTOR, type OperationRequest } from '../../../../src/engine/commands/index.ts';
 import { isHeld, ORPHAN_QUEUE, TransactionTable } from '../../../../src/engine/execution/index.ts';
+import { planRepair } from '../../../../src/engine/repairs/index.ts';
 import { definitionKey } from '../../../../src/engine/state/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DEFAULTS, Replica, START_MS } from '../machine/fixtures.ts';
@@ -148,4 +149,16 @@ it('a child that has ended before its batch is not rewritten', () => {
   expect(ended.status).toBe('failed');
   drain();
   expect(node.get('running').state).toEqual(ended);
+});
+
+it.each([
+  ['root', 'Its running children are stopped'],
+  ['running', 'This can roll back its parent slice'],
+])('the preview of the force stop of %s names its effect on the family', (gid, effect) => {
+  const { node } = scene([]);
+  const context = { state: node.state, timeMs: node.nowMs, by: 'ada', reason: '' };
+  const plan = planRepair(node.get(gid), { action: 'force-stop' }, context);
+  const summary = plan.kind === 'planned' ? plan.summary : plan.message;
+  expect(summary).toContain(effect);
+  expect(summary).not.toContain('nothing is undone');
 });
