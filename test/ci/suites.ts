@@ -100,7 +100,6 @@ const REQUIRED: readonly Suite[] = [
     command: 'npm run --silent sim:sample',
     node: 24,
     network: 'noPorts',
-    load: 'busy',
   },
   conformance('conformance', 60, 'sdk'),
   conformance('conformance-go', 100, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
