@@ -47,6 +47,7 @@ export default tseslint.config(
     ignores: [
       '**/dist',
       '.mutants',
+      '.releases',
       'coverage',
       '**/*.config.*',
       '.dependency-cruiser.cjs',
