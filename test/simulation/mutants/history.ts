@@ -85,7 +85,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'recordsHiddenDuringFlush',
     level: 'history',
     what: 'records cannot be read while they are being flushed',
-    knownSeed: 4,
+    knownSeed: 1,
     edits: [
       {
         file: 'engine/store/state-layers.ts',
@@ -111,7 +111,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'ignoreBlockChecksums',
     level: 'history',
     what: 'a damaged block of a history file is believed',
-    knownSeed: 35,
+    knownSeed: 1,
     edits: [
       {
         file: 'engine/history/block.ts',

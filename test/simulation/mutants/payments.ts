@@ -92,7 +92,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
       by: '[row]',
     },
   ),
-  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 25, {
+  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 123, {
     file: 'engine/execution/durable/checkpoint.ts',
     replace: 'event.isUnsent && key?.sender === SENDER.worker',
     by: 'event.isUnsent && key !== undefined',
