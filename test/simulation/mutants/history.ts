@@ -150,7 +150,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'watermarkPassesArchive',
     level: 'history',
     what: 'retention deletes history that the archive has not written',
-    knownSeed: 25,
+    knownSeed: 32,
     edits: [
       {
         file: 'engine/replica/history-task.ts',
