@@ -187,9 +187,12 @@ describe('the callback of a workflow', () => {
 
   it('of a client that gave no URL and died is not needed: the workflow expires', async () => {
     const node = leading();
-    start(node, { queryPrepared: undefined });
+    // An hour, because the default of a week would run 60,000 retention passes.
+    const expiryMs = 3_600_000;
+    const defaults = { ...NODE_DEFAULTS, preparedExpiryMs: expiryMs };
+    const transaction = { ...BUY, queryPrepared: undefined };
+    node.applyNow(node.request({ kind: 'prepareWorkflow', transaction, defaults }));
     await node.clock.advance(1_000);
-    const expiryMs = node.committedNow('w')!.definition.preparedExpiryMs;
     await node.clock.advance(expiryMs - 2_000);
     expect(node.committedNow('w')?.state.status).toBe('prepared');
     await node.clock.advance(2_000);
