@@ -3,24 +3,11 @@
 
 import { messageOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import {
-  ADMIN_VERSION,
-  type AppliedEntry,
-  AUTHORING_VERSION,
-  type OperationRequest,
-  PROVIDERS_VERSION,
-} from '../commands/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
+import { ADMIN_VERSION, type AppliedEntry, type OperationRequest } from '../commands/index.ts';
 import { IncompleteTransactionError, type TopicPage } from '../state/index.ts';
 import { isHistoryDamaged, isStateDamaged, StoreError } from '../store/index.ts';
-import {
-  ADDED_COMPENSATION_VERSION,
-  COMMIT_POINT_VERSION,
-  headerOptionsOf,
-  LONG_WORKFLOWS_VERSION,
-  SIGNAL_NUMBER_SEPARATOR,
-  type Transaction,
-  type WorkflowEvent,
-} from '../transaction/index.ts';
+import { headerOptionsOf, type Transaction } from '../transaction/index.ts';
 import {
   type ComparisonHandler,
   type ForwardHandler,
@@ -42,6 +29,7 @@ import type {
   TopicFilter,
   WaitOutcome,
 } from './types.ts';
+import { VERSION_GATES } from './version-gates.ts';
 import { Waits } from './waits.ts';
 
 /** Reads this node's applied state. The reads are linearizable after a ReadIndex. */
@@ -155,13 +143,6 @@ export class LocalCoordinator implements Coordinator {
     this.#waits.applied(entry);
   }
 
-  readonly #supportsAuthoring = (): boolean => this.#deps.isAtLeast(AUTHORING_VERSION);
-  readonly #supportsIdempotencyKeys = (): boolean => this.#deps.isAtLeast(PROVIDERS_VERSION);
-  readonly #supportsCommitPoints = (): boolean => this.#deps.isAtLeast(COMMIT_POINT_VERSION);
-  readonly #supportsLongWorkflows = (): boolean => this.#deps.isAtLeast(LONG_WORKFLOWS_VERSION);
-  readonly #supportsAddedCompensations = (): boolean =>
-    this.#deps.isAtLeast(ADDED_COMPENSATION_VERSION);
-
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     if (request.kind === 'forceStop') return this.repair(request, timeoutMs);
     if (
@@ -177,26 +158,13 @@ export class LocalCoordinator implements Coordinator {
         this.#deps.supportsHeaderOptions,
         NO_HEADER_OPTIONS,
       );
-    const feature = authoringFeatureOf(request);
-    if (feature !== undefined && !this.#supportsAuthoring()) {
-      const message = `${feature}, and ${notFinalized(AUTHORING_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsAuthoring, message);
-    }
-    if (addsCompensation(request) && !this.#supportsAddedCompensations()) {
-      const message = `a deploy has added a compensation to a recorded step, and ${notFinalized(ADDED_COMPENSATION_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsAddedCompensations, message);
-    }
-    if (usesIdempotencyKeys(request) && !this.#supportsIdempotencyKeys()) {
-      const message = `a step has an idempotency key, and ${notFinalized(PROVIDERS_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsIdempotencyKeys, message);
-    }
-    if (hasCommitPoint(request) && !this.#supportsCommitPoints()) {
-      const message = `the workflow has a commit point, and ${notFinalized(COMMIT_POINT_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsCommitPoints, message);
-    }
-    if (!this.#supportsLongWorkflows() && usesLongWorkflow(request)) {
-      const message = `the workflow uses a child, continueAsNew, onRollback, an optional step, a date or a repeatable signal, and ${notFinalized(LONG_WORKFLOWS_VERSION)}`;
-      return this.#executeIfUpgraded(request, timeoutMs, this.#supportsLongWorkflows, message);
+    const gate = this.#deps.isAtLeast(CLUSTER_VERSION_MAX)
+      ? undefined
+      : VERSION_GATES.find((one) => !this.#deps.isAtLeast(one.version) && one.isUsedBy(request));
+    if (gate !== undefined) {
+      const message = `${gate.feature}, and ${notFinalized(gate.version)}`;
+      const isUpgraded = (): boolean => this.#deps.isAtLeast(gate.version);
+      return this.#executeIfUpgraded(request, timeoutMs, isUpgraded, message);
     }
     const sent =
       request.kind === 'submit' && this.#deps.commitsEachResult?.() === true
@@ -298,61 +266,7 @@ export class LocalCoordinator implements Coordinator {
   }
 }
 
-const NO_EVENTS: readonly WorkflowEvent[] = [];
 const NO_HEADER_OPTIONS = `branch_headers has an option of Assent, and ${notFinalized(ADMIN_VERSION)}`;
-
-/** Says why the request needs cluster version `AUTHORING_VERSION` (release 0.14), if it does. */
-function authoringFeatureOf(request: OperationRequest): string | undefined {
-  if (request.kind === 'startWorkflow' || request.kind === 'changeWorkflow')
-    return 'it is a durable workflow';
-  return 'transaction' in request && request.transaction.options.extensions !== undefined
-    ? 'it has a name, labels, an outcome rule or options of steps'
-    : undefined;
-}
-
-function eventsOf(request: OperationRequest): readonly WorkflowEvent[] {
-  if (request.kind === 'startWorkflow') return request.events;
-  const isCheckpoint = request.kind === 'changeWorkflow' && 'checkpoint' in request.change;
-  return isCheckpoint ? request.change.checkpoint.events : NO_EVENTS;
-}
-
-function addsCompensation(request: OperationRequest): boolean {
-  return eventsOf(request).some(({ type }) => type === 'compensation');
-}
-
-function hasCommitPoint(request: OperationRequest): boolean {
-  return eventsOf(request).some(({ type }) => type === 'commit');
-}
-
-const LONG_WORKFLOW_EVENTS: readonly string[] = [
-  'child',
-  'cleanup',
-  'continue',
-  'exhausted',
-  'started',
-];
-
-function usesLongWorkflow(request: OperationRequest): boolean {
-  if (request.kind === 'changeWorkflow' && 'signal' in request.change)
-    return request.change.signal.name.includes(SIGNAL_NUMBER_SEPARATOR);
-  return eventsOf(request).some(
-    (event) =>
-      LONG_WORKFLOW_EVENTS.includes(event.type) ||
-      'untilMs' in event ||
-      'nowMs' in event ||
-      (event.type === 'wait' && event.name.includes(SIGNAL_NUMBER_SEPARATOR)),
-  );
-}
-
-function usesIdempotencyKeys(request: OperationRequest): boolean {
-  const steps = 'transaction' in request && request.transaction.options.extensions?.steps;
-  if (steps) return steps.some(({ provider }) => provider !== undefined);
-  return eventsOf(request).some((event) =>
-    event.type === 'compensation'
-      ? event.compensation.provider !== undefined
-      : event.type === 'step' && event.provider !== undefined,
-  );
-}
 
 function usesHeaderOptions(request: OperationRequest): boolean {
   return (

@@ -18,6 +18,9 @@ export const COMMIT_POINT_VERSION = 12;
 /** From this cluster version on, a workflow may store `Lineage` and `RowDetails` (lineage.ts). */
 export const LONG_WORKFLOWS_VERSION = 13;
 
+/** From this cluster version on, steps can be pivots, and more evidence about their effects is stored. */
+export const EVIDENCE_VERSION = 14;
+
 /** A compensation without a URL is code that the worker runs. */
 export interface Compensation {
   readonly url: string;

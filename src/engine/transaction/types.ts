@@ -79,6 +79,8 @@ export interface Extensions {
   /** The random seed of the idempotency keys, so no other transaction or cluster has them. */
   readonly keySeed?: string;
   readonly continuation?: Continuation;
+  /** How long the gid and the outcome are remembered after the end. Requires cluster version 14. */
+  readonly gidRetentionMs?: number;
 }
 
 export interface StepOptions {

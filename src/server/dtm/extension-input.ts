@@ -80,6 +80,7 @@ export function extensionsOf(
     steps,
     keySeed: steps?.some(({ provider }) => provider !== undefined) ? newKeySeed() : undefined,
     continuation: undefined,
+    gidRetentionMs: undefined,
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));

@@ -1,0 +1,108 @@
+// The features of requests that need a cluster version, because an older leader would ignore them.
+
+import { AUTHORING_VERSION, type OperationRequest, PROVIDERS_VERSION } from '../commands/index.ts';
+import {
+  ADDED_COMPENSATION_VERSION,
+  COMMIT_POINT_VERSION,
+  EVIDENCE_VERSION,
+  LONG_WORKFLOWS_VERSION,
+  SIGNAL_NUMBER_SEPARATOR,
+  type WorkflowEvent,
+} from '../transaction/index.ts';
+
+interface VersionGate {
+  readonly version: number;
+  /** Begins the error message. */
+  readonly feature: string;
+  readonly isUsedBy: (request: OperationRequest) => boolean;
+}
+
+export const VERSION_GATES: readonly VersionGate[] = [
+  {
+    version: AUTHORING_VERSION,
+    feature: 'it is a durable workflow',
+    isUsedBy: ({ kind }) => kind === 'startWorkflow' || kind === 'changeWorkflow',
+  },
+  {
+    version: AUTHORING_VERSION,
+    feature: 'it has a name, labels, an outcome rule or options of steps',
+    isUsedBy: (request) =>
+      'transaction' in request && request.transaction.options.extensions !== undefined,
+  },
+  {
+    version: ADDED_COMPENSATION_VERSION,
+    feature: 'a deploy has added a compensation to a recorded step',
+    isUsedBy: addsCompensation,
+  },
+  {
+    version: PROVIDERS_VERSION,
+    feature: 'a step has an idempotency key',
+    isUsedBy: usesIdempotencyKeys,
+  },
+  {
+    version: COMMIT_POINT_VERSION,
+    feature: 'the workflow has a commit point',
+    isUsedBy: hasCommitPoint,
+  },
+  {
+    version: LONG_WORKFLOWS_VERSION,
+    feature:
+      'the workflow uses a child, continueAsNew, onRollback, an optional step, a date or a repeatable signal',
+    isUsedBy: usesLongWorkflow,
+  },
+  { version: EVIDENCE_VERSION, feature: 'it has a gid retention', isUsedBy: hasGidRetention },
+];
+
+const NO_EVENTS: readonly WorkflowEvent[] = [];
+
+function eventsOf(request: OperationRequest): readonly WorkflowEvent[] {
+  if (request.kind === 'startWorkflow') return request.events;
+  const isCheckpoint = request.kind === 'changeWorkflow' && 'checkpoint' in request.change;
+  return isCheckpoint ? request.change.checkpoint.events : NO_EVENTS;
+}
+
+function addsCompensation(request: OperationRequest): boolean {
+  return eventsOf(request).some(({ type }) => type === 'compensation');
+}
+
+function hasCommitPoint(request: OperationRequest): boolean {
+  return eventsOf(request).some(({ type }) => type === 'commit');
+}
+
+const LONG_WORKFLOW_EVENTS: readonly string[] = [
+  'child',
+  'cleanup',
+  'continue',
+  'exhausted',
+  'started',
+];
+
+function usesLongWorkflow(request: OperationRequest): boolean {
+  if (request.kind === 'changeWorkflow' && 'signal' in request.change)
+    return request.change.signal.name.includes(SIGNAL_NUMBER_SEPARATOR);
+  return eventsOf(request).some(
+    (event) =>
+      LONG_WORKFLOW_EVENTS.includes(event.type) ||
+      'untilMs' in event ||
+      'nowMs' in event ||
+      (event.type === 'wait' && event.name.includes(SIGNAL_NUMBER_SEPARATOR)),
+  );
+}
+
+function usesIdempotencyKeys(request: OperationRequest): boolean {
+  const steps = 'transaction' in request && request.transaction.options.extensions?.steps;
+  if (steps) return steps.some(({ provider }) => provider !== undefined);
+  return eventsOf(request).some((event) =>
+    event.type === 'compensation'
+      ? event.compensation.provider !== undefined
+      : event.type === 'step' && event.provider !== undefined,
+  );
+}
+
+function hasGidRetention(request: OperationRequest): boolean {
+  const starts = eventsOf(request).flatMap((event) =>
+    event.type === 'child' ? [event.start] : [],
+  );
+  if ('transaction' in request) starts.push(request.transaction);
+  return starts.some(({ options }) => options.extensions?.gidRetentionMs !== undefined);
+}
