@@ -1,3 +1,4 @@
+export * from './attempt-evidence.ts';
 export * from './calls.ts';
 export * from './durable.ts';
 export * from './enums.ts';

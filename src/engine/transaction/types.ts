@@ -324,6 +324,19 @@ export interface Attempt {
   readonly status?: number;
   /** The values that other calls need from a successful response: JSON texts, by JSON Pointer. */
   readonly values?: StepValues;
+  /** Set for an unknown outcome, except by older nodes and SDKs. */
+  readonly error?: AttemptError;
+}
+
+/** What the transport knows of an attempt whose outcome is unknown. */
+export interface AttemptError {
+  /** Such as `timeout` or `http_503`. */
+  readonly kind: string;
+  /**
+   * `unsent`: no byte was written. `sent`: the request may have arrived. `indirect`: it may have
+   * arrived, and `kind` is about another request, such as one that followed a redirect.
+   */
+  readonly delivery: 'unsent' | 'sent' | 'indirect';
 }
 
 /** A placeholder for a large payload that is stored out of line and was not read. */
