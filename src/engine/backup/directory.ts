@@ -24,10 +24,12 @@ import {
   withNewFile,
 } from '../log/index.ts';
 import {
-  decodeRestorePoint,
-  encodeRestorePoint,
+  addRestorePoint,
+  type Key,
   RESTORE_POINT_KEY,
+  RESTORE_TIMES_KEY,
   type RestorePoint,
+  restorePointOf,
   sessionRange,
   UNCOMMITTED_GIDS_MAX,
 } from '../state/index.ts';
@@ -144,20 +146,32 @@ async function* firstPairs(
   newRestorePoint: RestorePoint,
 ): AsyncGenerator<StatePair, void> {
   const sessions = sessionRange();
-  let restorePoint: Uint8Array | undefined = encodeRestorePoint(newRestorePoint);
+  const old = new Map<Key, Uint8Array>();
+  // A state must be written in the order of its keys. Neither record depends on a later key.
+  const pending = [RESTORE_POINT_KEY, RESTORE_TIMES_KEY];
+  const take = (count: number): readonly StatePair[] => {
+    const keys = pending.splice(0, count);
+    return restoreRecords(old, newRestorePoint).filter(([key]) => keys.includes(key));
+  };
   for await (const [key, value] of source.pairs()) {
     if (isWithin(key, sessions)) continue;
-    // A state must be written in the order of its keys.
-    if (restorePoint !== undefined && key > RESTORE_POINT_KEY) {
-      yield [RESTORE_POINT_KEY, restorePoint];
-      restorePoint = undefined;
-    }
-    if (key !== RESTORE_POINT_KEY) yield [key, value];
-    // If the source cluster was still in quarantine, its restore point is kept.
-    else if (decodeRestorePoint(value).isQuarantined)
-      restorePoint = encodeRestorePoint({ ...decodeRestorePoint(value), beforeCopy: undefined });
+    while (key > (pending[0] ?? key)) yield* take(1);
+    if (key === pending[0]) old.set(key, value);
+    else yield [key, value];
   }
-  if (restorePoint !== undefined) yield [RESTORE_POINT_KEY, restorePoint];
+  yield* take(pending.length);
+}
+
+function restoreRecords(old: ReadonlyMap<Key, Uint8Array>, added: RestorePoint): StatePair[] {
+  const previous = restorePointOf(old);
+  // If the source was still in quarantine, the cluster before it is the last known to have worked.
+  const { clusterId, index } = previous?.isQuarantined === true ? previous : added;
+  const records: StatePair[] = [];
+  addRestorePoint(
+    { get: (key) => old.get(key), put: (key, value) => void records.push([key, value]) },
+    { ...added, clusterId, index },
+  );
+  return records;
 }
 
 /**

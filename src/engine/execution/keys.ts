@@ -2,15 +2,7 @@
 // each may have been sent, by whom, and since when. A key here is always an idempotency key, and a
 // row is a branch row: one op of one branch.
 
-import {
-  asUnsent,
-  hasKeys,
-  isStep,
-  isTimer,
-  timerEndMs,
-  withCompensationsAligned,
-  withKeysOfSteps,
-} from '../patterns/index.ts';
+import { asUnsent, hasKeys, withCompensationsAligned, withKeysOfSteps } from '../patterns/index.ts';
 import { type MutableState, type RestorePoint, restorePointOf } from '../state/index.ts';
 import {
   type BranchProgress,
@@ -20,6 +12,13 @@ import {
   SENDER,
   type Transaction,
 } from '../transaction/index.ts';
+import {
+  inheritedStarts,
+  mergedStart,
+  reachedByOldClusterMs,
+  releaseAfter,
+  releasedMsOf,
+} from './restored-progress.ts';
 import { mayBeUncommitted } from './uncertain.ts';
 
 /**
@@ -93,7 +92,7 @@ function withChangedKeys(
 // ------------------------------------------------------------------------------------------------
 // After a restore from a backup. The old cluster may have continued past the restore point (where
 // the restored data ends) with the same keys. So a key's lifetime counts from the earliest moment
-// at which the old cluster could have used it.
+// at which the old cluster could have used it (restored-progress.ts).
 
 /**
  * Backdates the keys to that moment, once for each restore. `originMs` is the restore point's time.
@@ -103,20 +102,32 @@ export function withRestoredKeys(
   transaction: Transaction,
 ): Transaction {
   const restorePoint = restorePointOf(stored);
+  if (restorePoint === undefined) return transaction;
+  const isUncommitted = mayBeUncommitted(restorePoint, transaction);
+  return inheritedStarts(transaction, restorePoint).reduce(
+    (current, start) => withKeysBackdated(current, start, isUncommitted),
+    transaction,
+  );
+}
+
+function withKeysBackdated(
+  transaction: Transaction,
+  start: RestoredStart,
+  isUncommitted: boolean,
+): Transaction {
   const { definition, state } = transaction;
-  if (restorePoint === undefined || !isInherited(transaction, restorePoint)) return transaction;
+  const { originMs } = start;
   // The old cluster started no action after a committed decision to roll back. An operator's abort
   // does not count if it came after the restore.
   const wasRollingBack =
     state.status === 'aborting' &&
-    !mayBeUncommitted(restorePoint, transaction) &&
-    state.repairs?.some(({ action, atMs }) => action === 'abort' && atMs > restorePoint.timeMs) !==
-      true;
+    !isUncommitted &&
+    state.repairs?.some(({ action, atMs }) => action === 'abort' && atMs > originMs) !== true;
   return withChangedKeys(transaction, state.branches.keys(), (known, row) => {
-    if (known.originMs === restorePoint.timeMs) return known;
-    const key = { ...known, term: undefined, originMs: restorePoint.timeMs };
+    if (known.originMs !== undefined && known.originMs >= originMs) return known;
+    const key = { ...known, term: undefined, originMs };
     const isAction = definition.branches[row]?.op === 'action';
-    const reachedMs = reachedByOldClusterMs(transaction, row, restorePoint);
+    const reachedMs = reachedByOldClusterMs(transaction, row, start);
     if (reachedMs === undefined) return key;
     if (key.sinceMs !== undefined && key.sinceMs <= reachedMs)
       return { ...key, sender: key.sender === SENDER.oldCluster ? key.sender : SENDER.unknown };
@@ -124,13 +135,6 @@ export function withRestoredKeys(
       ? key
       : { ...key, sinceMs: reachedMs, sender: SENDER.oldCluster };
   });
-}
-
-function isInherited({ state }: Transaction, restorePoint: RestorePoint): boolean {
-  return (
-    state.createTimeMs <= restorePoint.timeMs ||
-    state.lineage?.restored?.originMs === restorePoint.timeMs
-  );
 }
 
 /**
@@ -143,13 +147,13 @@ export function restoredStartOf(
   row: number,
 ): RestoredStart | undefined {
   const restorePoint = restorePointOf(stored);
-  if (restorePoint === undefined || !isInherited(transaction, restorePoint)) return undefined;
-  const reachedMs = reachedByOldClusterMs(transaction, row, restorePoint);
-  return {
-    originMs: restorePoint.timeMs,
-    reachedMs,
-    releasedMs: releasedMsOf(transaction, restorePoint),
-  };
+  if (restorePoint === undefined) return undefined;
+  const starts = inheritedStarts(transaction, restorePoint).map((start) => ({
+    originMs: start.originMs,
+    reachedMs: reachedByOldClusterMs(transaction, row, start),
+    releasedMs: releasedMsOf(transaction, start),
+  }));
+  return mergedStart(starts, restorePoint);
 }
 
 /**
@@ -162,98 +166,10 @@ export function withReleaseTime(
   releasedMs: number,
 ): Transaction {
   const { definition, state } = transaction;
-  const start = startOf(transaction, restorePoint) ?? {
-    originMs: restorePoint.timeMs,
-    reachedMs: restorePoint.timeMs,
-  };
-  const lineage = { ...state.lineage, restored: { ...start, releasedMs } };
+  const starts = inheritedStarts(transaction, restorePoint).map((start) => ({
+    ...start,
+    releasedMs: start.releasedMs ?? releaseAfter(transaction, start.originMs)?.atMs ?? releasedMs,
+  }));
+  const lineage = { ...state.lineage, restored: mergedStart(starts, restorePoint) };
   return { definition, state: { ...state, lineage } };
-}
-
-function startOf({ state }: Transaction, restorePoint: RestorePoint): RestoredStart | undefined {
-  const start = state.lineage?.restored;
-  return start?.originMs === restorePoint.timeMs ? start : undefined;
-}
-
-function releasedMsOf(transaction: Transaction, restorePoint: RestorePoint): number | undefined {
-  const later = (transaction.state.repairs ?? []).filter(({ atMs }) => atMs > restorePoint.timeMs);
-  const repairMs = (later.find(({ action }) => action === 'release') ?? later[0])?.atMs;
-  return startOf(transaction, restorePoint)?.releasedMs ?? repairMs;
-}
-
-/** The earliest time at which the old cluster can have reached the row. Undefined: it never did. */
-function reachedByOldClusterMs(
-  transaction: Transaction,
-  row: number,
-  restorePoint: RestorePoint,
-): number | undefined {
-  const { branches } = transaction.state;
-  const { reachedMs: startMs } = startOf(transaction, restorePoint) ?? {
-    reachedMs: restorePoint.timeMs,
-  };
-  if (startMs === undefined) return undefined;
-  const isNew = ({ createTimeMs }: BranchProgress): boolean => createTimeMs > restorePoint.timeMs;
-  const progress = branches[row];
-  if (progress !== undefined && !isNew(progress)) return restorePoint.timeMs;
-  // If an operator has verified that the old cluster did not make an earlier call, and all later
-  // steps had to wait for that call, it never got this far.
-  const wasChecked = ({ key }: BranchProgress, at: number): boolean =>
-    key?.checkedForMs === restorePoint.timeMs && ranWithoutOverlap(transaction, at);
-  if (branches.slice(0, row).some(wasChecked)) return undefined;
-  const releasedMs = releasedMsOf(transaction, restorePoint);
-  const reachedMs = sleptUntilMs(
-    transaction,
-    row,
-    { originMs: restorePoint.timeMs, releasedMs },
-    startMs,
-  );
-  return releasedMs !== undefined && reachedMs > releasedMs ? undefined : reachedMs;
-}
-
-/** When the sleeps before the row would have ended in the old cluster. */
-function sleptUntilMs(
-  transaction: Transaction,
-  row: number,
-  { originMs, releasedMs = 0 }: Pick<RestoredStart, 'originMs' | 'releasedMs'>,
-  startMs: number,
-): number {
-  const { definition, state } = transaction;
-  // With a bulk release, the operator vouches that no signal has ended a wait
-  // (repairs/sleepers.ts BR2).
-  const hadNoSignal = state.repairs?.some(
-    ({ action, jobId, atMs }) => action === 'release' && jobId !== undefined && atMs > originMs,
-  );
-  let reachedMs = startMs;
-  for (const [at, sleep] of state.branches.slice(0, row).entries()) {
-    const op = definition.branches[at]?.op;
-    const hasTimedOut =
-      op === 'wait' && (sleep.finishTimeMs ?? 0) >= (timerEndMs(sleep) ?? Number.POSITIVE_INFINITY);
-    const isSlept =
-      op === 'sleep' || (hadNoSignal === true && hasTimedOut && sleep.status === 'failed');
-    if (!isSlept || !ranWithoutOverlap(transaction, at)) continue;
-    // After a restore, cluster time (the timestamp in log entries) can lag the wall clock. That
-    // shows as a sleep whose `createTimeMs` (cluster time) is before the operator's release
-    // (wall-clock time). A `sleepUntil` stores its date minus cluster time as `intervalMs`, which
-    // is then too long by the lag. The row does not show which kind of sleep it is, so shorten
-    // every one. Too early an estimate is safe: it only makes keys expire sooner.
-    const lengthMs = sleep.intervalMs - Math.max(0, releasedMs - sleep.createTimeMs);
-    const endMs = sleep.createTimeMs <= originMs ? timerEndMs(sleep) : reachedMs + lengthMs;
-    reachedMs = Math.max(reachedMs, endMs ?? 0);
-  }
-  return reachedMs;
-}
-
-/** Whether no step or timer overlapped the row, so that all later steps had to wait for it. */
-function ranWithoutOverlap({ definition, state }: Transaction, row: number): boolean {
-  const { createTimeMs = 0, finishTimeMs } = state.branches[row] ?? {};
-  if (finishTimeMs === undefined) return false;
-  return !state.branches.some((other, at) => {
-    const op = definition.branches[at]?.op;
-    return (
-      at !== row &&
-      (isStep(op) || isTimer(op)) &&
-      other.createTimeMs < finishTimeMs &&
-      (other.finishTimeMs ?? Number.POSITIVE_INFINITY) > createTimeMs
-    );
-  });
 }

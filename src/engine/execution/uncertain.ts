@@ -10,7 +10,7 @@
 //       it or deciding its outcome. A child workflow that had returned follows its parent.
 
 import type { OperationRequest } from '../commands/index.ts';
-import type { RestorePoint } from '../state/index.ts';
+import { type RestorePoint, restoreTimesOf } from '../state/index.ts';
 import {
   isFinal,
   type OperationResult,
@@ -35,9 +35,9 @@ export function isUncertain(
   if (isHeld(transaction)) return true;
   const { status, repairs = [] } = transaction.state;
   if (restorePoint?.isQuarantined !== true || isFinal(status)) return false;
+  const latestMs = Math.max(...restoreTimesOf(restorePoint));
   return !repairs.some(
-    ({ action, atMs }) =>
-      (action === 'release' || action === 'abort') && atMs > restorePoint.timeMs,
+    ({ action, atMs }) => (action === 'release' || action === 'abort') && atMs > latestMs,
   );
 }
 

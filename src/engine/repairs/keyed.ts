@@ -184,8 +184,7 @@ function withNewKey(
   old: IdempotencyKey,
   context: RepairContext,
 ): Transaction {
-  const checkedForMs =
-    old.sender === SENDER.oldCluster ? restorePointOf(context.state)?.timeMs : undefined;
+  const checkedForMs = old.sender === SENDER.oldCluster ? old.originMs : undefined;
   const key = { ...replacementKey(old, { definition, state }), checkedForMs };
   const branches = state.branches.map((progress, at) =>
     at === row

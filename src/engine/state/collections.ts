@@ -14,13 +14,13 @@ export type ReadableState = Pick<MutableState, 'get'>;
 
 const DOCUMENT_VERSION = 1;
 
-function read(state: ReadableState, key: Key): unknown {
+export function readDocument(state: ReadableState, key: Key): unknown {
   const bytes = state.get(key);
   if (bytes === undefined) return undefined;
   return JSON.parse(String(unpackVersioned('document', DOCUMENT_VERSION, bytes)[0]));
 }
 
-function write(state: MutableState, key: Key, value: unknown): void {
+export function writeDocument(state: Pick<MutableState, 'put'>, key: Key, value: unknown): void {
   state.put(key, packVersioned(DOCUMENT_VERSION, [JSON.stringify(value)]));
 }
 
@@ -39,12 +39,12 @@ export class Catalog<T> {
   }
 
   get(state: ReadableState, name: string): T | undefined {
-    return read(state, catalogKey(this.name, name)) as T | undefined;
+    return readDocument(state, catalogKey(this.name, name)) as T | undefined;
   }
 
   /** The names of the documents, the oldest first. */
   names(state: ReadableState): readonly string[] {
-    return (read(state, catalogKey(this.name)) ?? []) as readonly string[];
+    return (readDocument(state, catalogKey(this.name)) ?? []) as readonly string[];
   }
 
   all(state: ReadableState): readonly T[] {
@@ -59,9 +59,9 @@ export class Catalog<T> {
     if (state.get(key) === undefined) {
       const names = this.names(state);
       if (names.length >= this.countMax) return false;
-      write(state, catalogKey(this.name), [...names, name]);
+      writeDocument(state, catalogKey(this.name), [...names, name]);
     }
-    write(state, key, document);
+    writeDocument(state, key, document);
     return true;
   }
 
@@ -69,7 +69,7 @@ export class Catalog<T> {
     const names = this.names(state);
     if (!names.includes(name)) return;
     const others = names.filter((other) => other !== name);
-    write(state, catalogKey(this.name), others);
+    writeDocument(state, catalogKey(this.name), others);
     state.delete(catalogKey(this.name, name));
   }
 }
@@ -92,11 +92,11 @@ export class Journal<T> {
   }
 
   bounds(state: ReadableState): JournalBounds {
-    return (read(state, journalKey(this.name)) ?? { first: 1, last: 0 }) as JournalBounds;
+    return (readDocument(state, journalKey(this.name)) ?? { first: 1, last: 0 }) as JournalBounds;
   }
 
   get(state: ReadableState, seq: number): T | undefined {
-    return read(state, journalKey(this.name, seq)) as T | undefined;
+    return readDocument(state, journalKey(this.name, seq)) as T | undefined;
   }
 
   newest(state: ReadableState): T | undefined {
@@ -110,8 +110,8 @@ export class Journal<T> {
     const record = make(seq);
     const isFull = seq - first >= this.countMax;
     if (isFull) state.delete(journalKey(this.name, first));
-    write(state, journalKey(this.name, seq), record);
-    write(state, journalKey(this.name), { first: isFull ? first + 1 : first, last: seq });
+    writeDocument(state, journalKey(this.name, seq), record);
+    writeDocument(state, journalKey(this.name), { first: isFull ? first + 1 : first, last: seq });
     return record;
   }
 
@@ -121,7 +121,7 @@ export class Journal<T> {
     if (first > last) return undefined;
     const record = this.get(state, first);
     state.delete(journalKey(this.name, first));
-    write(state, journalKey(this.name), { first: first + 1, last });
+    writeDocument(state, journalKey(this.name), { first: first + 1, last });
     return record;
   }
 }

@@ -157,15 +157,19 @@ export { decodeTransaction, encodeDefinition, encodeState } from './record-codec
 export { recordedTraceOf } from './recorded-trace.ts';
 export { hasResponseFields, packResponse, withResponse } from './response-codec.ts';
 export {
+  addRestorePoint,
   COPY_QUARANTINE_VERSION,
   type CopiedState,
   decodeRestorePoint,
   encodeRestorePoint,
   isFromOldCluster,
   quarantineCopy,
+  RESTORE_TIMES_KEY,
+  RESTORE_TIMES_MAX,
   type RestorePoint,
   releaseQuarantine,
   restorePointOf,
+  restoreTimesOf,
   revokeCopyQuarantine,
   UNCOMMITTED_GIDS_MAX,
   withAllStepsCompensated,

@@ -8,8 +8,9 @@
 // work that is in progress.
 
 import type { Decision, OperationResult, Transaction } from '../transaction/index.ts';
+import { readDocument, writeDocument } from './collections.ts';
 import { packVersioned, unpackVersioned } from './format.ts';
-import { RESTORE_POINT_KEY } from './keyspace.ts';
+import { catalogKey, RESTORE_POINT_KEY } from './keyspace.ts';
 import type { MutableState } from './types.ts';
 
 /** From this cluster version on, every node notices a quarantine that begins while it runs. */
@@ -39,7 +40,13 @@ export interface RestorePoint extends CopiedState {
    * null if there was none.
    */
   readonly beforeCopy?: CopiedState | null | undefined;
+  /** Set if the data was restored or copied more than once. Read it with `restoreTimesOf`. */
+  readonly times?: readonly number[];
 }
+
+/** `times` has its own key, because older nodes would misread a further field of the record. */
+export const RESTORE_TIMES_KEY = catalogKey('restores', 'times');
+export const RESTORE_TIMES_MAX = 32;
 
 /** Bounded, because the record is read often. Beyond this, all gids count as uncommitted. */
 export const UNCOMMITTED_GIDS_MAX = 5_000;
@@ -82,29 +89,62 @@ export function decodeRestorePoint(bytes: Uint8Array): RestorePoint {
 /** Returns undefined if the cluster began empty, and so has no restore point. */
 export function restorePointOf(state: Pick<MutableState, 'get'>): RestorePoint | undefined {
   const bytes = state.get(RESTORE_POINT_KEY);
-  return bytes === undefined ? undefined : decodeRestorePoint(bytes);
+  if (bytes === undefined) return undefined;
+  const restorePoint = decodeRestorePoint(bytes);
+  const times = readDocument(state, RESTORE_TIMES_KEY) as RestorePoint['times'];
+  return times === undefined ? restorePoint : { ...restorePoint, times };
 }
 
-/** Whether the transaction predates the restore point, so the old cluster may have advanced it. */
+/** The times from which an old cluster may have continued with this data, oldest first. */
+export function restoreTimesOf({ timeMs, times = [] }: RestorePoint): readonly number[] {
+  return [...new Set([...times, timeMs])].sort((a, b) => a - b);
+}
+
+/**
+ * Stores a restore point, and remembers the times of the earlier ones. A quarantine that has not
+ * ended keeps its time and its uncommitted gids, because they are still to be reconciled.
+ */
+export function addRestorePoint(
+  state: Pick<MutableState, 'get' | 'put'>,
+  added: RestorePoint,
+): void {
+  const old = restorePointOf(state);
+  const timeMs = old?.isQuarantined === true ? old.timeMs : added.timeMs;
+  const uncommitted = unionOf(old?.uncommitted, added.uncommitted);
+  state.put(RESTORE_POINT_KEY, encodeRestorePoint({ ...added, timeMs, uncommitted }));
+  if (old === undefined) return;
+  const times = restoreTimesOf({ ...added, times: restoreTimesOf(old) });
+  writeDocument(state, RESTORE_TIMES_KEY, times.slice(-RESTORE_TIMES_MAX));
+}
+
+type Uncommitted = RestorePoint['uncommitted'];
+
+function unionOf(some: Uncommitted, others: Uncommitted): Uncommitted {
+  if (some === undefined || others === undefined) return some ?? others;
+  if (some === 'all' || others === 'all') return 'all';
+  const gids = [...new Set([...some, ...others])];
+  return gids.length > UNCOMMITTED_GIDS_MAX ? 'all' : gids;
+}
+
+/**
+ * Whether an old cluster may have advanced the transaction: it predates the restore point, or is a
+ * child that the old cluster may have started too.
+ */
 export function isFromOldCluster(
   state: Pick<MutableState, 'get'>,
   transaction: Transaction,
 ): boolean {
   const restorePoint = restorePointOf(state);
-  return restorePoint !== undefined && transaction.state.createTimeMs <= restorePoint.timeMs;
+  if (restorePoint === undefined) return false;
+  const { createTimeMs, lineage } = transaction.state;
+  return createTimeMs <= restorePoint.timeMs || lineage?.restored?.reachedMs !== undefined;
 }
 
 /** Begins a quarantine because a quorum runs on copied data directories. */
 export function quarantineCopy(state: MutableState, copied: CopiedState): void {
   const old = restorePointOf(state);
   const beforeCopy = old?.isQuarantined === true ? old.beforeCopy : (old ?? null);
-  const restorePoint = {
-    ...copied,
-    isQuarantined: true,
-    uncommitted: old?.uncommitted,
-    beforeCopy,
-  };
-  state.put(RESTORE_POINT_KEY, encodeRestorePoint(restorePoint));
+  addRestorePoint(state, { ...copied, isQuarantined: true, beforeCopy });
 }
 
 /**
@@ -112,8 +152,12 @@ export function quarantineCopy(state: MutableState, copied: CopiedState): void {
  * they are not its only cause.
  */
 export function revokeCopyQuarantine(state: MutableState): boolean {
-  const before = restorePointOf(state)?.beforeCopy;
+  const { beforeCopy: before, timeMs = 0, times = [] } = restorePointOf(state) ?? {};
   if (before === undefined) return false;
+  const earlier = times.filter((one) => one < timeMs);
+  // A list that has dropped times stays full, because only that shows it.
+  if (earlier.length <= 1) state.delete(RESTORE_TIMES_KEY);
+  else if (times.length < RESTORE_TIMES_MAX) writeDocument(state, RESTORE_TIMES_KEY, earlier);
   if (before === null) state.delete(RESTORE_POINT_KEY);
   else state.put(RESTORE_POINT_KEY, encodeRestorePoint({ ...before, isQuarantined: false }));
   return true;

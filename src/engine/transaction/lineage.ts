@@ -41,6 +41,8 @@ export interface RestoredStart {
   readonly reachedMs?: number | undefined;
   /** When an operator released the workflow, or the one that it began from, from quarantine. */
   readonly releasedMs?: number | undefined;
+  /** After several restores, the start for each. `reachedMs` is then the earliest of them. */
+  readonly each?: readonly RestoredStart[] | undefined;
 }
 
 /** Part of the definition of each run after the first. */
@@ -70,6 +72,8 @@ export interface RowDetails {
    * fixed, because it is stored in JSON.
    */
   readonly isTold?: true | undefined;
+  /** In a `child` row: no old cluster, up to this restore point, got to the end of the child. */
+  readonly checkedForMs?: number | undefined;
   /** In a `join` row, how many children of the fan-out a rollback cancels at once. */
   readonly concurrency?: number | undefined;
   /**

@@ -11,6 +11,7 @@ import {
   SHORT_RESULT_BYTES_MAX,
 } from '../../patterns/index.ts';
 import { isFinal, stepNameOf, type Transaction } from '../../transaction/index.ts';
+import { checkedForParentMs } from '../restored-progress.ts';
 import { WorkflowDraft } from './draft.ts';
 
 /**
@@ -73,6 +74,7 @@ function withReport(parent: Transaction, child: Transaction, timeMs: number): Tr
     const payload = draft.addPayload(data);
     draft.addDetails(step, {
       report: { status: isFailed ? 'failed' : 'succeed', atMs: timeMs, payload },
+      checkedForMs: checkedForParentMs(child),
     });
   }
   return draft.transaction;

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { bootstrapCluster, resetDirectory } from '../../../../src/engine/backup/index.ts';
 import { formatDirectory } from '../../../../src/engine/log/index.ts';
 import {
+  addRestorePoint,
   definitionKey,
   encodeRestorePoint,
   RESTORE_POINT_KEY,
@@ -127,6 +128,19 @@ describe('founding a cluster on an old state', () => {
       expect((await seenByNode(disk)).origin).toMatchObject({ clusterId, isQuarantined: true });
     },
   );
+
+  it.each([
+    [true, 1],
+    [false, START_MS],
+  ])('a third time (still in quarantine: %s) keeps every time', async (isQuarantined, timeMs) => {
+    const replica = withSagas('a');
+    for (const at of [1, 2])
+      addRestorePoint(replica.state, { clusterId: 'older', index: at, timeMs: at, isQuarantined });
+    const disk = new Disk();
+    await bootstrapCluster(disk, { ...sourceOf(replica), ...REST }, TARGET);
+    const expected = { timeMs, times: [1, 2, START_MS], uncommitted: ['b'] };
+    expect((await seenByNode(disk)).origin).toMatchObject(expected);
+  });
 });
 
 describe('resetting a directory', () => {

@@ -4,6 +4,15 @@
 import { describe, expect, it } from 'vitest';
 import { repairTransaction } from '../../../../src/engine/admin/index.ts';
 import { blockersOf } from '../../../../src/engine/descriptions/index.ts';
+import { isUncertain } from '../../../../src/engine/execution/index.ts';
+import {
+  isFromOldCluster,
+  quarantineCopy,
+  RESTORE_TIMES_MAX,
+  releaseQuarantine,
+  restorePointOf,
+  revokeCopyQuarantine,
+} from '../../../../src/engine/state/index.ts';
 import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
 import { DAY_MS } from '../machine/fixtures.ts';
@@ -35,6 +44,17 @@ function keyLeftMs(node: Workflows, gid: string): number | string | undefined {
   return key?.expires_in_ms ?? blockersOf(node.get(gid), node.nowMs).at(-1)?.errorKind;
 }
 
+function copy(node: Workflows): void {
+  quarantineCopy(node.state, { clusterId: 'old', index: 99, timeMs: node.nowMs });
+  node.nowMs += 1;
+}
+
+function copyAndRelease(node: Workflows, gid = 'g'): void {
+  copy(node);
+  propose(node, repairTransaction, { action: 'release', gid });
+  releaseQuarantine(node.state);
+}
+
 const newKeyMs = (): number => Number(keyLeftMs(new Workflows(SUSPEND), 'g'));
 
 describe.each([
@@ -55,6 +75,18 @@ describe.each([
   it('is withheld if the provider may have forgotten it', () => {
     const node = restored(HOUR_MS, 2 * DAY_MS);
     expect(keyLeftMs(node, descend(node))).toBe('outcome_unknown');
+  });
+
+  it.each([1, RESTORE_TIMES_MAX + 1])('OC1: is still withheld after %i more copies', (count) => {
+    const before = restored(HOUR_MS, 2 * DAY_MS);
+    const after = restored(HOUR_MS, 2 * DAY_MS);
+    const gid = descend(after);
+    for (let at = 0; at < count; at++) {
+      copyAndRelease(before);
+      copyAndRelease(after, gid);
+    }
+    expect(keyLeftMs(before, descend(before))).toBe('outcome_unknown');
+    expect(keyLeftMs(after, gid)).toBe('outcome_unknown');
   });
 
   it('has aged since the old cluster could have got that far', () => {
@@ -86,5 +118,66 @@ describe.each([
     const node = new Workflows(SUSPEND);
     restore(node.state, node.nowMs - 2 * DAY_MS, () => undefined);
     expect(keyLeftMs(node, descend(node))).toBe(newKeyMs());
+  });
+});
+
+it('OC1: a copy during the quarantine keeps its time, and needs a new release', () => {
+  const node = new Workflows(SUSPEND);
+  const backupMs = node.nowMs;
+  copy(node);
+  node.nowMs += 2 * DAY_MS;
+  propose(node, repairTransaction, { action: 'release', gid: 'g' });
+  copy(node);
+  expect(restorePointOf(node.state)?.timeMs).toBe(backupMs);
+  expect(isUncertain(restorePointOf(node.state), node.get('g'))).toBe(true);
+});
+
+it('a directory that was only moved adds no restore point, and removes none', () => {
+  const node = restored(HOUR_MS, 2 * DAY_MS);
+  copyAndRelease(node);
+  const before = restorePointOf(node.state);
+  copy(node);
+  revokeCopyQuarantine(node.state);
+  expect(restorePointOf(node.state)).toEqual(before);
+});
+
+it.each([
+  [HOUR_MS, true],
+  [3 * DAY_MS, false],
+])('the old cluster may have had a child behind a sleep of %i ms: %s', (sleepMs, isOld) => {
+  const node = restored(sleepMs, 2 * DAY_MS);
+  node.work('g', [child('c')]);
+  expect(isFromOldCluster(node.state, node.get('c'))).toBe(isOld);
+});
+
+describe("after a child's call is resolved as not done, its parent's next key", () => {
+  const PAID: WorkflowEvent = { type: 'result', name: 'pay', status: 'succeed', data: '' };
+  const RETURN: WorkflowEvent = { type: 'complete', result: '' };
+
+  function checked(beside: readonly WorkflowEvent[], ...ends: WorkflowEvent[][]): Workflows {
+    const node = restored(HOUR_MS, 2 * DAY_MS);
+    node.work('g', [child('c'), ...beside, SUSPEND]);
+    expect(keyLeftMs(node, 'c')).toBe('outcome_unknown');
+    node.nowMs += HOUR_MS;
+    const call = { gid: 'c', branchId: 'pay', op: 'action' };
+    propose(node, repairTransaction, { ...call, action: 'resolve-branch', outcome: 'not-done' });
+    for (const events of ends) node.work('c', events);
+    return node;
+  }
+
+  it('is new, also if the child has continued as new', () => {
+    expect(keyLeftMs(checked([], [PAID, RETURN]), 'g')).toBe(newKeyMs());
+    expect(keyLeftMs(checked([], [PAID, CONTINUE], [RETURN]), 'g')).toBe(newKeyMs());
+  });
+
+  it('is withheld if it may follow from something beside the child', () => {
+    expect(keyLeftMs(checked([child('d')], [PAID, RETURN]), 'g')).toBe('outcome_unknown');
+  });
+
+  it('OC2: is withheld after a later restore', () => {
+    const node = checked([], [PAID, RETURN]);
+    copyAndRelease(node);
+    node.nowMs += 2 * DAY_MS;
+    expect(keyLeftMs(node, 'g')).toBe('outcome_unknown');
   });
 });

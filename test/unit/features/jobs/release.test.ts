@@ -2,9 +2,14 @@
 
 import { describe, expect, it } from 'vitest';
 import { REQUEST_PACE, TimeSlice } from '../../../../src/base/time-slice.ts';
-import { repairTransaction, suspendRestored } from '../../../../src/engine/admin/index.ts';
+import {
+  repairTransaction,
+  signalWorkflow,
+  suspendRestored,
+} from '../../../../src/engine/admin/index.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { isUncertain } from '../../../../src/engine/execution/index.ts';
+import { restoredStartOf } from '../../../../src/engine/execution/keys.ts';
 import {
   planBulkRelease,
   planRepair,
@@ -313,4 +318,24 @@ it('needs cluster:admin and cluster version 13, and its id is bound to its terms
   node.clusterVersion += 1;
   propose(node, startJob, { ...ORDER, release: {} });
   expect(() => propose(node, startJob, { ...ORDER, release: ANY })).toThrow('belongs to a job');
+});
+
+it.each([
+  ['a bulk release ends the doubt', true, undefined],
+  ['a single release may repeat a lost one', false, START_MS],
+])('a signal after %s', (_, isBulk, reachedMs) => {
+  const node = new Restored().start('g', [timer('wait', 9), SUSPEND]).restore();
+  if (isBulk) node.run(['g'], ANY);
+  else propose(node, repairTransaction, { action: 'release', gid: 'g' });
+  node.endQuarantine('g');
+  propose(node, signalWorkflow, { gid: 'g', name: 'wait-9', data: '1', rowsMax: 99 });
+  const taken: WorkflowEvent = { type: 'result', name: 'wait-9', status: 'succeed', data: '' };
+  for (const [seq, events] of [[], [taken]].entries()) {
+    const checkpoint = { run: 'next', seq, known: 99, events };
+    node.operate({ kind: 'changeWorkflow', gid: 'g', change: { checkpoint }, rowsMax: 99 });
+  }
+  const stored = node.get('g');
+  expect(restoredStartOf(node.state, stored, stored.state.branches.length)).toMatchObject({
+    reachedMs,
+  });
 });
