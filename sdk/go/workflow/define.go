@@ -30,6 +30,7 @@ type definition struct {
 
 	timeout       time.Duration
 	retryInterval time.Duration
+	gidRetention  time.Duration
 	header        map[string]string
 	changedSteps  []string
 	// err is reported by the first use, so that a workflow can be a package's variable.
@@ -40,7 +41,7 @@ func (d *definition) isWaived(name string) bool { return slices.Contains(d.chang
 
 // Define makes a workflow of a function. The name is stored with each workflow, so it must stay the same.
 //
-// Options: [Timeout], [RetryInterval], [Header], [ChangedSteps].
+// Options: [Timeout], [RetryInterval], [GIDRetention], [Header], [ChangedSteps].
 func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options ...Option) *Workflow[In, Out] {
 	w := Declare[In, Out](name, options...)
 	if run == nil {
