@@ -29,6 +29,8 @@ export interface RawParts {
   readonly coding: string;
   readonly location: string | undefined;
   readonly retryAfter: string | undefined;
+  /** The header Assent-Barrier (barrier/evidence.ts). */
+  readonly receipt?: string | undefined;
   /** The body exceeded `rawBytesMax`, and was dropped. */
   readonly isCut: boolean;
   /** Secrets that must be redacted from the decoded body. */
@@ -42,7 +44,8 @@ export function rawPartsOf(
   const header = (name: string): string | undefined => headers[name]?.toString();
   const transfer = header('transfer-encoding')?.replace(/chunked\s*$/i, '') ?? '';
   const coding = `${header('content-encoding') ?? ''},${transfer}`;
-  return { coding, location: header('location'), retryAfter: header('retry-after'), isCut };
+  const [retryAfter, receipt] = [header('retry-after'), header('assent-barrier')];
+  return { coding, location: header('location'), retryAfter, receipt, isCut };
 }
 
 /** dtm's prefix for a branch's response or error. */

@@ -57,6 +57,8 @@ export interface Continuation {
 
 /** The fields that only a typed workflow's branch rows have. */
 export interface RowDetails {
+  /** The barrier calls that a worker reported with the step's result (patterns/barrier-hints.ts). */
+  readonly receipt?: string | undefined;
   /**
    * The child workflow's gid, in a `child` row (the step that starts it) or a `join` row (which
    * stays open until the child has ended for good).
