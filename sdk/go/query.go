@@ -22,7 +22,7 @@ const (
 	StatusSubmitted Status = "submitted"
 	StatusAborting  Status = "aborting"
 	StatusSucceeded Status = "succeed"
-	// StatusFailed means rolled back, except for what is in [Transaction.NotUndone].
+	// StatusFailed means rolled back, except for what is in [Transaction.Effects].
 	StatusFailed Status = "failed"
 )
 
@@ -48,10 +48,24 @@ type Transaction struct {
 	WaitingFor string `json:"waiting_for"`
 	// LastError is that of the branch that blocks the transaction, or that caused its rollback.
 	LastError string `json:"last_error"`
-	// NotUndone has, after a forced stop, the branches that may have taken effect and were not compensated.
+	// NotUndone has the branches that may have taken effect and were not compensated: after a forced stop all
+	// of them, and after a rollback those with an idempotency key.
 	NotUndone []string `json:"not_undone"`
 	// Branches are in the order of their creation.
 	Branches []BranchRecord `json:"branches"`
+	// Outcome is set once it rolls back: "none" if nothing of it remains, and else "unknown", with Effects.
+	Outcome string   `json:"outcome"`
+	Effects []Effect `json:"effects"`
+}
+
+// An Effect is a step of a failed transaction that has taken effect, or may have, and was not undone.
+type Effect struct {
+	// GID is the transaction's, or that of a child workflow.
+	GID string `json:"gid"`
+	// Step is its name in a workflow, or else its branch id. "*" stands for all steps of that gid.
+	Step string `json:"step"`
+	// State is "done" or "in_doubt".
+	State string `json:"state"`
 }
 
 // A BranchRecord is one op of a branch, such as a step's action.

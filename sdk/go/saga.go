@@ -44,6 +44,11 @@ type SagaStep struct {
 	// known, although it may have run.
 	CompensateInputs map[string]Input
 	Idempotency      *Idempotency
+	// Pivot marks a step that cannot be undone. Once it may have been sent, a rollback first learns its
+	// outcome, and after its success the saga only goes forward.
+	Pivot bool
+	// ReadOnly marks a step without an effect. Like a Pivot, it needs no Compensate.
+	ReadOnly bool
 }
 
 // SubmitSaga returns once the cluster has stored the saga. The gid is its idempotency key: a repeat with
@@ -61,7 +66,7 @@ func (c *Client) SubmitSaga(ctx context.Context, gid string, saga Saga) error {
 //
 // After [ErrRolledBack] it never will, and [Error.Transaction] has the reason. Compensations are still due
 // if ctx was done first. After [ErrOutcomeUnknown] the saga may go on: call RunSaga again with the same gid.
-// That is also the error if an operator has stopped it, with steps that stay done.
+// That is also the error if it has ended with steps that were not undone, which [Transaction.Effects] lists.
 func (c *Client) RunSaga(ctx context.Context, gid string, saga Saga) error {
 	// A submit that waits cannot tell a slow service from a cluster that is down.
 	saga.Options.WaitResult = false
@@ -101,7 +106,7 @@ func (c *Client) RunSaga(ctx context.Context, gid string, saga Saga) error {
 	case len(known.NotUndone) > 0:
 		return &Error{Message: fmt.Sprintf("saga %s was stopped, and not all of it is undone: %s", gid, reason), Transaction: known, kind: ErrRefused, unknown: true}
 	}
-	return &Error{Message: fmt.Sprintf("saga %s %s: %s", gid, statusTexts[known.Status], reason), Transaction: known, kind: ErrRolledBack}
+	return &Error{Message: fmt.Sprintf("saga %s %s: %s", gid, statusTexts[known.Status], reason), Transaction: known, kind: ErrRolledBack, unknown: known.Outcome == "unknown"}
 }
 
 func (s Saga) body(gid string) (txBody, error) {
@@ -117,6 +122,10 @@ func (s Saga) body(gid string) (txBody, error) {
 		added, err := body.addStep(MsgStep{Name: step.Name, Action: step.Action, Payload: step.Payload, Headers: step.Headers, Outcome: step.Outcome, Idempotency: step.Idempotency})
 		if err != nil {
 			return body, err
+		}
+		added.Pivot, added.ReadOnly = step.Pivot, step.ReadOnly
+		if step.Compensate == "" && (step.Pivot || step.ReadOnly) {
+			step.Compensate = NoCall
 		}
 		compensate, err := wireURL(fmt.Sprintf("Steps[%d].Compensate", at), step.Compensate)
 		if err != nil {

@@ -15,6 +15,8 @@ type stepBody struct {
 	Headers            map[string]string `json:"headers,omitempty"`
 	Outcome            *Outcome          `json:"outcome,omitempty"`
 	CompensateOutcome  *Outcome          `json:"compensate_outcome,omitempty"`
+	Pivot              bool              `json:"pivot,omitempty"`
+	ReadOnly           bool              `json:"read_only,omitempty"`
 	Inputs             map[string]string `json:"inputs,omitempty"`
 	CompensateInputs   map[string]string `json:"compensate_inputs,omitempty"`
 	Idempotency        *idempotencyBody  `json:"idempotency,omitempty"`

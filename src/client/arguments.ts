@@ -190,3 +190,10 @@ export function checkClientOptions(input: unknown, fields: Readonly<Record<strin
   const plain = (endpoints as string[]).find((endpoint) => /^http:/i.test(endpoint));
   if (plain !== undefined) throw invalidOption('an endpoint', 'https:// where tls is given', plain);
 }
+
+/** An option that is sent only if it is true. @throws UsageError */
+export function flagOf(value: unknown, option: string): true | undefined {
+  if (value === undefined || value === false) return undefined;
+  if (value === true) return true;
+  throw invalidOption(option, 'true or false', value);
+}

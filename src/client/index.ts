@@ -48,7 +48,7 @@ export {
   type WorkflowFailure,
   WorkflowNotFoundError,
 } from './durable/errors.ts';
-export type { WorkflowHandle, WorkflowStatus } from './durable/handle.ts';
+export type { Cancellation, WorkflowHandle, WorkflowStatus } from './durable/handle.ts';
 export type { ReplayFinding, ReplayOptions, ReplayReport } from './durable/replay-check.ts';
 export type { RemoteStartOptions, WorkflowStartOptions } from './durable/start-request.ts';
 export { stepName } from './durable/step-name.ts';
@@ -108,6 +108,7 @@ export type { Tcc, TccBranch } from './tcc.ts';
 export type { TransactionOptions } from './transaction.ts';
 export type {
   BranchRecord,
+  Effect,
   TransactionRecord,
   TransactionStatus,
   TransactionType,

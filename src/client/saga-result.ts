@@ -20,7 +20,8 @@ export type SagaResult =
   | {
       /**
        * The saga will never succeed. `rolling-back`: compensations are still due. `stopped`: an
-       * operator has ended it, and `transaction.notUndone` lists the steps that stay done.
+       * operator has ended it, or a step with an idempotency key has no compensation. In any case,
+       * `transaction.effects` lists the steps that stay done or in doubt.
        */
       readonly status: 'rolling-back' | 'rolled-back' | 'stopped';
       readonly reason: string;

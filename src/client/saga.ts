@@ -57,6 +57,8 @@ export class Saga {
       compensateOutcome: true,
       inputs: true,
       compensateInputs: true,
+      pivot: true,
+      readOnly: true,
       refusedBy: true,
       compensatePayload: true,
       compensateMethod: true,

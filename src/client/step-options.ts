@@ -6,7 +6,7 @@
 //
 // Source: docs/protocol.md §13.
 
-import { checkObject, checkStep, checkString, checkStringMap } from './arguments.ts';
+import { checkObject, checkStep, checkString, checkStringMap, flagOf } from './arguments.ts';
 import { UsageError } from './errors.ts';
 import {
   type CallKeyOptions,
@@ -38,6 +38,13 @@ export interface StepResult {
 }
 
 export interface SagaStepOptions extends StepOptions {
+  /**
+   * The step cannot be undone. Once it may have been sent, a rollback first learns its outcome, and
+   * after its success the saga only goes forward. Its `compensate` is `''`.
+   */
+  readonly pivot?: boolean;
+  /** The step has no effect, so a rollback is complete without a compensation. */
+  readonly readOnly?: boolean;
   /** Replaces `outcome` for the compensation. */
   readonly compensateOutcome?: OutcomeRule;
   /** Fields that are added to the payload, for the action and its compensation. */
@@ -89,6 +96,8 @@ export function stepOptionsOnWire(
     inputs: references(step.inputs, 'inputs'),
     compensate_inputs: references(step.compensateInputs, 'compensateInputs'),
     idempotency: idempotency === undefined ? undefined : idempotencyOnWire(idempotency, 'call'),
+    pivot: flagOf(step.pivot, 'pivot'),
+    read_only: flagOf(step.readOnly, 'readOnly'),
     refused_by: step.refusedBy,
     method: step.method,
     encoding: step.encoding,

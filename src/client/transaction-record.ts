@@ -7,6 +7,15 @@ export type TransactionType = 'saga' | 'tcc' | 'msg' | 'xa' | 'workflow';
 /** `succeed` and `failed` are final; `failed` means rolled back, or stopped by an operator. */
 export type TransactionStatus = 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
 
+/** A step of a failed transaction that has taken effect, or may have, and was not undone. */
+export interface Effect {
+  /** The transaction's, or that of a child workflow. */
+  readonly gid: string;
+  /** Its name in a workflow, or else its branch id. `*` stands for all steps of that gid. */
+  readonly step: string;
+  readonly state: 'done' | 'in_doubt';
+}
+
 export interface TransactionRecord {
   readonly gid: string;
   readonly transactionType: TransactionType;
@@ -20,10 +29,13 @@ export interface TransactionRecord {
   readonly name?: string;
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * After an operator's forced stop: the branches that may have taken effect and were not
-   * compensated.
+   * The branches that may have taken effect and were not compensated: after an operator's forced
+   * stop all of them, and after a rollback those with an idempotency key.
    */
   readonly notUndone: readonly string[];
+  /** Once it rolls back: `none` if nothing of it remains, and else `unknown`, with `effects`. */
+  readonly outcome?: 'none' | 'unknown';
+  readonly effects?: readonly Effect[];
   /** In the order of their creation. */
   readonly branches: readonly BranchRecord[];
 }
@@ -125,7 +137,8 @@ export function parseTransactionRecord(
   const transactionType = oneOf(TYPES, transaction['trans_type']);
   const status = oneOf(STATUSES, transaction['status']);
   if (transactionType === undefined || status === undefined) return undefined;
-  const { labels } = transaction;
+  const { labels, effects } = transaction;
+  const outcome = oneOf(['none', 'unknown'], transaction['outcome']);
   return {
     gid,
     transactionType,
@@ -136,6 +149,8 @@ export function parseTransactionRecord(
     ...textField('name', transaction['name']),
     ...(isJsonObject(labels) ? { labels: labels as Readonly<Record<string, string>> } : {}),
     notUndone: notUndoneOf(transaction),
+    ...(outcome && { outcome }),
+    ...(Array.isArray(effects) && { effects: effects as readonly Effect[] }),
     branches: Array.isArray(branches) ? branches.flatMap(branchOf) : [],
   };
 }

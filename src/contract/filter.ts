@@ -68,6 +68,10 @@ export const filterFields = {
     .boolean()
     .optional()
     .describe('A required call has failed or is being held, or the transaction is parked.'),
+  outcome: z
+    .enum(['none', 'unknown'])
+    .optional()
+    .describe('It has failed. With `unknown`, steps of it are done or in doubt, and not undone.'),
   attemptsMin: z.int().min(1).optional().describe('At least one row has this many attempts.'),
   createdFromMs: z.int().min(0).optional().describe('Created at this time or later.'),
   createdToMs: z.int().min(0).optional().describe('Created at this time or earlier.'),

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, NO_INPUT, raftIndex, reason } from './endpoint.ts';
 import { filterFields, transactionStatus, transactionType } from './filter.ts';
+import { rollBackParent } from './repairs.ts';
 
 const id = z
   .string()
@@ -68,6 +69,7 @@ export const JOB_ENDPOINTS = {
         .describe(
           'The count from a dry run. The job is rejected if more match, and never changes more.',
         ),
+      rollBackParent,
       notUndoneMax: z
         .int()
         .min(0)

@@ -26,6 +26,11 @@ const planHash = text(64)
   .optional()
   .describe('From a dry run. The request is rejected if its effect would now differ.');
 
+export const rollBackParent = z
+  .boolean()
+  .optional()
+  .describe('Allows a repair of a child workflow that can roll back its ancestors.');
+
 const branch = {
   branchId: text(1_024).describe('Such as 01. The check-back of a message is 00.'),
   op: text(20).describe('Such as action, compensate, confirm or cancel.'),
@@ -46,6 +51,23 @@ const repairResult = z.object({
   warnings: z.array(z.string()).describe('Warnings to show before confirmation.'),
   compensated: branches.describe('The branches that will be compensated.'),
   notUndone: branches.describe('Branches that ran or may have run, and will not be compensated.'),
+  family: z
+    .object({
+      count: z.int(),
+      members: z
+        .array(
+          z.object({
+            gid: z.string(),
+            relation: z
+              .enum(['ancestor', 'descendant', 'other'])
+              .describe('`other` descends from an ancestor.'),
+            effect: z.enum(['rolled-back', 'may-roll-back', 'stopped', 'succeeds', 'continues']),
+          }),
+        )
+        .describe('The first twenty.'),
+    })
+    .optional()
+    .describe('The relatives of a workflow that the repair affects.'),
   planHash: z.string().optional().describe('Binds the real request to this dry run.'),
   index: raftIndex.nullable(),
 });
@@ -92,7 +114,7 @@ export const REPAIR_ENDPOINTS = {
   'POST /v1/transactions/{gid}/abort': {
     needs: 'txn:operate',
     summary: 'Roll back a running saga or typed workflow, or an undecided transaction.',
-    input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
+    input: z.strictObject({ gid, rollBackParent, reason: reason.optional(), planHash, dryRun }),
     response: repairResult,
   },
   'POST /v1/transactions/{gid}/signal': {
@@ -125,7 +147,7 @@ export const REPAIR_ENDPOINTS = {
   'POST /v1/transactions/{gid}/force-stop': {
     needs: 'txn:operate',
     summary: 'Mark a transaction as failed, without compensating anything.',
-    input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
+    input: z.strictObject({ gid, rollBackParent, reason: reason.optional(), planHash, dryRun }),
     response: repairResult,
   },
   'POST /v1/transactions/{gid}/edit-branch': {
@@ -197,6 +219,7 @@ export const REPAIR_ENDPOINTS = {
         .describe(
           'A step of a typed workflow can also be `refused`. So can a call with an idempotency key, which gets a new key after `not-done`. Default: `succeeded`.',
         ),
+      rollBackParent,
       reason: requiredReason,
       planHash,
       dryRun,

@@ -6,6 +6,7 @@
 // after a retry limit or an internal error.
 
 import { z } from 'zod';
+import { effects, untakenSignals } from './effects.ts';
 import { cursor, type Endpoints, limit, nextCursor, reason } from './endpoint.ts';
 import { filterFields, gid, transactionStatus, transactionType } from './filter.ts';
 
@@ -129,6 +130,11 @@ const row = z.object({
     .boolean()
     .describe('Whether the transaction waits for this call, sleep, signal or child now.'),
   wanted: z.boolean().describe('Whether this compensation has been decided.'),
+  stepState: z
+    .enum(['never_sent', 'in_doubt', 'refused', 'done', 'compensated'])
+    .optional()
+    .describe("For a step's action: what the step has done."),
+  pivot: z.boolean().optional().describe('The step cannot be undone.'),
   committed: z
     .literal(true)
     .optional()
@@ -209,6 +215,12 @@ export const TRANSACTION_ENDPOINTS = {
       retryLimit: z.int().nullable(),
       traceId: z.string().optional().describe('Trace id, if the transaction is sampled.'),
       rollbackReason: z.string().nullable(),
+      outcome: z
+        .enum(['none', 'unknown'])
+        .optional()
+        .describe('If it has failed. `none`: nothing of it remains.'),
+      effects: effects.optional(),
+      untakenSignals: untakenSignals.optional(),
       forced: z
         .object({ by: z.string(), reason: z.string(), notUndone: z.array(z.string()) })
         .nullable(),

@@ -7,6 +7,7 @@
 // the recorded steps and results that it replays. Continue-as-new starts the next generation.
 
 import { z } from 'zod';
+import { effects, untakenSignals } from './effects.ts';
 
 /** The schemas that become named components of the OpenAPI file. */
 export const WORKFLOW_SCHEMAS = z.registry<{ id: string }>();
@@ -121,6 +122,7 @@ const step = {
   fingerprint,
   compensation: compensation.optional(),
   service: z.string().optional().describe('The URL that code calls.'),
+  read_only: flag.describe('It has no effect, so it never makes an outcome unknown.'),
 };
 const result = {
   name: nameOrSlot,
@@ -143,6 +145,19 @@ const events = z
           idempotency,
           refused_by: refusedBy.max(32).optional(),
         }),
+        event('pivot_step', 'A step that cannot be undone is about to run.', {
+          name,
+          url,
+          fingerprint,
+          service: step.service,
+          ...idempotentCallFields,
+          idempotency: idempotency.optional(),
+          refused_by: z.union([refusedBy, z.array(z.int().min(400).max(599))]).optional(),
+          barrier: flag.describe('Code without a key has a barrier, so it may be repeated.'),
+        }),
+        event('closing_wait', 'Closes a repeatable signal, and takes one that has arrived.', {
+          name: nameOrSlot,
+        }),
         event('compensation', 'Adds one to a recorded step.', { name, compensation }),
         event('cleanup', 'A rollback runs it last.', {
           name,
@@ -153,6 +168,7 @@ const events = z
           fingerprint,
           start: object(creation).partial({ gid: true, query_prepared: true }),
           concurrency: z.int().min(1).max(200).optional(),
+          knows_effects: flag.describe("The SDK reads `catchable` in the child's failure."),
         }),
         event('sleep', 'Starts a timer.', { name, duration_ms: durationMs.min(1) }),
         event('wait', 'Waits for a signal. Without a duration there is no timeout.', {
@@ -266,6 +282,7 @@ const failure = named(
     step: name.optional().describe('The step that was refused, or has used up its attempts.'),
     reason: z.string().describe('Without its prefix.'),
     outcome: z.enum(['none', 'unknown']).describe('`unknown`: some of its steps stand.'),
+    effects: effects.optional(),
   }),
 );
 
@@ -281,6 +298,11 @@ export const WORKFLOW_VIEW = named(
     forced: trueOrAbsent,
     generation: generation.optional(),
     committed: names.optional(),
+    cancellation: z
+      .enum(['pending', 'too_late'])
+      .optional()
+      .describe('The rollback waits for a pivot, or one has succeeded.'),
+    untaken_signals: untakenSignals.optional(),
     waiting_for: z.string().optional(),
     error: z.string().optional(),
     run: runView.optional(),

@@ -128,7 +128,7 @@ func (a *attempt) eventOf(end outcome, took time.Duration) *event {
 		Detail:     truncate(detail, detailBytesMax),
 		DurationMs: took.Milliseconds(),
 		RetryInMs:  max(1, a.backoff().Milliseconds(), end.RetryAfter.Milliseconds()),
-		NotSent:    a.key != nil && end.NotSent,
+		NotSent:    (a.key != nil || a.step.isPivot()) && end.NotSent,
 	}
 }
 

@@ -64,9 +64,10 @@ func (e *execution) recordedStep(name string) (copied *row) {
 
 func childStep(child *definition, input string, s *settings, decode decoder) *step {
 	return &step{op: opChild, decode: decode, isOptional: s.isOptional, begin: &event{
-		Type:        opChild,
-		Fingerprint: fingerprintOf("child", false, child.name+" "+input),
-		Start:       newStartRequest(child, s.gid, input, s),
+		Type:         opChild,
+		KnowsEffects: true,
+		Fingerprint:  fingerprintOf("child", false, child.name+" "+input),
+		Start:        newStartRequest(child, s.gid, input, s),
 	}}
 }
 

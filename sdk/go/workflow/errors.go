@@ -72,8 +72,7 @@ const (
 )
 
 // A FailedError is the end of a workflow that has failed. It matches [assent.ErrFailure]. If steps
-// stand, after a commit point, an earlier run or a force stop, it also matches
-// [assent.ErrOutcomeUnknown].
+// stand or are in doubt, it also matches [assent.ErrOutcomeUnknown].
 type FailedError struct {
 	GID  string
 	Kind FailureKind
@@ -82,6 +81,8 @@ type FailedError struct {
 	Reason string
 	// Committed has the steps before the last commit point. They were not compensated.
 	Committed []string
+	// Effects has the steps that are done or in doubt, and were not undone, with those of its children.
+	Effects []assent.Effect
 
 	generation int
 	stepsStand bool
@@ -101,6 +102,13 @@ func (e *FailedError) Error() string {
 	if reason == "" {
 		reason = string(e.Kind)
 	}
+	if end == "rolled back" && len(e.Effects) > 0 {
+		more := ""
+		if len(e.Effects) > 1 {
+			more = fmt.Sprintf(" and %d more", len(e.Effects)-1)
+		}
+		reason += " (not undone: step " + e.Effects[0].Step + more + ")"
+	}
 	return fmt.Sprintf("workflow %s was %s: %s", e.GID, end, reason)
 }
 
@@ -118,6 +126,7 @@ func failedError(gid string, v *view) error {
 		Step:       v.Failure.Step,
 		Reason:     v.Failure.Reason,
 		Committed:  v.Committed,
+		Effects:    v.Failure.Effects,
 		generation: v.Generation,
 		stepsStand: v.Failure.Outcome != "none",
 	}

@@ -348,6 +348,10 @@ func (e *execution) beginNewSteps(b *batch) bool {
 		e.end(&ending{err: err})
 		return false
 	}
+	if err := e.checkPivot(); err != nil {
+		e.end(endingBy(err))
+		return false
+	}
 	for len(e.unbegun) > 0 && !b.isFull() {
 		e.unbegun[0].isBegun = true
 		b.add(e.unbegun[0].begin)

@@ -67,7 +67,7 @@ func begin[T any](f *Flow, name string, build func() (*step, error)) *Future[T] 
 // step's [assent.Branch], and is cancelled at the [Timeout], by a rollback, and when the lease is lost.
 //
 // Options: [Compensation], [Compensate], [CompensateResult], [Idempotency], [Retry], [Optional], [Service],
-// [Timeout].
+// [Timeout], [Pivot], [UsesBarrier], [ReadOnly].
 func Step[T any](flow *Flow, name string, code func(context.Context) (T, error), options ...Option) (T, error) {
 	return StepAsync(flow, name, code, options...).Get()
 }
@@ -93,7 +93,7 @@ func (f *Flow) Step(name string, code func(context.Context) error, options ...Op
 // Anything else is retried.
 //
 // Options: [Compensation], [Idempotency], [RefusedBy], [Refusals], [Outcome], [Method], [Form], [Header],
-// [TrustAnyPage], [Retry], [Optional], [Timeout].
+// [TrustAnyPage], [Retry], [Optional], [Timeout], [Pivot], [ReadOnly].
 func Call[T any](flow *Flow, name, url string, payload any, options ...Option) (T, error) {
 	return CallAsync[T](flow, name, url, payload, options...).Get()
 }

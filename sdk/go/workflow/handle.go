@@ -69,7 +69,27 @@ type Status struct {
 	Committed []string
 	// Generation counts the runs from 1. The steps of the earlier ones are final.
 	Generation int
+	// Cancellation is set if a pivot delays or limits the rollback.
+	Cancellation   Cancellation
+	UntakenSignals []UntakenSignal
 }
+
+// An UntakenSignal counts the signals of one name that were accepted, and that the function has not received.
+type UntakenSignal struct {
+	Name  string `json:"name"`
+	Count int    `json:"count"`
+	// Rejected says how many of them a worker has rejected as invalid.
+	Rejected int `json:"rejected"`
+}
+
+// A Cancellation says what a rollback can undo. In every case the workflow takes no further step.
+type Cancellation string
+
+const (
+	CancelAccepted Cancellation = "accepted" // No pivot is in its way.
+	CancelPending  Cancellation = "pending"  // A pivot may have been sent, and its outcome decides.
+	CancelTooLate  Cancellation = "too_late" // A pivot has succeeded, so it and the steps before it stay.
+)
 
 // Status does not wait.
 func (h *Handle[Out]) Status(ctx context.Context) (Status, error) {
@@ -81,7 +101,7 @@ func (h *Handle[Out]) Status(ctx context.Context) (Status, error) {
 	if !v.isFinal() && state != RollingBack {
 		state = Running
 	}
-	return Status{state, v.WaitingFor, v.Error, v.Reason, v.Committed, max(1, v.Generation)}, nil
+	return Status{state, v.WaitingFor, v.Error, v.Reason, v.Committed, max(1, v.Generation), v.Cancellation, v.UntakenSignals}, nil
 }
 
 // Result waits for the end, and returns a [*FailedError] if the workflow has failed. If the context ends or the
@@ -148,20 +168,27 @@ func (h *handle) goesOn(cause error) error {
 
 // Cancel returns when the rollback is decided. The error matches [assent.ErrRefused] if the workflow has succeeded.
 func (h *Handle[Out]) Cancel(ctx context.Context, reason string) error {
+	_, err := h.RequestCancel(ctx, reason)
+	return err
+}
+
+// RequestCancel is [Handle.Cancel], and also says whether a [Pivot] is in the way.
+func (h *Handle[Out]) RequestCancel(ctx context.Context, reason string) (Cancellation, error) {
 	// The gid may belong to another workflow.
 	if _, err := h.query(ctx, ""); err != nil {
-		return err
+		return "", err
 	}
+	var reply view
 	body := map[string]string{"gid": h.gid, "trans_type": "workflow", "rollback_reason": string(KindCancelled) + afterColon(reason)}
-	if err := h.host.cluster().Send(ctx, core.Request{Route: "abort", Body: body}, nil); err != nil {
-		return err
+	if err := h.host.cluster().Send(ctx, core.Request{Route: "abort", Body: body}, &reply); err != nil {
+		return "", err
 	}
 	if worker := h.host.workerOf(h.def); worker != nil {
 		if live := worker.liveRun(h.gid); live != nil {
 			live.refresh()
 		}
 	}
-	return nil
+	return cmp.Or(reply.Cancellation, CancelAccepted), nil
 }
 
 func (h *handle) query(ctx context.Context, flag string) (*view, error) {

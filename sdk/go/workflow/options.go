@@ -49,6 +49,9 @@ type settings struct {
 	compensate   *codeCompensation
 	idempotency  *idempotency
 	service      string
+	isPivot      bool
+	usesBarrier  bool
+	isReadOnly   bool
 
 	method       string
 	isForm       bool

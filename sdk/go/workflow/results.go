@@ -112,7 +112,8 @@ func failureOf(s *step, data string) (end *ending, failure error) {
 		return nil, fmt.Errorf("the wait for the signal %s has %w", signal, ErrTimeout)
 	case opChild:
 		var child struct {
-			GID string `json:"gid"`
+			GID       string `json:"gid"`
+			Catchable bool   `json:"catchable"`
 			view
 		}
 		if err := json.Unmarshal([]byte(data), &child); err != nil {
@@ -120,7 +121,7 @@ func failureOf(s *step, data string) (end *ending, failure error) {
 		}
 		err := failedError(child.GID, &child.view)
 		// A fallback would repeat what stands of the child.
-		if !errors.Is(err, assent.ErrFailure) || (errors.Is(err, assent.ErrOutcomeUnknown) && !s.isOptional) {
+		if !errors.Is(err, assent.ErrFailure) || (errors.Is(err, assent.ErrOutcomeUnknown) && !child.Catchable && !s.isOptional) {
 			return endingBy(err), nil
 		}
 		return nil, err

@@ -31,7 +31,7 @@ func (e *execution) checkCompensable(due *openStep) error {
 	s := e.reach(due.Name)
 	var what string
 	switch {
-	case s == nil || s.work == nil || s.work.compensate == nil:
+	case s == nil || s.work == nil || (s.work.compensate == nil && !due.Resolve):
 		what = "the function does not reach the compensation of step " + due.Name
 	case due.Key != nil && s.begin.Idempotency == nil:
 		// Without its key, a repeat would do the work twice.

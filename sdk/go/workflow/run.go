@@ -62,7 +62,7 @@ type run struct {
 type runningAttempt struct {
 	cancel context.CancelCauseFunc
 	// A call is left to finish in a rollback, so that it does not arrive after its compensation. So is code with
-	// a key, whose result the rollback needs.
+	// a key and a pivot, whose result the rollback needs.
 	endsAtRollback bool
 }
 
@@ -303,7 +303,7 @@ func (r *run) start(a *attempt, open *openStep) {
 		a.branch.Op = opAction
 	}
 	ctx, cancel := context.WithCancelCause(r.ctx)
-	r.running[name] = runningAttempt{cancel, a.op == opAction && a.step.work.call == nil && a.key == nil}
+	r.running[name] = runningAttempt{cancel, a.op == opAction && a.step.work.call == nil && a.key == nil && !a.step.isPivot()}
 	go func() {
 		defer cancel(nil)
 		end := a.run(ctx, r.wire)

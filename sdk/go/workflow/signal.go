@@ -14,7 +14,8 @@ import (
 const rejectedData = `"rejected"`
 
 // A Signal is a message to a workflow, with data of type T. It may be sent before the workflow waits for it.
-// Data that does not decode into T, or that fails its [Validator], is rejected, and the wait goes on.
+// If its data does not decode into T, or fails its [Validator], the workflow is stuck until code is deployed that
+// can read it. Only a signal that no SDK has sent is rejected instead, and the wait goes on.
 type Signal[T any] struct {
 	name         string
 	isRepeatable bool
@@ -62,6 +63,47 @@ func (s Signal[T]) WaitAsync(flow *Flow, options ...Option) *Future[T] {
 		future.promise = flow.e.takeRepeatable(s.name, wait)
 	})
 	return future
+}
+
+// Close closes a repeatable signal for the rest of this run, so that later senders are refused. It returns the
+// signals that were accepted, and that the function has not got.
+func (s Signal[T]) Close(flow *Flow) (queued []T, err error) {
+	if err := flow.checkGoroutine("signal " + s.name); err != nil {
+		return nil, err
+	}
+	for {
+		var waits []*promise
+		flow.e.co.inside(func() {
+			if err := cmp.Or(checkName(s.name, "its name"), require(s.isRepeatable, "only a repeatable signal can be closed")); err != nil {
+				flow.e.stop(usagef("signal %s: %v", truncate(s.name, 100), err))
+			}
+			waits = flow.e.takeClosing(s.name, decoderOf[T]())
+		})
+		for _, wait := range waits {
+			var data T
+			if data, err = (&Future[T]{flow: flow, promise: wait}).Get(); err == nil {
+				queued = append(queued, data)
+			} else if !errors.Is(err, ErrTimeout) {
+				return queued, err
+			}
+		}
+		if err != nil {
+			return queued, nil
+		}
+	}
+}
+
+// takeClosing adds a closing wait. It comes after one that has lost a Select, which the cluster ends too.
+func (e *execution) takeClosing(signal string, decode decoder) (waits []*promise) {
+	e.checkUnwinding("signal " + signal)
+	closing := &step{op: opWait, begin: &event{Type: "closing_wait"}, decode: decode, promise: &promise{}}
+	if last := e.queues[signal]; last != nil && !last.promise.isSeen {
+		waits = append(waits, last.promise)
+	}
+	if !e.takeSlot(signal, closing) {
+		e.park()
+	}
+	return append(waits, closing.promise)
 }
 
 func waitStep[T any](options []Option) (*step, error) {

@@ -116,7 +116,7 @@ func codeStep[T any](name string, code func(context.Context) (T, error), source 
 	return &step{
 		op: opAction, begin: begin, decode: decoderOf[T](), isOptional: s.isOptional,
 		work: &work{code: run, source: source, compensate: s.compensate, retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
-	}, nil
+	}, s.markEffect(begin, "")
 }
 
 func callStep[T any](def *definition, target string, payload any, options []Option) (*step, error) {
@@ -159,7 +159,7 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 	return &step{
 		op: opAction, begin: begin, decode: bodyDecoderOf[T](), isOptional: s.isOptional,
 		work: &work{call: call, keepsBody: keepsBody, retry: s.retry, timeout: s.timeout},
-	}, nil
+	}, s.markEffect(begin, body)
 }
 
 func (s *settings) checkCall() error {

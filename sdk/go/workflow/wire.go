@@ -50,6 +50,9 @@ type event struct {
 	Concurrency  int           `json:"concurrency,omitempty"`
 	DurationMs   int64         `json:"duration_ms,omitempty"`
 	UntilMs      *int64        `json:"until_ms,omitempty"`
+	Barrier      bool          `json:"barrier,omitempty"`
+	ReadOnly     bool          `json:"read_only,omitempty"`
+	KnowsEffects bool          `json:"knows_effects,omitempty"`
 
 	Status string `json:"status,omitempty"`
 	Data   string `json:"data,omitempty"`
@@ -173,7 +176,11 @@ type view struct {
 		Step    string `json:"step"`
 		Reason  string `json:"reason"`
 		Outcome string `json:"outcome"`
+
+		Effects []assent.Effect `json:"effects"`
 	} `json:"failure"`
+	Cancellation   Cancellation    `json:"cancellation"`
+	UntakenSignals []UntakenSignal `json:"untaken_signals"`
 	// Generation is 0 in the first run.
 	Generation int      `json:"generation"`
 	Committed  []string `json:"committed"`

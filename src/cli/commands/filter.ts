@@ -29,6 +29,12 @@ export const FILTER_OPTIONS = {
   path: optional(text('prefix', 'With --target: only calls under this path prefix.')),
   error: optional(text('kind', 'Filter by error kind, as shown by "assent stuck".')),
   status: optional(list(choice('status', 'Filter by status.', STATUSES))),
+  outcome: optional(
+    choice('outcome', 'Only failed transactions. With unknown, steps of them were not undone.', [
+      'none',
+      'unknown',
+    ]),
+  ),
   type: optional(choice('type', 'Filter by pattern.', TYPES)),
   gidPrefix: optional(text('prefix', 'Filter by gid prefix.')),
   name: optional(text('name', 'Filter by the name of the transaction or workflow.')),
@@ -69,7 +75,8 @@ export async function filterOf(
   const ago = (ms: number | undefined) =>
     ms === undefined ? undefined : Math.max(0, Math.floor(nowMs - ms));
   return {
-    statuses: status,
+    statuses: status ?? (options.outcome && ['failed']),
+    outcome: options.outcome,
     type,
     gidPrefix,
     name: options.name,

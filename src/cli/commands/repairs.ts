@@ -30,6 +30,10 @@ type JobResponse = ResponseOf<'POST /v1/jobs'>;
 /** A node counts all matches before it responds. For 100,000, a busy one takes over a minute. */
 const COUNT_TIMEOUT_MS = 600_000;
 
+const ROLL_BACK_PARENT = flag(
+  'Allow this for a child workflow, although it can roll back its ancestors.',
+);
+
 const OPTIONS = {
   ...FILTER_OPTIONS,
   all: flag('Select all unfinished transactions.'),
@@ -43,12 +47,20 @@ const OPTIONS = {
 
 /** The transaction may have changed since the preview, so the actual effect is printed again. */
 function showRepaired(
-  { gid, summary, warnings, index, changed }: RepairResponse,
+  { gid, summary, warnings, index, changed, family }: RepairResponse,
   view: View,
 ): Lines {
   return [
     index === null && changed && view.colors.bold('This would happen:'),
     view.wrapped(index !== null && changed ? `${view.colors.green('Done.')} ${summary}` : summary),
+    index === null &&
+      view.section(
+        view.table(family?.members ?? [], {
+          relative: (one) => one.gid,
+          relation: (one) => one.relation,
+          effect: (one) => one.effect,
+        }),
+      ),
     warnings.map((warning) => view.wrapped(warning, view.colors.yellow('Warning: '))),
     view.next({ 'Follow it': index !== null && `txn show ${operand(gid)}` }),
   ];
@@ -116,7 +128,10 @@ async function requireUnusedJobId(id: string, { cluster }: Session): Promise<voi
 }
 
 async function runBulkRepair(
-  work: Pick<InputOf<'POST /v1/jobs'>, 'action' | 'oldClusterStoppedMs' | 'includeWaiting'>,
+  work: Pick<
+    InputOf<'POST /v1/jobs'>,
+    'action' | 'oldClusterStoppedMs' | 'includeWaiting' | 'rollBackParent'
+  >,
   input: Values<typeof OPTIONS>,
   session: Session,
 ): Promise<JobResponse> {
@@ -185,24 +200,28 @@ function exitOfEither(result: JobResponse | RepairResponse): Exit {
 
 function repairCommand(action: Action, summary: string, example: string) {
   const endpoint = `POST /v1/transactions/{gid}/${action}` as const;
+  const familyOptions = { rollBackParent: ROLL_BACK_PARENT, ...OPTIONS };
   return command({
     name: `txn ${action}`,
     summary,
     details: `With a filter instead of a gid, shows the matches, prompts, and starts a job.${action === 'retry' ? '' : ' Requires --reason.'}`,
     example,
     args: { gid: optional(GID) },
-    options: OPTIONS,
+    options: action === 'retry' ? OPTIONS : familyOptions,
     prints: [endpoint, 'POST /v1/jobs'],
     run(input, session) {
       const { gid, reason } = input;
       checkSelection(action, input);
       if (action !== 'retry' && reason === undefined && !input.dryRun)
         throw usageFailure('--reason must be given, because this cannot be undone');
-      if (gid === undefined) return runBulkRepair({ action }, input, session);
+      // It is omitted unless it is set, because older nodes do not know the field.
+      const allowed =
+        'rollBackParent' in input && input.rollBackParent === true ? { rollBackParent: true } : {};
+      if (gid === undefined) return runBulkRepair({ action, ...allowed }, input, session);
       if (action === 'retry')
         return session.cluster.call(endpoint, { gid, reason, dryRun: input.dryRun });
       return withConfirmation(session, input, (binding) =>
-        session.cluster.call(endpoint, { gid, reason, ...binding }),
+        session.cluster.call(endpoint, { gid, reason, ...allowed, ...binding }),
       );
     },
     show: showEither,
@@ -335,6 +354,7 @@ const resolve = command({
         ['succeeded', 'refused', 'not-done'],
       ),
     ),
+    rollBackParent: ROLL_BACK_PARENT,
     ...CHANGE_OPTIONS,
     reason: REASON,
   },
@@ -349,6 +369,7 @@ const resolve = command({
         response,
         outcome,
         reason,
+        rollBackParent: input.rollBackParent || undefined,
         ...binding,
       }),
     );

@@ -174,6 +174,25 @@ function repairSuggestions(
   };
 }
 
+function remainsFacts({
+  gid,
+  forced,
+  effects,
+  untakenSignals,
+}: Pick<
+  ResponseOf<'GET /v1/transactions/{gid}'>,
+  'gid' | 'forced' | 'effects' | 'untakenSignals'
+>) {
+  const steps = effects?.map(
+    (one) =>
+      `${one.step}${one.gid === gid ? '' : ` of ${one.gid}`}${one.state === 'done' ? '' : ' (in doubt)'}`,
+  );
+  return {
+    'not undone': (steps ?? forced?.notUndone)?.join(', '),
+    'untaken signals': untakenSignals?.map(({ name, count }) => `${name} (${count})`).join(', '),
+  };
+}
+
 /** Suggests the next commands. `hold` is why the blocking call is not being sent, or null. */
 function suggestedCommands(stuck: Stuck, url: string | null | undefined) {
   const { gid, obstacle: blocker } = stuck;
@@ -185,7 +204,10 @@ function suggestedCommands(stuck: Stuck, url: string | null | undefined) {
       target &&
       `target resume ${target}${pathOption(blocker.pausedPath)}`,
     'See the quarantine': blocker?.hold === 'quarantine' && 'quarantine status',
-    'Retry now': blocker?.hold === null && `txn retry ${operand(gid)}`,
+    'Retry now':
+      blocker?.hold === null &&
+      blocker.errorKind !== 'outcome_unknown' &&
+      `txn retry ${operand(gid)}`,
     ...repairSuggestions(stuck, url),
   };
 }
@@ -308,7 +330,7 @@ const show = command({
         trace: detail.traceId,
         'rolled back': detail.rollbackReason,
         'stopped by': forced?.by,
-        'not undone': forced?.notUndone.join(', '),
+        ...remainsFacts(detail),
         headers: pairsText(data?.headers, ': ', '; '),
         'custom data': data?.customData,
         result: data?.result,

@@ -118,8 +118,8 @@ export function errorOfRefusal(
     case 'aborting':
     case 'failed':
       if (mutation === 'abort' && isSame) return undefined;
-      // A forced stop leaves earlier effects in place.
-      return refused(record.notUndone.length > 0 ? 'unknown' : 'none');
+      // Nodes before 0.22 report only what a forced stop has left in place.
+      return refused(record.outcome ?? (record.notUndone.length > 0 ? 'unknown' : 'none'));
     case 'prepared':
       // An earlier attempt without a response may still arrive.
       return refused(combineOutcomes(refusal.outcome, 'none'));

@@ -36,6 +36,7 @@ export interface Task {
   readonly action: HttpCall | Code;
   readonly work: Work;
   readonly keepsBody: boolean;
+  readonly isPivot?: boolean;
   readonly key: IssuedIdempotencyKey | undefined;
   /** The time since the request that fetched the idempotency key `key` was sent. */
   readonly waitedMs: number;
@@ -125,7 +126,8 @@ export async function attempt(
       backoffMs(work.retries, task),
       retryAfterMsOf(outcome.retryAfter, clock.wallMs()),
     ),
-    ...(task.key !== undefined && outcome.isUnsent === true && { not_sent: true }),
+    ...((task.key !== undefined || task.isPivot === true) &&
+      outcome.isUnsent === true && { not_sent: true }),
     ...outcome.trace,
   };
 }

@@ -175,10 +175,10 @@ export function missingStepProblem(
 
 /** Why the current code cannot compensate the step, or undefined. */
 export function whyNotCompensable(
-  { name, idempotency }: OpenStep,
+  { name, idempotency, resolve }: OpenStep,
   step: Step | undefined,
 ): string | undefined {
-  if (step?.work?.compensate === undefined)
+  if (step?.work === undefined || (resolve ?? step.work.compensate) === undefined)
     return `the function does not reach the compensation of step ${name}`;
   // Without its idempotency key, a retry would do the work twice.
   return idempotency !== undefined && step.begin.type === 'step' && !step.begin.keyed

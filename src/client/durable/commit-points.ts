@@ -19,14 +19,17 @@
 //   CM5. Without `allBranches`, continue-as-new abandons no branch that is half done. Nor does it
 //        abandon a wait for a repeatable signal: such a wait may have lost a `Promise.race`, and
 //        then consumes signals that nobody sees.
+//   CM6. A pivot's success commits all earlier steps. So it begins only while no other branch is
+//        half done: running a step that a rollback acts on, or waiting after one.
 
 import { checkFields, checkObject, invalidOption } from '../arguments.ts';
 import { UsageError } from '../errors.ts';
 import { isListedAsChanged } from './changes.ts';
 import type { CommitOptions, Workflow } from './definition.ts';
 import { isMarker } from './patches.ts';
+import { isPivot, mattersToRollback } from './pivots.ts';
 import { type Deferred, deferred, type RequestedStep } from './requested-step.ts';
-import { hasEffect } from './steps.ts';
+import { hasEffect, type Step } from './steps.ts';
 import type { JournalRow, WorkflowEvent } from './wire.ts';
 
 const AWAIT_BRANCH_HINT =
@@ -71,8 +74,16 @@ export class CommitPoints {
   }
 
   /** Records the success of a step that is not yet final in the journal. */
-  noteSuccess(name: string): void {
-    this.#succeeded.push(name);
+  noteSuccess({ name, begin }: Step): void {
+    // The cluster commits a pivot, and all before it.
+    if (isPivot(begin)) this.#dropUpTo(name);
+    else this.#succeeded.push(name);
+  }
+
+  #dropUpTo(pivot: string): void {
+    const names = [...this.#causes.keys()];
+    const later = new Set(names.slice(names.indexOf(pivot)));
+    this.#succeeded.push(...this.#succeeded.splice(0).filter((name) => later.has(name)));
   }
 
   noteRequested(name: string): void {
@@ -128,6 +139,31 @@ export class CommitPoints {
           `flow.continueAsNew() would make step ${done} final, whose branch still waits at ${step.name}. ${AWAIT_BRANCH_HINT}`,
         );
       }
+    }
+    return undefined;
+  }
+
+  /** The error for a pivot that would begin beside another branch, if any (CM6). */
+  branchBesidePivot(
+    pivot: RequestedStep,
+    requested: readonly RequestedStep[],
+  ): UsageError | undefined {
+    const undoable = new Set(
+      requested.flatMap(({ step }) =>
+        mattersToRollback(step.begin) && !isPivot(step.begin) ? [step.name] : [],
+      ),
+    );
+    const others = new Set(this.#succeeded.filter((name) => undoable.has(name)));
+    for (const name of this.#stepsUpTo(pivot.step.name)) others.delete(name);
+    for (const { step, isDelivered } of requested) {
+      if (isDelivered || step === pivot.step) continue;
+      if (
+        mattersToRollback(step.begin) ||
+        this.#stepsUpTo(step.name).some((name) => others.has(name))
+      )
+        return new UsageError(
+          `the pivot ${pivot.step.name} would run beside step ${step.name}, and its success commits all earlier steps. Await that branch first, or give each branch a child workflow`,
+        );
     }
     return undefined;
   }

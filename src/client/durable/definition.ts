@@ -53,7 +53,18 @@ export interface CompensationCall extends ProviderRequestOptions {
   readonly outcome?: ProviderOutcome;
 }
 
-export interface CallStep extends ProviderRequestOptions {
+/** What a rollback does with a step that has no compensation. */
+interface EffectOptions {
+  /**
+   * The step cannot be undone, like a payout. Once it may have been sent, a rollback first learns
+   * its outcome. Its success commits it and all steps before it, also in parent workflows.
+   */
+  readonly pivot?: boolean;
+  /** The step has no effect, so it never makes the outcome of a failed workflow `unknown`. */
+  readonly readOnly?: boolean;
+}
+
+export interface CallStep extends ProviderRequestOptions, EffectOptions {
   readonly url: string;
   /** Sent as JSON, unless `encoding` says otherwise. That needs `idempotency`. */
   readonly payload?: Payload;
@@ -100,7 +111,12 @@ export interface StepContext {
   readonly idempotencyKey?: string;
 }
 
-export interface StepOptions<Result> {
+export interface StepOptions<Result> extends EffectOptions {
+  /**
+   * For a pivot: its code uses a barrier, so it may be repeated. With neither this nor
+   * `idempotency`, it runs at most once, and an attempt without a result waits for an operator.
+   */
+  readonly barrier?: boolean;
   /**
    * A call that the cluster makes, or a function. Its `result` is undefined if none was recorded,
    * although the step may have taken effect.
@@ -253,6 +269,14 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown> {
    * workflow, so in a loop add the iteration to it. It makes the workflow `strict`.
    */
   patched(id: string): boolean;
+  /**
+   * Closes a repeatable signal for the rest of this run, so that later senders are refused. Resolves
+   * with those that were accepted, and that no wait has taken.
+   */
+  closeSignal<Name extends keyof Declared & string>(
+    signal: Name,
+    options?: SignalKey,
+  ): Promise<OutputOf<Declared[Name]>[]>;
   /** Resolves with the signal's data, or with undefined after the timeout, which may be a date. */
   waitFor<Name extends keyof Declared & string>(
     signal: Name,

@@ -8,6 +8,7 @@ import {
   markOutcomeUnknown,
   type Outcome,
 } from '../errors.ts';
+import type { Effect } from '../transaction-record.ts';
 
 /**
  * What is recorded when a step is refused: it failed for good, as with a 409, and is not retried.
@@ -91,7 +92,7 @@ const STEP = /^step ([\w.:-]+) /;
 
 /**
  * The workflow has ended as `failed`. The error's `outcome` is `unknown` if some steps were not
- * compensated: after a commit point (`flow.commit()`), a continue-as-new or a force stop.
+ * compensated, which `effects` lists.
  */
 export class WorkflowFailedError extends FailureError {
   readonly gid: string;
@@ -101,6 +102,8 @@ export class WorkflowFailedError extends FailureError {
   readonly reason: string;
   /** The steps before its last commit point. They were not compensated. */
   readonly committed: readonly string[];
+  /** The steps that are done or in doubt, and were not undone, with those of its children. */
+  readonly effects: readonly Effect[] = [];
 
   constructor(
     gid: string,
@@ -159,6 +162,7 @@ export interface FailedView {
   readonly failure?: Pick<WorkflowFailedError, 'kind' | 'reason'> & {
     readonly step?: string;
     readonly outcome: Outcome;
+    readonly effects?: readonly Effect[];
   };
 }
 
@@ -167,8 +171,12 @@ export function workflowFailure(gid: string, view: FailedView): WorkflowFailedEr
   const { reason: stored = '', forced, committed, generation, failure } = view;
   const error = new WorkflowFailedError(gid, stored, forced === true, committed, generation);
   if (failure === undefined) return error;
-  const { kind, step, reason, outcome } = failure;
-  return Object.assign(error, { kind, step, reason, outcome });
+  const { kind, step, reason, outcome, effects = [] } = failure;
+  const [first] = effects;
+  // Otherwise the message says already that the rollback was partial.
+  if (first !== undefined && error.outcome === 'none')
+    error.message += ` (not undone: step ${first.step}${effects.length > 1 ? ` and ${effects.length - 1} more` : ''})`;
+  return Object.assign(error, { kind, step, reason, outcome, effects });
 }
 
 /** Encodes the error as a rollback reason, `kind: message`, which WorkflowFailedError parses. */

@@ -37,6 +37,7 @@ import { type ExecutionHost, NO_HOST } from './host.ts';
 import { Journal, type JournalView, type Result } from './journal.ts';
 import { type Lookahead, nextForPlaceholder } from './lookahead.ts';
 import { isAtEnd, isMarker, PATCH_ID } from './patches.ts';
+import { isPivot } from './pivots.ts';
 import { ReplayClock } from './replay-clock.ts';
 import { deferred, type RequestedStep, withStepName } from './requested-step.ts';
 import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
@@ -536,7 +537,7 @@ export class Execution {
     const row = this.#journal.recorded.get(name);
     const isOpen = row !== undefined && row.committed !== true && !isMarker(row);
     if (result.status === 'succeed' && hasEffect(requested.step) && isOpen)
-      this.#commits.noteSuccess(name);
+      this.#commits.noteSuccess(requested.step);
     const settling = settlementOf(
       this.#workflow,
       requested.step,
@@ -611,12 +612,23 @@ export class Execution {
       this.end({ kind: 'broken', error: new NondeterminismError(this.#gid, change) });
       return false;
     }
+    if (!added.every((one) => !isPivot(one.step.begin) || this.#mayBeginPivot(one))) return false;
     for (const requested of added) {
       if (batch.isFull) return false;
       requested.isBegun = true;
       batch.add(requested.step.begin);
     }
     return true;
+  }
+
+  /** Like a commit, a pivot must not follow a refusal that nothing has awaited. */
+  #mayBeginPivot(pivot: RequestedStep): boolean {
+    const requested = [...this.#requested.values()];
+    const error =
+      this.#commits.branchBesidePivot(pivot, requested) ??
+      unhandledIn(requested, this.#promises)[0];
+    if (error !== undefined) this.end(endingOfError(error));
+    return error === undefined;
   }
 
   #nextCleanup(): WorkflowEvent | undefined {

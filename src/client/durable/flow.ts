@@ -10,6 +10,7 @@ import {
   checkName,
   type FanOutOptions,
   type Flow,
+  type SignalKey,
   signalOf,
   type Workflow,
 } from './definition.ts';
@@ -73,6 +74,7 @@ export function flowOf(host: FlowHost): Flow {
     sleepUntil: (name, date) => requestStep(name, () => sleepUntilStep(name, date)),
     waitFor: (signal: string, options: WaitOptions = {}) =>
       waitFor(host, waitCounts, signal, options),
+    closeSignal: (signal, options = {}) => closeSignal(host, waitCounts, signal, options),
     now: () => new Date(host.guarded('now', () => clock.nowMs())),
     random: () => host.guarded('random', () => clock.random(`${gid} ${host.generation}`)),
     patched: (id) => host.patched(id),
@@ -114,20 +116,51 @@ function waitFor(
   const declared = workflow.signals?.[signal];
   if (declared === undefined || !('isRepeatable' in declared))
     return host.requestStep(signal, () => waitStep(workflow, signal, options));
-  const received = host.requestStep(signal, () => {
-    const { name } = signalOf(workflow, signal, options.key);
-    const count = waitCounts.get(name) ?? 0;
-    if (host.isPending(`${name}#${count}`)) {
-      throw new UsageError(
-        'an earlier wait for this signal is still open, and would take the next one. Use the timeout of waitFor instead of a race, or await that wait again',
-      );
-    }
-    waitCounts.set(name, count + 1);
-    return waitStep(workflow, signal, options, count + 1);
-  });
+  const received = host.requestStep(signal, () => nextWait(host, waitCounts, signal, options));
   return received.then((data) =>
     data === REJECTED ? waitFor(host, waitCounts, signal, options) : data,
   );
+}
+
+function nextWait(
+  host: FlowHost,
+  waitCounts: Map<string, number>,
+  signal: string,
+  options: WaitOptions,
+): Step {
+  const { workflow } = host;
+  const { name } = signalOf(workflow, signal, options.key);
+  const count = waitCounts.get(name) ?? 0;
+  if (host.isPending(`${name}#${count}`)) {
+    throw new UsageError(
+      'an earlier wait for this signal is still open, and would take the next one. Use the timeout of waitFor instead of a race, or await that wait again',
+    );
+  }
+  waitCounts.set(name, count + 1);
+  return waitStep(workflow, signal, options, count + 1);
+}
+
+/** Takes the queued signals with closing waits, of which the last times out at once. */
+async function closeSignal(
+  host: FlowHost,
+  waitCounts: Map<string, number>,
+  signal: string,
+  options: SignalKey,
+): Promise<unknown[]> {
+  const queued: unknown[] = [];
+  const closingWait = (): Step => {
+    if (!signalOf(host.workflow, signal, options.key).isRepeatable)
+      throw new UsageError(
+        'only a repeatable signal can be closed. Give the wait for any other a timeout',
+      );
+    const wait = nextWait(host, waitCounts, signal, options);
+    return { ...wait, begin: { type: 'wait', name: wait.name, duration_ms: 1, isClosing: true } };
+  };
+  for (;;) {
+    const data = await host.requestStep(signal, closingWait);
+    if (data === undefined) return queued;
+    if (data !== REJECTED) queued.push(data);
+  }
 }
 
 /** Runs one child workflow per item. The items are split into slices, each of which is one step. */

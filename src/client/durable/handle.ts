@@ -7,6 +7,7 @@ import type { CallOptions } from '../coordinator/coordinator.ts';
 import { CancelledError, GidTakenError, markOutcomeUnknown, UsageError } from '../errors.ts';
 import type { InputOf } from '../schema.ts';
 import { checkGid } from '../transaction.ts';
+import type { Effect } from '../transaction-record.ts';
 import { type SignalOptions, type Signals, signalOf, type Workflow } from './definition.ts';
 import { WorkflowNotFoundError, workflowFailure } from './errors.ts';
 import type { Run } from './run.ts';
@@ -28,7 +29,24 @@ export interface WorkflowStatus {
    * the next. The steps of earlier generations are never rolled back.
    */
   readonly generation?: number;
+  /** Set if a pivot delays or limits the rollback. */
+  readonly cancellation?: Exclude<Cancellation['state'], 'accepted'>;
+  /** The steps that the rollback leaves done or in doubt. Absent if there are none. */
+  readonly effects?: readonly Effect[];
+  /** The signals that were accepted, and that the function has not received. Absent if there are none. */
+  readonly untakenSignals?: NonNullable<WorkflowView['untaken_signals']>;
 }
+
+export interface Cancellation {
+  /**
+   * The workflow takes no further step. `pending`: a pivot may have been sent, and its outcome decides
+   * what is undone. `too_late`: a pivot has succeeded, so it and the steps before it stay.
+   */
+  readonly state: 'accepted' | 'pending' | 'too_late';
+}
+
+/** With `void`, programs can go on returning `cancel()` as a `Promise<void>`. */
+type CancelResult = Cancellation & Awaited<Promise<void>>;
 
 /** Resolves when a run in this process ends, with the cluster's last response to it. */
 export type LocalRun = Promise<WorkflowView | undefined>;
@@ -123,14 +141,15 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
   }
 
   /** Resolves when the rollback is decided. Throws a RefusedError if the workflow has succeeded. */
-  async cancel(reason = '', options: CallOptions = {}): Promise<void> {
+  async cancel(reason = '', options: CallOptions = {}): Promise<CancelResult> {
     checkString(reason, 'reason');
     const { status } = await this.#query(false, options);
     // Replays first, to record any new compensations: the cluster rolls back only what is recorded,
     // and may never call a worker.
     if (status === 'prepared') await this.#deps.host?.replay(this.gid, options);
-    await this.#deps.wire.cancel(this.gid, reason, options);
+    const { cancellation = 'accepted' } = await this.#deps.wire.cancel(this.gid, reason, options);
     this.#deps.host?.liveRun(this.gid)?.refresh();
+    return { state: cancellation } as CancelResult;
   }
 
   async status(options: CallOptions = {}): Promise<WorkflowStatus> {
@@ -143,6 +162,9 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
       rollbackReason: reason,
       ...(committed && { committed }),
       ...(generation === undefined ? {} : { generation }),
+      ...(view.cancellation && { cancellation: view.cancellation }),
+      ...(view.failure?.effects && { effects: view.failure.effects }),
+      ...(view.untaken_signals && { untakenSignals: view.untaken_signals }),
     };
   }
 

@@ -24,6 +24,7 @@ import type { Workflow } from './definition.ts';
 import type { Ending } from './ending.ts';
 import { exhaustedText, WorkflowNotFoundError } from './errors.ts';
 import { Execution } from './execution.ts';
+import { isPivot } from './pivots.ts';
 import { shortenedResult } from './results.ts';
 import { traceOf } from './stack-trace.ts';
 import { hasEffect, type Step, type Work } from './steps.ts';
@@ -71,7 +72,7 @@ export class Run {
     {
       readonly abort: AbortController;
       readonly isCode: boolean;
-      readonly hasIdempotencyKey: boolean;
+      readonly needsResult: boolean;
     }
   >();
   readonly #ended: AttemptEnd[] = [];
@@ -450,6 +451,7 @@ export class Run {
       work,
       keepsBody: schema !== undefined || isInput,
       key: open.idempotency,
+      isPivot: isPivot(begin),
       isListedAsChanged: isListedAsChanged(this.#deps.workflow, name),
     });
   }
@@ -460,11 +462,12 @@ export class Run {
     const { step, result } = (await this.#execution.reach(name)) ?? {};
     const work = step?.work;
     const compensate = work?.compensate;
-    if (work === undefined || compensate === undefined || this.#halted.signal.aborted) return;
+    if (work === undefined || this.#halted.signal.aborted) return;
     if (step !== undefined && due.resolve === true) {
       this.#startAction(step, work, due);
       return;
     }
+    if (compensate === undefined) return;
     const action: Task['action'] = (branch, context) => compensate(branch, result, context);
     this.#start({
       name,
@@ -484,7 +487,11 @@ export class Run {
     const abort = new AbortController();
     const isCode = task.op === 'action' && typeof task.action === 'function';
     this.#blockedSinceMs = undefined;
-    this.#running.set(task.name, { abort, isCode, hasIdempotencyKey: task.key !== undefined });
+    this.#running.set(task.name, {
+      abort,
+      isCode,
+      needsResult: task.key !== undefined || task.isPivot === true,
+    });
     const waitedMs = Math.max(
       this.#now() - this.#sentMs,
       context.clock.wallMs() - this.#sentWallMs,
@@ -577,9 +584,9 @@ export class Run {
     if (status !== 'aborting') return;
     // In a rollback, abort only code steps without an idempotency key. An HTTP call must finish, so
     // that it does not arrive after its compensation. The rollback needs the result of a code step
-    // with a key.
-    for (const { abort, isCode, hasIdempotencyKey } of this.#running.values())
-      if (isCode && !hasIdempotencyKey) abort.abort(new Error('the workflow is being rolled back'));
+    // with a key, and of a pivot.
+    for (const { abort, isCode, needsResult } of this.#running.values())
+      if (isCode && !needsResult) abort.abort(new Error('the workflow is being rolled back'));
   }
 
   /** Waits for a notification. If the time is up first, a checkpoint is due. */

@@ -44,10 +44,14 @@ export function settlementOf(
   if (status === 'failed') {
     if (begin.type === 'wait') return { value: data === REJECTED_DATA ? REJECTED : undefined };
     if (begin.type !== 'child') return { failure: failureOfStep(name, data) };
-    const failure = failureOfChild(data);
-    // The workflow may catch the failure only if the child left no effects, or is optional.
+    const report = fromJson(data) as FailedView & {
+      readonly gid: string;
+      readonly catchable?: boolean;
+    };
+    const failure = workflowFailure(report.gid, report);
+    // The workflow may catch the failure only if the cluster says so, or the child is optional.
     // Otherwise its fallback would repeat the child's steps that remain in effect.
-    return failure.outcome === 'none' || isOptional === true
+    return failure.outcome === 'none' || report.catchable === true || isOptional === true
       ? { failure }
       : { ending: endingOfError(failure) };
   }
@@ -78,9 +82,4 @@ function failureOfStep(name: string, data: string | undefined): FailureError {
   return 'attempts' in recorded
     ? new StepExhaustedError(name, recorded)
     : new StepRefusedError(name, recorded);
-}
-
-function failureOfChild(data: string | undefined): FailureError {
-  const report = fromJson(data) as FailedView & { readonly gid: string };
-  return workflowFailure(report.gid, report);
 }

@@ -25,6 +25,7 @@ import {
   signalOf,
   type Workflow,
 } from './definition.ts';
+import { effectFieldsOfCall, effectFieldsOfCode } from './pivots.ts';
 import type { ResponseRule } from './response.ts';
 import { checkService } from './service.ts';
 import { type BeginEvent, type Compensation, canonical, toJson } from './wire.ts';
@@ -82,6 +83,8 @@ const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
   outcome: true,
   trustAnyPage: true,
   result: true,
+  pivot: true,
+  readOnly: true,
   compensate: true,
   retry: true,
   optional: true,
@@ -92,6 +95,9 @@ const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
   idempotency: true,
   retry: true,
   optional: true,
+  pivot: true,
+  barrier: true,
+  readOnly: true,
   service: true,
   timeout: true,
 };
@@ -144,7 +150,15 @@ export function callStep(
   const all = (workflow.headers ?? headers) && { ...workflow.headers, ...headers };
   return {
     name,
-    begin: { type: 'step', name, url, fingerprint, compensation, ...(keyed && { keyed }) },
+    begin: {
+      type: 'step',
+      name,
+      url,
+      fingerprint,
+      compensation,
+      ...(keyed && { keyed }),
+      ...effectFieldsOfCall(options, body),
+    },
     schema: result,
     work: {
       action: {
@@ -241,6 +255,7 @@ export function codeStep(
       fingerprint,
       compensation,
       service,
+      ...effectFieldsOfCode(options),
       ...(keyed && { keyed }),
     },
     work: {

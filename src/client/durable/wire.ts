@@ -50,6 +50,9 @@ export type BeginEvent =
       readonly fingerprint: string;
       readonly compensation: Compensation | undefined;
       readonly service?: string | undefined;
+      readonly read_only?: true;
+      /** The further fields of a pivot. The event is then sent with the type `pivot_step`. */
+      readonly pivot?: object;
       /** For a step with an idempotency key. The event is then sent with the type `keyed_step`. */
       readonly keyed?: IdempotentCallFields & { readonly refused_by?: readonly ProviderRefusal[] };
     }
@@ -59,6 +62,8 @@ export type BeginEvent =
       readonly duration_ms: number;
       /** The event is then sent with the type `sleep_until` or `wait_until`. */
       readonly until_ms?: number;
+      /** The event is then sent with the type `closing_wait`. */
+      readonly isClosing?: true;
     }
   | {
       readonly type: 'child';
@@ -193,6 +198,12 @@ export interface WorkflowView extends FailedView {
   readonly status: 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
   readonly result?: string;
   readonly waiting_for?: string;
+  readonly cancellation?: 'pending' | 'too_late';
+  readonly untaken_signals?: readonly {
+    readonly name: string;
+    readonly count: number;
+    readonly rejected: number;
+  }[];
   readonly error?: string;
   readonly run?: RunView;
   /** Sent only on request, and while the workflow is `prepared`. */
@@ -254,9 +265,11 @@ function eventOnWire(event: WorkflowEvent): object {
   if (event.type === 'result')
     return event.now_ms === undefined ? event : { ...event, type: 'timed_result' };
   if ('until_ms' in event) return { ...event, type: `${event.type}_until` };
-  if (event.type !== 'step' || event.keyed === undefined) return event;
-  const { keyed, ...step } = event;
-  return { ...step, ...keyed, type: 'keyed_step' };
+  if ('isClosing' in event) return { type: 'closing_wait', name: event.name };
+  if (event.type === 'child') return { ...event, knows_effects: true };
+  if (event.type !== 'step' || (event.keyed ?? event.pivot) === undefined) return event;
+  const { keyed, pivot, ...step } = event;
+  return { ...step, ...pivot, ...keyed, type: pivot === undefined ? 'keyed_step' : 'pivot_step' };
 }
 
 /** The client of the cluster's HTTP routes for typed workflows. */
@@ -330,10 +343,14 @@ export class WorkflowWire {
     } while (position !== '');
   }
 
-  async cancel(gid: string, reason: string, options: AttemptOptions): Promise<void> {
+  async cancel(
+    gid: string,
+    reason: string,
+    options: AttemptOptions,
+  ): Promise<Pick<WorkflowView, 'cancellation'>> {
     const rollbackReason = reason === '' ? 'cancelled' : `cancelled: ${reason}`;
     const body = { gid, trans_type: 'workflow', rollback_reason: rollbackReason };
-    await this.#coordinator.send('abort', body, options);
+    return await this.#coordinator.send('abort', body, options);
   }
 
   async #send(

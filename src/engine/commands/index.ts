@@ -34,6 +34,7 @@ export {
   branchesText,
   bytesOfBase64,
   type Correction,
+  type FamilyMember,
   type HeaderCorrection,
   impossible,
   type JobAction,

@@ -57,7 +57,12 @@ export interface LostBranch {
 /** The repairs that a bulk job can apply. `release` lets a restored transaction continue. */
 export type JobAction = 'retry' | 'abort' | 'force-stop' | 'release';
 
-export type RepairRequest =
+export type RepairRequest = RepairAction & {
+  /** Allows a repair of a child workflow that can roll back its ancestors. */
+  readonly rollBackParent?: boolean | undefined;
+};
+
+type RepairAction =
   | { readonly action: JobAction | 'reverse' }
   | ({ readonly action: 'add-branch' } & LostBranch)
   | ({ readonly action: 'edit-branch' } & Correction)
@@ -87,12 +92,20 @@ export interface PlannedRepair {
   readonly compensated?: readonly string[];
   /** The ids of the branches that may have run, and will not be compensated. */
   readonly notUndone?: readonly string[];
+  readonly family?: readonly FamilyMember[];
   /** The index of the branch row, if the repair concerns only one. */
   readonly row?: number;
   /** Later calls take inputs from the response that the repair records. */
   readonly shapesCalls?: boolean;
   /** Further request fields for the hash by which a repair is checked against its dry run. */
   readonly hashedFields?: readonly unknown[];
+}
+
+/** What a repair does to a relative of its workflow. `other` is a descendant of an ancestor. */
+export interface FamilyMember {
+  readonly gid: string;
+  readonly relation: 'ancestor' | 'descendant' | 'other';
+  readonly effect: 'rolled-back' | 'may-roll-back' | 'stopped' | 'succeeds' | 'continues';
 }
 
 export interface RefusedRepair {

@@ -3,14 +3,7 @@
 //
 // A row is a branch row: one op of one branch, as in dtm's branch table.
 
-import {
-  createPatterns,
-  isCallbackRow,
-  isDurable,
-  isStep,
-  type NextActions,
-  twoPhaseOf,
-} from '../patterns/index.ts';
+import { createPatterns, isCallbackRow, type NextActions, notUndone } from '../patterns/index.ts';
 import {
   awaitsOperator,
   type BranchDefinition,
@@ -26,7 +19,10 @@ interface TransactionDescription {
   readonly status: TransactionStatus;
   readonly waitingFor: string;
   readonly untilMs: number | undefined;
-  /** After an operator's forced stop: branches that may have taken effect and were not undone. */
+  /**
+   * The branches that may have taken effect and were not undone. After a rollback, only those with
+   * a key, because clients take any entry to mean that the rollback is incomplete.
+   */
   readonly notUndone: readonly string[];
 }
 
@@ -50,7 +46,7 @@ export function describeTransaction(
     status: state.status,
     waitingFor: next?.waitingFor() ?? `support of trans type '${definition.type}'`,
     untilMs: next?.waitUntilMs,
-    notUndone: state.forced === undefined ? [] : notUndone(transaction),
+    notUndone: notUndoneOf(transaction),
   };
 }
 
@@ -75,36 +71,10 @@ function nextOf(
   return { waitingFor, waitUntilMs: parked.untilMs };
 }
 
-/** Branches with a recorded action (or workflow XA step) and no successful compensation. */
-export function notUndone({ definition, state }: Transaction): readonly string[] {
-  const phases = twoPhaseOf(definition.type);
-  if (phases !== undefined) {
-    // The client itself calls `try`, or makes the local changes, and nothing of that is recorded
-    // here. So everything registered may have run.
-    return definition.branches.flatMap(({ branchId, op }, row) =>
-      op === phases.backward && state.branches[row]?.status !== 'succeed' ? [branchId] : [],
-    );
-  }
-  // A typed (durable) workflow records a step just before it runs, so any recorded one may have
-  // run.
-  const ran = (progress: BranchProgress | undefined): boolean =>
-    progress !== undefined &&
-    (isDurable({ definition }) || progress.status !== 'prepared' || progress.attemptCount > 0);
-  const undone = new Set<string>();
-  for (const [row, { branchId, op }] of definition.branches.entries()) {
-    // The client of a workflow undoes its steps itself, and reports it.
-    const undoes = op === 'compensate' || op === 'rollback' || op === 'join';
-    if (undoes && state.branches[row]?.status === 'succeed') undone.add(branchId);
-  }
-  // A step of a workflow has a row for its start and one for its result.
-  const branchIds = new Set<string>();
-  for (const [row, { branchId, op }] of definition.branches.entries()) {
-    const isUndoRequired = state.branches[row - 1]?.isUndoRequired === true;
-    if ((!isStep(op) && op !== 'business') || undone.has(branchId)) continue;
-    if (state.branches[row]?.isCommitted === true) continue;
-    if (ran(state.branches[row]) || isUndoRequired) branchIds.add(branchId);
-  }
-  return [...branchIds];
+function notUndoneOf(transaction: Transaction): readonly string[] {
+  const { status, forced } = transaction.state;
+  if (forced !== undefined) return notUndone(transaction);
+  return status === 'aborting' || status === 'failed' ? notUndone(transaction, 'keyed') : [];
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -1,5 +1,6 @@
 // The filter by which operators select transactions, for lists and for jobs (bulk repairs).
 
+import { outcomeOf } from '../patterns/index.ts';
 import {
   hasPrefix,
   isFinal,
@@ -28,6 +29,8 @@ export interface TransactionFilter {
   /** The transaction is stuck with this kind of error, and on `target` if that is given. */
   readonly errorKind?: string | undefined;
   readonly stuck?: boolean | undefined;
+  /** The transaction has failed with this outcome. */
+  readonly outcome?: 'none' | 'unknown' | undefined;
   /**
    * One of the transaction's branch rows (one op of one branch) has at least this many attempts.
    */
@@ -44,6 +47,7 @@ export function matches(
   isThrottled?: IsThrottled,
 ): boolean {
   if (!matchesState(filter, transaction) || !matchesNames(filter, transaction)) return false;
+  if (!matchesOutcome(filter, transaction)) return false;
   const { target, path = '/', errorKind, stuck } = filter;
   if (stuck === false && blockersOf(transaction, nowMs, isThrottled).length > 0) return false;
   if (stuck === true || errorKind !== undefined) {
@@ -62,6 +66,13 @@ export function matches(
   return rows.some(
     (row) =>
       targetOfRow(transaction, row) === target && hasPrefix(pathOfRow(transaction, row), path),
+  );
+}
+
+function matchesOutcome({ outcome }: TransactionFilter, transaction: Transaction): boolean {
+  return (
+    outcome === undefined ||
+    (transaction.state.status === 'failed' && outcomeOf(transaction) === outcome)
   );
 }
 

@@ -17,7 +17,6 @@ export {
   blocksTransaction,
   describeTransaction,
   lastError,
-  notUndone,
   plannedActions,
   rowError,
 } from './describe.ts';

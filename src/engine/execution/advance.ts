@@ -22,6 +22,7 @@ import {
   type Pattern,
   type Patterns,
   withReplayPlanned,
+  withRollbackDeferred,
 } from '../patterns/index.ts';
 import { endedMs, type MutableState, withAllStepsCompensated } from '../state/index.ts';
 import {
@@ -162,6 +163,11 @@ export function decide(
   decision: Decision,
   timeMs: number,
 ): Transaction {
+  const deferred =
+    decision.to === 'aborting'
+      ? withRollbackDeferred({ definition, state }, decision.reason, timeMs)
+      : undefined;
+  if (deferred !== undefined) return deferred;
   const draft = draftOf(state);
   draft.status = decision.to;
   draft.updateTimeMs = timeMs;

@@ -12,6 +12,7 @@ export {
   validateInput,
 } from './creation.ts';
 export { clearDeferredHistory, deferredExpiryMs, hasDeferredHistory } from './deferred-history.ts';
+export { affectedAncestors } from './durable/ancestors.ts';
 export { WorkflowDraft } from './durable/draft.ts';
 export { rowsOfWorker } from './durable/keyed.ts';
 export { NOT_DURABLE } from './durable/operations.ts';
@@ -21,7 +22,7 @@ export { recordSignal } from './durable/signal.ts';
 export { repeatableNameOf } from './durable/signal-slots.ts';
 export { forceStopped } from './force-stop.ts';
 export { transactionWriter } from './import.ts';
-export { withReleaseTime } from './keys.ts';
+export { withKeysUpdated, withReleaseTime } from './keys.ts';
 export { withPayloadAt } from './late-results.ts';
 export { gidsOf, runOperation } from './operations.ts';
 export { guardPatterns, isParked, PatternFault, parkedUntilMs, unparked } from './parking.ts';

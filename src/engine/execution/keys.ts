@@ -2,7 +2,7 @@
 // each may have been sent, by whom, and since when. A key here is always an idempotency key, and a
 // row is a branch row: one op of one branch.
 
-import { asUnsent, hasKeys, withCompensationsAligned, withKeysOfSteps } from '../patterns/index.ts';
+import { asUnsent, hasKeys, withCompensationsAligned, withKeysOfSteps, withPivotsCommitted } from '../patterns/index.ts';
 import { type MutableState, type RestorePoint, restorePointOf } from '../state/index.ts';
 import {
   type BranchProgress,
@@ -31,7 +31,10 @@ export function withKeysUpdated(
   timeMs: number,
 ): Transaction {
   const transaction = withKeysOfSteps(original);
-  if (isFinal(transaction.state.status) || !hasKeys(transaction)) return transaction;
+  if (isFinal(transaction.state.status)) return transaction;
+  // A child's pivot also commits steps of a parent without keys.
+  if (!hasKeys(transaction))
+    return transaction.state.type === 'workflow' ? withPivotsCommitted(transaction) : transaction;
   return withCompensationsAligned(withRestoredKeys(state, transaction), timeMs);
 }
 

@@ -47,6 +47,7 @@ import {
   refusalIfUncallable,
   validateInput,
 } from './creation.ts';
+import { affectedAncestors } from './durable/ancestors.ts';
 import { changeDurable, startDurable } from './durable/operations.ts';
 import { forceStopped } from './force-stop.ts';
 import { principalsWithActor, subscribingPrincipal, withAuthorRecorded } from './principals.ts';
@@ -369,7 +370,11 @@ function forceStop(context: OperationContext, request: Request<'forceStop'>): Op
     if (state.forced !== undefined && request.strict !== true) return success(stored);
     return failure(`global transaction force stop error. status: ${state.status}. error:`);
   }
-  const after = forceStopped(stored, request, context.timeMs);
+  if (affectedAncestors(context.table, stored).length > 0)
+    return error(
+      `stopping this child can roll back its parent ${state.lineage?.parent?.gid}; use "assent txn force-stop", which has a preview and --roll-back-parent`,
+    );
+  const after = forceStopped(stored, request, context);
   return success(context.table.save(stored, after, { opId: context.opId }));
 }
 

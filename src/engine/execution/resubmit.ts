@@ -152,7 +152,12 @@ function withExtensions(
       (isSameWork || key !== 'steps') && (key !== 'keySeed' || stored?.keySeed === undefined),
   );
   const extensions: Extensions = { ...stored, ...Object.fromEntries(accepted) };
-  return { extensions, ...options };
+  if (extensions.steps === undefined) return { extensions, ...options };
+  // A step that was prepared as a pivot never runs without that.
+  const steps = extensions.steps.map((step, at) =>
+    stored?.steps?.[at]?.isPivot ? { ...step, isPivot: true as const } : step,
+  );
+  return { extensions: { ...extensions, steps }, ...options };
 }
 
 function mergeOptions(

@@ -60,6 +60,7 @@ import {
 } from '../state/index.ts';
 import {
   draftOf,
+  EVIDENCE_VERSION,
   isFinal,
   lastAttempt,
   type Transaction,
@@ -70,6 +71,7 @@ import type { CommandBudget } from './command-budget.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { reportToParent } from './durable/child-reports.ts';
 import { orphanChildren } from './durable/orphans.ts';
+import { withRestoreDoubt } from './durable/restore-doubt.ts';
 import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
 import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
@@ -168,6 +170,8 @@ export class TransactionTable {
   readonly #parts: TransactionParts;
   readonly #timeMs: number;
   readonly #hasLargeHistory: boolean;
+  /** Whether the cluster version allows storing the effects of workflows. */
+  readonly storesEffects: boolean;
   #lastKeys: RecordKeys | undefined;
   /**
    * Whether the cluster keeps a history. Only true is cached: a command of this entry may start it.
@@ -187,6 +191,7 @@ export class TransactionTable {
     this.#deps = deps;
     this.#parts = new TransactionParts(state, deps.partsCache, deps.budget);
     this.#timeMs = timeMs;
+    this.storesEffects = clusterVersion >= EVIDENCE_VERSION;
     this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
   }
 
@@ -290,7 +295,10 @@ export class TransactionTable {
   save(before: Transaction | undefined, after: Transaction, by: SaveOptions = {}): Transaction {
     const decided = withKeysUpdated(
       this.#state,
-      unparkedOnStatusChange(before, after),
+      unparkedOnStatusChange(
+        before,
+        this.storesEffects ? withRestoreDoubt(this.#state, before, after) : after,
+      ),
       this.#timeMs,
     );
     const dueMs = by.dueMs ?? this.#dueMs(decided);

@@ -5,6 +5,7 @@ import {
   ADDED_COMPENSATION_VERSION,
   COMMIT_POINT_VERSION,
   EVIDENCE_VERSION,
+  isPivotEvent,
   LONG_WORKFLOWS_VERSION,
   SIGNAL_NUMBER_SEPARATOR,
   type WorkflowEvent,
@@ -18,6 +19,12 @@ interface VersionGate {
 }
 
 export const VERSION_GATES: readonly VersionGate[] = [
+  { version: EVIDENCE_VERSION, feature: 'a step is a pivot', isUsedBy: hasPivot },
+  {
+    version: EVIDENCE_VERSION,
+    feature: 'the workflow closes a signal',
+    isUsedBy: (request) => eventsOf(request).some((event) => 'isClosing' in event),
+  },
   {
     version: AUTHORING_VERSION,
     feature: 'it is a durable workflow',
@@ -59,6 +66,11 @@ function eventsOf(request: OperationRequest): readonly WorkflowEvent[] {
   if (request.kind === 'startWorkflow') return request.events;
   const isCheckpoint = request.kind === 'changeWorkflow' && 'checkpoint' in request.change;
   return isCheckpoint ? request.change.checkpoint.events : NO_EVENTS;
+}
+
+function hasPivot(request: OperationRequest): boolean {
+  const steps = 'transaction' in request && request.transaction.options.extensions?.steps;
+  return steps ? steps.some(({ isPivot }) => isPivot) : eventsOf(request).some(isPivotEvent);
 }
 
 function addsCompensation(request: OperationRequest): boolean {

@@ -28,7 +28,9 @@ import {
   draftOf,
   failure,
   isFinal,
+  payloadBytes,
   REASON_BYTES_MAX,
+  splitStepPayload,
   stepNameOf,
   success,
   type Transaction,
@@ -44,7 +46,6 @@ import {
   compensatedRows,
   compensationRows,
   isCompensating,
-  isDurable,
   isRunning,
   isWorkerFailing,
   needsWorker,
@@ -55,7 +56,15 @@ import {
 } from './journal.ts';
 import { withActionsResolvedFirst } from './keyed-steps.ts';
 import { freshProgress } from './new-transaction.ts';
-import type { NextActions, Pattern, RequestOutcome, UncommittedProgress } from './types.ts';
+import { awaitedPivotRow, isPivot } from './pivots.ts';
+import { isDurable } from './row-kinds.ts';
+import type {
+  CallOverrides,
+  NextActions,
+  Pattern,
+  RequestOutcome,
+  UncommittedProgress,
+} from './types.ts';
 import { callbackOf } from './workflow-input.ts';
 import { leasedUntilMs } from './workflow-lease.ts';
 
@@ -81,9 +90,22 @@ export const DURABLE = {
   abort: cancel,
   callOf({ definition, state }, row) {
     if (row === CALLBACK_ROW) return { op: callbackOf(definition).op, payload: CALLBACK_BODY };
+    if (isPivot(state.branches[row])) return pivotCallOf({ definition, state }, row);
     return state.branches[row]?.details?.isCleanup === true ? CLEANUP : COMPENSATION;
   },
 } satisfies Partial<Pattern>;
+
+/** Repeats the worker's call of a pivot behind a barrier. */
+function pivotCallOf({ definition, state }: Transaction, row: number): CallOverrides {
+  const stored = definition.payloads[definition.branches[row]?.payload ?? -1] ?? new Uint8Array();
+  const { body } = splitStepPayload(new TextDecoder().decode(payloadBytes(stored)));
+  const refusals =
+    state.branches[row]?.key?.call.refusedBy?.filter((one) => typeof one === 'number') ?? [];
+  return {
+    payload: new TextEncoder().encode(body),
+    outcomeRule: { ...COMPENSATION.outcomeRule, failure: refusals },
+  };
+}
 
 /** Turns a new workflow into a durable one. */
 export function asDurable({ definition, state }: Transaction): Transaction {
@@ -135,12 +157,14 @@ function nextSequentialActions(
   const row = nextRow(transaction, nowMs);
   const deadlineMs =
     row === CALLBACK_ROW ? (deadlineOf(transaction) ?? replayWaitEndMs(transaction)) : undefined;
-  const response = (): string => `the response of its ${row ? 'compensation' : 'callback'}`;
+  const response = (): string =>
+    pivotText(transaction) ?? `the response of its ${row ? 'compensation' : 'callback'}`;
   if (row !== undefined && pending.inflight.has(row)) return waiting(deadlineMs, response);
   const atMs = callAtMs(transaction);
   if (row === undefined || isJoin(transaction, row) || atMs === undefined || nowMs < atMs)
-    return waiting(earliest([isJoin(transaction, row) ? undefined : atMs, deadlineMs]), () =>
-      waitText(transaction, nowMs),
+    return waiting(
+      earliest([isJoin(transaction, row) ? undefined : atMs, deadlineMs]),
+      () => pivotText(transaction) ?? waitText(transaction, nowMs),
     );
   const actions = { call: [row], record: undefined, waitUntilMs: deadlineMs, waitingFor: response };
   return withActionsResolvedFirst(transaction, pending, actions);
@@ -156,7 +180,9 @@ export function dueJoins(transaction: Transaction, nowMs: number): readonly numb
   if (isFinal(state.status) || !hasOpenJoins(transaction)) return [];
   return joinsToNotify(
     transaction,
-    isCompensating(state) ? nextRow(transaction, nowMs) : undefined,
+    isCompensating(state) && awaitedPivotRow(state) === undefined
+      ? nextRow(transaction, nowMs)
+      : undefined,
   );
 }
 
@@ -196,6 +222,14 @@ function asRecorded(result: BranchResult): BranchResult {
   return result.row === CALLBACK_ROW && result.outcome === 'success'
     ? { ...result, outcome: 'unknown', detail: NOT_RESUMED }
     : result;
+}
+
+function pivotText({ definition, state }: Transaction): string | undefined {
+  const { op, branchId } = definition.branches[awaitedPivotRow(state) ?? -1] ?? {};
+  return (
+    branchId &&
+    `the outcome of ${op === 'join' ? 'a pivot in the child' : 'the pivot'} ${stepNameOf(branchId)}`
+  );
 }
 
 function waitText(transaction: Transaction, nowMs: number): string {
@@ -338,7 +372,11 @@ export function withReplayPlanned(
   if ((at.clusterVersion ?? 0) < ADDED_COMPENSATION_VERSION) return after;
   const compensated = new Set(compensatedRows(definition).map(([, step]) => step));
   const mayLackCompensation = definition.branches.some(
-    ({ op }, row) => op === 'action' && !compensated.has(row) && !state.branches[row]?.isCommitted,
+    ({ op }, row) =>
+      op === 'action' &&
+      !compensated.has(row) &&
+      !state.branches[row]?.isCommitted &&
+      !isPivot(state.branches[row]),
   );
   if (!mayLackCompensation) return after;
   const draft = draftOf(state);

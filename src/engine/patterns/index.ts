@@ -18,18 +18,15 @@ export {
 } from './attempts.ts';
 export { hasOpenJoins } from './children.ts';
 export { asDurable, dueJoins, returnedText, rollingBack, withReplayPlanned } from './durable.ts';
+export { EFFECTS_MAX, effectsOf, notUndone, outcomeOf } from './effects.ts';
 export { type ImportContext, type ImportedRecord, importedTransaction } from './imported.ts';
 export {
   awaitsReplay,
   committedSteps,
   compensatedRows,
   isCompensating,
-  isCompensation,
-  isDurable,
   isRunning,
-  isStep,
   isSuperseded,
-  isTimer,
   isWorkerFailing,
   lateSignals,
   leaseHolder,
@@ -61,10 +58,18 @@ export {
 export { earlyByMs, isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
 export { freshProgress } from './new-transaction.ts';
 export {
+  awaitedPivotRow,
+  cancellationOf,
+  isPivot,
+  pivotStateOf,
+  withPivotsCommitted,
+} from './pivots.ts';
+export {
   checkInputs,
   firstOnlyRefusalsOf,
   isLookup,
   mayBeResponseToRetry,
+  mergeHeaders,
   providerRequestOf,
   refusalsOf,
   valuesNeededOf,
@@ -74,9 +79,11 @@ export {
   REGISTERED_ROWS_MAX,
   SHORT_RESULT_BYTES_MAX,
 } from './registered-rows.ts';
+export { isCompensation, isDurable, isStep, isTimer } from './row-kinds.ts';
 export { rowOrderOf } from './row-order.ts';
 export { compensationsOfAnyLeader, NO_UNCOMMITTED_PROGRESS } from './saga-compensation.ts';
 export { sagaOrderOf } from './saga-input.ts';
+export { ignoresLimits, sagaPivotOf, withRollbackDeferred } from './saga-pivot.ts';
 export {
   canTakeInputs,
   hasSameInputs,
@@ -85,8 +92,16 @@ export {
   valuesIn,
   withInputs,
 } from './saga-results.ts';
+export {
+  hasAttemptInDoubt,
+  keyedStateOf,
+  mayHaveEffect,
+  type Step,
+  stepsOf,
+} from './step-state.ts';
 export { twoPhaseOf } from './two-phase-rows.ts';
 export type * from './types.ts';
+export { type UntakenSignal, untakenSignals } from './untaken-signals.ts';
 export { callbackOf, isBase64, startsSameWorkflow, workflowDataOf } from './workflow-input.ts';
 export { acquireLease, leasedUntilMs, leaseMsOf } from './workflow-lease.ts';
 export { endWorkflow, startWorkflow } from './workflow-requests.ts';

@@ -24,24 +24,8 @@ import {
   type TransactionState,
 } from '../transaction/index.ts';
 import { CALLBACK_ROW } from './attempts.ts';
-
-/** Whether it is a typed ("durable") workflow, as opposed to a dtm-style one or another type. */
-export function isDurable({ definition }: Pick<Transaction, 'definition'>): boolean {
-  return definition.branches[CALLBACK_ROW]?.op === 'resume';
-}
-
-export function isCompensation(op: BranchOp | undefined): boolean {
-  return op === 'compensate' || op === 'rollback';
-}
-
-/** Whether the row is a step with a side effect. A commit point makes that effect final. */
-export function isStep(op: BranchOp | undefined): boolean {
-  return op === 'action' || op === 'child';
-}
-
-export function isTimer(op: BranchOp | undefined): boolean {
-  return op === 'sleep' || op === 'wait';
-}
+import { awaitedPivotRow } from './pivots.ts';
+import { isCompensation, isDurable, isStep, isTimer } from './row-kinds.ts';
 
 /** Undefined: a wait without a timeout. */
 export function timerEndMs({ createTimeMs, intervalMs }: BranchProgress): number | undefined {
@@ -121,9 +105,12 @@ export function committedSteps({ definition, state }: Transaction): readonly str
 
 /**
  * Compensations run one at a time, the last step's first, and then the cleanups (compensations
- * without a step). Undefined: none is left.
+ * without a step). Undefined: none is left. A pivot whose outcome is open comes before them all, as
+ * its own action or as the join of its child (pivots.ts PV1).
  */
 export function nextCompensation({ definition, state }: Transaction): number | undefined {
+  const pivot = awaitedPivotRow(state);
+  if (pivot !== undefined) return pivot;
   const isDue = (row: number): boolean =>
     state.branches[row]?.isUndoRequired === true && state.branches[row].status === 'prepared';
   if (!state.branches.some((_, row) => isDue(row))) return undefined;
@@ -211,7 +198,10 @@ export function awaitsReplay({ state }: Transaction): boolean {
 export function workerRunsNext(transaction: Transaction): boolean {
   const { definition, state } = transaction;
   if (!isCompensating(state)) return isRunning(state);
-  return definition.branches[nextCompensation(transaction) ?? -1]?.op === 'rollback';
+  const row = nextCompensation(transaction) ?? -1;
+  return (
+    definition.branches[row]?.op === 'rollback' || state.branches[row]?.key?.call.isCode === true
+  );
 }
 
 /**

@@ -42,6 +42,7 @@ export function keyMayHaveExpired(
   if (key.sinceMs === undefined) return false;
   if (at.nowMs >= keyExpiresMs(key)) return true;
   if (isFirstCall) return false;
+  if (key.call.deduplication === 'none') return true;
   const isAgeUnknown = key.term !== at.term && key.sinceMs <= at.aheadOfWallUntilMs;
   const latestMs = at.wallMs + ageUncertaintyMs(key, at.term);
   return isAgeUnknown || latestMs >= keyExpiresMs(key) + (key.behindMs ?? 0);

@@ -18,6 +18,7 @@
 import {
   actionRowOf,
   awaitsPermit,
+  BARRIER_PIVOT,
   type BranchProgress,
   type IdempotencyKey,
   isFinal,
@@ -28,7 +29,10 @@ import {
   stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
-import { isCompensation } from './journal.ts';
+import { isPivot, withPivotsCommitted } from './pivots.ts';
+import { isCompensation } from './row-kinds.ts';
+import { withRefusalsRetried } from './saga-pivot.ts';
+import { keyedStateOf, mayHaveEffect } from './step-state.ts';
 import type { NextActions, UncommittedProgress } from './types.ts';
 import { leasedUntilMs } from './workflow-lease.ts';
 
@@ -78,7 +82,7 @@ export function asPossiblySent(progress: BranchProgress): BranchProgress {
 export function isResolving({ definition, state }: Transaction, row: number): boolean {
   const progress = state.branches[row];
   return (
-    state.status === 'aborting' &&
+    (state.status === 'aborting' || progress?.details?.pendingRollback !== undefined) &&
     definition.branches[row]?.op === 'action' &&
     progress?.key !== undefined &&
     progress.status === 'prepared'
@@ -117,17 +121,30 @@ export function withActionsResolvedFirst(
 /** The idempotency key, if the log already allows a workflow's worker to send it (IK1). */
 export function workerKeyOf(transaction: Transaction, row: number): IdempotencyKey | undefined {
   const { key } = transaction.state.branches[row] ?? {};
+  if (key?.call.deduplication === 'none' && key.sender !== SENDER.worker) return undefined;
   return key?.sinceMs === undefined || key.sender === SENDER.oldCluster ? undefined : key;
 }
 
 /** The error text for a call that is not retried (IK4). error-kind.ts matches its prefix. */
 export function notRepeatedText(transaction: Transaction, row: number): string {
+  const { key } = transaction.state.branches[row] ?? {};
+  const deduplication = key?.call.deduplication ?? 'key';
   const why =
-    transaction.state.branches[row]?.key?.sender === SENDER.oldCluster
+    key?.sender === SENDER.oldCluster
       ? 'the cluster from which this one was restored may have sent it'
-      : 'the provider may have forgotten its idempotency key';
-  return `outcome unknown, and not repeated: ${why}. Look up the key ${keyTextOf(transaction, row)} at the provider, and record what happened with "assent txn resolve"`;
+      : WHY_NOT_REPEATED[deduplication];
+  const check =
+    deduplication === 'key'
+      ? `Look up the key ${keyTextOf(transaction, row)} at the provider`
+      : 'Ask its service';
+  return `outcome unknown, and not repeated: ${why}. ${check}, and record what happened with "assent txn resolve"`;
 }
+
+const WHY_NOT_REPEATED = {
+  key: 'the provider may have forgotten its idempotency key',
+  barrier: "the barrier's record of this pivot may have expired",
+  none: 'this pivot has neither an idempotency key nor a barrier',
+} as const;
 
 /** Whether the row is a compensation that was marked done without a call (IK3). */
 export function isSkipped({ key, status, attemptCount }: BranchProgress): boolean {
@@ -143,12 +160,21 @@ export function withKeysOfSteps(transaction: Transaction): Transaction {
   const steps = definition.options.extensions?.steps;
   if (steps === undefined || state.status === 'prepared' || isFinal(state.status))
     return transaction;
-  if (!steps.some(({ provider }) => provider !== undefined) || hasKeys(transaction))
+  const pivot = steps.find((step) => step.isPivot);
+  if (
+    (pivot === undefined && !steps.some(({ provider }) => provider !== undefined)) ||
+    hasKeys(transaction)
+  )
     return transaction;
   const branches = state.branches.map((progress, row) => {
     const { op, url } = definition.branches[row] ?? {};
     const step = url === '' || op === 'msg' ? undefined : stepOptionsOf(definition, row);
     const call = op === 'action' ? step?.provider : step?.compensateProvider;
+    if (step !== undefined && step === pivot)
+      return {
+        ...progress,
+        key: newKey(call === undefined ? BARRIER_PIVOT : { ...call, isPivot: true }),
+      };
     return call === undefined ? progress : { ...progress, key: newKey(call) };
   });
   return { definition, state: { ...state, branches } };
@@ -156,9 +182,10 @@ export function withKeysOfSteps(transaction: Transaction): Transaction {
 
 /**
  * Skips, reopens or schedules each compensation with an idempotency key, according to the state of
- * its action (IK2, IK3). Call it after any change.
+ * its action (IK2, IK3), once pivots have committed their steps. Call it after any change.
  */
-export function withCompensationsAligned(transaction: Transaction, timeMs: number): Transaction {
+export function withCompensationsAligned(original: Transaction, timeMs: number): Transaction {
+  const transaction = withPivotsApplied(original, timeMs);
   const { definition, state } = transaction;
   const branches = [...state.branches];
   for (const [row, stored] of state.branches.entries()) {
@@ -166,9 +193,7 @@ export function withCompensationsAligned(transaction: Transaction, timeMs: numbe
     const at = actionRowOf(transaction, row);
     const action = branches[at];
     if (action === undefined || action.isCommitted === true) continue;
-    const hadNoEffect =
-      action.status === 'failed' ||
-      (action.status === 'prepared' && action.key?.sinceMs === undefined);
+    const hadNoEffect = !mayHaveEffect(keyedStateOf(action));
     const mustSkip = hadNoEffect && state.status === 'aborting';
     const undo = isSkipped(stored) && !mustSkip ? reopened(stored, timeMs) : stored;
     if (undo.status !== 'prepared' || state.status !== 'aborting') branches[row] = undo;
@@ -182,6 +207,18 @@ export function withCompensationsAligned(transaction: Transaction, timeMs: numbe
   }
   const isSame = branches.every((progress, row) => progress === state.branches[row]);
   return isSame ? transaction : { definition, state: { ...state, branches } };
+}
+
+function withPivotsApplied(original: Transaction, timeMs: number): Transaction {
+  const transaction = withPivotsCommitted(
+    original.state.status === 'submitted' ? withRefusalsRetried(original, timeMs) : original,
+  );
+  const { definition, state } = transaction;
+  const row = state.branches.findIndex((one, at) => isPivot(one) && isResolving(transaction, at));
+  const pivot = state.branches[row];
+  if (pivot === undefined || pivot.key?.closedMs !== undefined) return transaction;
+  const closed = withKeyClosed(pivot, Math.max(timeMs, leasedUntilMs(transaction)));
+  return { definition, state: { ...state, branches: state.branches.with(row, closed) } };
 }
 
 function skipped(undo: BranchProgress, timeMs: number): BranchProgress {

@@ -32,8 +32,8 @@ import {
   stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
-import { isDurable } from './journal.ts';
 import { isResolving } from './keyed-steps.ts';
+import { isDurable } from './row-kinds.ts';
 import { inputValuesOf, valuesAt, valuesIn, withFields } from './saga-results.ts';
 
 type Headers = Readonly<Record<string, string>>;
@@ -257,7 +257,7 @@ function withPlaceholdersFilled(
   });
 }
 
-function mergeHeaders(headers: Headers, own: Headers): Headers {
+export function mergeHeaders(headers: Headers, own: Headers): Headers {
   const replaced = new Set(Object.keys(own).map((name) => name.toLowerCase()));
   const kept = Object.entries(headers).filter(([name]) => !replaced.has(name.toLowerCase()));
   return Object.fromEntries([...kept, ...Object.entries(own)]);

@@ -4,7 +4,8 @@
 
 import type { TransactionDefinition } from '../transaction/index.ts';
 import { CALLBACK_ROW } from './attempts.ts';
-import { compensatedRows, isDurable, isStep, isTimer } from './journal.ts';
+import { compensatedRows } from './journal.ts';
+import { isDurable, isStep, isTimer } from './row-kinds.ts';
 import { actionRow, compensateRow, graphOf, isActionRow, stepOfRow } from './saga-view.ts';
 import { rowsInOrder, TCC, type TwoPhase, XA } from './two-phase-rows.ts';
 

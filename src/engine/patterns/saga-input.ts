@@ -3,6 +3,7 @@
 // state, which must be identical on all nodes (architecture.md P3).
 
 import type { OperationResult, TransactionInput } from '../transaction/index.ts';
+import { pivotProblem } from './saga-pivot.ts';
 import { inputsProblem } from './saga-results.ts';
 import { predecessorsOf } from './saga-view.ts';
 
@@ -34,7 +35,7 @@ export function validateSaga(input: TransactionInput): OperationResult | undefin
   const predecessors = predecessorsOf({ ...parsed, stepCount });
   const stuck = firstBlockedByCycle(predecessors);
   if (stuck !== undefined) return error(`custom_data: orders let step ${stuck} wait for itself`);
-  const problem = inputsProblem(input, predecessors);
+  const problem = inputsProblem(input, predecessors) ?? pivotProblem(input, predecessors);
   return problem === undefined ? undefined : error(problem);
 }
 

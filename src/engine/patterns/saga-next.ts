@@ -29,8 +29,8 @@ import {
   timeoutReason,
 } from '../transaction/index.ts';
 import { earliest, proposalDeadlineMs, recordedResults } from './attempts.ts';
-
 import { requiredCompensations } from './saga-compensation.ts';
+import { ignoresLimits, type SagaPivot, sagaPivotOf } from './saga-pivot.ts';
 import { awaitedResult } from './saga-results.ts';
 import { notBeforeOf, retriesOf } from './saga-retries.ts';
 import {
@@ -62,7 +62,10 @@ export function nextPrepared(view: SagaView, nowMs: number): NextActions {
 export function nextSubmitted(view: SagaView, nowMs: number): NextActions {
   const done = everyAction(view, (row) => effectiveStatus(view, row) === 'succeed');
   if (done) return decide(view, { to: 'succeed' });
-  const reason = abortReason(view, nowMs);
+  const pivot = sagaPivotOf(view.transaction);
+  if (pivot !== undefined && awaitsPivot(view, pivot)) return resolvePivot(view, nowMs, pivot);
+  const isPastPivot = pivot?.state.kind === 'done';
+  const reason = isPastPivot ? undefined : (pivot?.pendingRollback ?? abortReason(view, nowMs));
   if (reason !== undefined) {
     return decide(view, { to: 'aborting', reason, compensate: requiredCompensations(view) });
   }
@@ -75,13 +78,38 @@ export function nextSubmitted(view: SagaView, nowMs: number): NextActions {
   }
   const { definition, state } = view.transaction;
   const deadlineMs =
-    definition.timeoutMs === undefined ? undefined : state.createTimeMs + definition.timeoutMs;
+    definition.timeoutMs === undefined || isPastPivot
+      ? undefined
+      : state.createTimeMs + definition.timeoutMs;
   const isCommitted = (step: number): boolean =>
     progressOf(view, actionRow(step)).status === 'succeed';
   return drive(view, nowMs, { candidates, adjacency: view.predecessors, isCommitted, deadlineMs });
 }
 
+/** Nothing else starts while a rollback is pending, or before the pivot's result is committed. */
+function awaitsPivot(view: SagaView, pivot: SagaPivot): boolean {
+  return (
+    pivot.state.kind === 'in_doubt' &&
+    (ignoresLimits(pivot) || hasUncommittedResult(view, pivot.row))
+  );
+}
+
+function resolvePivot(view: SagaView, nowMs: number, { row }: SagaPivot): NextActions {
+  const actions = drive(view, nowMs, {
+    candidates: [row],
+    adjacency: [],
+    isCommitted: () => true,
+    deadlineMs: undefined,
+  });
+  return view.uncommittedResults.length === 0
+    ? actions
+    : { ...actions, record: recordOf(view, undefined) };
+}
+
 export function nextAborting(view: SagaView, nowMs: number): NextActions {
+  // Only a restore can put the pivot in doubt after the decision.
+  const pivot = sagaPivotOf(view.transaction);
+  if (pivot?.state.kind === 'in_doubt') return resolvePivot(view, nowMs, pivot);
   const { branches, repairs } = view.transaction.state;
   const needsNoCompensation = (step: number): boolean =>
     branches[compensateRow(step)]?.isUndoRequired !== true;
@@ -162,7 +190,8 @@ function drive(view: SagaView, nowMs: number, direction: Direction): NextActions
       blocked = true;
       continue;
     }
-    const awaited = hasStepOptions ? awaitedResult(view, row) : undefined;
+    const awaited =
+      hasStepOptions && direction.adjacency.length > 0 ? awaitedResult(view, row) : undefined;
     if (awaited !== undefined) {
       blocked ||= awaited === 'commit';
       continue;

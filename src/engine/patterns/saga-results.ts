@@ -39,6 +39,7 @@ import {
   hasUncommittedResult,
   isActionRow,
   progressOf,
+  reachableFrom,
   type SagaView,
   stepOfRow,
 } from './saga-view.ts';
@@ -130,7 +131,7 @@ export function inputsProblem(
   for (const [step, all] of inputs) {
     const fields = fieldsOf(input.payloads?.[step] ?? new Uint8Array());
     if (fields === undefined) return `payloads[${step}] must be a JSON object to take inputs`;
-    const earlier = stepsBefore(step, predecessors);
+    const earlier = reachableFrom(step, predecessors);
     const compensatePayload = input.options.extensions?.steps?.[step]?.compensatePayload;
     const undoFields =
       (compensatePayload !== undefined && fieldsOf(new TextEncoder().encode(compensatePayload))) ||
@@ -165,12 +166,6 @@ function sourceProblem(
   return [from.action, to.compensate, isForAction ? to.action : ''].some(isGrpc)
     ? 'needs JSON, but a step is called by gRPC'
     : undefined;
-}
-
-function stepsBefore(step: number, predecessors: readonly (readonly number[])[]): Set<number> {
-  const found = new Set(predecessors[step]);
-  for (const one of found) for (const before of predecessors[one] ?? []) found.add(before);
-  return found;
 }
 
 /** A payload that is empty or null stands for an empty object. */

@@ -148,8 +148,15 @@ export function predecessorsOf(saga: {
   return predecessors;
 }
 
+/** All steps before or after `step`, depending on the direction of `adjacency`. */
+export function reachableFrom(step: number, adjacency: Adjacency): ReadonlySet<number> {
+  const found = new Set(adjacency[step]);
+  for (const one of found) for (const next of adjacency[one] ?? []) found.add(next);
+  return found;
+}
+
 /** For each step, the steps that wait for it. */
-function successorsOf(predecessors: Adjacency): Adjacency {
+export function successorsOf(predecessors: Adjacency): Adjacency {
   const successors = predecessors.map((): number[] => []);
   for (const [step, before] of predecessors.entries()) {
     for (const number of before) successors[number]?.push(step);

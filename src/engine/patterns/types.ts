@@ -63,6 +63,12 @@ export interface RequestOutcome {
   readonly dueMs?: number;
 }
 
+export interface CallOverrides {
+  readonly op?: string;
+  readonly payload?: Uint8Array;
+  readonly outcomeRule?: OutcomeRule;
+}
+
 /** All that docs/protocol.md §5 says about one transaction type. All functions are pure. */
 export interface Pattern {
   /** Rejects input that could never finish (docs/protocol.md §12.13). */
@@ -82,10 +88,7 @@ export interface Pattern {
   /** The row that compensates `row`, if its result arrives during the rollback. */
   compensationOf(transaction: Transaction, row: number): number | undefined;
   /** How a row is called, if not as its definition says. */
-  callOf?(
-    transaction: Transaction,
-    row: number,
-  ): { readonly op?: string; readonly payload?: Uint8Array; readonly outcomeRule?: OutcomeRule };
+  callOf?(transaction: Transaction, row: number): CallOverrides;
   /** Handles a client's abort. Absent or undefined: the transaction cannot be aborted (now). */
   abort?(stored: Transaction, request: AbortRequest, timeMs: number): RequestOutcome | undefined;
   /**

@@ -29,7 +29,6 @@ import {
   type WorkflowEnd,
 } from '../transaction/index.ts';
 import { CALLBACK_ROW } from './attempts.ts';
-import { isDurable } from './journal.ts';
 import {
   addRows,
   appendRows,
@@ -37,6 +36,7 @@ import {
   hasPayload,
   SHORT_RESULT_BYTES_MAX,
 } from './registered-rows.ts';
+import { isDurable } from './row-kinds.ts';
 import type { RequestOutcome } from './types.ts';
 import { acquireLease, extendLease, fence, releaseLease } from './workflow-lease.ts';
 

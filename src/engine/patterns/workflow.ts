@@ -22,8 +22,8 @@ import type {
 } from '../transaction/index.ts';
 import { CALLBACK_ROW, callbackRow, recordedResults, uncommittedResultsOf } from './attempts.ts';
 import { DURABLE } from './durable.ts';
-import { isDurable } from './journal.ts';
 import { type CreationContext, NO_ORDERS, newTransaction } from './new-transaction.ts';
+import { isDurable } from './row-kinds.ts';
 import type { NextActions, Pattern, UncommittedProgress } from './types.ts';
 import { callbackOf, validateWorkflow } from './workflow-input.ts';
 import { acquireLease, leasedUntilMs } from './workflow-lease.ts';

@@ -18,7 +18,16 @@ import {
   targetOfRow,
 } from '../descriptions/index.ts';
 import { isHeld as awaitsRelease } from '../execution/index.ts';
-import { committedSteps, isDurable, isRunning, openTimers } from '../patterns/index.ts';
+import {
+  awaitedPivotRow,
+  committedSteps,
+  effectsOf,
+  ignoresLimits,
+  isDurable,
+  isRunning,
+  openTimers,
+  sagaPivotOf,
+} from '../patterns/index.ts';
 import { limitText, type TransactionWait } from '../targets/index.ts';
 import {
   awaitsOperator,
@@ -29,7 +38,7 @@ import {
   stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
-import { errorTexts, rollbackText, rowName, spanText, TYPE_NAMES } from './phrases.ts';
+import { effectsText, errorTexts, rollbackText, rowName, spanText, TYPE_NAMES } from './phrases.ts';
 
 /** Why calls are held back. In the post-restore quarantine, the cluster calls no service. */
 export type Hold =
@@ -83,17 +92,26 @@ export function explain(transaction: Transaction, queryContext: QueryContext): E
   const { nowMs } = queryContext;
   const subject = `The ${TYPE_NAMES[type]}${quoted(nameOfTransaction(transaction.definition))}`;
   if (isFinal(status))
-    return { cause: 'finished', sentence: `${subject} ${endText(transaction, nowMs)}.` };
+    return {
+      cause: 'finished',
+      sentence: `${subject} ${endText(transaction, nowMs)}.${status === 'failed' ? effectsText(transaction.state.gid, effectsOf(transaction)) : ''}`,
+    };
   const { event, ...wait } = waitOf(transaction, queryContext);
   const { waitsFor, untilMs, unblock } = wait;
-  const clauses = [
-    `${subject} ${status === 'aborting' ? 'is rolling back and ' : ''}waits for ${waitsFor}`,
-  ];
+  const clauses = [`${subject} ${directionText(transaction)}waits for ${waitsFor}`];
   if (event !== undefined && untilMs !== undefined) {
     clauses.push(`${event} ${untilMs > nowMs ? `in ${spanText(untilMs - nowMs)}` : 'now'}`);
   }
   clauses.push(unblock === undefined ? 'nothing needs to be done' : `it continues when ${unblock}`);
   return { ...wait, sentence: `${clauses.join('; ')}.` };
+}
+
+function directionText(transaction: Transaction): string {
+  const pivot = sagaPivotOf(transaction);
+  if (pivot?.state.kind === 'done') return 'is past its pivot, so it can only go forward, and ';
+  if (ignoresLimits(pivot) || awaitedPivotRow(transaction.state) !== undefined)
+    return 'must learn the outcome of a pivot before it undoes anything, and ';
+  return transaction.state.status === 'aborting' ? 'is rolling back and ' : '';
 }
 
 function quoted(name: string | undefined): string {
@@ -264,7 +282,9 @@ function withAlternatives({ definition, state }: Transaction, wait: Wait): Wait 
   const { timeoutMs } = definition;
   const isTimed = isDurable({ definition })
     ? isRunning(state)
-    : state.type === 'saga' && state.status === 'submitted';
+    : state.type === 'saga' &&
+      state.status === 'submitted' &&
+      !ignoresLimits(sagaPivotOf({ definition, state }));
   if (!isTimed || timeoutMs === undefined) return wait;
   const untilMs = state.createTimeMs + timeoutMs;
   if (wait.untilMs !== undefined && wait.untilMs < untilMs) return wait;

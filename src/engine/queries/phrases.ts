@@ -1,7 +1,9 @@
 // The phrases for explaining to an operator what a transaction waits for (explanation.ts).
 
 import {
+  ALL_STEPS,
   type BranchDefinition,
+  type Effect,
   parseServiceUrl,
   type TransactionType,
 } from '../transaction/index.ts';
@@ -21,6 +23,20 @@ export function rowName(branch: BranchDefinition | undefined): string {
   if (branch.op === 'callback') return 'the callback';
   if (branch.op === 'resume') return 'its program';
   return `${branch.op === 'compensate' ? 'compensation' : branch.op} ${branch.branchId}`;
+}
+
+const EFFECTS_NAMED_MAX = 5;
+
+/** A sentence with a leading space, or nothing. `ownGid` is left out. */
+export function effectsText(ownGid: string, effects: readonly Effect[]): string {
+  if (effects.length === 0) return '';
+  const named = effects
+    .slice(0, EFFECTS_NAMED_MAX)
+    .map(
+      ({ gid, step, state }) =>
+        `${step === ALL_STEPS ? 'steps' : step}${gid === ownGid ? '' : ` of ${gid}`} (${state.replace('_', ' ')})`,
+    );
+  return ` Not undone: ${named.join(', ')}${effects.length > named.length ? ' and more' : ''}.`;
 }
 
 const SUCCESS = 'the service responds with a success';
@@ -48,7 +64,7 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
     'a worker gets through it, or the workflow is aborted',
   ],
   outcome_unknown: [
-    'has an unknown outcome, and its idempotency key cannot be used again',
+    'has an unknown outcome, and cannot be repeated safely',
     'an operator asks the provider, and records the outcome',
   ],
   nondeterminism: [

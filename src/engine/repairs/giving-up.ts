@@ -19,18 +19,27 @@ import {
   refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
-import { notUndone } from '../descriptions/index.ts';
-import { decide, forceStopped } from '../execution/index.ts';
+import { decide, forceStopped, withKeysUpdated } from '../execution/index.ts';
 import {
+  awaitedPivotRow,
   committedSteps,
   compensationsOfAnyLeader,
   createPatterns,
   hasOpenJoins,
+  ignoresLimits,
   isDurable,
+  notUndone,
   returnedText,
+  sagaPivotOf,
+  stepsOf,
 } from '../patterns/index.ts';
 import { isFromOldCluster, withAllStepsCompensated } from '../state/index.ts';
-import { type Decision, isFinal, type Transaction } from '../transaction/index.ts';
+import {
+  type BranchDefinition,
+  type Decision,
+  isFinal,
+  type Transaction,
+} from '../transaction/index.ts';
 
 const PATTERNS = createPatterns();
 
@@ -44,6 +53,16 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
     return impossible('only the client of a workflow can undo its steps');
   if (status === 'prepared' && stored.state.lineage?.hasReturned === true)
     return impossible(returnedText(stored));
+  const pivot = sagaPivotOf(stored);
+  if (pivot?.state.kind === 'done')
+    return impossible(
+      'it is too late: the pivot of this saga has succeeded, so it can only go forward; retry it, or correct or resolve its branch',
+    );
+  if (ignoresLimits(pivot))
+    return unchanged(
+      stored,
+      'its rollback is pending already, until the outcome of its pivot is known',
+    );
   const after = aborted(stored, context);
   if (after === undefined) {
     return impossible(
@@ -54,22 +73,35 @@ export function planAbort(stored: Transaction, context: RepairContext): Plan {
   if (risk !== undefined && context.jobId !== undefined) {
     return impossible(`${risk}; find that out, and abort it on its own`);
   }
+  return abortPlan(withKeysUpdated(context.state, after, context.timeMs), risk);
+}
+
+function abortPlan(after: Transaction, risk: string | undefined): Plan {
+  const { type, status } = after.state;
+  const isPending = status === 'submitted' || awaitedPivotRow(after.state) !== undefined;
   const undoRows = requiredUndoRows(after);
-  const compensated = undoRows
-    .filter(({ op, url }) => url !== '' || op === 'join')
-    .map(({ branchId }) => branchId);
-  const uncompensated = isDurable(stored)
-    ? notUndone(stored).filter((name) => !compensated.includes(name))
-    : undoRows.filter(({ url }) => url === '').map(({ branchId }) => branchId);
-  const undoneByWorker = isDurable(stored)
+  const compensated = undoRows.map(({ branchId }) => branchId);
+  const undone = new Set(compensated);
+  const pivots = stepsOf(after).filter(({ undo }) => undo.kind === 'pivot');
+  for (const { branchId } of pivots) undone.add(branchId);
+  const uncompensated = notUndone(after).filter((branchId) => !undone.has(branchId));
+  const undoneByWorker = isDurable(after)
     ? undoRows.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
     : [];
-  const committed = committedSteps(stored);
-  const summary = isFinal(after.state.status)
+  const committed = committedSteps(after);
+  const undo = `ran or may have run is undone in ${branchesText(compensated)}.`;
+  const onSuccess = type === 'saga' ? 'the saga goes forward' : 'it and the steps before it stay';
+  const rollback = isPending
+    ? `The rollback is pending until the outcome of a pivot is known. If that succeeds, ${onSuccess}. Otherwise, what ${undo}`
+    : `The ${type} is rolled back. What ${undo}`;
+  const summary = isFinal(status)
     ? `The ${type} fails at once, and none of its steps is called.`
-    : `The ${type} is rolled back. What ran or may have run is undone in ${branchesText(compensated)}.`;
+    : rollback;
   const warnings = [
     ...(risk === undefined ? [] : [`Find out first whether this is right: ${risk}.`]),
+    ...(isPending
+      ? ['A pivot may have been sent. Learning its outcome can repeat it, and it cannot be undone.']
+      : []),
     ...(uncompensated.length === 0
       ? []
       : [
@@ -105,7 +137,10 @@ function aborted(stored: Transaction, context: RepairContext): Transaction | und
     reason,
     compensate: compensationsOfAnyLeader(stored),
   };
-  return decide(stored, withAllStepsCompensated(state, stored, decision), timeMs);
+  // The keys show whether the old cluster may have sent the pivot. It may have had the submit too.
+  const submitted = status === 'prepared' ? decide(stored, { to: 'submitted' }, timeMs) : stored;
+  const current = withKeysUpdated(state, submitted, timeMs);
+  return decide(current, withAllStepsCompensated(state, stored, decision), timeMs);
 }
 
 /** Why the outcome may have been decided elsewhere, so that a job must not abort it (GU3). */
@@ -118,15 +153,25 @@ function riskOf(stored: Transaction, { state }: RepairContext): string | undefin
 }
 
 /** The branch rows (ops of branches) that the rollback must call. */
-function requiredUndoRows({ definition, state }: Transaction) {
-  return definition.branches.filter((_, row) => state.branches[row]?.isUndoRequired);
+function requiredUndoRows(after: Transaction): readonly BranchDefinition[] {
+  const { definition, state } = after;
+  const pending = new Set(state.status === 'submitted' ? compensationsOfAnyLeader(after) : []);
+  return definition.branches.filter(({ op, url }, row) => {
+    const { status, isUndoRequired } = state.branches[row] ?? {};
+    return (
+      status === 'prepared' &&
+      (isUndoRequired === true || pending.has(row)) &&
+      (url !== '' || op === 'join')
+    );
+  });
 }
 
 export function planForceStop(stored: Transaction, context: RepairContext): Plan {
   const { type, status, forced } = stored.state;
   if (forced !== undefined) return unchanged(stored, 'it was stopped already');
   if (isFinal(status)) return refuseAsEnded(stored);
-  const uncompensated = uncompensatedBranches(stored, context);
+  const after = forceStopped(stored, context, context);
+  const uncompensated = notUndone(after);
   const summary = forceStopSummary(stored);
   const warnings =
     uncompensated.length === 0
@@ -135,7 +180,6 @@ export function planForceStop(stored: Transaction, context: RepairContext): Plan
   if (type === 'tcc' || type === 'xa')
     warnings.push('Branches that are still open keep their reservations and locks.');
   if (type === 'msg') warnings.push('Whoever has not got the message yet never gets it.');
-  const after = forceStopped(stored, context, context.timeMs);
   return { kind: 'planned', after, summary, warnings, notUndone: uncompensated };
 }
 
@@ -146,26 +190,9 @@ function forceStopSummary(stored: Transaction): string {
     family.push(
       'Its running children are stopped in batches, and continue until then. Those that have returned succeed, and those that are rolling back go on.',
     );
-  if (lineage?.parent !== undefined)
-    family.push(
-      `This can roll back its parent ${lineage.parent.gid}, with all other children. To let the parent continue, settle the step with "assent txn resolve" instead.`,
-    );
-  return family.length === 0
+  return family.length === 0 && lineage?.parent === undefined
     ? `The ${type} ends as failed at once. No further call is made, and nothing is undone.`
-    : `The ${type} ends as failed at once, and its own steps are not undone. ${family.join(' ')}`;
-}
-
-/**
- * The branches that a force stop leaves without compensation, including those whose calls may have
- * been sent but are not recorded. For a message, any receiver may have been called.
- */
-function uncompensatedBranches(stored: Transaction, context: RepairContext): readonly string[] {
-  const { type, status } = stored.state;
-  if (type === 'msg' && status === 'submitted') {
-    return stored.definition.branches
-      .filter(({ op }) => op === 'action')
-      .map(({ branchId }) => branchId);
-  }
-  const isUndecidedSaga = type === 'saga' && status !== 'aborting';
-  return notUndone(isUndecidedSaga ? (aborted(stored, context) ?? stored) : stored);
+    : [`The ${type} ends as failed at once, and its own steps are not undone.`, ...family].join(
+        ' ',
+      );
 }

@@ -16,10 +16,12 @@ import { pauseOf, recordResult, TARGETS, targetAsOf, WorkflowDraft } from '../ex
 import {
   isDurable,
   isResolving,
+  keyedStateOf,
   leasedUntilMs,
   leaseHolder,
   replacementKey,
   retryNow,
+  sagaPivotOf,
   valuesNeededOf,
 } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
@@ -27,6 +29,7 @@ import {
   callTimeoutMs,
   type IdempotencyKey,
   isFinal,
+  isKeySent,
   isReadableJson,
   keyExpiresMs,
   keyTextOf,
@@ -43,9 +46,10 @@ const CHECK_PROVIDER_FIRST =
 /** The unfinished rows with an idempotency key whose call the provider may have received. */
 export function rowsInDoubt({ definition, state }: Transaction): readonly number[] {
   if (isFinal(state.status)) return [];
-  return state.branches.flatMap(({ key, status, isUndoRequired, attemptCount }, row) => {
+  return state.branches.flatMap((progress, row) => {
+    const { key, status, isUndoRequired, attemptCount } = progress;
     const isNeeded = definition.branches[row]?.op === 'action' || isUndoRequired;
-    const mayBeSent = key?.sinceMs !== undefined || attemptCount > 0;
+    const mayBeSent = keyedStateOf(progress).kind === 'in_doubt' || attemptCount > 0;
     return key !== undefined && status === 'prepared' && isNeeded && mayBeSent ? [row] : [];
   });
 }
@@ -78,19 +82,19 @@ export function planKeyedOutcome(
   const planned = (after: Transaction, summary: string): PlannedRepair => ({
     kind: 'planned',
     after: retryNow(withWorkerWoken(after, timeMs), timeMs),
-    summary: `The ${name}, with the key ${keyTextOf(stored, row)}, ${summary}`,
+    summary: `The ${name}${isKeySent(key) ? `, with the key ${keyTextOf(stored, row)},` : ''} ${summary}`,
     warnings: [CHECK_PROVIDER_FIRST],
     row,
   });
   if (outcome === 'not-done') {
     const next = isResolving(stored, row)
       ? 'is neither repeated nor compensated.'
-      : 'is sent with a new key.';
+      : `is sent ${isKeySent(key) ? 'with a new key' : 'again'}.`;
     return planned(withNewKey(stored, row, key, context), `had no effect, and ${next}`);
   }
   const isAction = stored.definition.branches[row]?.op === 'action';
   if (outcome === 'refused') {
-    if (!isAction || stored.state.type === 'msg')
+    if (!isAction || goesOnlyForward(stored))
       return impossible(`the ${name} cannot be refused; use not-done to send it with a new key`);
     const detail = attributionText('marked as refused', context);
     const after = withRowEnded(
@@ -115,9 +119,15 @@ export function planKeyedOutcome(
   };
   const plan = planned(
     withRowEnded(stored, row, 'succeed', result, timeMs),
-    'counts as a success.',
+    key.call.isPivot
+      ? 'counts as a success, which commits the steps before it.'
+      : 'counts as a success.',
   );
   return { ...plan, shapesCalls: isStepResult || values !== undefined };
+}
+
+function goesOnlyForward(stored: Transaction): boolean {
+  return stored.state.type === 'msg' || sagaPivotOf(stored)?.state.kind === 'done';
 }
 
 function outcomeRefusal(

@@ -25,7 +25,7 @@ import {
   unparked,
   withHold,
 } from '../execution/index.ts';
-import { retryNow } from '../patterns/index.ts';
+import { ignoresLimits, retryNow, sagaPivotOf } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
 import {
   hashPayload,
@@ -34,6 +34,7 @@ import {
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
+import { withFamily } from './family.ts';
 import { planAbort, planForceStop } from './giving-up.ts';
 import { planHeaders } from './headers.ts';
 import { planAddBranch, planRelease, planReverse } from './restored.ts';
@@ -47,14 +48,18 @@ import { hasStepOutcomes, openStepRows } from './steps.ts';
 const REPAIRS_KEPT = 8;
 const TEXT_BYTES_MAX = 512;
 const POSSIBLE_ROWS_MAX = 100;
+const MEMBERS_LISTED_MAX = 20;
+const MEMBER_GID_BYTES_MAX = 128;
 
 export function planRepair(
   stored: Transaction,
   request: RepairRequest,
   context: RepairContext,
 ): Plan {
-  const plan = planOf(stored, request, context);
-  if (plan.kind === 'refused' || plan.after === stored) return plan;
+  const own = planOf(stored, request, context);
+  if (own.kind === 'refused' || own.after === stored) return own;
+  const plan = withFamily(stored, request, own, context);
+  if (plan.kind === 'refused') return plan;
   const earlier = stored.state.repairs ?? [];
   const repair: Repair = {
     seq: (earlier.at(-1)?.seq ?? 0) + 1,
@@ -153,7 +158,10 @@ function planRetry(stored: Transaction, context: RepairContext): Plan {
       ? `It is tried again now, in ${branchesText(branchIds)}. A call that is running is not repeated.`
       : `It is due now, in ${branchesText(branchIds)}, but ${hold}.`;
   const isLimited =
-    state.type === 'saga' && state.status === 'submitted' && definition.options.retryLimit > 0;
+    state.type === 'saga' &&
+    state.status === 'submitted' &&
+    definition.options.retryLimit > 0 &&
+    !ignoresLimits(sagaPivotOf(stored));
   const warnings = isLimited
     ? ['The call counts towards retry_limit, at which the saga is rolled back.']
     : [];
@@ -234,6 +242,14 @@ export function repairReport(
     warnings: plan.warnings ?? [],
     compensated: counted(plan.compensated),
     notUndone: counted(plan.notUndone),
+    ...(plan.family && {
+      family: {
+        count: plan.family.length,
+        members: plan.family
+          .slice(0, MEMBERS_LISTED_MAX)
+          .map((one) => ({ ...one, gid: truncateText(one.gid, MEMBER_GID_BYTES_MAX) })),
+      },
+    }),
   };
 }
 

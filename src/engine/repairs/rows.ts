@@ -52,6 +52,7 @@ import {
 } from '../transaction/index.ts';
 import { mayHaveTakenEffect } from './effects.ts';
 import { planKeyedOutcome, queuedRows, refusalWhileInFlight, rowsInDoubt } from './keyed.ts';
+import { planSignalDiscard } from './signals.ts';
 import { planStepOutcome } from './steps.ts';
 
 /** Bounded, because every correction is stored with its payload (architecture.md P8). */
@@ -323,6 +324,7 @@ export function planResolve(
   resolution: Resolution,
   context: RepairContext,
 ): Plan {
+  if (resolution.op === 'signal') return planSignalDiscard(stored, resolution, context);
   const found = find(stored, resolution);
   if (found.kind === 'refused') return found;
   const { row, name } = found;

@@ -6,6 +6,7 @@ import { errorKindOf } from '../descriptions/index.ts';
 import {
   backoffOf,
   finalRowStatus,
+  mergeHeaders,
   nextAttempt,
   type Pattern,
   providerRequestOf,
@@ -59,6 +60,14 @@ export function branchCall(
   const overrides = pattern.callOf?.(transaction, row);
   const plain = overrides === undefined ? call : { ...call, ...overrides };
   const { key } = progressOf(transaction, row);
+  if (key?.call.deduplication !== undefined) {
+    const pivot = withExtensions(plain, transaction, row);
+    return {
+      ...pivot,
+      method: key.call.method,
+      headers: mergeHeaders(pivot.headers, key.call.headers ?? {}),
+    };
+  }
   if (key !== undefined) {
     const isFirst = key.sender === term;
     const { method, body, ...request } = providerRequestOf(transaction, row, key.call, isFirst);

@@ -376,7 +376,7 @@ export class Calls {
       capMs: this.#config.retryIntervalMsMax,
     });
     const computed =
-      request.plainMethod === undefined
+      progressOf(run.transaction, call.row).key === undefined
         ? plain
         : keyedResult(run.transaction, request, call, plain);
     const { attempt, retryAtMs } = computed;

@@ -30,6 +30,8 @@ export interface BranchCall {
   readonly principals?: readonly string[] | undefined;
   /** The service does not speak dtm's protocol: this method is used, and no query is added. */
   readonly plainMethod?: HttpMethod | undefined;
+  /** The method of a call with dtm's query, if it is not dtm's. */
+  readonly method?: HttpMethod | undefined;
   /** Other calls take values from this call's response, so more than a short prefix is kept. */
   readonly isSource?: boolean | undefined;
 }

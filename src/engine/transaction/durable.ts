@@ -47,6 +47,7 @@ export type WorkflowEvent =
       readonly body?: string | undefined;
       /** For a step in code: the URL of the service that it and its compensation call. */
       readonly service?: string | undefined;
+      readonly isReadOnly?: true | undefined;
     }
   /** A deploy has given a compensation to a step that was recorded without one. */
   | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }
@@ -60,6 +61,8 @@ export type WorkflowEvent =
       readonly name: string;
       readonly durationMs: number;
       readonly untilMs?: number;
+      /** The wait closes its repeatable signal, and takes only one that has arrived. */
+      readonly isClosing?: true;
     }
   /** Starts another workflow, whose end is the result. */
   | {
@@ -68,6 +71,7 @@ export type WorkflowEvent =
       readonly fingerprint: string;
       readonly start: ChildStart;
       readonly concurrency?: number | undefined;
+      readonly knowsEffects?: true | undefined;
     }
   /** Ends a step, or a wait whose signal the run has accepted. */
   | {
@@ -163,4 +167,8 @@ export interface Signal {
   readonly knowsGenerations?: true | undefined;
   /** The id of a repeatable signal, whose name ends in `#`. A retried request has the same id. */
   readonly id?: string | undefined;
+}
+
+export function isPivotEvent(event: WorkflowEvent): boolean {
+  return event.type === 'step' && event.provider?.isPivot === true;
 }

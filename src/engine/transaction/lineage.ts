@@ -31,6 +31,12 @@ export interface Lineage {
    * time (the timestamp in log entries) lagged wall-clock time.
    */
   readonly restored?: RestoredStart | undefined;
+  /** It failed after a restore, and the old cluster may have taken steps that its journal lacks. */
+  readonly mayLackSteps?: true | undefined;
+  /** A pivot of an earlier run has succeeded. */
+  readonly isPastPivot?: true | undefined;
+  /** How many signals of each name the earlier runs have rejected. */
+  readonly rejectedSignals?: readonly (readonly [name: string, count: number])[] | undefined;
 }
 
 /** How the start of a workflow relates to a restore from a backup. */
@@ -99,7 +105,34 @@ export interface RowDetails {
   readonly throttle?: Throttle | undefined;
   /** The outcome that an operator has given a step. A checkpoint turns it into a result. */
   readonly resolution?: StepResolution | undefined;
+  /** The step has no effect. Nodes before 0.22 keep this and the following, but ignore them. */
+  readonly isReadOnly?: true | undefined;
+  /** In a `join` row: the pivots of the child and of its descendants. */
+  readonly pivot?: PivotState | undefined;
+  /** In a `join` row: what remains of a child that has failed, or has passed a pivot. */
+  readonly effects?: readonly Effect[] | undefined;
+  /** In a `join` row: the parent's SDK reads `catchable` in the child's failure. */
+  readonly knowsEffects?: true | undefined;
+  /** In a saga's pivot: the reason of the rollback that waits for its outcome. */
+  readonly pendingRollback?: string | undefined;
+  /** The signal's sender has checked it against its schema, so no worker may reject it. */
+  readonly isValidated?: true | undefined;
+  /** The wait has closed its repeatable signal. */
+  readonly isClosing?: true | undefined;
 }
+
+/** `open`: a pivot may still succeed. `passed`: one has succeeded, or its outcome stays unknown. */
+export type PivotState = 'open' | 'passed';
+
+/** A step that has taken effect, or may have, and is not compensated. */
+export interface Effect {
+  readonly gid: string;
+  /** Its name in a workflow, or else its branch id. `ALL_STEPS` includes those of descendants. */
+  readonly step: string;
+  readonly state: 'done' | 'in_doubt';
+}
+
+export const ALL_STEPS = '*';
 
 export interface StepResolution {
   readonly status: 'succeed' | 'failed';

@@ -3,7 +3,7 @@
 // index of a branch row: one op of one branch.
 
 import { hashPayload } from './payloads.ts';
-import type { IdempotencyKey, Transaction } from './types.ts';
+import type { IdempotencyKey, ProviderCall, Transaction } from './types.ts';
 
 export const KEY_HEADER = 'Idempotency-Key';
 /** By default, a provider is assumed to remember an idempotency key for this long. */
@@ -13,6 +13,18 @@ export const LOOKUP_SETTLE_MS = 5 * 60_000;
 /** The placeholder for the action's key in a lookup URL, which asks for the action's outcome. */
 export const KEY_PLACEHOLDER = 'idempotency_key';
 export const PLACEHOLDERS = /\{(\w+)\}/g;
+
+/** A pivot behind a barrier is repeated for as long as a Redis barrier keeps its keys by default. */
+export const BARRIER_PIVOT: ProviderCall = {
+  isPivot: true,
+  deduplication: 'barrier',
+  lifetimeMs: 7 * 86_400_000,
+};
+
+/** Whether the key goes to the service. That of a pivot without `idempotency` does not. */
+export function isKeySent(key: IdempotencyKey | undefined): boolean {
+  return key !== undefined && key.call.deduplication === undefined;
+}
 
 /** Who may have sent a key. `IdempotencyKey.sender` is one of these, or a leader's Raft term. */
 export const SENDER = {

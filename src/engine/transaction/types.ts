@@ -96,6 +96,10 @@ export interface StepOptions {
   readonly compensateProvider?: ProviderCall;
   /** JSON. Absent: the compensation gets the payload of its action. */
   readonly compensatePayload?: string;
+  /** The step cannot be undone (patterns/pivots.ts). Requires cluster version 14. */
+  readonly isPivot?: true;
+  /** The step has no effect, so it needs no compensation. */
+  readonly isReadOnly?: true;
 }
 
 /**
@@ -119,6 +123,13 @@ export interface ProviderCall {
   readonly field?: OutcomeRule['field'] | undefined;
   /** The step is code that the worker runs, instead of an HTTP call. */
   readonly isCode?: true | undefined;
+  /** The step cannot be undone (patterns/pivots.ts). Requires cluster version 14. */
+  readonly isPivot?: true | undefined;
+  /**
+   * Set for a pivot that is called without a key, and says what makes a repeat safe. Its key only
+   * records whether it may have been sent.
+   */
+  readonly deduplication?: 'barrier' | 'none' | undefined;
   /** The inputs that appeared in the URL of a workflow's step before an operator replaced it. */
   readonly urlInputs?: readonly string[] | undefined;
 }

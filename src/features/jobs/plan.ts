@@ -9,14 +9,15 @@ export interface JobWork {
   readonly action: JobAction;
   /** Only for the action `release`, which resumes transactions that are on hold after a restore. */
   readonly release?: ReleaseOptions | undefined;
+  readonly rollBackParent?: boolean | undefined;
 }
 
 export function planJob(
   stored: Transaction,
-  { action, release = {} }: JobWork,
+  { action, release = {}, rollBackParent }: JobWork,
   repairContext: RepairContext,
 ): ReturnType<typeof planRepair> {
   return action === 'release'
     ? planBulkRelease(stored, release, repairContext)
-    : planRepair(stored, { action }, repairContext);
+    : planRepair(stored, { action, rollBackParent }, repairContext);
 }

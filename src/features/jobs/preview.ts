@@ -42,7 +42,12 @@ const encoder = new TextEncoder();
  */
 export async function previewJob(
   reader: () => StateReader,
-  { action, release, filter }: Pick<JobSpec, 'action' | 'release' | 'filter'>,
+  {
+    action,
+    release,
+    rollBackParent,
+    filter,
+  }: Pick<JobSpec, 'action' | 'release' | 'rollBackParent' | 'filter'>,
   repairContext: RepairContext,
   timeSlice: TimeSlice,
 ): Promise<JobPreview | undefined> {
@@ -71,7 +76,7 @@ export async function previewJob(
     for (const transaction of page.transactions) {
       await timeSlice.yieldIfOver();
       const { gid, type, status, createTimeMs } = transaction.state;
-      const plan = planJob(transaction, { action, release }, repairContext);
+      const plan = planJob(transaction, { action, release, rollBackParent }, repairContext);
       preview.count += 1;
       preview.newestMs = Math.max(preview.newestMs, Math.floor(createTimeMs));
       if (plan.kind === 'refused') addRefusal(preview, gid, plan.message);

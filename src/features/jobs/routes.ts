@@ -97,6 +97,7 @@ async function start(
     dryRun,
     oldClusterStoppedMs,
     includeWaiting,
+    rollBackParent,
     ...rawFilter
   } = input;
   checkFilter(rawFilter, all);
@@ -114,10 +115,20 @@ async function start(
     );
   }
   const scope = restored === undefined ? filter : limitToRestored(filter, restored.origin);
-  const preview = await previewOf({ id, action, release, filter: scope }, call);
+  const preview = await previewOf({ id, action, release, rollBackParent, filter: scope }, call);
   const { count, notUndoneCount, refusals, samples, newestMs, hash } = preview;
   const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
-  const spec = { id, action, release, filter, ratePerSecond, ...agreed, total: count, newestMs };
+  const spec = {
+    id,
+    action,
+    release,
+    rollBackParent,
+    filter,
+    ratePerSecond,
+    ...agreed,
+    total: count,
+    newestMs,
+  };
   const report = {
     count,
     notUndoneCount,
@@ -126,7 +137,7 @@ async function start(
     samples,
     planHash: hash,
   };
-  const key = previewKey(call.actor, { action, release, filter });
+  const key = previewKey(call.actor, { action, release, rollBackParent, filter });
   if (dryRun) {
     for (const name of action === 'retry' ? [] : [key, hash]) previews.set(name, preview);
     return { ...report, job: null, index: null };
@@ -189,6 +200,11 @@ function checkFilter(filter: JobSpec['filter'], all: boolean): void {
       'a job needs a filter, or "all": true for all unfinished transactions',
     );
   }
+  if (filter.outcome !== undefined)
+    throw new ApiError(
+      'BAD_REQUEST',
+      'a job changes only unfinished transactions, which have no outcome',
+    );
   const final = filter.statuses?.find((status) => status === 'succeed' || status === 'failed');
   if (final !== undefined) {
     throw new ApiError(
@@ -221,7 +237,7 @@ async function checkPathFilterIsSupported({ path }: JobSpec['filter'], call: Cal
 }
 
 async function previewOf(
-  spec: Pick<JobSpec, 'id' | 'action' | 'release' | 'filter'>,
+  spec: Pick<JobSpec, 'id' | 'action' | 'release' | 'rollBackParent' | 'filter'>,
   call: Call,
 ): Promise<JobPreview> {
   const timeSlice = requestSlice();

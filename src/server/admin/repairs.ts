@@ -139,9 +139,10 @@ function repairHandler(previews: Previews<string>) {
         'NOT_POSSIBLE',
         `outcome needs cluster version ${PROVIDERS_VERSION}; finalize the upgrade first`,
       );
-    const key = previewKey(call.actor, request);
+    const key = previewKey(call.actor, { ...request, rollBackParent: true });
     if (dryRun) {
-      const report = await reportOf(request, call);
+      // The preview shows what `rollBackParent` would allow.
+      const report = await reportOf({ ...request, rollBackParent: true }, call);
       if (action !== 'retry') previews.set(key, report.planHash);
       return { gid, action, ...report, index: null };
     }

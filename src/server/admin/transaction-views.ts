@@ -19,10 +19,15 @@ import {
 } from '../../engine/descriptions/index.ts';
 import { isHeld as awaitsRelease } from '../../engine/execution/index.ts';
 import {
+  effectsOf,
   isDurable,
+  isPivot,
   isTimer,
+  outcomeOf,
   rowOrderOf,
+  stepsOf,
   timerEndMs,
+  untakenSignals,
   valuesIn,
 } from '../../engine/patterns/index.ts';
 import { explain, holdOn, type QueryContext, rollbackText } from '../../engine/queries/index.ts';
@@ -30,6 +35,7 @@ import {
   awaitsOperator,
   awaitsPermit,
   hasPrefix,
+  isKeySent,
   keyTextOf,
   labelsOf,
   lastAttempt,
@@ -201,11 +207,25 @@ export function detailView(
             reason: reasonOf(forced.reason),
             notUndone: describeTransaction(transaction, nowMs).notUndone,
           },
+    ...remainsView(transaction),
     redacted: !visibility.texts,
     data: visibility.payloads ? { headers: options.branchHeaders, customData, result } : null,
     earlierRuns: earlierRunsView(transaction),
     ...rowsView(transaction, nowMs, visibility),
     nowMs,
+  };
+}
+
+function remainsView(
+  transaction: Transaction,
+): Pick<Detail, 'outcome' | 'effects' | 'untakenSignals'> {
+  const untaken = untakenSignals(transaction);
+  return {
+    ...(transaction.state.status === 'failed' && {
+      outcome: outcomeOf(transaction),
+      effects: effectsOf(transaction),
+    }),
+    ...(untaken.length > 0 && { untakenSignals: untaken }),
   };
 }
 
@@ -217,6 +237,7 @@ function rowsView(
   const { definition, state } = transaction;
   const orderOf = rowOrderOf(definition);
   const awaited = new Set([...awaitedRows(transaction, nowMs), ...openSteps(transaction)]);
+  const states = new Map(stepsOf(transaction).map((step) => [step.row, step.state.kind]));
   const rows: Row[] = [];
   let length = 0;
   for (let row = visibility.fromRow; ; row += 1) {
@@ -238,6 +259,7 @@ function rowsView(
       target: targetOfRow(transaction, row) || null,
       after,
       compensates,
+      stepState: states.get(row),
       ...progressView(progress, awaited.has(row), visibility),
       ...rowDetailsView(progress),
       ...(awaitsOperator(state) ? { nextTryMs: null } : {}),
@@ -270,7 +292,7 @@ function stepView(
   const { headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
   const extraInputs = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
   const progress = state.branches[row];
-  const hasIdempotencyKey = progress?.key !== undefined;
+  const hasIdempotencyKey = isKeySent(progress?.key);
   const isResult = isDurable({ definition }) && definition.branches[row]?.op === 'action';
   const name = nameOfStep({ definition, state }, row) ?? null;
   const isBranchId = isDurable({ definition }) && name === definition.branches[row]?.branchId;
@@ -290,6 +312,7 @@ function progressView(progress: Progress, awaited: boolean, visibility: Visibili
     // `wanted`: the row is a compensation that must be called.
     wanted: progress.isUndoRequired,
     committed: progress.isCommitted,
+    pivot: isPivot(progress) || undefined,
     createdMs: progress.createTimeMs,
     finishedMs: progress.finishTimeMs ?? null,
     nextTryMs: awaited && !awaitsPermit(progress) ? (progress.retryAtMs ?? null) : null,

@@ -223,12 +223,29 @@ function stepOf(
     compensateOutcome: rule('compensate_outcome'),
     inputs: inputsOf(texts('inputs'), `${step}.inputs`),
     compensateInputs: inputsOf(texts('compensate_inputs'), `${step}.compensate_inputs`),
+    isPivot: flagOf(raw['pivot'], `${step}.pivot`),
+    isReadOnly: flagOf(raw['read_only'], `${step}.read_only`),
   });
+  if (options.isPivot && (type !== 'saga' || options.isReadOnly))
+    throw new InvalidRequestError(
+      `${step}.pivot is only for a step of a saga that is not read-only`,
+    );
   const { inputs, compensateInputs, compensateOutcome } = options;
   if (type === 'saga' || (inputs ?? compensateInputs ?? compensateOutcome) === undefined)
     return options;
   throw new InvalidRequestError(
     `${step}: inputs, compensate_inputs and compensate_outcome are only for a saga`,
+  );
+}
+
+/** Takes no text, which dtm and older nodes would ignore. They reject a boolean. */
+function flagOf(value: unknown, field: string): true | undefined {
+  if (value === true) return true;
+  if ((value ?? false) === false) return undefined;
+  throw wrongType(
+    field,
+    `true or false, not text. If steps can only hold text, use ${OPTIONS_HEADER}`,
+    value,
   );
 }
 

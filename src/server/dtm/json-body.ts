@@ -186,6 +186,8 @@ export const STEP_FIELDS: readonly string[] = [
   'inputs',
   'compensate_inputs',
   'idempotency',
+  'pivot',
+  'read_only',
   ...PROVIDER_FIELDS,
 ];
 

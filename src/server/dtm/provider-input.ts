@@ -3,6 +3,7 @@
 
 import { randomUUID } from 'node:crypto';
 import {
+  BARRIER_PIVOT,
   isHttpUrl,
   isJsonPointer,
   KEY_PLACEHOLDER,
@@ -249,6 +250,23 @@ export function workflowCompensationOf(undo: JsonObject, path: string, url: stri
     inputs: inputs.size === 0 ? undefined : Object.fromEntries(inputs),
   };
   return bounded(call, path);
+}
+
+/** A pivot without a key. The cluster stores its request, to repeat it. @throws InvalidRequestError */
+export function unkeyedPivotOf(event: JsonObject, path: string, url: string): ProviderCall {
+  if (url === '')
+    return {
+      ...BARRIER_PIVOT,
+      isCode: true,
+      deduplication: event['barrier'] === true ? 'barrier' : 'none',
+    };
+  const { method } = providerCallOf({ idempotency: {}, holder: event, path });
+  const refusedBy: unknown = event['refused_by'] ?? [];
+  const isStatus = (one: unknown): one is number =>
+    typeof one === 'number' && one >= 400 && one < 600;
+  if (!Array.isArray(refusedBy) || !refusedBy.every(isStatus))
+    throw wrongType(`${path}.refused_by`, 'a list of statuses from 400 to 599', refusedBy);
+  return bounded({ ...BARRIER_PIVOT, method, refusedBy, headers: headersOf(event, path) }, path);
 }
 
 /** For a step without a URL, which the worker runs as its own code. */

@@ -21,7 +21,12 @@ import { wellFormed } from '../listener/text.ts';
 import { childGidOf, type ParentRun } from './child-gid.ts';
 import { checkBytes, type InputLimits } from './input-limits.ts';
 import { parseJson, wrongType } from './json-body.ts';
-import { checkObjectPayload, workflowActionOf, workflowCompensationOf } from './provider-input.ts';
+import {
+  checkObjectPayload,
+  unkeyedPivotOf,
+  workflowActionOf,
+  workflowCompensationOf,
+} from './provider-input.ts';
 import { traceOf } from './stack-input.ts';
 import { checkBranchUrl, checkRunId } from './validation.ts';
 
@@ -161,6 +166,7 @@ function callbacksOf(list: readonly unknown[]): readonly string[] {
 const START_EVENTS = [
   'step',
   'keyed_step',
+  'pivot_step',
   'compensation',
   'cleanup',
   'child',
@@ -168,6 +174,7 @@ const START_EVENTS = [
   'wait',
   'sleep_until',
   'wait_until',
+  'closing_wait',
 ] as const;
 const REPORT_EVENTS = [
   ...([
@@ -193,6 +200,10 @@ function nameWithOccurrenceOf(event: JsonFields): string {
 
 function eventOf(event: JsonFields, reader: WorkflowReader, parent: ParentRun): WorkflowEvent {
   const type = event.oneOf('type', ...START_EVENTS, ...REPORT_EVENTS);
+  if (event.has('pivot'))
+    throw new InvalidRequestError(
+      `${event.pathOf('pivot')} is no field; a pivot has the type pivot_step`,
+    );
   const startType = START_EVENTS.find((one) => one === type);
   return startType === undefined
     ? reportEventOf(event, reader.limits)
@@ -211,6 +222,16 @@ function startEventOf(
       return stepOf(event, nameOf(event), limits);
     case 'keyed_step':
       return idempotentStepOf(event, nameOf(event), limits);
+    case 'pivot_step':
+      return pivotOf(event, nameOf(event), limits);
+    case 'closing_wait':
+      if (!OCCURRENCE_SUFFIX.test(event.text('name')))
+        throw wrongType(
+          event.pathOf('name'),
+          'the slot of a repeatable signal',
+          event.text('name'),
+        );
+      return { type: 'wait', name: nameWithOccurrenceOf(event), durationMs: 1, isClosing: true };
     case 'compensation':
       return { type, name: nameOf(event), compensation: compensationOf(event, limits) };
     case 'cleanup':
@@ -324,6 +345,7 @@ function stepOf(event: JsonFields, name: string, limits: InputLimits): StepEvent
     fingerprint: event.text('fingerprint', FINGERPRINT_BYTES_MAX),
     compensation: event.has('compensation') ? compensationOf(event, limits) : undefined,
     ...serviceOf(event),
+    ...(event.isTrue('read_only') && { isReadOnly: true }),
   };
 }
 
@@ -336,10 +358,29 @@ function serviceOf(event: JsonFields): { readonly service?: string } {
   return { service };
 }
 
-function idempotentStepOf(event: JsonFields, name: string, limits: InputLimits): StepEvent {
+function pivotOf(event: JsonFields, name: string, limits: InputLimits): StepEvent {
+  if (event.has('compensation'))
+    throw new InvalidRequestError(
+      `${event.pathOf('compensation')} is not for a pivot, which cannot be undone`,
+    );
+  const step = idempotentStepOf(
+    event,
+    name,
+    limits,
+    event.has('idempotency') ? workflowActionOf : unkeyedPivotOf,
+  );
+  return { ...step, provider: { ...step.provider, isPivot: true } };
+}
+
+function idempotentStepOf(
+  event: JsonFields,
+  name: string,
+  limits: InputLimits,
+  actionOf = workflowActionOf,
+): StepEvent {
   // The action is validated first, because a client copies its options to the compensation, and an
   // error in them should name the action.
-  const provider = event.read((raw, path) => workflowActionOf(raw, path, urlOf(event)));
+  const provider = event.read((raw, path) => actionOf(raw, path, urlOf(event)));
   const body = event.text('payload', limits.transactionBytesMax);
   if (provider.encoding === 'form') checkObjectPayload(body, event.pathOf('payload'));
   const step = stepOf(event, name, limits);
@@ -375,6 +416,7 @@ function childOf(
       fingerprint,
       start: { gid, queryPrepared, customData, options },
       concurrency,
+      ...(event.isTrue('knows_effects') && { knowsEffects: true }),
     };
   } catch (error) {
     if (!(error instanceof InvalidRequestError)) throw error;

@@ -129,8 +129,8 @@ export class WorkflowRequests {
 
   /**
    * Checks URLs against the egress policy. The worker calls the steps itself, so only the URLs that
-   * the cluster calls are checked: children's callbacks, compensations, and steps with both an
-   * idempotency key and a compensation, which a rollback may repeat.
+   * the cluster calls are checked: children's callbacks, compensations, and pivots and steps with
+   * both an idempotency key and a compensation, which a rollback may repeat.
    */
   #forbiddenUrlOf({ events }: Checkpoint): string | undefined {
     for (const event of events) {
@@ -138,10 +138,13 @@ export class WorkflowRequests {
         const refusal = forbiddenUrlOf(this.#egress, { ...event.start, type: 'workflow' });
         if (refusal !== undefined) return `the child of step ${event.name}: ${refusal}`;
       }
-      if (!('compensation' in event) || event.compensation === undefined) continue;
-      const refusal = this.#egress.refusalOfUrl(event.compensation.url);
+      if (!('compensation' in event)) continue;
+      const refusal = event.compensation && this.#egress.refusalOfUrl(event.compensation.url);
       if (refusal !== undefined) return `the compensation of step ${event.name} ${refusal}`;
-      const isRepeated = event.type === 'step' && event.provider !== undefined;
+      const isRepeated =
+        event.type === 'step' &&
+        event.provider !== undefined &&
+        (event.compensation ?? event.provider.isPivot) !== undefined;
       const actionRefusal = isRepeated ? this.#egress.refusalOfUrl(event.url) : undefined;
       if (actionRefusal !== undefined) return `step ${event.name} ${actionRefusal}`;
     }

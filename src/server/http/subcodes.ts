@@ -27,7 +27,7 @@ const WORKFLOW_SUBCODES: readonly (readonly [RegExp, Subcode])[] = [
     'OTHER_WORKFLOW',
   ],
   [/^this workflow has another callback URL/, 'OTHER_CALLBACK'],
-  [/^the workflow (?:is being rolled back|has ended as |has timed out)/, 'SIGNAL_LATE'],
+  [/^the workflow (?:is being rolled back|has ended as |has timed out|has closed )/, 'SIGNAL_LATE'],
   [/^the wait for the signal \S+ has timed out/, 'SIGNAL_LATE'],
   [/^the signal \S+ was sent before with /, 'SIGNAL_CONFLICT'],
   [/^the workflow has rejected this signal: /, 'SIGNAL_REJECTED'],

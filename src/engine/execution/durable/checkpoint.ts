@@ -39,11 +39,9 @@ import {
 } from '../../patterns/index.ts';
 import {
   type Checkpoint,
-  type Compensation,
   error,
   isFinal,
   nameOfTransaction,
-  type ProviderCall,
   SENDER,
   stepNameOf,
   success,
@@ -52,17 +50,20 @@ import {
 } from '../../transaction/index.ts';
 import { type LogTime, needsCompensationAfterRefusal, WorkflowDraft } from './draft.ts';
 import { recordLostRun, scheduleLostRunBackoff } from './lost-runs.ts';
+import {
+  addCleanup,
+  addCompensation,
+  type BeginEventType,
+  begin,
+  type Event,
+} from './new-steps.ts';
 import { applyResolutions } from './resolutions.ts';
-import { prepareWait } from './signal-slots.ts';
+import { rejectSignal, unreadSignalProblem } from './signal-rejections.ts';
 import { recordTrace } from './stack-traces.ts';
 import { fireTimers } from './timers.ts';
 
 const ERROR_BACKOFF_MS_MAX = 5 * 60_000;
 const OLD_CLIENT = 'this workflow has continued as new, which needs a client of 0.18 or later';
-const TIMER_MS_MAX = 3_650 * 86_400_000;
-
-type Event<Type extends WorkflowEvent['type']> = WorkflowEvent & { readonly type: Type };
-
 /**
  * The result does not say whether the run got the lease: the caller reads that from the state.
  * Losing the race for the lease is not an error.
@@ -83,6 +84,8 @@ export function recordCheckpoint(
   }
   if (isStale(stored, checkpoint)) return { result };
   const draft = new WorkflowDraft(stored, at);
+  const unread = unreadSignalProblem(draft, events);
+  if (unread !== undefined) return { result: error(unread) };
   for (const event of events) {
     const problem = record(draft, event);
     if (problem !== undefined) return { result: error(problem) };
@@ -201,8 +204,6 @@ function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined 
   }
 }
 
-type BeginEventType = 'step' | 'sleep' | 'wait' | 'child';
-
 /** Records nothing that could escape a rollback's compensations (CP2). */
 function recordProgress(
   draft: WorkflowDraft,
@@ -238,60 +239,6 @@ function recordProgress(
   }
 }
 
-function begin(draft: WorkflowDraft, event: Event<BeginEventType>): string | undefined {
-  const { name } = event;
-  if (draft.find(name, 'action', 'sleep', 'wait', 'child', 'compensate', 'rollback') >= 0)
-    return `step ${name} is recorded already`;
-  if (event.type === 'child') {
-    const { fingerprint: data, start, concurrency } = event;
-    draft.add({ op: 'join', name, details: { child: start.gid, concurrency } });
-    draft.add({ op: 'child', name, data, details: { child: start.gid } });
-    return undefined;
-  }
-  if (event.type !== 'step') return beginTimer(draft, event);
-  const { compensation, provider, fingerprint, body = '' } = event;
-  const problem = compensation && keyMismatchOf(name, provider, compensation);
-  if (problem !== undefined) return problem;
-  const service = event.service ?? workerUrlOf(draft);
-  if (compensation !== undefined) appendCompensation(draft, name, compensation, service);
-  const data = provider === undefined ? fingerprint : `${fingerprint}\n${body}`;
-  draft.add({ op: 'action', name, url: event.url || service, data, provider });
-  return undefined;
-}
-
-function beginTimer(draft: WorkflowDraft, event: Event<'sleep' | 'wait'>): string | undefined {
-  const { type: op, name, durationMs, untilMs } = event;
-  const { timeMs, aheadOfWallMs = 0 } = draft.at;
-  const intervalMs =
-    untilMs === undefined ? durationMs : Math.max(1, untilMs + aheadOfWallMs - timeMs);
-  if (intervalMs > TIMER_MS_MAX) return `step ${name}: its date is more than ten years ahead`;
-  draft.add({ op, name, intervalMs });
-  return op === 'wait' ? prepareWait(draft, name) : undefined;
-}
-
-/**
- * Registers a cleanup: a compensation without a step (`flow.onRollback`). It replaces one of the
- * same name that was inherited from an earlier generation.
- */
-function addCleanup(draft: WorkflowDraft, event: Event<'cleanup'>): string | undefined {
-  const { name, compensation } = event;
-  const row = draft.find(name, 'action', 'sleep', 'wait', 'child', 'compensate', 'rollback');
-  const details = { isCleanup: true } as const;
-  const isCode = compensation.url === '';
-  const call = {
-    op: isCode ? 'rollback' : 'compensate',
-    url: compensation.url || workerUrlOf(draft),
-  } as const;
-  if (row < 0) draft.add({ ...call, name, data: compensation.payload, details });
-  else if (draft.progressOf(row)?.details?.isCleanup !== true)
-    return `step ${name} is recorded already`;
-  else if (draft.progressOf(row)?.details?.isInherited === true) {
-    draft.redefine(row, call, compensation.payload);
-    draft.change(row, { details });
-  }
-  return undefined;
-}
-
 /**
  * Prepares for continue-as-new. continuation.ts then starts the next generation, unless the worker
  * must first run a compensation that is code.
@@ -325,55 +272,6 @@ function endExhaustedSteps(draft: WorkflowDraft, events: readonly WorkflowEvent[
   return hasFailedExhaustedStep;
 }
 
-/**
- * Checks that a step and its compensation agree in having an idempotency key, and in being calls or
- * code. Whoever runs the compensation must first be able to learn the action's outcome.
- */
-function keyMismatchOf(
-  name: string,
-  action: ProviderCall | undefined,
-  { provider }: Compensation,
-): string | undefined {
-  if ((action === undefined) !== (provider === undefined))
-    return `step ${name} and its compensation must both have an idempotency key, or neither`;
-  return action?.isCode === provider?.isCode
-    ? undefined
-    : `step ${name} has an idempotency key, so it and its compensation must both be calls, or both be code`;
-}
-
-/** Errors of a code step are attributed to the worker's URL, unless the step names a service. */
-function workerUrlOf(draft: WorkflowDraft): string {
-  return draft.rows[CALLBACK_ROW]?.url ?? '';
-}
-
-function appendCompensation(
-  draft: WorkflowDraft,
-  name: string,
-  { url, payload, provider }: Compensation,
-  service: string,
-): void {
-  if (url === '') draft.add({ op: 'rollback', name, url: service, provider });
-  else draft.add({ op: 'compensate', name, url, data: payload, provider });
-}
-
-/** Adds a compensation to a step that was recorded without one. In a rollback it is due at once. */
-function addCompensation(draft: WorkflowDraft, event: Event<'compensation'>): string | undefined {
-  const { name, compensation } = event;
-  const step = draft.progressOf(draft.find(name, 'action'));
-  if (step === undefined) return `step ${name} is not recorded`;
-  if (draft.find(name, 'compensate', 'rollback') >= 0)
-    return `step ${name} has a compensation already`;
-  const problem = keyMismatchOf(name, step.key?.call, compensation);
-  if (problem !== undefined) return problem;
-  appendCompensation(draft, name, compensation, draft.rows[draft.find(name, 'action')]?.url ?? '');
-  const { status } = draft.state;
-  const isUndone = status === 'aborting' && step.isCommitted !== true;
-  const isGivenUp = status === 'submitted' || step.details?.isExhausted === true;
-  if (isUndone || (isGivenUp && needsCompensationAfterRefusal(step)))
-    draft.change(draft.rows.length - 1, { isUndoRequired: true });
-  return undefined;
-}
-
 /** A result is also recorded in a rollback, where a compensation in code may need it. */
 function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string | undefined {
   const { name, status, data, nowMs } = event;
@@ -395,7 +293,9 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
 function mayFollowRollbackRetry(draft: WorkflowDraft, row: number): boolean {
   const { key } = draft.progressOf(row) ?? {};
   if (key?.closedMs === undefined || draft.at.timeMs < key.closedMs) return false;
-  return firstOnlyRefusalsOf(key.call).length > 0;
+  return key.call.deduplication === 'barrier'
+    ? key.call.isCode !== true
+    : firstOnlyRefusalsOf(key.call).length > 0;
 }
 
 function recordAttempt(
@@ -419,15 +319,6 @@ function recordAttempt(
     draft.recordAttempt(row, { outcome, detail, durationMs, intervalMs });
     recordTrace(draft, row, event.trace);
   }
-  return undefined;
-}
-
-function rejectSignal(draft: WorkflowDraft, { name, detail }: Event<'reject'>): string | undefined {
-  if (!draft.hasSignal(name)) return `the signal ${name} has not arrived`;
-  const row = draft.find(name, 'signal');
-  draft.change(row, { status: 'prepared' });
-  draft.recordAttempt(row, { outcome: 'failure', detail, durationMs: 0, intervalMs: 0 });
-  draft.close(row, 'failed');
   return undefined;
 }
 

@@ -7,6 +7,10 @@
 import { bytesOfBase64 } from '../../commands/index.ts';
 import {
   committedSteps,
+  EFFECTS_MAX,
+  effectsOf,
+  notUndone,
+  pivotStateOf,
   REGISTERED_BYTES_MAX,
   SHORT_RESULT_BYTES_MAX,
 } from '../../patterns/index.ts';
@@ -21,10 +25,12 @@ import { WorkflowDraft } from './draft.ts';
 const UNRECORDED = '!unrecorded: the results of a workflow have at most 4 MiB together';
 const REASON_CHARS_MAX = 1_024;
 const COMMITTED_STEPS_LISTED_MAX = 20;
+const EFFECTS_LISTED_MAX = 20;
 
 /** The part of the transaction table through which a workflow changes its relatives. */
 export interface Relatives {
   readonly isBudgetSpent: boolean;
+  readonly storesEffects: boolean;
   load(gid: string): Transaction | undefined;
   loadIfIntact(gid: string): Transaction | undefined;
   save(before: Transaction, after: Transaction): void;
@@ -39,49 +45,79 @@ export function reportToParent(
   const { status, lineage } = after.state;
   const hasEnded = isFinal(status) && !(before !== undefined && isFinal(before.state.status));
   const hasReturned = lineage?.hasReturned !== before?.state.lineage?.hasReturned;
-  if (lineage?.parent === undefined || !(hasEnded || hasReturned)) return;
+  if (lineage?.parent === undefined) return;
+  const pivot = pivotStateOf(after.state);
+  const hasPivotChanged = pivot !== (before && pivotStateOf(before.state));
+  if (!hasEnded && !hasReturned && !hasPivotChanged) return;
   const parent = table.load(lineage.parent.gid);
-  if (parent !== undefined && !isFinal(parent.state.status) && awaits(parent, after))
-    table.save(parent, withReport(parent, after, timeMs));
+  if (parent === undefined || isFinal(parent.state.status)) return;
+  const join = rowOf(parent, after, 'join');
+  if (parent.state.branches[join]?.status !== 'prepared') return;
+  const draft = new WorkflowDraft(parent, { timeMs, term: 0 });
+  if (hasPivotChanged) draft.addDetails(join, { pivot });
+  if (hasEnded || hasReturned) report(draft, join, after, table.storesEffects);
+  table.save(parent, draft.transaction);
 }
 
-function awaits({ definition, state }: Transaction, child: Transaction): boolean {
-  const branchId = child.state.lineage?.parent?.branchId;
-  return definition.branches.some(
+function rowOf(
+  { definition, state }: Transaction,
+  child: Transaction,
+  op: 'child' | 'join',
+): number {
+  const { gid, lineage } = child.state;
+  return definition.branches.findIndex(
     (one, row) =>
-      one.op === 'join' && one.branchId === branchId && state.branches[row]?.status === 'prepared',
+      one.op === op &&
+      state.branches[row]?.details?.child === gid &&
+      one.branchId === lineage?.parent?.branchId,
   );
 }
 
-function withReport(parent: Transaction, child: Transaction, timeMs: number): Transaction {
-  const draft = new WorkflowDraft(parent, { timeMs, term: 0 });
-  const { gid, status, lineage, result } = child.state;
-  const rowOf = (op: 'child' | 'join'): number =>
-    draft.rows.findIndex(
-      (one, row) =>
-        one.op === op &&
-        draft.progressOf(row)?.details?.child === gid &&
-        one.branchId === lineage?.parent?.branchId,
-    );
-  const step = rowOf('child');
-  if (isFinal(status)) draft.close(rowOf('join'), 'succeed');
+function report(
+  draft: WorkflowDraft,
+  join: number,
+  child: Transaction,
+  storesEffects: boolean,
+): void {
+  const { status, result } = child.state;
+  const step = rowOf(draft.transaction, child, 'child');
+  const { pivot, knowsEffects } = draft.progressOf(join)?.details ?? {};
+  const isFailed = status === 'failed';
+  if (isFinal(status)) draft.close(join, 'succeed');
+  if (isFailed || pivot === 'passed') recordEffects(draft, join, child);
   // The failed child has left effects that a rollback of the parent cannot undo, so its step is
   // marked as never to be compensated.
   if (status === 'failed' && leavesEffects(child)) draft.change(step, { isCommitted: true });
   if (draft.isOpen(step) && draft.progressOf(step)?.details?.report === undefined) {
-    const isFailed = status === 'failed';
-    const data = isFailed ? failureOf(child) : bounded(draft, bytesOfBase64(result));
+    const data = isFailed
+      ? failureOf(child, storesEffects, knowsEffects)
+      : bounded(draft, bytesOfBase64(result));
     const payload = draft.addPayload(data);
     draft.addDetails(step, {
-      report: { status: isFailed ? 'failed' : 'succeed', atMs: timeMs, payload },
+      report: { status: isFailed ? 'failed' : 'succeed', atMs: draft.at.timeMs, payload },
       checkedForMs: checkedForParentMs(child),
     });
   }
-  return draft.transaction;
 }
 
+/** Once the parent has as many as a response shows, each further child adds one at most. */
+function recordEffects(draft: WorkflowDraft, join: number, child: Transaction): void {
+  const count = draft.state.branches.reduce(
+    (sum, { details }, row) => sum + (row === join ? 0 : (details?.effects?.length ?? 0)),
+    0,
+  );
+  const effects = effectsOf(child, Math.max(1, EFFECTS_MAX - count));
+  if (effects.length > 0) draft.addDetails(join, { effects });
+}
+
+/**
+ * Whether a fallback could repeat what remains of the child, so that its parent must not catch the
+ * failure. A step with neither a key nor a compensation does not count: it is usually a read.
+ */
 function leavesEffects(child: Transaction): boolean {
-  const { forced, lineage } = child.state;
+  const { forced, lineage, rollbackReason } = child.state;
+  if (lineage?.mayLackSteps === true && !rollbackReason.startsWith('failed: ')) return true;
+  if (notUndone(child, 'keyed').length > 0) return true;
   return (
     forced !== undefined || lineage?.generation !== undefined || committedSteps(child).length > 0
   );
@@ -94,14 +130,22 @@ function bounded(draft: WorkflowDraft, result: Uint8Array): Uint8Array | string 
 }
 
 /** A child's failure as JSON, with the fields that the API shows for a failed workflow. */
-function failureOf(child: Transaction): string {
+function failureOf(child: Transaction, storesEffects: boolean, knowsEffects = false): string {
   const { gid, rollbackReason, forced, lineage } = child.state;
-  const committed = committedSteps(child).slice(-COMMITTED_STEPS_LISTED_MAX).map(stepNameOf);
+  const isCatchable = !leavesEffects(child);
+  // An older SDK cannot catch a failure with effects, and an older node sees only `committed`.
+  const effects =
+    storesEffects && (knowsEffects || !isCatchable) ? effectsOf(child, EFFECTS_LISTED_MAX) : [];
+  const keyed = storesEffects ? [] : notUndone(child, 'keyed');
+  const committed = [...committedSteps(child), ...keyed]
+    .slice(-COMMITTED_STEPS_LISTED_MAX)
+    .map(stepNameOf);
   return JSON.stringify({
     gid,
     reason: rollbackReason.slice(0, REASON_CHARS_MAX),
     forced: forced === undefined ? undefined : true,
     committed: committed.length === 0 ? undefined : committed,
     generation: lineage?.generation,
+    ...(effects.length > 0 && { effects, catchable: isCatchable }),
   });
 }

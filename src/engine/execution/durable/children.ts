@@ -16,6 +16,7 @@ import {
   withReplayPlanned,
 } from '../../patterns/index.ts';
 import {
+  ALL_STEPS,
   error,
   isFinal,
   keyTextOf,
@@ -28,6 +29,7 @@ import { forceStopped } from '../force-stop.ts';
 import { restoredStartOf } from '../keys.ts';
 import { isParked } from '../parking.ts';
 import { isHeld, mayBeUncommitted, withHold } from '../uncertain.ts';
+import { parentRollbackReason } from './ancestors.ts';
 import { WorkflowDraft } from './draft.ts';
 
 /** Bounds the nesting of child workflows, which may be recursive. */
@@ -36,7 +38,7 @@ const DEPTH_MAX = 10;
 const NOTIFY_BATCH_SIZE = 32;
 
 type ChildEvent = WorkflowEvent & { readonly type: 'child' };
-type Context = Pick<OperationContext, 'table' | 'timeMs' | 'term' | 'clusterVersion'>;
+type Context = Pick<OperationContext, 'state' | 'table' | 'timeMs' | 'term' | 'clusterVersion'>;
 
 /**
  * Builds the child workflows whose steps are in the parent's branch rows from `firstRow` on,
@@ -158,9 +160,9 @@ export function notifyChildren(context: Context, stored: Transaction): void {
     draft.addDetails(row, { isTold: true });
     // The child has ended, or an operator has discarded it.
     if (child?.state.lineage?.parent?.gid !== stored.state.gid || isFinal(child.state.status))
-      draft.close(row, 'succeed');
+      closeUnreported(draft, row);
     else if (child.state.status === 'prepared') {
-      const after = isUndoRequired ? cancelled(context, child, stored) : succeeded(context, child);
+      const after = isUndoRequired ? cancelled(context, child) : succeeded(context, child);
       // Close the join now. Otherwise the child's report would close it, and write the parent
       // again.
       if (after.state.status === 'succeed') draft.close(row, 'succeed');
@@ -173,8 +175,15 @@ export function notifyChildren(context: Context, stored: Transaction): void {
   for (const [child, after] of changes) table.save(child, withHoldKept(child, after, timeMs));
 }
 
-function cancelled(context: Context, child: Transaction, parent: Transaction): Transaction {
-  const reason = `cancelled: its parent ${parent.state.gid} is being rolled back`;
+/** Closes the join of a child that will send no report, so nothing is known to be undone. */
+function closeUnreported(draft: WorkflowDraft, row: number): void {
+  const gid = draft.progressOf(row)?.details?.child ?? '';
+  draft.addDetails(row, { effects: [{ gid, step: ALL_STEPS, state: 'in_doubt' }] });
+  draft.close(row, 'succeed');
+}
+
+function cancelled(context: Context, child: Transaction): Transaction {
+  const reason = parentRollbackReason(child);
   return withReplayPlanned(child, rollingBack(child, reason, context.timeMs), context);
 }
 
@@ -188,7 +197,7 @@ function succeeded(context: Context, child: Transaction): Transaction {
 function endedAsOrphan(context: Context, child: Transaction): Transaction {
   const { hasReturned, parent } = child.state.lineage ?? {};
   if (hasReturned === true) return succeeded(context, child);
-  return forceStopped(child, { by: `its parent ${parent?.gid}`, reason: '' }, context.timeMs);
+  return forceStopped(child, { by: `its parent ${parent?.gid}`, reason: '' }, context);
 }
 
 /**

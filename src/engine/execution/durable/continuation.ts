@@ -14,6 +14,8 @@ import {
   isCompensation,
   isStep,
   pendingSignals,
+  pivotStateOf,
+  untakenSignals,
 } from '../../patterns/index.ts';
 import { gidProblem, INLINE_BYTES_MAX } from '../../state/index.ts';
 import {
@@ -21,6 +23,7 @@ import {
   type BranchProgress,
   branchIdOf,
   gidOfRun,
+  type Lineage,
   type Payload,
   SIGNAL_NUMBER_SEPARATOR,
   stepNameOf,
@@ -36,6 +39,8 @@ import { consumedSignalsOf, repeatableNameOf } from './signal-slots.ts';
  * does not become a large log entry.
  */
 const HISTORICAL_BYTES_MAX = 128 * 1024;
+
+const REJECTED_NAMES_MAX = 20;
 
 type Row = readonly [BranchDefinition, BranchProgress];
 
@@ -88,6 +93,8 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
       lineage: {
         parent: state.lineage?.parent,
         isOrphan: state.lineage?.isOrphan,
+        isPastPivot: pivotStateOf(state) === 'passed' || undefined,
+        rejectedSignals: rejectedSignalsOf(ended),
         generation,
         startMs: timeMs - aheadOfWallMs,
         restored: restoredStartOf(context.state, ended, state.branches.length),
@@ -95,6 +102,13 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
       branches: [callbackProgress, ...inherited.map(([, progress]) => progress)],
     },
   };
+}
+
+function rejectedSignalsOf(ended: Transaction): Lineage['rejectedSignals'] {
+  const names = untakenSignals(ended)
+    .filter(({ rejected }) => rejected > 0)
+    .slice(-REJECTED_NAMES_MAX);
+  return names.length === 0 ? undefined : names.map(({ name, rejected }) => [name, rejected]);
 }
 
 /** The unfinished rows that the next run inherits: joins, cleanups and due compensations (CN2). */

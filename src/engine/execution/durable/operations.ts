@@ -17,7 +17,10 @@ import {
   withReplayPlanned,
 } from '../../patterns/index.ts';
 import {
+  type Checkpoint,
   draftOf,
+  EVIDENCE_VERSION,
+  error,
   failure,
   isFinal,
   LONG_WORKFLOWS_VERSION,
@@ -31,6 +34,7 @@ import { applyOutcome, buildTransaction, load, type OperationContext } from '../
 import { withAuthorRecorded } from '../principals.ts';
 import { differingWork } from '../resubmit.ts';
 import { HELD_ERROR, isHeld } from '../uncertain.ts';
+import { withPivotChecked } from './ancestors.ts';
 import { recordCheckpoint } from './checkpoint.ts';
 import { newChildren } from './children.ts';
 import { continueAsNew } from './continuation.ts';
@@ -80,12 +84,11 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   const at = logTimeOf(context, rowsMax);
   let outcome =
     'checkpoint' in change
-      ? withAuthorRecorded(
-          context,
-          stored,
-          recordCheckpoint(stored, checkpointAsOf(change.checkpoint, context.clusterVersion), at),
-        )
-      : recordSignal(stored, change.signal, at);
+      ? checkpointOutcome(context, stored, change.checkpoint, at)
+      : recordSignal(stored, change.signal, {
+          ...at,
+          keepsValidated: (context.clusterVersion ?? 0) >= EVIDENCE_VERSION,
+        });
   const events = recordedEvents(change, outcome);
   // A rollback needs a replay to find compensations that a deploy has added. The run that starts
   // the rollback counts as that replay, unless it reports `unchecked` (patterns/durable.ts DW6).
@@ -105,6 +108,21 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   )
     outcome = { ...outcome, after: stored };
   return applyWithChildrenAndContinuation(context, stored, outcome, { run, events });
+}
+
+function checkpointOutcome(
+  context: OperationContext,
+  stored: Transaction,
+  sent: Checkpoint,
+  at: ReturnType<typeof logTimeOf>,
+): RequestOutcome {
+  const checkpoint = withPivotChecked(
+    context.table,
+    stored,
+    checkpointAsOf(sent, context.clusterVersion),
+  );
+  if (typeof checkpoint === 'string') return { result: error(checkpoint) };
+  return withAuthorRecorded(context, stored, recordCheckpoint(stored, checkpoint, at));
 }
 
 /** The events that were recorded: none for a retry, or for a request for the lease. */

@@ -87,13 +87,45 @@ export function prepareWait(draft: WorkflowDraft, wait: string): string | undefi
   return undefined;
 }
 
+/** Marks the wait that was just added as closing, and lets earlier waits for its signal time out. */
+export function closeSignal(draft: WorkflowDraft, wait: string): void {
+  draft.addDetails(draft.rows.length - 1, { isClosing: true });
+  for (const row of waitsOf(draft, wait)) {
+    const progress = draft.progressOf(row);
+    if (
+      progress?.status !== 'prepared' ||
+      (timerEndMs(progress) ?? Number.POSITIVE_INFINITY) <= draft.at.timeMs
+    )
+      continue;
+    draft.change(row, { intervalMs: draft.at.timeMs - progress.createTimeMs + 1 });
+  }
+}
+
+/** Whether the current run has closed the signal of this slot. */
+export function isClosed(draft: WorkflowDraft, slot: string): boolean {
+  return waitsOf(draft, slot).some((row) => draft.progressOf(row)?.details?.isClosing);
+}
+
+function waitsOf(draft: WorkflowDraft, slot: string): readonly number[] {
+  const name = repeatableNameOf(slot) ?? slot;
+  return draft.rows.flatMap(({ op, branchId }, row) =>
+    op === 'wait' && repeatableNameOf(branchId) === name ? [row] : [],
+  );
+}
+
 /** Moves a signal into a slot if an operator sent it before it was known to be repeatable. */
 export function queueEarlySignal(draft: WorkflowDraft, name: string): void {
   const early = draft.find(name, 'signal');
   if (!draft.hasSignal(name) || draft.find(name, 'wait') >= 0) return;
   draft.close(early, 'failed');
   const data = draft.rows[early]?.payload;
-  draft.add({ op: 'signal', name: freeSlot(draft, name), data, status: 'succeed' });
+  draft.add({
+    op: 'signal',
+    name: freeSlot(draft, name),
+    data,
+    status: 'succeed',
+    details: draft.progressOf(early)?.details,
+  });
 }
 
 /** The hash that identifies a signal: of its name, and its id if it is repeatable. */

@@ -16,8 +16,8 @@ import {
 import {
   error,
   failure,
-  lastAttempt,
   nameOfTransaction,
+  type RowDetails,
   type Signal,
   samePayload,
   success,
@@ -31,6 +31,7 @@ import {
   hashOf,
   hasSlots,
   identityOf,
+  isClosed,
   queueEarlySignal,
   queueOverflowOf,
   repeatableNameOf,
@@ -48,8 +49,13 @@ export function recordSignal(
   {
     rowsMax,
     acceptsLateSignal = false,
+    keepsValidated,
     ...at
-  }: LogTime & { readonly rowsMax: number; readonly acceptsLateSignal?: boolean },
+  }: LogTime & {
+    readonly rowsMax: number;
+    readonly acceptsLateSignal?: boolean;
+    readonly keepsValidated?: boolean;
+  },
 ): RequestOutcome {
   const { data, workflow } = signal;
   const ownName = nameOfTransaction(stored.definition) ?? '';
@@ -68,11 +74,9 @@ export function recordSignal(
     return { result: isRepeat ? success(stored) : failure(other) };
   }
   const wait = draft.find(name, 'wait');
-  const refusal = isRepeat
-    ? rejectionOf(draft, earlier)
-    : refusalIfTooLate(draft, wait, name, acceptsLateSignal);
+  const refusal = refusalIfTooLate(draft, wait, name, acceptsLateSignal);
   if (refusal !== undefined) return { result: failure(refusal) };
-  const details = isRepeatable ? { signalId: identity } : undefined;
+  const details = detailsOf(signal, identity, keepsValidated);
   draft.add({ op: 'signal', name, data, status: 'succeed', details });
   const excess = queueOverflowOf(draft.transaction, name, rowsMax) ?? draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
@@ -131,9 +135,14 @@ function slotOf(
   };
 }
 
-function rejectionOf(draft: WorkflowDraft, row: number): string {
-  const progress = draft.progressOf(row);
-  return `the workflow has rejected this signal: ${(progress && lastAttempt(progress))?.detail ?? ''}`;
+/** Only SDKs name the workflow, and they check a signal before they send it. */
+function detailsOf(
+  { workflow }: Signal,
+  signalId: string | undefined,
+  keepsValidated = false,
+): RowDetails | undefined {
+  if (keepsValidated && workflow !== undefined) return { signalId, isValidated: true };
+  return signalId === undefined ? undefined : { signalId };
 }
 
 /** A signal that can no longer be delivered is refused (SG2). */
@@ -147,6 +156,7 @@ function refusalIfTooLate(
   if (status === 'aborting') return 'the workflow is being rolled back';
   if (!isRunning(draft.state))
     return `the workflow has ended as ${status === 'failed' ? 'failed' : 'a success'}`;
+  if (isClosed(draft, name)) return `the workflow has closed the signal ${repeatableNameOf(name)}`;
   if (acceptsLateSignal && draft.progressOf(wait)?.status !== 'failed') return undefined;
   const { timeMs } = draft.at;
   const { timeoutMs = Number.POSITIVE_INFINITY } = draft.transaction.definition;

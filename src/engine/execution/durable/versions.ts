@@ -11,7 +11,7 @@ export function checkpointAsOf(checkpoint: Checkpoint, clusterVersion = 0): Chec
   if (clusterVersion >= LONG_WORKFLOWS_VERSION) return checkpoint;
   const events = checkpoint.events.map((event) => {
     if ('trace' in event) return { ...event, trace: undefined };
-    return 'service' in event ? { ...event, service: undefined } : event;
+    return event.type === 'step' ? { ...event, service: undefined, isReadOnly: undefined } : event;
   });
   return { ...checkpoint, events };
 }

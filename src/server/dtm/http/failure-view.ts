@@ -1,6 +1,8 @@
 // Why a typed (durable) workflow has failed, as structured fields. They are derived from the stored
 // reason, so that no SDK has to parse it (docs/workflow-protocol.md). Pure.
 
+import type { Effect } from '../../../engine/transaction/index.ts';
+
 interface StoredFailure {
   readonly reason: string;
   readonly forced?: true | undefined;
@@ -8,6 +10,8 @@ interface StoredFailure {
   readonly committed?: readonly string[] | undefined;
   /** The number of the workflow's run, from 1. Continue-as-new starts the next. */
   readonly generation?: number | undefined;
+  /** Absent if there are none, and in the reports of children that ended before cluster version 14. */
+  readonly effects?: readonly Effect[] | undefined;
 }
 
 export interface FailureView {
@@ -16,13 +20,14 @@ export interface FailureView {
   readonly reason: string;
   /** `none`: everything was rolled back. `unknown`: some of its effects may remain. */
   readonly outcome: 'none' | 'unknown';
+  readonly effects?: readonly Effect[];
 }
 
 const KIND_PREFIX = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
 export function failureView(stored: StoredFailure): FailureView {
-  const { forced, committed = [], generation = 1 } = stored;
+  const { forced, committed = [], generation = 1, effects = [] } = stored;
   const [prefix = '', explicitKind] = KIND_PREFIX.exec(stored.reason) ?? [];
   const reason = stored.reason.slice(prefix.length);
   const defaultKind = reason.startsWith('Timeout after') ? 'timeout' : 'cancelled';
@@ -34,6 +39,7 @@ export function failureView(stored: StoredFailure): FailureView {
         : undefined,
     reason,
     outcome: forced === true || committed.length > 0 || generation > 1 ? 'unknown' : 'none',
+    ...(effects.length > 0 && { outcome: 'unknown', effects }),
   };
 }
 
@@ -43,5 +49,5 @@ export function failureView(stored: StoredFailure): FailureView {
  */
 export function withFailureView(data: string): string {
   const report = JSON.parse(data) as StoredFailure;
-  return JSON.stringify({ ...report, failure: failureView(report) });
+  return JSON.stringify({ ...report, effects: undefined, failure: failureView(report) });
 }

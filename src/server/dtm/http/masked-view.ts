@@ -20,7 +20,7 @@ const VISIBLE_KEYS: ReadonlySet<string> = new Set([
   ...['id', 'gid', 'trans_type', 'status', 'protocol', 'branch_id', 'op', 'attempt_count'],
   ...['create_time', 'update_time', 'finish_time', 'rollback_time'],
   ...['next_cron_interval', 'next_cron_time', 'next_attempt_time'],
-  ...['name', 'labels', 'inputs', 'compensate_inputs', 'response_status'],
+  ...['name', 'labels', 'inputs', 'compensate_inputs', 'response_status', 'outcome', 'effects'],
 ]);
 const URL_KEYS: ReadonlySet<string> = new Set(['url', 'query_prepared', 'action', 'compensate']);
 

@@ -3,6 +3,7 @@
 //
 // Source: docs/protocol.md §1.4.
 
+import { cancellationOf } from '../../../engine/patterns/index.ts';
 import { newGidFor } from '../../access/index.ts';
 import {
   type ApiResponse,
@@ -19,6 +20,7 @@ import {
   waitingRoute,
 } from '../../http/route.ts';
 import type { TransactionRequests } from '../index.ts';
+import { readBack } from '../workflow-requests.ts';
 import { workflowRoutes } from './routes-workflows.ts';
 import { type TransactionBodyReader, UnreadableBodyError } from './transaction-body.ts';
 import { estimatedMemoryBytes, workflowText } from './transaction-text.ts';
@@ -48,9 +50,15 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
   }
 
   async function abort({ coordinator, text, ticket }: ApiRequest): Promise<ApiResponse> {
-    return replyResponse(
-      await requests.abort(coordinator, reader.readTransactionRef(text()), ticket),
-    );
+    const transactionRef = reader.readTransactionRef(text());
+    const reply = await requests.abort(coordinator, transactionRef, ticket);
+    if (reply.kind !== 'success' || transactionRef.type !== 'workflow') return replyResponse(reply);
+    return replyResponse(await readBack(coordinator, transactionRef.gid), ({ state }) => {
+      const cancellation = cancellationOf(state);
+      return cancellation === undefined
+        ? replyResponse(reply)
+        : valueResponse({ dtm_result: 'SUCCESS', cancellation });
+    });
   }
 
   async function registerBranch({ coordinator, text }: ApiRequest): Promise<ApiResponse> {

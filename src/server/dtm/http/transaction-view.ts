@@ -6,6 +6,7 @@
 // So a value that is too long for a response can be omitted too.
 
 import { describeTransaction, lastError, rowError } from '../../../engine/descriptions/index.ts';
+import { effectsOf, outcomeOf } from '../../../engine/patterns/index.ts';
 import {
   lastAttempt,
   payloadBytes,
@@ -133,7 +134,13 @@ export function transactionView(transaction: Transaction, viewOptions: ViewOptio
   if (!isFinal) view['waiting_for'] = waitingFor;
   putOptional(view, 'last_error', lastError(transaction)?.text);
   if (notUndone.length > 0) view['not_undone'] = LongValue.list(notUndone);
+  if (state.status === 'aborting' || state.status === 'failed') putOutcome(view, transaction);
   return viewOptions.isMasked === true ? maskedView(view, stepsView(transaction)) : view;
+}
+
+function putOutcome(view: View, transaction: Transaction): void {
+  view['outcome'] = outcomeOf(transaction);
+  if (view['outcome'] === 'unknown') view['effects'] = LongValue.list(effectsOf(transaction));
 }
 
 /** A finished transaction is never due, but dtm keeps the time of its next scheduled check. */

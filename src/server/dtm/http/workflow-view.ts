@@ -8,9 +8,12 @@ import { describeTransaction, lastError } from '../../../engine/descriptions/ind
 import {
   CALLBACK_ROW,
   callbackOf,
+  cancellationOf,
   committedSteps,
+  effectsOf,
   isCompensating,
   isCompensation,
+  isPivot,
   lateSignals,
   leaseHolder,
   leaseMsOf,
@@ -20,11 +23,14 @@ import {
   refusalsOf,
   rowToCall,
   standaloneCompensations,
+  untakenSignals,
   workerKeyOf,
   workerRunsNext,
 } from '../../../engine/patterns/index.ts';
 import {
+  type BranchProgress,
   isFinal,
+  isKeySent,
   KEY_HEADER,
   keyExpiresMs,
   keyTextOf,
@@ -83,7 +89,14 @@ function statusView(transaction: Transaction, isNamed: boolean): View {
   if (status === 'aborting' || status === 'failed') {
     const [reason, committed] = [state.rollbackReason, committedView(transaction)];
     view['reason'] = reason;
-    view['failure'] = failureView({ reason, forced, committed, generation });
+    view['failure'] = failureView({
+      reason,
+      forced,
+      committed,
+      generation,
+      effects: effectsOf(transaction),
+    });
+    view['cancellation'] = cancellationOf(state);
     if (status === 'failed') view['committed'] = committed;
   }
   if (forced) view['forced'] = true;
@@ -96,6 +109,8 @@ export function progressView(transaction: Transaction): View {
   const view = statusView(transaction, true);
   const { status, updateTimeMs } = transaction.state;
   view['committed'] ??= committedView(transaction);
+  const untaken = untakenSignals(transaction);
+  if (untaken.length > 0) view['untaken_signals'] = untaken;
   if (isFinal(status)) return view;
   view['waiting_for'] = describeTransaction(transaction, updateTimeMs).waitingFor;
   view['error'] = lastError(transaction)?.text;
@@ -122,6 +137,10 @@ function failedReports({ definition, state }: Transaction): ReadonlySet<number |
         : [],
     ),
   );
+}
+
+function mayGetCompensation(step: BranchProgress | undefined): boolean {
+  return step?.isCommitted !== true && !isPivot(step);
 }
 
 function journalView(transaction: Transaction, known: number): readonly View[] {
@@ -153,7 +172,7 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
       // Omitted for a committed step (one that a commit point has made final), so that no client
       // adds a compensation to it.
       has_compensation:
-        op === 'action' && !progress?.isCommitted ? compensated.has(name) : undefined,
+        op === 'action' && mayGetCompensation(progress) ? compensated.has(name) : undefined,
       committed: progress?.isCommitted,
       now_ms: op === 'result' ? (progress?.details?.nowMs ?? progress?.createTimeMs) : undefined,
     };
@@ -166,7 +185,7 @@ function journalView(transaction: Transaction, known: number): readonly View[] {
  */
 function idempotencyView(transaction: Transaction, row: number): View | undefined {
   const key = workerKeyOf(transaction, row);
-  if (key === undefined) return undefined;
+  if (key === undefined || !isKeySent(key)) return undefined;
   const remainingMs = Math.max(0, keyExpiresMs(key) - transaction.state.updateTimeMs);
   const view = { key: keyTextOf(transaction, row), expires_in_ms: remainingMs };
   if (key.call.isCode === true) return view;
@@ -209,7 +228,7 @@ export function runView(
       attempts: attemptCount,
       // A step whose idempotency key is not usable yet waits 1 ms: the key comes in the response to
       // the next checkpoint request.
-      retry_in_ms: key && mayStart && idempotency === undefined ? 1 : waitMs,
+      retry_in_ms: key && mayStart && workerKeyOf(transaction, row) === undefined ? 1 : waitMs,
       idempotency,
       queued,
       exhausted: details?.isExhausted,
@@ -217,7 +236,9 @@ export function runView(
   };
   const compensationView = (row: number): View => {
     const called = rowToCall(transaction, row);
-    return called === row ? openView(row) : { ...openView(called), resolve: true };
+    return definition.branches[called]?.op === 'action'
+      ? { ...openView(called), resolve: true }
+      : openView(row);
   };
   const open = definition.branches.flatMap(({ op }, row) =>
     op === 'action' && state.branches[row]?.status === 'prepared' ? [openView(row)] : [],

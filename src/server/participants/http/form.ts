@@ -53,7 +53,7 @@ export const branchCallFormat: HttpCallFormat = {
     const post = call.payload.length > 0 || call.type === 'xa' || call.type === 'workflow';
     return {
       path: url.prefix + branchQuery(call),
-      method: post ? 'POST' : 'GET',
+      method: call.method ?? (post ? 'POST' : 'GET'),
       body,
     };
   },

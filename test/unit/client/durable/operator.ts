@@ -40,6 +40,8 @@ export function operatorOf({ cluster }: World) {
       change({ kind: 'limits', limits }, path),
     pause: () => change({ kind: 'pause', forMs: null }),
     resume: () => change({ kind: 'resume' }),
+    repair: (gid: string, action: string, more = {}) =>
+      command('repairTransaction', { gid, action, ...more }),
     retry: (gid = 'g') => command('repairTransaction', { gid, action: 'retry' }),
     resolve: (branchId: string, how: object) =>
       command('repairTransaction', {

@@ -1,0 +1,35 @@
+// Signals that a worker cannot read.
+//
+// Invariants
+//   SG3. A signal that its sender's SDK has validated is never rejected: sender and worker have
+//        different code, as in a rolling deploy. The checkpoint is invalid instead, which every SDK
+//        reports as the workflow's error, so it is stuck until a worker can read the signal.
+
+import type { WorkflowEvent } from '../../transaction/index.ts';
+import type { WorkflowDraft } from './draft.ts';
+import type { Event } from './new-steps.ts';
+
+export function unreadSignalProblem(
+  draft: WorkflowDraft,
+  events: readonly WorkflowEvent[],
+): string | undefined {
+  if (draft.state.status !== 'prepared') return undefined;
+  for (const event of events) {
+    if (event.type !== 'reject') continue;
+    if (draft.progressOf(draft.find(event.name, 'signal'))?.details?.isValidated === true)
+      return `this worker cannot read the signal ${event.name}, which waits for code that can. To discard it, run "assent txn resolve GID '${event.name}' signal --outcome refused". The worker says: ${event.detail}`;
+  }
+  return undefined;
+}
+
+export function rejectSignal(
+  draft: WorkflowDraft,
+  { name, detail }: Event<'reject'>,
+): string | undefined {
+  if (!draft.hasSignal(name)) return `the signal ${name} has not arrived`;
+  const row = draft.find(name, 'signal');
+  draft.change(row, { status: 'prepared' });
+  draft.recordAttempt(row, { outcome: 'failure', detail, durationMs: 0, intervalMs: 0 });
+  draft.close(row, 'failed');
+  return undefined;
+}

@@ -1,0 +1,63 @@
+// What remains of a transaction that has failed, or will remain of one that is rolling back.
+//
+// Invariants
+//   SD2. The outcome is `none` only if every step, also of its children, was never sent, was
+//        refused, is compensated, or is declared read-only.
+
+import {
+  ALL_STEPS,
+  type Effect,
+  gidOfRun,
+  stepNameOf,
+  type Transaction,
+} from '../transaction/index.ts';
+import { committedSteps } from './journal.ts';
+import { isDurable } from './row-kinds.ts';
+import { mayHaveEffect, type Step, stepsOf } from './step-state.ts';
+
+/** The longest list of effects, in a response and in the reports of one parent's children. */
+export const EFFECTS_MAX = 100;
+
+/** The steps that are done or in doubt, and that no due compensation undoes. */
+function remainingSteps(transaction: Transaction): readonly Step[] {
+  return stepsOf(transaction).filter(({ state, undo }) => {
+    if (!mayHaveEffect(state) || undo.kind === 'read_only') return false;
+    if (!('row' in undo)) return true;
+    return !undo.isDue || transaction.state.branches[undo.row]?.details?.pivot !== undefined;
+  });
+}
+
+/** A list that would exceed `countMax` ends with an entry for all steps of the transaction. */
+export function effectsOf(transaction: Transaction, countMax = EFFECTS_MAX): readonly Effect[] {
+  const { gid, lineage } = transaction.state;
+  const effects: Effect[] = [];
+  if (lineage?.generation !== undefined)
+    effects.push({ gid: gidOfRun(gid, lineage.generation - 1), step: ALL_STEPS, state: 'done' });
+  for (const {
+    branchId,
+    state: { kind },
+    undo,
+  } of remainingSteps(transaction)) {
+    const state = kind === 'done' ? kind : 'in_doubt';
+    if (undo.kind === 'child')
+      effects.push(...(undo.effects ?? [{ gid: undo.gid, step: ALL_STEPS, state }]));
+    else
+      effects.push({ gid, step: isDurable(transaction) ? stepNameOf(branchId) : branchId, state });
+  }
+  if (effects.length <= countMax && lineage?.mayLackSteps !== true) return effects;
+  return [...effects.slice(0, countMax - 1), { gid, step: ALL_STEPS, state: 'in_doubt' }];
+}
+
+export function outcomeOf(transaction: Transaction): 'none' | 'unknown' {
+  const isPartial =
+    isDurable(transaction) &&
+    (transaction.state.forced !== undefined || committedSteps(transaction).length > 0);
+  return isPartial || effectsOf(transaction).length > 0 ? 'unknown' : 'none';
+}
+
+/** The branch ids of the remaining steps that no commit has made final. */
+export function notUndone(transaction: Transaction, only?: 'keyed'): readonly string[] {
+  return remainingSteps(transaction)
+    .filter(({ isCommitted, isKeyed }) => !isCommitted && (isKeyed || only === undefined))
+    .map(({ branchId }) => branchId);
+}

@@ -1,0 +1,111 @@
+// Pivots: steps that cannot be undone, such as a payout (docs/pivots.md). Every pivot has a key
+// record, so the log knows whether it may have been sent (keyed-steps.ts IK1). saga-pivot.ts has
+// what differs in a saga.
+//
+// Invariants
+//   PV1. While a pivot may have been sent and has no result, a rollback compensates nothing, in its
+//        own transaction or in an ancestor.
+//   PV2. A pivot's success commits it and the steps before it. In an ancestor, it commits every
+//        step that began before the result of that child.
+
+import type {
+  BranchProgress,
+  PivotState,
+  Transaction,
+  TransactionState,
+} from '../transaction/index.ts';
+import { keyedStateOf, type Step, stepsOf } from './step-state.ts';
+
+export function isPivot(progress: BranchProgress | undefined): boolean {
+  return progress?.key?.call.isPivot === true;
+}
+
+/** The state of a pivot's row, or of a join whose child has pivots. */
+function pivotStateOfRow(
+  { status }: TransactionState,
+  progress: BranchProgress,
+): PivotState | undefined {
+  if (isPivot(progress)) {
+    const { kind } = keyedStateOf(progress);
+    if (kind === 'done') return 'passed';
+    return kind === 'in_doubt' || (kind === 'never_sent' && status === 'prepared')
+      ? 'open'
+      : undefined;
+  }
+  const { details } = progress;
+  if (details?.pivot === undefined || details.isInherited === true) return undefined;
+  // A child that was stopped by force, or discarded, will never report its pivot's outcome.
+  return progress.status === 'prepared' ? details.pivot : 'passed';
+}
+
+function has(state: TransactionState, wanted: PivotState): boolean {
+  return state.branches.some((progress) => pivotStateOfRow(state, progress) === wanted);
+}
+
+/** The pivots of a workflow with its descendants and earlier runs, as its parent records them. */
+export function pivotStateOf(state: TransactionState): PivotState | undefined {
+  if (state.lineage?.isPastPivot === true || has(state, 'passed')) return 'passed';
+  return has(state, 'open') ? 'open' : undefined;
+}
+
+/** The pivot, or else the join, whose outcome a rollback must learn first (PV1). */
+export function awaitedPivotRow(state: TransactionState): number | undefined {
+  if (state.status !== 'aborting') return undefined;
+  const isOpen = (progress: BranchProgress): boolean => pivotStateOfRow(state, progress) === 'open';
+  const own = state.branches.findIndex((progress) => isPivot(progress) && isOpen(progress));
+  const row = own < 0 ? state.branches.findIndex(isOpen) : own;
+  return row < 0 ? undefined : row;
+}
+
+/** How pivots limit a rollback that has begun. Undefined: they do not. */
+export function cancellationOf(state: TransactionState): 'pending' | 'too_late' | undefined {
+  if (awaitedPivotRow(state) !== undefined) return 'pending';
+  return has(state, 'passed') ? 'too_late' : undefined;
+}
+
+/** Commits the steps that a pivot has made final, and withdraws their compensations (PV2). */
+export function withPivotsCommitted(transaction: Transaction): Transaction {
+  const { definition, state } = transaction;
+  if (!has(state, 'passed')) return transaction;
+  const lastRow = lastCoveredRow(transaction);
+  const steps = stepsOf(transaction).filter(
+    (step) => step.row <= lastRow && isCommittable(state, step),
+  );
+  if (steps.length === 0) return transaction;
+  const branches = [...state.branches];
+  const change = (row: number, changes: Partial<BranchProgress>): void => {
+    const progress = branches[row];
+    if (progress !== undefined) branches[row] = { ...progress, ...changes };
+  };
+  for (const { row, undo } of steps) {
+    change(row, { isCommitted: true });
+    if ('row' in undo) change(undo.row, { isUndoRequired: false });
+  }
+  return { definition, state: { ...state, branches } };
+}
+
+function lastCoveredRow({ definition, state }: Transaction): number {
+  if (state.type === 'saga') return state.branches.length;
+  const awaitedChildren = new Set<string>();
+  let lastRow = 0;
+  for (const [row, { op, branchId }] of definition.branches.entries()) {
+    const progress = state.branches[row];
+    const isPassed = progress !== undefined && pivotStateOfRow(state, progress) === 'passed';
+    if (isPassed && op === 'join') awaitedChildren.add(branchId);
+    else if (isPassed || (op === 'result' && awaitedChildren.delete(branchId))) lastRow = row;
+  }
+  return awaitedChildren.size > 0 ? state.branches.length : lastRow;
+}
+
+function isCommittable(
+  { status, branches }: TransactionState,
+  { state, undo, isCommitted }: Step,
+): boolean {
+  if (isCommitted || undo.kind === 'read_only') return false;
+  // A child that is still running, or was told to roll back, undoes its own steps.
+  if (undo.kind === 'child')
+    return state.kind === 'done' && branches[undo.row]?.details?.isTold !== true;
+  if (state.kind !== 'in_doubt') return state.kind === 'done';
+  // It ran beside the pivot, and may be what paid for it.
+  return state.isOpen && status === 'aborting' && 'row' in undo;
+}

@@ -1,0 +1,82 @@
+// An accepted signal is taken, waits for code that can read it, or is reported.
+
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { defineWorkflow, repeatable } from '../../../../src/client/index.ts';
+import { operatorOf } from './operator.ts';
+import { world } from './world.ts';
+
+async function billing(closes: boolean) {
+  const at = await world();
+  const workflow = defineWorkflow({
+    name: 'w',
+    signals: { item: repeatable(z.int()) },
+    async run(flow) {
+      const first = await flow.waitFor('item');
+      await flow.sleep('collect', '1m');
+      const rest = closes ? await flow.closeSignal('item') : [];
+      await flow.sleep('bill', '1h');
+      return [first, ...rest];
+    },
+  });
+  const handle = await at.cluster.run(at.deploy(workflow).start(workflow, undefined, { gid: 'g' }));
+  const send = (cents: number) => at.cluster.run(handle.signal('item', cents, { id: `${cents}` }));
+  for (const cents of [1, 2, 3]) await send(cents);
+  await at.cluster.skip('2m');
+  return { cluster: at.cluster, handle, send };
+}
+
+it('closing a signal returns the queue, refuses later senders, and still accepts a repeat', async () => {
+  const { cluster, handle, send } = await billing(true);
+  await expect(send(4)).rejects.toThrow('has closed the signal item');
+  await send(3);
+  expect(await cluster.run(handle.result())).toEqual([1, 2, 3]);
+  expect(await cluster.run(handle.status())).not.toHaveProperty('untakenSignals');
+});
+
+it('the status reports what no wait has taken', async () => {
+  const { cluster, handle, send } = await billing(false);
+  await send(4);
+  await cluster.run(handle.result());
+  expect((await cluster.run(handle.status())).untakenSignals).toEqual([
+    { name: 'item', count: 3, rejected: 0 },
+  ]);
+});
+
+describe.each(['paid', 'paid#1'])('the signal %s from newer code', (slot) => {
+  const reading = (schema: z.ZodType<string, string>) =>
+    defineWorkflow({
+      name: 'w',
+      signals: { paid: slot === 'paid' ? schema : repeatable(schema) },
+      run: (flow) => flow.waitFor('paid', { timeout: '10m' }),
+    });
+  const [older, newer] = [reading(z.enum(['card'])), reading(z.enum(['card', 'wallet']))];
+
+  async function held() {
+    const at = await world();
+    await at.cluster.run(at.deploy(older).start(older, undefined, { gid: 'g' }));
+    const handle = at.cluster.client.workflow(newer, 'g');
+    await at.cluster.run(handle.signal('paid', 'wallet'));
+    await at.cluster.skip('20m');
+    expect((await at.cluster.run(handle.status())).error).toContain(
+      `cannot read the signal ${slot}`,
+    );
+    expect(await operatorOf(at).obstacle()).toBeDefined();
+    return { at, handle };
+  }
+
+  it('SG3: is stuck beyond its timeout, until a worker can read it', async () => {
+    const { at, handle } = await held();
+    at.deploy(newer);
+    expect(await at.cluster.run(handle.result())).toBe('wallet');
+  });
+
+  it('can be discarded by an operator, and is then reported', async () => {
+    const { at, handle } = await held();
+    await operatorOf(at).resolve(slot, { op: 'signal', outcome: 'refused' });
+    expect(await at.cluster.run(handle.result())).toBeUndefined();
+    expect((await at.cluster.run(handle.status())).untakenSignals).toEqual([
+      { name: 'paid', count: 1, rejected: 1 },
+    ]);
+  });
+});

@@ -1,0 +1,39 @@
+// A world with a wallet, and a bank whose payouts cannot be undone.
+
+import { defineWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { operatorOf } from './operator.ts';
+import { S, undoable, world } from './world.ts';
+
+export const PAYOUT = { url: `${S}/payout`, idempotency: 'key', refusedBy: [402] } as const;
+export const PIVOT = { ...PAYOUT, pivot: true } as const;
+
+export async function withdraw(flow: Flow, payout: Parameters<Flow['call']>[1] = PIVOT) {
+  await flow.call('debit', undoable('debit'));
+  await flow.call('payout', payout);
+}
+
+export function named<Result>(name: string, run: (flow: Flow, input: unknown) => Promise<Result>) {
+  return defineWorkflow({ name, strict: true, input: typed<unknown>(), run });
+}
+
+/** The bank's gateway responds with 504 until a test says otherwise. */
+export async function bank() {
+  const at = await world();
+  const respond = (status: number, path = '/payout') =>
+    at.answers.set(path, () => Response.json({}, { status }));
+  respond(504);
+  const to = (path: string) => at.cluster.calls.filter(({ url }) => url.split('?')[0] === S + path);
+  const start = async (root: ReturnType<typeof named>, ...children: ReturnType<typeof named>[]) => {
+    await at.cluster.run(at.deploy(root, ...children).start(root, null, { gid: 'g' }));
+    await at.cluster.skip('20s');
+    return at.cluster.client.workflow(root, 'g');
+  };
+  return {
+    ...at,
+    operator: operatorOf(at),
+    respond,
+    start,
+    to,
+    count: (path: string) => to(path).length,
+  };
+}
