@@ -199,9 +199,7 @@ export function withCompensationsAligned(original: Transaction, timeMs: number):
     if (undo.status !== 'prepared' || state.status !== 'aborting') branches[row] = undo;
     else if (mustSkip) branches[row] = skipped(undo, timeMs);
     else {
-      // A workflow's worker learns of the rollback only with its next checkpoint request, so it may
-      // still send the action until its lease expires.
-      branches[at] = withKeyClosed(action, Math.max(timeMs, leasedUntilMs(transaction)));
+      branches[at] = withKeyClosed(action, closedMsOf(transaction, timeMs));
       branches[row] = withRetryTimeOfAction(undo, branches[at]);
     }
   }
@@ -217,8 +215,16 @@ function withPivotsApplied(original: Transaction, timeMs: number): Transaction {
   const row = state.branches.findIndex((one, at) => isPivot(one) && isResolving(transaction, at));
   const pivot = state.branches[row];
   if (pivot === undefined || pivot.key?.closedMs !== undefined) return transaction;
-  const closed = withKeyClosed(pivot, Math.max(timeMs, leasedUntilMs(transaction)));
+  const closed = withKeyClosed(pivot, closedMsOf(transaction, timeMs));
   return { definition, state: { ...state, branches: state.branches.with(row, closed) } };
+}
+
+/**
+ * A workflow's worker learns of the rollback only with its next checkpoint request, so it may still
+ * send an action until its lease expires.
+ */
+function closedMsOf(transaction: Transaction, timeMs: number): number {
+  return Math.max(timeMs, leasedUntilMs(transaction));
 }
 
 function skipped(undo: BranchProgress, timeMs: number): BranchProgress {

@@ -127,6 +127,16 @@ export class Metrics {
     'Transactions parked after an internal error.',
     ['model'],
   );
+  readonly #notUndone = this.#counter(
+    'assent_transactions_not_undone_total',
+    'Transactions that have failed with steps done or in doubt.',
+    ['model'],
+  );
+  readonly #untakenSignals = this.#counter(
+    'assent_workflow_untaken_signals_total',
+    'Accepted signals that a workflow had not taken at its end.',
+    ['status'],
+  );
   readonly #discoveryEvents = this.#counter(
     'assent_discovery_events_total',
     'Addresses ejected (unreachable, failing), and failed lookups that left old addresses in use (stale).',
@@ -285,6 +295,14 @@ export class Metrics {
     this.#egressRefusals.add([stage, check, result]);
   }
 
+  transactionNotUndone(type: string): void {
+    this.#notUndone.add([type]);
+  }
+
+  signalsUntaken(status: string, count: number): void {
+    this.#untakenSignals.add([status], count);
+  }
+
   transactionParked(type: string): void {
     this.#parked.add([type]);
   }
@@ -343,6 +361,8 @@ export class Metrics {
   #startAtZero(): void {
     for (const code of WATCHED_CODES) this.#rejected.add([code], 0);
     for (const type of TRANSACTION_TYPES) this.#parked.add([type], 0);
+    for (const type of TRANSACTION_TYPES) this.#notUndone.add([type], 0);
+    for (const status of ['succeed', 'failed']) this.#untakenSignals.add([status], 0);
     for (const event of ['unreachable', 'failing', 'stale']) this.#discoveryEvents.add([event], 0);
     for (const check of EGRESS_CHECKS) {
       for (const stage of ['registration', 'call'])

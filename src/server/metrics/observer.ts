@@ -1,7 +1,14 @@
 // Counts and times calls of services, and changes of transactions.
 
+import { outcomeOf, untakenSignals } from '../../engine/patterns/index.ts';
 import type { TransactionObserver } from '../../engine/scheduler/index.ts';
-import { awaitsOperator, transportOf, unambiguousUrl } from '../../engine/transaction/index.ts';
+import {
+  awaitsOperator,
+  isFinal,
+  type Transaction,
+  transportOf,
+  unambiguousUrl,
+} from '../../engine/transaction/index.ts';
 import type { Metrics } from './index.ts';
 
 export function metricsObserver(metrics: Metrics, isLeader: () => boolean): TransactionObserver {
@@ -19,13 +26,21 @@ export function metricsObserver(metrics: Metrics, isLeader: () => boolean): Tran
     applied({ changes, timeMs }) {
       // Every node applies the entry, but only the leader counts it as processed.
       if (!isLeader()) return;
-      for (const { after } of changes) {
+      for (const { before, after } of changes) {
         if (after === undefined) continue;
         const { type, status, createTimeMs, parked } = after.state;
         metrics.transactionProcessed(type, status !== 'failed', timeMs - createTimeMs);
+        if (before !== status && isFinal(status)) countRemains(metrics, after);
         if (parked?.atMs === timeMs && !awaitsOperator(after.state))
           metrics.transactionParked(type);
       }
     },
   };
+}
+
+function countRemains(metrics: Metrics, ended: Transaction): void {
+  const { type, status } = ended.state;
+  if (status === 'failed' && outcomeOf(ended) === 'unknown') metrics.transactionNotUndone(type);
+  if (type === 'workflow')
+    for (const { count } of untakenSignals(ended)) metrics.signalsUntaken(status, count);
 }

@@ -130,7 +130,30 @@ interface Props {
   readonly onClose: () => void;
 }
 
-export function RepairDialog({ gid, intent, onClose }: Props & { intent: Intent }) {
+/** The consent that a repair needs if it can fail a child workflow. */
+function useParentConsent(isNeeded: boolean) {
+  const words = useWords();
+  const [isGiven, setIsGiven] = useState(false);
+  const checkbox = isNeeded && (
+    <Checkbox isSelected={isGiven} onChange={setIsGiven}>
+      {words.rollBackParent}
+    </Checkbox>
+  );
+  const given = (isNeeded && isGiven) || undefined;
+  return {
+    checkbox,
+    input: given && { rollBackParent: true },
+    flag: { 'roll-back-parent': given },
+  };
+}
+
+export function RepairDialog({
+  gid,
+  intent,
+  isChild,
+  onClose,
+}: Props & { intent: Intent; isChild: boolean }) {
+  const consent = useParentConsent(isChild && intent.action !== 'retry');
   const words = useWords();
   const common = useCommon(intent, onClose);
   if (intent.action === 'edit-headers') return <EditHeaders gid={gid} onClose={onClose} />;
@@ -140,23 +163,38 @@ export function RepairDialog({ gid, intent, onClose }: Props & { intent: Intent 
       <ActionDialog
         {...common}
         endpoint={`POST /v1/transactions/{gid}/${action}`}
-        input={{ gid }}
+        input={{ gid, ...consent.input }}
         confirmText={action === 'force-stop' ? gid : undefined}
-        command={(reason) => commandLine(`txn ${action}`, [gid], { reason })}
+        command={(reason) => commandLine(`txn ${action}`, [gid], { ...consent.flag, reason })}
       >
         <UntrustedText mono text={gid} />
         <p>{words.effects[action]}</p>
+        {consent.checkbox}
       </ActionDialog>
     );
   }
   if (intent.action === 'edit-branch') return <Edit gid={gid} row={intent.row} onClose={onClose} />;
-  return <Resolve gid={gid} row={intent.row} isStep={intent.isStep === true} onClose={onClose} />;
+  return (
+    <Resolve
+      gid={gid}
+      row={intent.row}
+      isStep={intent.isStep === true || intent.row.pivot === true}
+      isChild={isChild}
+      onClose={onClose}
+    />
+  );
 }
 
 const OUTCOMES = ['succeeded', 'refused', 'not-done'] as const;
 const UNCHOSEN = 'unchosen';
 
-function Resolve({ gid, row, isStep, onClose }: Props & { row: Row; isStep: boolean }) {
+function Resolve({
+  gid,
+  row,
+  isStep,
+  isChild,
+  onClose,
+}: Props & { row: Row; isStep: boolean; isChild: boolean }) {
   const words = useWords();
   const common = useCommon({ action: 'resolve-branch', row, isStep }, onClose);
   const { json, field } = useJsonField();
@@ -166,6 +204,7 @@ function Resolve({ gid, row, isStep, onClose }: Props & { row: Row; isStep: bool
   const isKeyed = idempotencyKey !== undefined;
   const hasOutcomes = isKeyed || isStep;
   const outcome = chosen === UNCHOSEN ? undefined : chosen;
+  const consent = useParentConsent(isChild && outcome === 'refused');
   const needsResponse = row.needsResponse === true && (!hasOutcomes || outcome === 'succeeded');
   const response = needsResponse ? json : undefined;
   const isComplete = needsResponse ? response !== undefined : !hasOutcomes || outcome !== undefined;
@@ -174,9 +213,14 @@ function Resolve({ gid, row, isStep, onClose }: Props & { row: Row; isStep: bool
     <ActionDialog
       {...common}
       endpoint="POST /v1/transactions/{gid}/resolve-branch"
-      input={isComplete ? { gid, branchId, op, outcome, response } : undefined}
+      input={isComplete ? { gid, branchId, op, outcome, response, ...consent.input } : undefined}
       command={(reason) =>
-        commandLine('txn resolve', [gid, branchId, op], { outcome, response, reason })
+        commandLine('txn resolve', [gid, branchId, op], {
+          outcome,
+          response,
+          ...consent.flag,
+          reason,
+        })
       }
     >
       <UntrustedText mono text={`${gid} ${branchId} ${op}`} />
@@ -188,11 +232,12 @@ function Resolve({ gid, row, isStep, onClose }: Props & { row: Row; isStep: bool
           value={chosen}
           options={([UNCHOSEN, ...OUTCOMES] as const)
             .filter((value) => value !== 'refused' || op === 'action')
-            .filter((value) => value !== 'not-done' || isKeyed)
+            .filter((value) => value !== 'not-done' || isKeyed || row.pivot)
             .map((value) => ({ value, label: words.keyedOutcomes[value] }))}
           onChange={setChosen}
         />
       )}
+      {consent.checkbox}
       {needsResponse && (
         <TextField
           mono

@@ -103,17 +103,35 @@ export function Explanation({ detail }: { detail: Detail }) {
           <UntrustedText text={rollbackReason} />
         </p>
       )}
-      {forced !== null && forced.notUndone.length > 0 && (
-        <p>
-          <strong>{words.notUndone}</strong>{' '}
-          <UntrustedText mono text={forced.notUndone.join(', ')} />
-        </p>
-      )}
+      <Remains detail={detail} />
       <StuckChildren detail={detail} />
       <Committed detail={detail} />
       <Lineage detail={detail} />
       <Figures detail={detail} />
     </section>
+  );
+}
+
+/** The steps that were not undone, and the signals that were not taken. */
+function Remains({ detail }: { detail: Detail }) {
+  const words = useWords();
+  const steps = detail.effects?.map(
+    ({ gid, step, state }) =>
+      `${gid === detail.gid ? '' : `${gid} `}${step}${state === 'done' ? '' : ` (${words.inDoubt})`}`,
+  );
+  const signals = detail.untakenSignals?.map(({ name, count }) => `${name} (${count})`);
+  return (
+    [
+      [words.notUndone, steps],
+      [words.untakenSignals, signals],
+    ] as const
+  ).map(
+    ([label, items = []]) =>
+      items.length > 0 && (
+        <p key={label}>
+          <strong>{label}</strong> <UntrustedText mono text={items.join(', ')} />
+        </p>
+      ),
   );
 }
 

@@ -25,6 +25,7 @@ const READERS: { readonly [K in keyof Required<Filter>]: (word: string) => Filte
   },
   type: (word) => TYPES.find((type) => type === word),
   stuck: (word) => [true, false].find((flag) => String(flag) === word),
+  outcome: (word) => (['none', 'unknown'] as const).find((outcome) => outcome === word),
   target: text,
   path: text,
   errorKind: text,
@@ -58,7 +59,9 @@ export function isUnfinished(status: string): boolean {
 /** A job takes only unfinished transactions. Returns undefined if the filter matches none. */
 export function jobFilterOf(filter: Filter): Filter | undefined {
   const statuses = filter.statuses?.filter(isUnfinished);
-  return statuses?.length === 0 ? undefined : { ...filter, statuses };
+  return statuses?.length === 0 || filter.outcome !== undefined
+    ? undefined
+    : { ...filter, statuses };
 }
 
 /** Whether the nodes list these by gid, and not the newest first (docs/api.md). */
@@ -91,6 +94,7 @@ export function optionsOf(filter: Filter) {
     'gid-prefix': filter.gidPrefix,
     name: filter.name,
     label: filter.labels?.join(','),
+    outcome: filter.outcome,
     attempts: filter.attemptsMin,
     'created-from': moment(filter.createdFromMs),
     'created-to': moment(filter.createdToMs),

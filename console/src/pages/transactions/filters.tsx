@@ -135,6 +135,14 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
           value={labels}
           onChange={setLabels}
         />
+        <Checkbox
+          isSelected={draft.outcome === 'unknown'}
+          onChange={(isOn) =>
+            change(isOn ? { outcome: 'unknown', statuses: ['failed'] } : { outcome: undefined })
+          }
+        >
+          {words.onlyNotUndone}
+        </Checkbox>
         {(['target', 'path', 'errorKind'] as const).map((field) => (
           <TextField
             key={field}

@@ -72,8 +72,12 @@ it('a pending rollback uses the lookup, and does not repeat the pivot', async ()
   expect(at.count('/payout')).toBe(1);
 });
 
-it('a pivot that has reached no service does not delay the rollback', async () => {
-  const at = await submitted({ action: 'http://down/payout' }, { timeoutToFailSeconds: 5 });
+it('a pivot that is still queued does not delay the rollback', async () => {
+  const at = await bank();
+  await at.operator.pause();
+  await at.cluster.run(
+    at.cluster.client.saga({ gid: 'g', timeoutToFailSeconds: 5 }).add(PIVOT).submit(),
+  );
   expect(await at.cluster.ended('g', { within: '1m' })).toMatchObject({
     status: 'failed',
     outcome: 'none',
