@@ -1,5 +1,17 @@
-// Only what needs types, the size limits, and the determinism bans; Biome does the rest.
+// The size limits, the determinism bans, and the rules of `strictTypeChecked` that need no types.
+// Oxlint runs those that do (.oxlintrc.json) on the native compiler, which is many times faster.
+import { readFileSync } from 'node:fs';
 import tseslint from 'typescript-eslint';
+
+const oxlint = JSON.parse(readFileSync(new URL('.oxlintrc.json', import.meta.url), 'utf8'));
+
+/** A rule that needs types and is missing there stays on here, where it fails. So none is lost. */
+const leftToOxlint = Object.fromEntries(
+  Object.keys(oxlint.rules).map((name) => [
+    name.replace('typescript/', '@typescript-eslint/'),
+    'off',
+  ]),
+);
 
 const deterministic = {
   'no-restricted-globals': [
@@ -61,15 +73,10 @@ export default tseslint.config(
     files: ['**/*.{ts,cts,mts,tsx}'],
     extends: [tseslint.configs.strictTypeChecked],
     languageOptions: {
-      parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname },
+      parserOptions: { tsconfigRootDir: import.meta.dirname },
     },
     rules: {
-      '@typescript-eslint/switch-exhaustiveness-check': 'error',
-      '@typescript-eslint/restrict-template-expressions': [
-        'error',
-        { allowNumber: true, allowBoolean: true },
-      ],
-      '@typescript-eslint/no-confusing-void-expression': ['error', { ignoreArrowShorthand: true }],
+      ...leftToOxlint,
       // A port may be satisfied by an async function that happens not to wait.
       '@typescript-eslint/require-await': 'off',
       'max-lines-per-function': ['error', { max: 70, skipComments: true, skipBlankLines: true }],

@@ -10,7 +10,7 @@ async function copy(text: string): Promise<void> {
     event.preventDefault();
   };
   document.addEventListener('copy', fill);
-  // eslint-disable-next-line @typescript-eslint/no-deprecated -- A page without TLS has no other way.
+  // oxlint-disable-next-line typescript/no-deprecated -- A page without TLS has no other way.
   const isCopied = document.execCommand('copy');
   document.removeEventListener('copy', fill);
   if (!isCopied) throw new Error('the browser has refused to copy');

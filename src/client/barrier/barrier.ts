@@ -30,7 +30,7 @@ export interface Barrier<Connection> {
    */
   remember<T>(branch: Branch, business: (connection: Connection) => Promise<T>): Promise<T>;
   /** As `call`, for a compensation. `business` gets what `remember` stored for the action. */
-  // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- Only the caller knows what was stored.
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- Only the caller knows what was stored.
   undo<Result = unknown>(
     branch: Branch,
     business: (connection: Connection, result: Result) => Promise<unknown>,
@@ -92,7 +92,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     });
   }
 
-  // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- Only the caller knows what was stored.
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- Only the caller knows what was stored.
   undo<Result = unknown>(
     branch: Branch,
     business: (connection: Connection, result: Result) => Promise<unknown>,

@@ -86,7 +86,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   }
 
   /** As `call`, for a compensation. `business` gets what `remember` stored for the action. */
-  // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- Only the caller knows what was stored.
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- Only the caller knows what was stored.
   undo<Result = unknown>(
     branch: Branch,
     business: (database: Database, result: Result) => unknown,
