@@ -29,11 +29,11 @@ var redirects = []int{301, 302, 303, 307, 308}
 func (c conn) Call(ctx context.Context, call core.Call) core.Response {
 	rule, err := verdict.RuleOf(call)
 	if err != nil {
-		return core.Response{Detail: "was not sent, because " + err.Error(), NotSent: true}
+		return core.Response{Detail: "was not sent, because " + err.Error(), NotSent: true, ErrorKind: "invalid_call"}
 	}
 	answer, lost := c.call(ctx, call, nil, redirectsMax)
 	if lost != nil {
-		return core.Response{Detail: lost.Reason, NotSent: lost.NotSent}
+		return core.Response{Detail: lost.Reason, NotSent: lost.NotSent, ErrorKind: lost.Kind, Indirect: lost.Indirect}
 	}
 	if answer.repeated {
 		rule = rule.ForRepeat()
@@ -46,6 +46,10 @@ func (c conn) Call(ctx context.Context, call core.Call) core.Response {
 	}
 	if response.Verdict == core.Unknown {
 		response.Detail = answered(answer.Response, verdict.Doubt(answer.Response, rule))
+		response.ErrorKind, response.Indirect = fmt.Sprintf("http_%d", answer.Status), answer.Redirect != nil || answer.repeated
+		if answer.Status == http.StatusOK {
+			response.ErrorKind = "bad_answer"
+		}
 	}
 	return response
 }
@@ -98,7 +102,7 @@ type serviceAnswer struct {
 func (c *Client) call(ctx context.Context, call core.Call, query url.Values, redirectsMax int) (*serviceAnswer, *exchange.Error) {
 	first, ok := branchURL(call, query)
 	if !ok {
-		return nil, &exchange.Error{Reason: "was not sent, because its URL is no HTTP URL", NotSent: true}
+		return nil, &exchange.Error{Reason: "was not sent, because its URL is no HTTP URL", NotSent: true, Kind: "invalid_call"}
 	}
 	method, to, body, own := cmp.Or(call.Method, http.MethodPost), first, call.Body, http.Header{}
 	for name, value := range call.Header {
@@ -109,7 +113,7 @@ func (c *Client) call(ctx context.Context, call core.Call, query url.Values, red
 	if credential != nil {
 		var err error
 		if grant, err = credential.Grant(ctx); err != nil {
-			return nil, &exchange.Error{Reason: "no access token, so nothing was sent: " + err.Error(), NotSent: true}
+			return nil, &exchange.Error{Reason: "no access token, so nothing was sent: " + err.Error(), NotSent: true, Kind: "no_access_token"}
 		}
 	}
 	answer := &serviceAnswer{}
@@ -126,15 +130,16 @@ func (c *Client) call(ctx context.Context, call core.Call, query url.Values, red
 		}
 		response, lost := exchange.Do(ctx, client, exchange.Request{Method: method, URL: to, Header: header, Body: body, BytesMax: serviceResponseBytesMax})
 		if lost != nil {
-			return nil, &exchange.Error{Reason: "got no answer: " + grant.Redact(lost.Reason), NotSent: lost.NotSent && count == 0}
+			return nil, &exchange.Error{Reason: "got no answer: " + grant.Redact(lost.Reason), NotSent: lost.NotSent && count == 0, Kind: lost.Kind, Indirect: count > 0}
 		}
+		indirect := count > 0 || response.Repeated
 		// Missing or rejected credentials say nothing about earlier attempts.
 		if response.Status == http.StatusUnauthorized && covered {
 			grant.Rejected()
-			return nil, &exchange.Error{Reason: "answered 401; the credentials were not accepted"}
+			return nil, &exchange.Error{Reason: "answered 401; the credentials were not accepted", Kind: "http_401", Indirect: indirect}
 		}
 		if response.Status == http.StatusUnauthorized && withheld != "" {
-			return nil, &exchange.Error{Reason: "answered 401; the credentials were withheld, because " + withheld}
+			return nil, &exchange.Error{Reason: "answered 401; the credentials were withheld, because " + withheld, Kind: "http_401", Indirect: indirect}
 		}
 		answer.repeated = answer.repeated || response.Repeated
 		location := response.Header.Get("Location")

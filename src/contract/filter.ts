@@ -9,7 +9,7 @@ export const gid = text(1_024).min(1);
 
 const LABEL = /^[A-Za-z0-9][\w./-]{0,62}(=[^,]{0,128})?$/;
 
-const PLAIN_ERROR_KINDS = [
+const ATTEMPT_ERROR_KINDS = [
   'timeout',
   'connect_timeout',
   'connection_refused',
@@ -24,6 +24,11 @@ const PLAIN_ERROR_KINDS = [
   'exception',
   'nondeterminism',
   'lease_lost',
+];
+/** The kinds that a worker can report. */
+export const ATTEMPT_ERROR_KIND = new RegExp(`^(http_\\d{3}|${ATTEMPT_ERROR_KINDS.join('|')})$`);
+const PLAIN_ERROR_KINDS = [
+  ...ATTEMPT_ERROR_KINDS,
   'outcome_unknown',
   'ongoing',
   'refused',

@@ -132,6 +132,7 @@ const result = {
 const until = { until_ms: dateMs, duration_ms: durationMs.optional().describe('Ignored.') };
 const trace = { stack: z.string().optional(), thrown_at: z.string().optional() };
 const detail = z.string().optional();
+const errorKind = z.string().optional().describe('Such as `timeout` or `http_503`.');
 
 const events = z
   .array(
@@ -190,6 +191,8 @@ const events = z
           duration_ms: durationMs.optional(),
           retry_in_ms: durationMs.min(1),
           not_sent: flag,
+          error_kind: errorKind,
+          delivery: z.enum(['unsent', 'sent', 'indirect']).optional(),
           ...trace,
         }),
         event('compensated', 'A compensation in code has succeeded.', { name }),
@@ -200,7 +203,11 @@ const events = z
         event('complete', 'The function has returned.', { result: json.optional() }),
         event('continue', 'Starts the next generation.', { input: json.optional() }),
         event('fail', 'Starts the rollback.', { reason: z.string() }),
-        event('error', 'The program is broken. Releases the lease.', { detail, ...trace }),
+        event('error', 'The program is broken. Releases the lease.', {
+          detail,
+          error_kind: errorKind,
+          ...trace,
+        }),
         event('suspend', 'Releases the lease until something is due.', {
           retries: names.optional(),
           // Suspend even if a worker-run compensation or a replay is due.

@@ -5,7 +5,7 @@ import { asError } from '../base/errors.ts';
 import type { Clock, Random } from '../base/ports.ts';
 import type { BranchCall, ParticipantCaller } from '../engine/targets/index.ts';
 import type { Config } from '../server/config/index.ts';
-import { unknownOutcome } from '../server/participants/call-error.ts';
+import { rejectedCall } from '../server/participants/call-error.ts';
 import type { DispatchedCall } from '../server/participants/http/call.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
@@ -50,7 +50,7 @@ export function memoryCaller(config: Config, deps: CallerDeps): ParticipantCalle
   );
   const grpc: ParticipantCaller = {
     call: (_call, _mayWrite, done) =>
-      clock.defer(() => done(unknownOutcome('gRPC is not available in a test cluster', '', 0))),
+      clock.defer(() => done(rejectedCall('gRPC is not available in a test cluster'))),
     targets: () => [],
     close,
   };

@@ -74,6 +74,23 @@ type outcome struct {
 	trace
 }
 
+func (o outcome) delivery() string {
+	switch {
+	case o.Indirect:
+		return "indirect"
+	case o.NotSent:
+		return "unsent"
+	}
+	return "sent"
+}
+
+func errorKind(err error) string {
+	if errors.Is(err, ErrNondeterminism) {
+		return "nondeterminism"
+	}
+	return "exception"
+}
+
 // run returns the event that ends the attempt. It does not wait for code that outlasts its timeout.
 func (a *attempt) run(ctx context.Context, conn core.Conn) *event {
 	started := time.Now()
@@ -83,7 +100,7 @@ func (a *attempt) run(ctx context.Context, conn core.Conn) *event {
 	timeout := cmp.Or(a.step.work.timeout, conn.CallTimeout())
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	timedOut := outcome{Response: core.Response{Detail: fmt.Sprintf("did not answer within %d ms", timeout.Milliseconds())}}
+	timedOut := outcome{Response: core.Response{Detail: fmt.Sprintf("did not answer within %d ms", timeout.Milliseconds()), ErrorKind: "timeout"}}
 	if a.op == opAction && a.step.work.call != nil {
 		end := a.call(ctx, conn)
 		if end.Verdict == core.Unknown && !end.NotSent && errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -119,9 +136,9 @@ func (a *attempt) eventOf(end outcome, took time.Duration) *event {
 		body := truncate(strings.TrimSpace(end.Body), refusalBytesMax)
 		return &event{Type: "result", Name: name, Status: statusFailed, Data: stepFailure{Status: end.Status, Body: &body}.String()}
 	}
-	word, detail := "unknown", end.Detail
+	word, detail, kind, delivery := "unknown", end.Detail, cmp.Or(end.ErrorKind, "other"), end.delivery()
 	if end.Verdict == core.Ongoing {
-		word, detail = "ongoing", end.Body
+		word, detail, kind, delivery = "ongoing", end.Body, "", ""
 	}
 	return &event{
 		Type: "attempt", Name: name, Op: a.op, request: request{Outcome: word}, trace: end.trace,
@@ -129,6 +146,8 @@ func (a *attempt) eventOf(end outcome, took time.Duration) *event {
 		DurationMs: took.Milliseconds(),
 		RetryInMs:  max(1, a.backoff().Milliseconds(), end.RetryAfter.Milliseconds()),
 		NotSent:    (a.key != nil || a.step.isPivot()) && end.NotSent,
+		ErrorKind:  kind,
+		Delivery:   delivery,
 	}
 }
 
@@ -139,7 +158,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	defer func() {
 		if end == nil {
 			err := panicError(recover())
-			end = &outcome{Response: core.Response{Detail: errorDetail(err)}, trace: traceOf(err, nil)}
+			end = &outcome{Response: core.Response{Detail: errorDetail(err), ErrorKind: errorKind(err)}, trace: traceOf(err, nil)}
 		}
 		ended <- *end
 	}()
@@ -169,7 +188,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	case errors.Is(err, assent.ErrOngoing):
 		end = &outcome{Response: core.Response{Verdict: core.Ongoing, Body: err.Error()}}
 	default:
-		end = &outcome{Response: core.Response{Detail: errorDetail(err)}, trace: traceOf(err, source)}
+		end = &outcome{Response: core.Response{Detail: errorDetail(err), ErrorKind: errorKind(err)}, trace: traceOf(err, source)}
 	}
 }
 

@@ -166,7 +166,7 @@ func (r *run) stopBy(err error) []*event {
 	} else {
 		r.report(err)
 	}
-	return []*event{{Type: "error", Detail: truncate(errorDetail(err), reasonBytesMax), trace: traceOf(err, r.def.source)}}
+	return []*event{{Type: "error", ErrorKind: errorKind(err), Detail: truncate(errorDetail(err), reasonBytesMax), trace: traceOf(err, r.def.source)}}
 }
 
 func (r *run) eventsOf(end *ending) []*event {
@@ -245,7 +245,7 @@ func substituteFor(result *event, rejection error) *event {
 	}
 	// Only an operator repeats the step.
 	return &event{
-		Type: "attempt", Name: result.Name, Op: opAction, request: request{Outcome: "unknown"},
+		Type: "attempt", Name: result.Name, Op: opAction, request: request{Outcome: "unknown"}, ErrorKind: "other",
 		Detail:    truncate("has ended, but that cannot be recorded, and a retry repeats it: "+rejection.Error(), detailBytesMax),
 		RetryInMs: backoffMax.Milliseconds(),
 	}

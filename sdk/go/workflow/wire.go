@@ -64,6 +64,8 @@ type event struct {
 	Detail    string `json:"detail,omitempty"`
 	RetryInMs int64  `json:"retry_in_ms,omitempty"`
 	NotSent   bool   `json:"not_sent,omitempty"`
+	ErrorKind string `json:"error_kind,omitempty"`
+	Delivery  string `json:"delivery,omitempty"`
 	trace
 
 	Steps     []string `json:"steps,omitempty"`

@@ -51,7 +51,9 @@ type Outcome =
       readonly kind: 'unknown' | 'ongoing';
       readonly detail: string;
       readonly retryAfter?: string | undefined;
-      readonly isUnsent?: boolean;
+      readonly errorKind?: string;
+      /** Default: sent. */
+      readonly delivery?: AttemptEvent['delivery'];
       readonly trace?: TraceFields;
     };
 
@@ -69,15 +71,12 @@ const KEY_EXPIRED = "was not sent, because its idempotency key has expired by th
 const OTHER_ROUTE =
   'was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in changedSteps to repeat the recorded call';
 
-/**
- * Maps errors to the prefixes that the cluster uses for its own failed calls, because it groups
- * stuck transactions by them.
- */
-const NETWORK_ERRORS: readonly (readonly [RegExp, string])[] = [
-  [/ECONNREFUSED/, 'connection refused: '],
-  [/ENOTFOUND|EAI_AGAIN/, 'host name not found: '],
-  [/EHOSTUNREACH|ENETUNREACH/, 'no route: '],
-  [/certificate|TLS/i, 'TLS failed: '],
+/** Nodes before 0.22 take the kind from the prefix of the description. */
+const NETWORK_ERRORS: readonly (readonly [RegExp, prefix: string, kind: string])[] = [
+  [/ECONNREFUSED/, 'connection refused: ', 'connection_refused'],
+  [/ENOTFOUND|EAI_AGAIN/, 'host name not found: ', 'dns'],
+  [/EHOSTUNREACH|ENETUNREACH/, 'no route: ', 'unreachable'],
+  [/certificate|TLS/i, 'TLS failed: ', 'tls'],
 ];
 
 export async function attempt(
@@ -92,12 +91,12 @@ export async function attempt(
   const outcome = await new Promise<Outcome>((resolve) => {
     const reason = whyNotSent(task);
     if (reason !== undefined) {
-      resolve({ kind: 'unknown', detail: reason, isUnsent: true });
+      resolve({ kind: 'unknown', detail: reason, errorKind: 'other', delivery: 'unsent' });
       return;
     }
     const cancel = clock.after(timeoutMs, () => {
       const detail = `did not answer within ${timeoutMs} ms`;
-      resolve({ kind: 'unknown', detail });
+      resolve({ kind: 'unknown', detail, errorKind: 'timeout' });
       abort.abort(new Error(`step ${name} ${detail}`));
     });
     const running =
@@ -115,6 +114,7 @@ export async function attempt(
       : { type: 'result', name, status: 'succeed', data: outcome.data };
   if (outcome.kind === 'refused')
     return { type: 'result', name, status: 'failed', data: toJson(outcome.refusal) };
+  const { errorKind, delivery = 'sent' } = outcome;
   return {
     type: 'attempt',
     name,
@@ -127,7 +127,8 @@ export async function attempt(
       retryAfterMsOf(outcome.retryAfter, clock.wallMs()),
     ),
     ...((task.key !== undefined || task.isPivot === true) &&
-      outcome.isUnsent === true && { not_sent: true }),
+      delivery === 'unsent' && { not_sent: true }),
+    ...(errorKind !== undefined && { error_kind: errorKind, delivery }),
     ...outcome.trace,
   };
 }
@@ -161,7 +162,12 @@ async function runCode(
     if (failure !== undefined && op === 'action')
       return { kind: 'refused', refusal: { body: message.slice(0, REFUSAL_CHARS_MAX) } };
     if (error instanceof OngoingError) return { kind: 'ongoing', detail: message };
-    return { kind: 'unknown', detail: thrownText(error), trace: traceOf(error) };
+    return {
+      kind: 'unknown',
+      errorKind: 'exception',
+      detail: thrownText(error),
+      trace: traceOf(error),
+    };
   }
 }
 
@@ -247,13 +253,22 @@ async function call(
     } as const;
     return outcomeOf(await exchange(send, request), http, task.keepsBody);
   } catch (error) {
-    // Strips the URL from the message, because its query may hold a secret.
-    const reason = messageOf(error).replace(/^[A-Z]+ \S+: /, '');
-    const [, kind = ''] = NETWORK_ERRORS.find(([pattern]) => pattern.test(reason)) ?? [];
-    const isUnsent = responses === 0 && error instanceof AttemptError && error.outcome === 'none';
-    if (error instanceof CredentialsError) return { kind: 'unknown', detail: reason, isUnsent };
-    return { kind: 'unknown', detail: `got no answer: ${kind}${reason}`, isUnsent };
+    return outcomeOfError(error, responses > 0);
   }
+}
+
+function outcomeOfError(error: unknown, wasRedirected: boolean): Outcome {
+  // Strips the URL from the message, because its query may hold a secret.
+  const reason = messageOf(error).replace(/^[A-Z]+ \S+: /, '');
+  const direct = error instanceof AttemptError && error.outcome === 'none' ? 'unsent' : 'sent';
+  const delivery = wasRedirected ? 'indirect' : direct;
+  if (error instanceof CredentialsError) {
+    const errorKind = direct === 'unsent' ? 'no_access_token' : 'http_401';
+    return { kind: 'unknown', detail: reason, errorKind, delivery };
+  }
+  const [, prefix = '', errorKind = 'connection_lost'] =
+    NETWORK_ERRORS.find(([pattern]) => pattern.test(reason)) ?? [];
+  return { kind: 'unknown', detail: `got no answer: ${prefix}${reason}`, errorKind, delivery };
 }
 
 function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean): Outcome {
@@ -273,6 +288,8 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
       return {
         kind: 'unknown',
         detail: `answered ${status}${whyInconclusive(response, http)}${body}`,
+        errorKind: status === 200 ? 'bad_answer' : `http_${status}`,
+        delivery: response.redirection === undefined ? 'sent' : 'indirect',
         retryAfter,
       };
     }

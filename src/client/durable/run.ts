@@ -391,6 +391,7 @@ export class Run {
     return [
       {
         type: 'error',
+        error_kind: error instanceof NondeterminismError ? 'nondeterminism' : 'exception',
         detail: error instanceof NondeterminismError ? error.message : thrownText(error),
         ...(error instanceof NondeterminismError ? {} : traceOf(error)),
       },
@@ -638,6 +639,7 @@ function substituteFor(end: AttemptEnd, { message }: InvalidRequestError): reado
       name: end.name,
       op: 'action',
       outcome: 'unknown',
+      error_kind: 'other',
       detail: `has ended, but that cannot be recorded, and a retry repeats it: ${message}`,
       duration_ms: 0,
       retry_in_ms: MANUAL_RETRY_DELAY_MS,

@@ -95,6 +95,9 @@ export interface AttemptEvent extends TraceFields {
   readonly duration_ms: number;
   readonly retry_in_ms: number;
   readonly not_sent?: true;
+  readonly error_kind?: string;
+  /** `indirect`: the error is that of a later request, such as one after a redirect. */
+  readonly delivery?: 'unsent' | 'sent' | 'indirect';
 }
 
 export type WorkflowEvent =
@@ -110,7 +113,11 @@ export type WorkflowEvent =
   | { readonly type: 'complete'; readonly result: string }
   | { readonly type: 'continue'; readonly input: string }
   | { readonly type: 'fail'; readonly reason: string }
-  | ({ readonly type: 'error'; readonly detail: string } & TraceFields)
+  | ({
+      readonly type: 'error';
+      readonly detail: string;
+      readonly error_kind?: string;
+    } & TraceFields)
   | {
       readonly type: 'suspend';
       readonly retries: readonly string[];

@@ -1,5 +1,6 @@
-// Classifies an attempt's error, for grouping and filtering. The kind is parsed from the stored
-// description (participants/call-error.ts), so attempts of older versions have one too.
+// Classifies an attempt's error, for grouping and filtering. The transport states the kind. Only
+// for attempts of nodes and SDKs before 0.22 is it parsed from their description, which then proves
+// nothing about their effect (transaction/attempt-evidence.ts).
 //
 // Invariants
 //   EK1. Nothing that a participant or a client wrote decides the kind, or becomes a part of it.
@@ -28,7 +29,9 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Undefined: the attempt succeeded. */
-export function errorKindOf(attempt: Pick<Attempt, 'outcome' | 'detail'>): string | undefined {
+export function errorKindOf(
+  attempt: Pick<Attempt, 'outcome' | 'detail' | 'error'>,
+): string | undefined {
   switch (attempt.outcome) {
     case 'success':
       return undefined;
@@ -37,7 +40,7 @@ export function errorKindOf(attempt: Pick<Attempt, 'outcome' | 'detail'>): strin
     case 'ongoing':
       return 'ongoing';
     case 'unknown':
-      return kindOfDescription(attempt.detail.replace(REQUEST, ''));
+      return attempt.error?.kind ?? kindOfDescription(attempt.detail.replace(REQUEST, ''));
   }
 }
 

@@ -16,6 +16,7 @@ import {
   type BranchResult,
   DETAIL_BYTES_MAX,
   truncateText,
+  withEvidence,
 } from '../transaction/index.ts';
 
 /** How many of a row's attempts are kept, and how much of each. */
@@ -75,7 +76,11 @@ export function recordResult(
     retryAtMs:
       ended === undefined ? notBefore(result.retryAtMs, recording.leasedUntilMs) : undefined,
   };
-  const attempt = withResponseOf(bare, result, recording.dropsValues === true);
+  const attempt = withResponseOf(
+    withEvidence(bare, result),
+    result,
+    recording.dropsValues === true,
+  );
   const { firstAttempts, lastAttempts } = progress;
   const early = firstAttempts.length < retention.firstMax;
   const earlier = retention.keepsOlderDetails ? lastAttempts : lastAttempts.map(withoutDetail);

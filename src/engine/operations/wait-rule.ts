@@ -62,6 +62,7 @@ export type UnfinishedReason =
       readonly kind: 'failure' | 'ongoing' | 'unknown';
       readonly url: string;
       readonly detail: string;
+      readonly error?: Attempt['error'];
     }
   /** No call has ended without success. */
   | { readonly kind: 'running' };
@@ -86,5 +87,5 @@ export function unfinishedReasonOf(transaction: Transaction): UnfinishedReason {
   }
   return latest === undefined || latest.outcome === 'success'
     ? { kind: 'running' }
-    : { kind: latest.outcome, url, detail: latest.detail };
+    : { kind: latest.outcome, url, detail: latest.detail, error: latest.error };
 }

@@ -23,6 +23,7 @@
 import {
   type AbortRequest,
   ADDED_COMPENSATION_VERSION,
+  BAD_ANSWER,
   type BranchResult,
   type Decision,
   draftOf,
@@ -220,7 +221,7 @@ function replayWaitEndMs(transaction: Transaction): number | undefined {
  */
 function asRecorded(result: BranchResult): BranchResult {
   return result.row === CALLBACK_ROW && result.outcome === 'success'
-    ? { ...result, outcome: 'unknown', detail: NOT_RESUMED }
+    ? { ...result, outcome: 'unknown', detail: NOT_RESUMED, error: BAD_ANSWER }
     : result;
 }
 

@@ -125,7 +125,7 @@ export function workerKeyOf(transaction: Transaction, row: number): IdempotencyK
   return key?.sinceMs === undefined || key.sender === SENDER.oldCluster ? undefined : key;
 }
 
-/** The error text for a call that is not retried (IK4). error-kind.ts matches its prefix. */
+/** The error text for a call that is not retried (IK4). */
 export function notRepeatedText(transaction: Transaction, row: number): string {
   const { key } = transaction.state.branches[row] ?? {};
   const deduplication = key?.call.deduplication ?? 'key';

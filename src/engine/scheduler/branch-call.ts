@@ -16,6 +16,7 @@ import {
 import { type BranchCall, type CallOutcome, isOverload } from '../targets/index.ts';
 import {
   awaitsOperator,
+  BAD_ANSWER,
   type BranchProgress,
   type BranchResult,
   callTimeoutMs,
@@ -28,6 +29,7 @@ import {
   sentHeadersOf,
   type Transaction,
   truncateText,
+  withEvidence,
 } from '../transaction/index.ts';
 
 const NO_PAYLOAD = new Uint8Array();
@@ -138,6 +140,7 @@ export function withValues(transaction: Transaction, row: number, end: CallEnd):
   return {
     kind: 'unknown',
     reason,
+    error: BAD_ANSWER,
     detail: `${reason}: ${detail}`,
     durationMs: end.durationMs,
   };
@@ -255,7 +258,7 @@ export function resultOf(
   const { repairSeq, generation } = call;
   const { values } = end;
   const status = end.kind === 'failure' || waitMs > 0 ? end.status : undefined;
-  const withStatus = status === undefined ? result : { status, ...result };
+  const withStatus = withEvidence(status === undefined ? result : { status, ...result }, end);
   const withValues = values === undefined ? withStatus : { values, ...withStatus };
   const withGeneration = generation === undefined ? withValues : { ...withValues, generation };
   return repairSeq === undefined ? withGeneration : { ...withGeneration, repairSeq };

@@ -17,6 +17,7 @@ import {
   KEY_PLACEHOLDER,
   type KeyChanges,
   LOOKUP_SETTLE_MS,
+  NOT_REPEATED,
   placeholdersIn,
   SENDER,
   type Transaction,
@@ -119,6 +120,7 @@ export function notRepeatedResult(
     repairSeq: transaction.state.repairs?.at(-1)?.seq ?? 0,
     outcome: 'unknown',
     detail: notRepeatedText(transaction, row),
+    error: NOT_REPEATED,
     retryAtMs: Math.round(at.nowMs) + UNTIL_RESOLVED_MS,
   };
 }
@@ -136,21 +138,30 @@ export function keyedResult(
 
 /**
  * Adjusts the result of a lookup, which asks the provider whether an action took effect. An action
- * that is still in flight gets a 404 too, so a 404 counts only after a settle time.
+ * that is still in flight is not found either, so that counts only after a settle time.
  */
 function withSettleTime(
   transaction: Transaction,
   call: StartedCall,
   result: BranchResult,
 ): BranchResult {
+  // A lookup that has failed says nothing of its action.
+  if (result.error !== undefined)
+    return { ...result, error: { kind: result.error.kind, delivery: 'indirect' } };
   const { key } = progressOf(transaction, result.row);
   if (result.outcome !== 'failure' || key?.closedMs === undefined) return result;
-  // A 404 proves nothing if the lookup is by an idempotency key that may have expired at the
+  // A miss proves nothing if the lookup is by an idempotency key that may have expired at the
   // provider (keyed-steps.ts IK4).
   const isByKey = placeholdersIn(key.call.lookup?.url ?? '').includes(KEY_PLACEHOLDER);
   if (isByKey && call.keyMayHaveExpired === true) {
     const detail = notRepeatedText(transaction, result.row);
-    return { ...result, outcome: 'unknown', detail, retryAtMs: result.atMs + UNTIL_RESOLVED_MS };
+    return {
+      ...result,
+      outcome: 'unknown',
+      detail,
+      error: NOT_REPEATED,
+      retryAtMs: result.atMs + UNTIL_RESOLVED_MS,
+    };
   }
   // Count from the last jump of cluster time (the log's clock) at the earliest, so that a jump
   // shortens neither the settle time nor the lease under which a worker may still send the action.

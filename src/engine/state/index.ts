@@ -155,7 +155,13 @@ export {
 } from './reading.ts';
 export { decodeTransaction, encodeDefinition, encodeState } from './record-codec.ts';
 export { recordedTraceOf } from './recorded-trace.ts';
-export { hasResponseFields, packResponse, withResponse } from './response-codec.ts';
+export {
+  hasResponseFields,
+  packEvidence,
+  packResponse,
+  withPackedEvidence,
+  withResponse,
+} from './response-codec.ts';
 export {
   addRestorePoint,
   COPY_QUARANTINE_VERSION,

@@ -26,7 +26,13 @@ import {
 } from '../transaction/index.ts';
 import { codeOf, enumValueOf, nilToUndefined, packVersioned, unpackVersioned } from './format.ts';
 import { packOptions, packSteps, unpackOptions, unpackSteps } from './input-codec.ts';
-import { hasResponseFields, packResponse, withResponse } from './response-codec.ts';
+import {
+  hasResponseFields,
+  packEvidence,
+  packResponse,
+  withPackedEvidence,
+  withResponse,
+} from './response-codec.ts';
 import { packTrace, withTrace } from './trace-codec.ts';
 
 /** For transactions stored in two records. For large ones, see parts-codec.ts. */
@@ -438,11 +444,14 @@ function packAttempt(attempt: Attempt, baseMs: number): readonly unknown[] {
     attempt.detail,
     attempt.retryAtMs === undefined ? null : attempt.retryAtMs - baseMs,
   ];
+  const evidence = packEvidence(attempt);
+  if (evidence !== undefined) return [...fields, ...packResponse(attempt), evidence];
   return hasResponseFields(attempt) ? [...fields, ...packResponse(attempt)] : fields;
 }
 
 /** The number of fields before those of the response. */
 const ATTEMPT_FIELDS = 7;
+const EVIDENCE_FIELD = 9;
 
 type AttemptFields = readonly [number, number, number, number, number, string, number | null];
 
@@ -457,7 +466,7 @@ function unpackAttempt(fields: readonly unknown[], baseMs: number): Attempt {
     detail,
     retryAtMs: retryAt === null ? undefined : baseMs + retryAt,
   };
-  return withResponse(bare, fields, ATTEMPT_FIELDS);
+  return withPackedEvidence(withResponse(bare, fields, ATTEMPT_FIELDS), fields[EVIDENCE_FIELD]);
 }
 
 /**

@@ -2,7 +2,13 @@
 // HTTP, gRPC and JSON-RPC; the simulator has its own. A target is a service's scheme, host and
 // port.
 
-import type { HttpMethod, OutcomeRule, Protocol, TransactionType } from '../transaction/index.ts';
+import type {
+  AttemptError,
+  HttpMethod,
+  OutcomeRule,
+  Protocol,
+  TransactionType,
+} from '../transaction/index.ts';
 
 export interface BranchCall {
   readonly gid: string;
@@ -44,6 +50,10 @@ export type CallOutcome =
       readonly durationMs: number;
       /** For an unknown outcome, `detail` without the participant's text, for the log. */
       readonly reason?: string;
+      /** Set for an unknown outcome. */
+      readonly error?: AttemptError;
+      /** The header Assent-Barrier, if it is valid. */
+      readonly receipt?: string;
       /** The HTTP status of a failure, or of a response with `retryAfter`. */
       readonly status?: number;
       /** The header Retry-After, unless it is a success. */

@@ -188,8 +188,9 @@ export class TargetThrottle {
       if (outcome.reason === 'circuitOpen')
         queue.circuitRefused(url, outcome.retryAfterMs ?? 0, nowMs);
     } else if (outcome !== undefined) {
-      const { kind, detail, durationMs } = outcome;
-      const errorKind = kind === 'unknown' ? errorKindOf({ outcome: kind, detail }) : undefined;
+      const { kind, detail, error, durationMs } = outcome;
+      const errorKind =
+        kind === 'unknown' ? errorKindOf({ outcome: kind, detail, error }) : undefined;
       queue.health.count(nowMs, durationMs, errorKind);
       if (errorKind === undefined) queue.lastRespondingUrl = url;
       if (!isConnectFailure(errorKind) || queue.matchesLastRespondingAuthority(url))

@@ -1,6 +1,6 @@
 // What one recorded attempt proves. Missing evidence never counts as "nothing happened".
 
-import type { Attempt } from './types.ts';
+import type { Attempt, AttemptError } from './types.ts';
 
 /**
  * The service rejected the request without running it. 408 and 499 only mean a timeout, and 409
@@ -15,4 +15,19 @@ export function mayHaveTakenEffect({ outcome, error }: Attempt): boolean {
   // The text of an older record describes only the last hop, so it cannot rule out a redirect.
   if (error === undefined || error.delivery === 'indirect') return true;
   return error.delivery === 'sent' && !REJECTED.test(error.kind);
+}
+
+/** The error of a call that is not repeated, although an earlier attempt may have arrived. */
+export const NOT_REPEATED: AttemptError = { kind: 'outcome_unknown', delivery: 'indirect' };
+/** The error of a response that looks like a success, but cannot be used. */
+export const BAD_ANSWER: AttemptError = { kind: 'bad_answer', delivery: 'sent' };
+
+/** Copies the evidence that `from` has. Most attempts have none, and stay as they are. */
+export function withEvidence<T extends object>(
+  bare: T,
+  from: Pick<Attempt, 'error' | 'receipt'>,
+): T {
+  const { error, receipt } = from;
+  const withError = error === undefined ? bare : { error, ...bare };
+  return receipt === undefined ? withError : { receipt, ...withError };
 }

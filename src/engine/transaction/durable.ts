@@ -4,7 +4,7 @@
 // progress in checkpoints. A generation is the part of a workflow between two continue-as-news.
 
 import type { StackTrace } from './lineage.ts';
-import type { ProviderCall, TransactionInput } from './types.ts';
+import type { AttemptError, ProviderCall, TransactionInput } from './types.ts';
 
 /**
  * From this cluster version on, a compensation may be recorded after its step, and a rollback waits
@@ -103,6 +103,8 @@ export type WorkflowEvent =
       readonly retryInMs: number;
       /** No connection was made. It matters to a step with an idempotency key. */
       readonly isUnsent?: true;
+      readonly error?: AttemptError | undefined;
+      readonly receipt?: string | undefined;
       readonly trace?: StackTrace | undefined;
     }
   | { readonly type: 'compensated'; readonly name: string }
@@ -114,7 +116,12 @@ export type WorkflowEvent =
   | { readonly type: 'complete'; readonly result: string }
   | { readonly type: 'fail'; readonly reason: string }
   /** The worker cannot go on. It is called back with exponential backoff. */
-  | { readonly type: 'error'; readonly detail: string; readonly trace?: StackTrace | undefined }
+  | {
+      readonly type: 'error';
+      readonly detail: string;
+      readonly error?: AttemptError | undefined;
+      readonly trace?: StackTrace | undefined;
+    }
   /** Gives up the lease until a timer, a signal, or the retry of one of these steps is due. */
   | {
       readonly type: 'suspend';

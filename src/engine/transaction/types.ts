@@ -336,7 +336,9 @@ export interface Attempt {
   /** The values that other calls need from a successful response: JSON texts, by JSON Pointer. */
   readonly values?: StepValues;
   /** Set for an unknown outcome, except by older nodes and SDKs. */
-  readonly error?: AttemptError;
+  readonly error?: AttemptError | undefined;
+  /** The barrier calls that the service says it has recorded (patterns/barrier-hints.ts). */
+  readonly receipt?: string | undefined;
 }
 
 /** What the transport knows of an attempt whose outcome is unknown. */

@@ -8,12 +8,14 @@ import {
   hasResponseFields,
   nilToUndefined,
   packDefaults,
+  packEvidence,
   packInput,
   packResponse,
   packVersioned,
   unpackDefaults,
   unpackInput,
   unpackVersioned,
+  withPackedEvidence,
   withResponse,
 } from '../state/index.ts';
 import {
@@ -92,7 +94,7 @@ function commandFields(command: Command): readonly unknown[] {
         command.results.map(packResult),
         command.decision === undefined ? null : packDecision(command.decision),
         command.retries,
-        ...(command.keys === undefined ? [] : [command.keys.sendIntents, command.keys.unsent]),
+        ...optionalAdvanceFields(command),
       ];
     case 'park':
       return [command.gid, command.reason, command.untilMs];
@@ -186,8 +188,9 @@ type AdvanceFields = readonly [
   readonly (readonly unknown[])[],
   readonly unknown[] | null,
   number,
-  (readonly number[])?,
-  (readonly number[])?,
+  (readonly number[] | null)?,
+  (readonly number[] | null)?,
+  (readonly unknown[])?,
 ];
 
 function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command {
@@ -205,13 +208,13 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
       return { kind, opId, lowestOpenSeq, request };
     }
     case 'advance': {
-      const [, gid, status, results, decision, retries, sendIntents, unsent] =
+      const [, gid, status, results, decision, retries, sendIntents, unsent, evidence] =
         fields as AdvanceFields;
       return {
         kind,
         gid,
         expectStatus: enumValueOf(TRANSACTION_STATUSES, status),
-        results: results.map(unpackResult),
+        results: results.map((one, at) => withPackedEvidence(unpackResult(one), evidence?.[at])),
         decision: decision === null ? undefined : unpackDecision(decision),
         retries,
         ...(sendIntents && unsent && { keys: { sendIntents, unsent } }),
@@ -376,6 +379,16 @@ function packResult(result: BranchResult): readonly unknown[] {
     result.intervalMs,
     ...optionalResultFields(result),
   ];
+}
+
+/** The evidence is not in the results, where an older leader would misread the gap before it. */
+function optionalAdvanceFields({
+  keys,
+  results,
+}: Extract<Command, { readonly kind: 'advance' }>): readonly unknown[] {
+  const evidence = results.map(packEvidence);
+  if (evidence.some((one) => one !== undefined)) return [keys?.sendIntents, keys?.unsent, evidence];
+  return keys === undefined ? [] : [keys.sendIntents, keys.unsent];
 }
 
 /**

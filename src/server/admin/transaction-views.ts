@@ -323,9 +323,12 @@ function progressView(progress: Progress, awaited: boolean, visibility: Visibili
       atMs: one.atMs,
       durationMs: one.durationMs,
       outcome: one.outcome,
-      // A transaction with many rows keeps only the text of its last attempt, and the error kind is
-      // derived from the text.
-      errorKind: one.outcome === 'unknown' && one.detail === '' ? null : (errorKindOf(one) ?? null),
+      // A transaction with many rows keeps only the text of its last attempt, and an older record has
+      // its error kind only there.
+      errorKind:
+        one.outcome === 'unknown' && one.detail === ''
+          ? (one.error?.kind ?? null)
+          : (errorKindOf(one) ?? null),
       answer: visibility.texts ? one.detail : null,
       stack: visibility.texts ? stackOf(progress, one.attempt) : undefined,
       nextTryMs: one.retryAtMs ?? null,

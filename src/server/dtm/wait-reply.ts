@@ -82,8 +82,7 @@ function unfinishedReply(
   const because = unfinishedReasonOf(transaction);
   if (because.kind === 'delayed') return SUCCESS;
   if (kind === 'timedOut' || because.kind === 'running') return undefined;
-  const wasDenied =
-    errorKindOf({ outcome: because.kind, detail: because.detail }) === 'egress_denied';
+  const wasDenied = errorKindOf({ outcome: because.kind, ...because }) === 'egress_denied';
   if (isSaga && !wasDenied) return reasonReply(rollbackReason);
   switch (because.kind) {
     case 'ongoing':

@@ -1,20 +1,20 @@
 // Parses and validates the requests of typed (durable) workflows (docs/workflow-protocol.md).
 
+import { ATTEMPT_ERROR_KIND } from '../../contract/filter.ts';
 import { canonicalJson } from '../../engine/admin/index.ts';
 import { SHORT_RESULT_BYTES_MAX, shadowedInput } from '../../engine/patterns/index.ts';
-import type {
-  Checkpoint,
-  Compensation,
-  Signal,
-  TransactionInput,
-  WorkflowEvent,
-} from '../../engine/transaction/index.ts';
 import {
+  type AttemptError,
+  type Checkpoint,
+  type Compensation,
   DETAIL_BYTES_MAX,
   isHttpUrl,
   placeholdersIn,
   SIGNAL_NUMBER_SEPARATOR,
+  type Signal,
+  type TransactionInput,
   truncateText,
+  type WorkflowEvent,
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { wellFormed } from '../listener/text.ts';
@@ -298,6 +298,7 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
         durationMs: event.count('duration_ms', DURATION_MS_MAX),
         retryInMs: event.count('retry_in_ms', DURATION_MS_MAX, 1),
         ...(event.isTrue('not_sent') ? { isUnsent: true } : {}),
+        ...errorOf(event),
         ...trace(),
       };
     case 'compensated':
@@ -316,7 +317,7 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
     case 'fail':
       return { type, reason: data('reason') };
     case 'error':
-      return { type, detail: detail(), ...trace() };
+      return { type, detail: detail(), ...errorOf(event), ...trace() };
     case 'suspend':
       return {
         type,
@@ -325,6 +326,16 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
         retries: event.list('retries').map((one) => checkName(one, event.pathOf('retries'))),
       };
   }
+}
+
+/** Kinds become keys of alerts and statistics, so one that a later SDK adds counts as `other`. */
+function errorOf(event: JsonFields): { readonly error?: AttemptError } {
+  if (!event.has('error_kind')) return {};
+  const kind = event.text('error_kind');
+  const delivery = event.has('delivery')
+    ? event.oneOf('delivery', 'unsent', 'sent', 'indirect')
+    : 'indirect';
+  return { error: { kind: ATTEMPT_ERROR_KIND.test(kind) ? kind : 'other', delivery } };
 }
 
 type StepEvent = Extract<WorkflowEvent, { readonly type: 'step' }>;

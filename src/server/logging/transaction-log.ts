@@ -74,7 +74,7 @@ export class TransactionLog implements TransactionObserver {
   callEnded({ call, end, attempt, retryInMs }: EndedCall): void {
     if (!this.#isLogged(call.gid)) return;
     const { kind: outcome, detail, reason } = end;
-    const code = errorKindOf({ outcome, detail });
+    const code = errorKindOf({ outcome, detail, error: end.error });
     const durationMs = Math.round(end.durationMs);
     const nextTryAt =
       retryInMs === undefined ? undefined : timeText(this.#clock.wallMs() + retryInMs);

@@ -82,9 +82,9 @@ export class TargetMetrics {
   }
 }
 
-function resultOf({ kind, detail }: SentCallOutcome): (typeof RESULTS)[number] {
+function resultOf({ kind, detail, error }: SentCallOutcome): (typeof RESULTS)[number] {
   if (kind !== 'unknown') return kind;
-  const errorKind = errorKindOf({ outcome: kind, detail }) ?? '';
+  const errorKind = errorKindOf({ outcome: kind, detail, error }) ?? '';
   if (errorKind === 'timeout') return errorKind;
   if (errorKind.startsWith('http_4')) return 'http_4xx';
   if (errorKind.startsWith('http_5')) return 'http_5xx';

@@ -99,8 +99,8 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   }),
   mutant('runTakesTimeoutForUnsent', 'a run reports a call that has timed out as not sent', 2, {
     file: 'client/durable/attempt.ts',
-    replace: "resolve({ kind: 'unknown', detail });",
-    by: "resolve({ kind: 'unknown', detail, isUnsent: true });",
+    replace: "resolve({ kind: 'unknown', detail, errorKind: 'timeout' });",
+    by: "resolve({ kind: 'unknown', detail, delivery: 'unsent' });",
   }),
   mutant(
     'runRepeatsExpiredKey',

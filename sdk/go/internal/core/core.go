@@ -75,9 +75,13 @@ type Response struct {
 	Status int
 	// Body is decompressed, and has no credentials.
 	Body string
-	// Detail says why the verdict is Unknown, in the words by which the cluster groups errors.
+	// Detail says why the verdict is Unknown.
 	Detail     string
 	RetryAfter time.Duration
 	// NotSent says that the request has provably not left this process.
 	NotSent bool
+	// ErrorKind is the cluster's name for the error, such as timeout or http_503.
+	ErrorKind string
+	// Indirect says that the error is that of a later request, such as one after a redirect.
+	Indirect bool
 }

@@ -46,6 +46,10 @@ type Error struct {
 	Reason string
 	// NotSent says that the request has provably not left this process.
 	NotSent bool
+	// Kind is the cluster's name for the error, such as dns.
+	Kind string
+	// Indirect says that an earlier request of the same call may have arrived.
+	Indirect bool
 }
 
 func (e *Error) Error() string { return e.Reason }
@@ -53,7 +57,7 @@ func (e *Error) Error() string { return e.Reason }
 // Do sends the request with the transport and the timeout of client.
 func Do(ctx context.Context, client *http.Client, request Request) (*Response, *Error) {
 	if err := ctx.Err(); err != nil {
-		return nil, &Error{err.Error(), true}
+		return nil, errorOf(ctx, err, true)
 	}
 	var dialed, connected atomic.Bool
 	var writes atomic.Int32
@@ -64,7 +68,7 @@ func Do(ctx context.Context, client *http.Client, request Request) (*Response, *
 	})
 	req, err := http.NewRequestWithContext(traced, request.Method, request.URL.String(), bytes.NewReader(request.Body))
 	if err != nil {
-		return nil, &Error{reasonOf(ctx, err), true}
+		return nil, errorOf(ctx, err, true)
 	}
 	setHeader(req, request.Header)
 	direct := http.Client{
@@ -75,12 +79,12 @@ func Do(ctx context.Context, client *http.Client, request Request) (*Response, *
 	res, err := direct.Do(req)
 	if err != nil {
 		// A transport that does not report its connections proves nothing.
-		return nil, &Error{reasonOf(ctx, err), dialed.Load() && !connected.Load()}
+		return nil, errorOf(ctx, err, dialed.Load() && !connected.Load())
 	}
 	defer res.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(res.Body, request.BytesMax+1))
 	if err != nil {
-		return nil, &Error{Reason: reasonOf(ctx, err)}
+		return nil, errorOf(ctx, err, false)
 	}
 	response := &Response{Status: res.StatusCode, Header: res.Header, Unreadable: true, Repeated: writes.Load() > 1}
 	if int64(len(body)) <= request.BytesMax {
@@ -109,10 +113,15 @@ func setHeader(req *http.Request, header http.Header) {
 	}
 }
 
-// reasonOf uses the words of the cluster's own calls, by which it groups stuck transactions.
-func reasonOf(ctx context.Context, err error) string {
+func errorOf(ctx context.Context, err error, notSent bool) *Error {
+	kind, reason := reasonOf(ctx, err)
+	return &Error{Reason: reason, NotSent: notSent, Kind: kind}
+}
+
+// reasonOf uses the words of the cluster's own calls, from which nodes before 0.22 take the kind.
+func reasonOf(ctx context.Context, err error) (kind, reason string) {
 	if ctx.Err() != nil {
-		return ctx.Err().Error()
+		return "connection_lost", ctx.Err().Error()
 	}
 	if withURL := (*url.Error)(nil); errors.As(err, &withURL) {
 		err = withURL.Err
@@ -122,17 +131,17 @@ func reasonOf(ctx context.Context, err error) string {
 	text := err.Error()
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "connection refused: " + text
+		return "connection_refused", "connection refused: " + text
 	case errors.As(err, &dns):
-		return "host name not found: " + text
+		return "dns", "host name not found: " + text
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return "no route: " + text
+		return "unreachable", "no route: " + text
 	case errors.As(err, &certificate), errors.Is(err, http.ErrSchemeMismatch), strings.Contains(text, "tls: "):
-		return "TLS failed: " + text
+		return "tls", "TLS failed: " + text
 	case strings.Contains(text, "Location header"):
-		return "a redirect has an invalid address"
+		return "bad_answer", "a redirect has an invalid address"
 	}
-	return text
+	return "connection_lost", text
 }
 
 // WithTLS returns a client like the given one, with connections of its own.

@@ -47,6 +47,7 @@ import {
   success,
   type Transaction,
   type WorkflowEvent,
+  withEvidence,
 } from '../../transaction/index.ts';
 import { type LogTime, needsCompensationAfterRefusal, WorkflowDraft } from './draft.ts';
 import { recordLostRun, scheduleLostRunBackoff } from './lost-runs.ts';
@@ -316,7 +317,7 @@ function recordAttempt(
     // sent it too.
     if (event.isUnsent && key?.sender === SENDER.worker && draft.state.status === 'prepared')
       draft.change(row, { key: asUnsent(key) });
-    draft.recordAttempt(row, { outcome, detail, durationMs, intervalMs });
+    draft.recordAttempt(row, withEvidence({ outcome, detail, durationMs, intervalMs }, event));
     recordTrace(draft, row, event.trace);
   }
   return undefined;
@@ -393,7 +394,8 @@ function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number |
   return Math.min(...rows.map((row) => draft.progressOf(row)?.retryAtMs ?? timeMs));
 }
 
-function recordError(draft: WorkflowDraft, { detail, trace }: Event<'error'>): void {
+function recordError(draft: WorkflowDraft, event: Event<'error'>): void {
+  const { detail, trace } = event;
   const { baseIntervalMs } = draft.transaction.definition;
   const errors = draft.progressOf(CALLBACK_ROW)?.unknownCount ?? 0;
   const intervalMs = backoffMs(
@@ -401,6 +403,7 @@ function recordError(draft: WorkflowDraft, { detail, trace }: Event<'error'>): v
     baseIntervalMs,
     Math.max(baseIntervalMs, ERROR_BACKOFF_MS_MAX),
   );
-  draft.recordAttempt(CALLBACK_ROW, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
+  const attempt = { outcome: 'unknown', detail, durationMs: 0, intervalMs } as const;
+  draft.recordAttempt(CALLBACK_ROW, withEvidence(attempt, event));
   recordTrace(draft, CALLBACK_ROW, trace);
 }

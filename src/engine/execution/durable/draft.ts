@@ -56,7 +56,10 @@ interface NewRow {
   readonly details?: RowDetails | undefined;
 }
 
-type FailedAttempt = Pick<BranchResult, 'outcome' | 'detail' | 'durationMs' | 'intervalMs'>;
+type FailedAttempt = Pick<
+  BranchResult,
+  'outcome' | 'detail' | 'durationMs' | 'intervalMs' | 'error' | 'receipt'
+>;
 
 /** The ops that never reach a service. */
 const INTERNAL_OPS: readonly BranchOp[] = ['sleep', 'wait', 'signal', 'result'];

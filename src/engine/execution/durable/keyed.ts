@@ -16,7 +16,7 @@ import {
   workerRunsNext,
 } from '../../patterns/index.ts';
 import type { ReadableState } from '../../state/index.ts';
-import { SENDER, type Transaction } from '../../transaction/index.ts';
+import { NOT_REPEATED, SENDER, type Transaction } from '../../transaction/index.ts';
 import { withRestoredKeys } from '../keys.ts';
 import { aheadOfWallUntilMsOf } from '../time-jumps.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
@@ -56,7 +56,13 @@ export function withKeysIssued(
     if (keyMayHaveExpired(key, moment, isFirstCall) || (isRestored && isOnlyForRollback)) {
       const detail = notRepeatedText(transaction, row);
       const intervalMs = UNTIL_RESOLVED_MS;
-      draft.recordAttempt(row, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
+      draft.recordAttempt(row, {
+        outcome: 'unknown',
+        detail,
+        error: NOT_REPEATED,
+        durationMs: 0,
+        intervalMs,
+      });
     } else if (key.sinceMs === undefined) {
       draft.change(row, { key: { ...key, sinceMs: nowMs, term, sender: SENDER.worker } });
     } else if (isRestored || (!isFirstCall && lagMs > (key.behindMs ?? 0))) {

@@ -19,7 +19,7 @@ import {
 import { lacksPermit, lastAttempt } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
-/** descriptions/error-kind.ts matches a prefix of this text. */
+/** Older records have only this text to show a lost run, so it must not change. */
 const LOST_LEASE_DETAIL =
   'lost its lease: the worker crashed, blocked its thread, or could not reach the cluster';
 /** Longer than the backoff after an error, because each run may crash a worker. */
@@ -35,6 +35,7 @@ export function recordLostRun(draft: WorkflowDraft, untilMs: number): void {
   const lost = {
     outcome: 'unknown',
     detail: LOST_LEASE_DETAIL,
+    error: { kind: 'lease_lost', delivery: 'sent' },
     durationMs: 0,
     intervalMs: 0,
   } as const;

@@ -125,7 +125,12 @@ export class CredentialCaller implements ParticipantCaller {
     if (access !== undefined && 'problem' in access) {
       const outcome: CallOutcome = this.#isClosed
         ? { kind: 'notSent', reason: 'stopped' }
-        : unknownOutcome(`${NO_ACCESS_TOKEN}: ${access.problem}`, '', 0);
+        : unknownOutcome(
+            { kind: 'no_access_token', delivery: 'unsent' },
+            `${NO_ACCESS_TOKEN}: ${access.problem}`,
+            '',
+            0,
+          );
       this.#clock.defer(() => done(outcome));
       return;
     }
@@ -172,7 +177,9 @@ function withCredentials(call: BranchCall, credentials: CallCredentials): CallWi
 function asUnknown(outcome: SentOutcome): SentOutcome {
   if (outcome.kind === 'unknown') return outcome;
   const reason = 'answered 401; the credentials were not accepted';
-  return unknownOutcome(reason, outcome.detail, outcome.durationMs);
+  // The outcome does not show whether a redirect came first.
+  const error = { kind: 'http_401', delivery: 'indirect' } as const;
+  return unknownOutcome(error, reason, outcome.detail, outcome.durationMs);
 }
 
 function withNote(outcome: SentOutcome, note: string): SentOutcome {

@@ -15,7 +15,13 @@ import {
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
 import type { Headers } from '../../http2/index.ts';
-import { networkFailure, noResponseWithin, requestName, unknownOutcome } from '../call-error.ts';
+import {
+  networkFailure,
+  noResponseWithin,
+  type Problem,
+  requestName,
+  unknownOutcome,
+} from '../call-error.ts';
 import type { Deadline, Deadlines } from '../deadlines.ts';
 import type { Endpoint, HealthObservation } from '../discovery/endpoint.ts';
 import type { OutcomeKind } from '../http/form.ts';
@@ -126,15 +132,14 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     } catch (error) {
       // `send` throws if the headers are too long, and a transaction must not crash the process.
       const text = messageOf(error);
-      this.#end('nothing', this.#unknown('cannot be sent', text));
+      this.#end('nothing', this.#unknown({ kind: 'invalid_call', text: 'cannot be sent' }, text));
     }
   }
 
   notConnected(why: string): void {
     // A refusal by the egress policy does not count against the circuit breaker. It is no fault of
     // the service, and an open circuit would hide its reason.
-    if (why.startsWith(EGRESS_REFUSAL))
-      this.#end('nothing', unknownOutcome(why, '', this.#durationMs()));
+    if (why.startsWith(EGRESS_REFUSAL)) this.#end('nothing', this.#failed('egress_denied', why));
     else if (why.startsWith(NOT_SENT)) this.#neverWritten('queueFull');
     else this.#end('notConnected', this.#unknown(networkFailure(why), why));
   }
@@ -199,7 +204,10 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     const outcome: CallOutcome =
       this.#refusalCount === 0
         ? { kind: 'notSent', reason }
-        : this.#unknown('was refused unread, and could not be sent again');
+        : this.#unknown({
+            kind: 'connection_lost',
+            text: 'was refused unread, and could not be sent again',
+          });
     this.#end('nothing', outcome);
   }
 
@@ -216,7 +224,10 @@ export class GrpcCall implements QueuedCall, ChannelCall {
         this.#end('answered', this.#outcomeOf(result.code, result.message));
         return;
       case 'unusable':
-        this.#end('answered', this.#unknown(result.how));
+        this.#end(
+          'answered',
+          this.#unknown({ kind: result.errorKind ?? 'bad_answer', text: result.how }),
+        );
         return;
       case 'unsent':
         this.#neverWritten('queueFull');
@@ -234,9 +245,10 @@ export class GrpcCall implements QueuedCall, ChannelCall {
           this.#connection?.retire();
           this.#end(
             'answered',
-            this.#unknown(
-              'was refused again and again; behind a proxy, the service may have run it',
-            ),
+            this.#unknown({
+              kind: 'other',
+              text: 'was refused again and again; behind a proxy, the service may have run it',
+            }),
           );
         }
     }
@@ -251,7 +263,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     const { timeoutMs } = this.#request;
     return code === DEADLINE_EXCEEDED && durationMs >= timeoutMs - 1
       ? this.#unknown(noResponseWithin(timeoutMs, true))
-      : this.#unknown(`answered ${nameOf(code)}; only OK means done`, message);
+      : this.#unknown(problemOf(code), message);
   }
 
   /** Ends a dispatched call. Idempotent. */
@@ -270,10 +282,15 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#owner.settled(this, outcome);
   }
 
-  /** An unknown outcome. Its reason is the method's name, followed by `what`. */
-  #unknown(what: string, cause = ''): CallOutcome {
-    const reason = `${requestName('', this.#request.method.slice(1))} ${what}`;
-    return unknownOutcome(reason, this.#truncate(cause), this.#durationMs());
+  #unknown({ kind, text }: Problem, cause = ''): CallOutcome {
+    return this.#failed(kind, `${requestName('', this.#request.method.slice(1))} ${text}`, cause);
+  }
+
+  #failed(kind: string, reason: string, cause = ''): CallOutcome {
+    const direct = this.#connection === undefined ? 'unsent' : 'sent';
+    // Behind a proxy, a stream that was refused may have run.
+    const delivery = this.#refusalCount > 0 ? 'indirect' : direct;
+    return unknownOutcome({ kind, delivery }, reason, this.#truncate(cause), this.#durationMs());
   }
 
   #truncate(text: string): string {
@@ -310,9 +327,11 @@ function observationOf(
 }
 
 /** Some gRPC implementations send codes that are not in the specification. */
-function nameOf(code: number): string {
+function problemOf(code: number): Problem {
   const name: unknown = Status[code];
-  return typeof name === 'string' ? name : `status ${code}`;
+  return typeof name === 'string'
+    ? { kind: `grpc_${name.toLowerCase()}`, text: `answered ${name}; only OK means done` }
+    : { kind: 'other', text: `answered status ${code}; only OK means done` };
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -15,7 +15,7 @@ import type {
 } from '../../../engine/targets/index.ts';
 import { targetNameOf } from '../../../engine/transaction/index.ts';
 import type { Credentials, WriteGate } from '../../threads/index.ts';
-import { unknownOutcome } from '../call-error.ts';
+import { rejectedCall } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { EndpointDeps } from '../discovery/endpoints.ts';
@@ -192,7 +192,7 @@ export class GrpcCaller implements ParticipantCaller {
     const request = typeof url === 'string' ? url : this.#requestOf(call, url);
     if (typeof url === 'string' || typeof request === 'string') {
       const detail = typeof request === 'string' ? request : '';
-      this.#reporter.report(done, unknownOutcome(detail, '', 0));
+      this.#reporter.report(done, rejectedCall(detail));
       return;
     }
     const target = this.#targets.find(url.target, call.credentials?.identity);

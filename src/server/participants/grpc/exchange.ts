@@ -11,11 +11,12 @@ import {
   type StreamReader,
   sendMessage,
 } from '../../http2/index.ts';
+import { answered } from '../call-error.ts';
 
 export type GrpcResult =
   | { readonly kind: 'status'; readonly code: number; readonly message: string }
   /** The response is not valid gRPC. `how` continues a sentence after the method's name. */
-  | { readonly kind: 'unusable'; readonly how: string }
+  | { readonly kind: 'unusable'; readonly how: string; readonly errorKind?: string }
   /** The service guarantees that it has not processed the request. */
   | { readonly kind: 'refused' }
   /** The request was delayed in this node, and never left it. */
@@ -130,6 +131,7 @@ export class GrpcExchange implements StreamReader {
     const cause = GATEWAY_STATUSES.includes(status)
       ? '; the service behind the proxy is down or too slow'
       : '';
-    return { kind: 'unusable', how: `answered ${status} of HTTP, and no gRPC${cause}` };
+    const { kind: errorKind, text: how } = answered(status, ` of HTTP, and no gRPC${cause}`);
+    return { kind: 'unusable', how, errorKind };
   }
 }

@@ -20,14 +20,16 @@ import {
   truncateText,
 } from '../../../engine/transaction/index.ts';
 import {
+  answered,
+  badAnswer,
   networkFailure,
   noResponseWithin,
-  refusalOfRepeat,
+  type Problem,
   requestName,
   unknownOutcome,
-  unmatchedResponse,
   unreadableResponse,
   unusableResponse,
+  whyNoResult,
 } from '../call-error.ts';
 import type { Deadline } from '../deadlines.ts';
 import type { Endpoint, HealthObservation } from '../discovery/endpoint.ts';
@@ -272,7 +274,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
   refuseWrite(): void {
     this.settle(
       this.#anythingWritten
-        ? this.unknown('was redirected, and calling ended before the redirect was followed')
+        ? this.unknown({
+            kind: 'other',
+            text: 'was redirected, and calling ended before the redirect was followed',
+          })
         : { kind: 'notSent', reason: 'lease' },
     );
   }
@@ -283,13 +288,18 @@ export class HttpCall implements RoutedCall, QueuedCall {
       return;
     }
     const why = outcome.reason === 'circuitOpen' ? 'nobody answers there' : 'this node is busy';
-    this.settle(this.unknown(`is where a redirect leads, and was not called: ${why}`));
+    const text = `is where a redirect leads, and was not called: ${why}`;
+    this.settle(this.unknown({ kind: 'other', text }));
   }
 
-  /** Builds an unknown outcome. `what` completes a sentence that begins with the request's name. */
-  unknown(what: string, cause = ''): CallOutcome {
-    const reason = `${requestName(this.method, this.path)} ${what}`;
-    return unknownOutcome(reason, cause, this.#durationMs());
+  unknown({ kind, text }: Problem, cause = ''): CallOutcome {
+    return this.#failed(kind, `${requestName(this.method, this.path)} ${text}`, cause);
+  }
+
+  #failed(kind: string, reason: string, cause = ''): CallOutcome {
+    const direct = this.#anythingWritten ? 'sent' : 'unsent';
+    const delivery = this.redirectCount > 0 ? 'indirect' : direct;
+    return unknownOutcome({ kind, delivery }, reason, cause, this.#durationMs());
   }
 
   /** Part of the response has arrived in time, and waits to be read. */
@@ -322,7 +332,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   // Runs right before the request is written to its connection.
   onRequestStart(controller: RequestController): void {
     const refusal = this.#refusal();
-    if (refusal !== undefined) this.settle(unknownOutcome(refusal, '', this.#durationMs()));
+    if (refusal !== undefined) this.settle(this.#failed('egress_denied', refusal));
     if (this.isSettled) {
       controller.abort(ABORTED);
       return;
@@ -364,9 +374,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     const { responseBytesMax, responseMemory, detailBytesMax } = this.#owner;
     this.#responseBytes += chunk.length;
     if (this.#responseBytes > responseBytesMax) {
-      this.settle(
-        this.#byStatus(`sent an answer too large to read: over ${responseBytesMax} bytes`),
-      );
+      this.settle(this.#byStatus(badAnswer(`too large to read: over ${responseBytesMax} bytes`)));
       controller.abort(ABORTED);
       return;
     }
@@ -379,7 +387,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
         !PLAIN_ENCODING.test(this.#encoding),
     );
     if (this.#response.add(chunk)) return;
-    this.settle(this.#byStatus('sent an answer for which this node has no room at the moment'));
+    this.settle(this.#byStatus(badAnswer('for which this node has no room at the moment')));
     controller.abort(ABORTED);
   }
 
@@ -419,7 +427,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     } else if (isMalformed(error)) {
       this.settle(this.unknown(unreadableResponse(this.#status), error.message));
     } else if (error.message.startsWith(EGRESS_REFUSAL)) {
-      this.settle(unknownOutcome(error.message, '', this.#durationMs()));
+      this.settle(this.#failed('egress_denied', error.message));
     } else {
       const text = errorText(error);
       this.settle(this.unknown(networkFailure(text, this.#status), text));
@@ -459,7 +467,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
    * The outcome by status alone, for a body that cannot be read in full. The body may contain
    * FAILURE, so a 200 does not count as a success.
    */
-  #byStatus(what: string, cause = ''): CallOutcome {
+  #byStatus(what: Problem, cause = ''): CallOutcome {
     const status = this.#dtmStatus();
     if (status !== 409 && status !== 425) return this.unknown(what, cause);
     return this.#outcomeOf(PLAIN_ENCODING.test(this.#encoding) ? (this.#response ?? '') : '');
@@ -482,11 +490,11 @@ export class HttpCall implements RoutedCall, QueuedCall {
       isSignatureRejection(status, responseBody.toString())
     )
       return this.unknown(unusableResponse(status), detail);
-    if (kind === 'unknown') return this.unknown(this.#whyNoResult(), detail);
+    if (kind === 'unknown') return this.unknown(whyNoResult(rule, status), detail);
     const redirection = this.#redirection;
     if (rule?.isOfProvider === true && redirection?.isRepeated === false)
       return this.unknown(
-        `answered ${status} after a redirect, which says nothing of the call`,
+        answered(status, ' after a redirect, which says nothing of the call'),
         detail,
       );
     if (
@@ -494,7 +502,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
       !trustAnyPage &&
       !isResponseToCall(redirection, responseBody.toString())
     ) {
-      const what = `answered ${this.#status} after a redirect and without a dtm_result, like a login page`;
+      const what = answered(
+        status,
+        ' after a redirect and without a dtm_result, like a login page',
+      );
       return this.unknown(what, detail);
     }
     const durationMs = this.#durationMs();
@@ -504,18 +515,6 @@ export class HttpCall implements RoutedCall, QueuedCall {
   #dtmStatus(): number {
     const rule = this.call.outcomeRule;
     return rule === undefined ? this.#status : statusByRule(rule, this.#status);
-  }
-
-  #whyNoResult(): string {
-    if (this.call.outcomeRule?.firstOnly?.includes(this.#status) === true)
-      return refusalOfRepeat(this.#status);
-    if (this.call.outcomeRule?.isOfProvider === true && this.#dtmStatus() !== 200)
-      return `answered ${this.#status}, so its outcome is unknown`;
-    if (this.call.outcomeRule?.isOfTypedWorkflow === true && this.#dtmStatus() === 200)
-      return `answered ${this.#status} with an HTML page, like a login page`;
-    return this.call.outcomeRule === undefined
-      ? unusableResponse(this.#status)
-      : unmatchedResponse(this.#status, this.#dtmStatus() === 200);
   }
 
   #dropResponse(): void {

@@ -13,7 +13,7 @@ import type {
   TargetStatus,
 } from '../../../engine/targets/index.ts';
 import type { IoThreads, WriteGate } from '../../threads/index.ts';
-import { unknownOutcome } from '../call-error.ts';
+import { answered, rejectedCall } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { EndpointDeps } from '../discovery/endpoints.ts';
@@ -213,7 +213,7 @@ export class HttpCaller implements ParticipantCaller {
   }
 
   #refuse(done: Done, detail: string): void {
-    this.#reporter.report(done, unknownOutcome(detail, '', 0));
+    this.#reporter.report(done, rejectedCall(detail));
   }
 
   #headersFor(call: BranchCall, url: CallUrl): string[] {
@@ -224,19 +224,21 @@ export class HttpCaller implements ParticipantCaller {
   #redirected(call: HttpCall, status: number, location: string): void {
     if (call.redirectCount >= this.#config.redirectsMax) {
       const { redirectsMax } = this.#config;
-      call.settle(call.unknown(`answered ${status} after ${redirectsMax} redirects already`));
+      call.settle(call.unknown(answered(status, ` after ${redirectsMax} redirects already`)));
       return;
     }
     const url = redirectUrl(location, call.url);
     const refused = typeof url === 'string' ? url : this.#egress.refusal(url);
     if (typeof url === 'string' || refused !== undefined) {
-      call.settle(call.unknown(notFollowed(status), refused));
+      const kind = typeof url === 'string' ? `http_${status}` : 'egress_denied';
+      call.settle(call.unknown({ kind, text: notFollowed(status) }, refused));
       return;
     }
     const credentials = call.credentials?.covers(url) === true ? call.credentials : undefined;
     const target = this.#targets.find(url.origin, credentials?.identity);
     if (target === undefined || this.#targets.refusal(target) !== undefined) {
-      call.settle(call.unknown(notFollowed(status), `${url.origin} cannot be called now`));
+      const problem = { kind: `http_${status}`, text: notFollowed(status) };
+      call.settle(call.unknown(problem, `${url.origin} cannot be called now`));
       return;
     }
     this.#follow(call, { target, url, credentials }, status === 307 || status === 308);

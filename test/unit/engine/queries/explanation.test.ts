@@ -18,7 +18,7 @@ import {
   sagaInput,
 } from '../machine/fixtures.ts';
 
-const DOWN = { detail: `POST /do ${unusableResponse(503)}: secret` };
+const DOWN = { detail: `POST /do ${unusableResponse(503).text}: secret` };
 const PAUSED = { kind: 'paused', by: 'ann', untilMs: START_MS + 600_000 } as const;
 
 function said(replica: Replica, hold?: Hold): string {
@@ -50,17 +50,17 @@ function orders(replica: Replica): string[] {
 
 describe('the kind of an error', () => {
   it.each([
-    ['http_503', `POST /a:b ${unusableResponse(503)}: refused by the egress policy`],
-    ['http_302', `GET / ${unusableResponse(302)}`],
-    ['bad_answer', `POST / ${unusableResponse(200)}: refused by the egress policy`],
+    ['http_503', `POST /a:b ${unusableResponse(503).text}: refused by the egress policy`],
+    ['http_302', `GET / ${unusableResponse(302).text}`],
+    ['bad_answer', `POST / ${unusableResponse(200).text}: refused by the egress policy`],
     ['grpc_unavailable', 'a.B/C answered UNAVAILABLE; only OK means done: answered 500'],
-    ['timeout', `POST /a ${noResponseWithin(3, true)}`],
-    ['connect_timeout', `a.B/C ${noResponseWithin(3, false)}`],
-    ['connection_refused', `POST /a ${networkFailure('ECONNREFUSED')}`],
-    ['connection_lost', `POST /a ${networkFailure('ECONNRESET')}`],
-    ['dns', `POST /a ${networkFailure('ENOTFOUND')}`],
-    ['unreachable', `POST /a ${networkFailure('EHOSTUNREACH')}`],
-    ['tls', `POST /a ${networkFailure('CERT_HAS_EXPIRED')}`],
+    ['timeout', `POST /a ${noResponseWithin(3, true).text}`],
+    ['connect_timeout', `a.B/C ${noResponseWithin(3, false).text}`],
+    ['connection_refused', `POST /a ${networkFailure('ECONNREFUSED').text}`],
+    ['connection_lost', `POST /a ${networkFailure('ECONNRESET').text}`],
+    ['dns', `POST /a ${networkFailure('ENOTFOUND').text}`],
+    ['unreachable', `POST /a ${networkFailure('EHOSTUNREACH').text}`],
+    ['tls', `POST /a ${networkFailure('CERT_HAS_EXPIRED').text}`],
     ['egress_denied', 'refused by the egress policy: it is link-local'],
     [
       'egress_denied',
@@ -80,7 +80,7 @@ describe('an explanation', () => {
   ])('says where the address of %s is missing', (action, cure) => {
     const steps = [{ ...sagaInput('g', 1).steps![0]!, action }];
     const replica = begun('submit', { steps, protocol: 'grpc' });
-    const detail = `a.B/C ${networkFailure('ENOTFOUND')}`;
+    const detail = `a.B/C ${networkFailure('ENOTFOUND').text}`;
     replica.advance('g', 'submitted', [result(1, 'unknown', { detail })]);
     expect(said(replica)).toContain(cure);
   });
