@@ -66,20 +66,39 @@ type Idempotency struct {
 	// RefusedBy lists the only errors that refuse the action.
 	RefusedBy []Refusal
 	// LookupURL is asked by GET in a rollback, instead of repeating an action of unknown outcome.
-	// {idempotency_key} stands for the action's key. A 2xx is its result, and a 404 means not done.
+	// {idempotency_key} stands for the action's key.
 	LookupURL string
-	// LookupSettleTime is how long after the start of the rollback a 404 counts. Default: 5 min.
+	// LookupRule says how its response is read. Nil has the defaults.
+	LookupRule *LookupRule
+	// LookupSettleTime is how long after the start of the rollback "not found" counts. Default: 5 min.
 	LookupSettleTime time.Duration
+	// AlreadyUndone lists the errors that count as the compensation's success.
+	AlreadyUndone []Refusal
 	// CompensatePayload defaults to the action's payload.
 	CompensatePayload any
 	// CompensateMethod defaults to POST, and CompensateEncoding to Encoding.
 	CompensateMethod, CompensateEncoding string
 }
 
+// A LookupRule says what the response to a lookup proves. Any other response is retried.
+type LookupRule struct {
+	// Found defaults to a 2xx with JSON that does not look like an empty search.
+	Found []Refusal `json:"found,omitzero"`
+	// NotFound defaults to a 404 with an error code of the provider, or to the empty list of Result.
+	NotFound []Refusal `json:"not_found,omitzero"`
+	// Result is a JSON Pointer to the part that stands for the action's response, such as /data/0.
+	Result string `json:"result,omitempty"`
+	// Outcome can have only a Field, which is applied to that part. Default: the action's.
+	Outcome *Outcome `json:"outcome,omitempty"`
+}
+
 // A Refusal is a provider's response that proves that nothing was done.
+//
+// A [LookupRule] and AlreadyUndone list responses in the same form. There an error Status alone needs an
+// error code of the provider in the JSON body, and with AnyAttempt it matches any body.
 type Refusal struct {
-	// Status is from 400 to 499. 400, 403 and 422 can also answer the repeat of a success, so without
-	// another field they refuse only a first attempt.
+	// Status is from 400 to 499, or in a LookupRule also a 2xx. 400, 403, 404, 405, 410, 412, 421 and 422
+	// can also answer the repeat of a success, so without another field they refuse only a first attempt.
 	Status int
 	// AnyAttempt vouches that Status alone refuses a repeat too.
 	AnyAttempt bool

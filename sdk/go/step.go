@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"assent.example/assent/internal/core"
 )
 
 // stepBody has its options as objects, which dtm and older nodes reject instead of ignoring them.
@@ -29,14 +31,17 @@ type stepBody struct {
 }
 
 type idempotencyBody struct {
-	Header     string     `json:"header,omitempty"`
-	LifetimeMs int64      `json:"lifetime_ms,omitempty"`
-	Lookup     lookupBody `json:"lookup,omitzero"`
+	Header        string     `json:"header,omitempty"`
+	LifetimeMs    int64      `json:"lifetime_ms,omitempty"`
+	Lookup        lookupBody `json:"lookup,omitzero"`
+	InBody        bool       `json:"in_body,omitempty"`
+	AlreadyUndone []Refusal  `json:"already_undone,omitempty"`
 }
 
 type lookupBody struct {
 	URL      string `json:"url"`
 	SettleMs int64  `json:"settle_ms,omitempty"`
+	*LookupRule
 }
 
 // addStep adds what the steps of sagas and messages share, and returns the step for the rest.
@@ -55,8 +60,8 @@ func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
 		if err := cmp.Or(checkDuration(place+"Idempotency.Lifetime", key.Lifetime), checkDuration(place+"Idempotency.LookupSettleTime", key.LookupSettleTime)); err != nil {
 			return nil, err
 		}
-		lookup := lookupBody{key.LookupURL, roundUp(key.LookupSettleTime, time.Millisecond)}
-		body.Idempotency = &idempotencyBody{key.Header, key.Lifetime.Milliseconds(), lookup}
+		lookup := lookupBody{key.LookupURL, roundUp(key.LookupSettleTime, time.Millisecond), key.LookupRule}
+		body.Idempotency = &idempotencyBody{Header: key.Header, LifetimeMs: key.Lifetime.Milliseconds(), Lookup: lookup, AlreadyUndone: key.AlreadyUndone}
 		body.RefusedBy, body.Method, body.Encoding = key.RefusedBy, key.Method, key.Encoding
 		body.CompensateMethod, body.CompensateEncoding = key.CompensateMethod, key.CompensateEncoding
 		if key.CompensatePayload != nil {
@@ -64,6 +69,7 @@ func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
 				return nil, err
 			}
 		}
+		body.Idempotency.InBody = core.HasKeyPlaceholder(payload) || core.HasKeyPlaceholder(body.CompensatePayload)
 	} else if body.Outcome == nil && isHTTP(action) {
 		// A server that would ignore the transaction's rule rejects it here.
 		body.Outcome = t.Outcome

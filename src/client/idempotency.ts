@@ -22,13 +22,18 @@ export interface CallKeyOptions extends KeyOptions {
    * the action.
    */
   readonly lookup?: {
-    /**
-     * `{idempotency_key}` is replaced with the action's key. A 2xx response is the action's result,
-     * and a 404 means that it had no effect.
-     */
+    /** `{idempotency_key}` is replaced with the action's key. */
     readonly url: string;
-    /** A 404 is trusted only once this long has passed since the rollback began. Default: 5 min. */
+    /** "Not found" is trusted only this long after the rollback began. Default: 5 min. */
     readonly settleTime?: Duration;
+    /** Default: a 2xx with JSON that does not look like an empty search. */
+    readonly found?: readonly ProviderRefusal[];
+    /** Default: a 404 with an error code of the provider, or the empty list of `result`. */
+    readonly notFound?: readonly ProviderRefusal[];
+    /** The part that stands for the action's response, such as `/data/0` in a search. */
+    readonly result?: JsonPointer;
+    /** Is applied to that part. Default: the action's. */
+    readonly outcome?: ProviderOutcome;
   };
 }
 
@@ -41,8 +46,11 @@ export interface ProviderRequestOptions {
 
 /**
  * A response that proves that the provider rejected the call and did nothing. The retry of a
- * successful call can also get 400, 403 or 422, so as plain numbers these count as a rejection only
- * on the first attempt. `{ status }` applies to every attempt.
+ * successful call can also get 400, 403, 404, 405, 410, 412, 421 or 422, so as plain numbers these
+ * count as a rejection only on the first attempt. `{ status }` applies to every attempt.
+ *
+ * Lookups and `alreadyUndone` list responses in the same form. There a plain error status needs an
+ * error code of the provider in its JSON body, and `{ status }` matches any body.
  */
 export type ProviderRefusal =
   | number
@@ -58,10 +66,25 @@ export interface ProviderOutcome {
 export interface IdempotencyOnWire {
   readonly header?: string | undefined;
   readonly lifetime_ms?: number | undefined;
-  readonly lookup?: { readonly url: string; readonly settle_ms?: number | undefined } | undefined;
+  readonly lookup?: Readonly<Record<string, unknown>> | undefined;
+  readonly in_body?: true | undefined;
+  readonly already_undone?: readonly ProviderRefusal[] | undefined;
 }
 
 const CALL_FIELDS = { lifetime: true, header: true, lookup: true } as const;
+const LOOKUP_FIELDS = {
+  url: true,
+  settleTime: true,
+  found: true,
+  notFound: true,
+  result: true,
+  outcome: true,
+} as const;
+
+/** The field `in_body`. It makes a node reject the step if it would send the placeholder as it is. */
+export function keyInBody(...payloads: readonly (string | Buffer)[]): true | undefined {
+  return payloads.some((one) => one.includes('{idempotency_key}')) || undefined;
+}
 
 /** Checks only the shape, because the cluster validates the values. @throws UsageError */
 export function idempotencyOnWire(
@@ -83,9 +106,10 @@ export function idempotencyOnWire(
 
 function lookupOnWire(lookup: NonNullable<CallKeyOptions['lookup']>): IdempotencyOnWire['lookup'] {
   const option = 'idempotency.lookup';
-  checkFields(checkObject(lookup, option), option, { url: true, settleTime: true });
+  checkFields(checkObject(lookup, option), option, LOOKUP_FIELDS);
   checkString(lookup.url, `${option}.url`);
-  return { url: lookup.url, settle_ms: msOf(lookup.settleTime, `${option}.settleTime`) };
+  const { settleTime, notFound, ...same } = lookup;
+  return { ...same, not_found: notFound, settle_ms: msOf(settleTime, `${option}.settleTime`) };
 }
 
 function msOf(duration: Duration | undefined, option: string): number | undefined {

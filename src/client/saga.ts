@@ -60,6 +60,7 @@ export class Saga {
       pivot: true,
       readOnly: true,
       refusedBy: true,
+      alreadyUndone: true,
       compensatePayload: true,
       compensateMethod: true,
       compensateEncoding: true,

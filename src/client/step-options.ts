@@ -11,6 +11,7 @@ import { UsageError } from './errors.ts';
 import {
   type CallKeyOptions,
   idempotencyOnWire,
+  keyInBody,
   type ProviderRefusal,
   type ProviderRequestOptions,
 } from './idempotency.ts';
@@ -58,6 +59,8 @@ export interface SagaStepOptions extends StepOptions {
    * With `idempotency`: the only error responses that count as a definite failure of the action.
    */
   readonly refusedBy?: readonly ProviderRefusal[];
+  /** With `idempotency`: the errors that count as the compensation's success. */
+  readonly alreadyUndone?: readonly ProviderRefusal[];
   /** With `idempotency`. Default: the action's payload and encoding, by POST. */
   readonly compensatePayload?: Payload;
   readonly compensateMethod?: ProviderRequestOptions['method'];
@@ -95,9 +98,9 @@ export function stepOptionsOnWire(
     compensate_outcome: outcomeOnWire(compensateOutcome),
     inputs: references(step.inputs, 'inputs'),
     compensate_inputs: references(step.compensateInputs, 'compensateInputs'),
-    idempotency: idempotency === undefined ? undefined : idempotencyOnWire(idempotency, 'call'),
     pivot: flagOf(step.pivot, 'pivot'),
     read_only: flagOf(step.readOnly, 'readOnly'),
+    idempotency: idempotencyOf(step),
     refused_by: step.refusedBy,
     method: step.method,
     encoding: step.encoding,
@@ -109,6 +112,19 @@ export function stepOptionsOnWire(
         : payloadText(payloadBytes({ payload }), 'compensatePayload'),
   };
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+}
+
+function idempotencyOf(step: SagaStepOptions & { readonly payload?: Payload }): object | undefined {
+  const { idempotency, alreadyUndone, compensatePayload: payload = {} } = step;
+  if (idempotency === undefined) {
+    if (alreadyUndone === undefined) return undefined;
+    throw new UsageError("alreadyUndone needs idempotency: 'key'");
+  }
+  return {
+    ...idempotencyOnWire(idempotency, 'call'),
+    in_body: keyInBody(...[step, { payload }].map((one) => Buffer.from(payloadBytes(one)))),
+    already_undone: alreadyUndone,
+  };
 }
 
 function references(

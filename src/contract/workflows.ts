@@ -40,23 +40,19 @@ const flag = z.boolean().optional();
 const trueOrAbsent = z.literal(true).optional();
 
 const fieldValues = z.array(z.union([z.string(), z.int(), z.boolean(), z.null()])).max(32);
+function responseFrom(statusMin: number) {
+  const status = z.int().min(statusMin).max(499);
+  const body = { path: z.string(), values: fieldValues, except: fieldValues };
+  return z.union([status, object({ status, ...object(body).partial().shape })]);
+}
 /**
  * The responses by which an external provider, such as a payment API, definitely rejects a call.
  */
-const refusedBy = z.array(
-  named(
-    'ProviderRefusal',
-    z.union([
-      z.int().min(400).max(499),
-      object({
-        status: z.int().min(400).max(499),
-        path: z.string().optional(),
-        values: fieldValues.optional(),
-        except: fieldValues.optional(),
-      }),
-    ]),
-  ),
-);
+const refusedBy = z.array(named('ProviderRefusal', responseFrom(400)));
+const lookupResponses = z
+  .array(named('LookupResponse', responseFrom(200)))
+  .max(32)
+  .optional();
 const outcome = named(
   'ProviderOutcome',
   object({
@@ -74,7 +70,16 @@ const idempotency = named(
     header: z.string().optional(),
     lifetime_ms: durationMs.min(1_000).optional(),
     // `settle_ms`: how long an action may be in flight, before a lookup's "not found" is trusted.
-    lookup: object({ url: z.string(), settle_ms: durationMs.min(1_000).optional() }).optional(),
+    lookup: object({
+      url: z.string(),
+      settle_ms: durationMs.min(1_000).optional(),
+      found: lookupResponses,
+      not_found: lookupResponses,
+      result: z.string().optional().describe("A JSON Pointer to the action's response."),
+      outcome: outcome.optional(),
+    }).optional(),
+    in_body: trueOrAbsent.describe('The payload has {idempotency_key}. Older nodes reject this.'),
+    already_undone: refusedBy.max(32).optional().describe('Only for a compensation.'),
   }),
 );
 /** The request fields of a call with an idempotency key. */

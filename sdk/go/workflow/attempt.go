@@ -222,7 +222,7 @@ func (a *attempt) recordedCall() core.Call {
 	}
 	var firstOnly []int
 	for _, refusal := range current.RefusedBy {
-		if status, _ := strconv.Atoi(string(refusal)); status == 400 || status == 403 || status == 422 {
+		if status, _ := strconv.Atoi(string(refusal)); core.RefusesOnlyFirst(status) {
 			firstOnly = append(firstOnly, status)
 		}
 	}

@@ -193,6 +193,8 @@ type Compensation struct {
 	Inputs map[string]string
 	// Outcome repeats the compensation until the field has a value of Success.
 	Outcome *assent.OutcomeField
+	// AlreadyUndone lists the errors that count as its success.
+	AlreadyUndone []assent.Refusal
 }
 
 func (c Compensation) apply(s *settings) error {
@@ -246,17 +248,19 @@ type Idempotency struct {
 	// Header is for a call. Default: Idempotency-Key.
 	Header string
 	// LookupURL is for a call. A rollback asks there by GET, instead of repeating an action of unknown outcome.
-	// {idempotency_key} stands for the action's key. A 2xx is its result, and a 404 means not done.
+	// {idempotency_key} stands for the action's key.
 	LookupURL string
-	// LookupSettleTime is how long after the rollback began a 404 counts. Default: 5 minutes.
+	// LookupRule says how its response is read. Nil has the defaults.
+	LookupRule *assent.LookupRule
+	// LookupSettleTime is how long after the rollback began "not found" counts. Default: 5 minutes.
 	LookupSettleTime time.Duration
 }
 
 func (i Idempotency) apply(s *settings) error {
 	return option{"Idempotency", forStep | forCall, func(s *settings) error {
 		s.idempotency = &idempotency{Header: i.Header, LifetimeMs: roundUp(i.Lifetime, time.Millisecond)}
-		if i.LookupURL != "" || i.LookupSettleTime != 0 {
-			s.idempotency.Lookup = &lookup{URL: i.LookupURL, SettleMs: roundUp(i.LookupSettleTime, time.Millisecond)}
+		if i.LookupURL != "" || i.LookupSettleTime != 0 || i.LookupRule != nil {
+			s.idempotency.Lookup = &lookup{URL: i.LookupURL, SettleMs: roundUp(i.LookupSettleTime, time.Millisecond), LookupRule: i.LookupRule}
 		}
 		return require(i.Lifetime >= 0 && i.LookupSettleTime >= 0, "has a negative duration")
 	}}.apply(s)
@@ -290,8 +294,8 @@ func Form() Option {
 }
 
 // RefusedBy lists statuses that refuse a call, besides 409. With [Idempotency], 409 means that the key is in
-// use, and only these refuse. 400, 403 and 422 can also answer the repeat of a success, so they then refuse
-// only a first attempt.
+// use, and only these refuse. 400, 403, 404, 405, 410, 412, 421 and 422 can also answer the repeat of a
+// success, so they then refuse only a first attempt.
 func RefusedBy(statuses ...int) Option {
 	return option{"RefusedBy", forCall, func(s *settings) error {
 		for _, status := range statuses {

@@ -142,6 +142,7 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 	begin := &event{Type: "step", request: request{URL: target}, Fingerprint: fingerprintOf("call", s.idempotency != nil, content)}
 	var keyed *request
 	if s.idempotency != nil {
+		s.idempotency.InBody = core.HasKeyPlaceholder(body)
 		begin.Type, keyed = "keyed_step", &begin.request
 		*keyed = request{
 			URL: target, Payload: body, Idempotency: s.idempotency, Method: s.method, Encoding: encodingOf(s.isForm),
@@ -223,13 +224,13 @@ func (c *Compensation) request(stepBody string, keyed *request) (*request, error
 		return nil, fmt.Errorf("its compensation: %w", err)
 	}
 	if keyed == nil {
-		if c.Method != "" || c.Encoding != "" || c.Inputs != nil || c.Outcome != nil {
-			return nil, errors.New("the Method, Encoding, Inputs and Outcome of a Compensation need a call with Idempotency")
+		if c.Method != "" || c.Encoding != "" || c.Inputs != nil || c.Outcome != nil || c.AlreadyUndone != nil {
+			return nil, errors.New("the Method, Encoding, Inputs, Outcome and AlreadyUndone of a Compensation need a call with Idempotency")
 		}
 		return &request{URL: c.URL, Payload: payload}, nil
 	}
 	key := *keyed.Idempotency
-	key.Lookup = nil
+	key.Lookup, key.InBody, key.AlreadyUndone = nil, core.HasKeyPlaceholder(payload), slices.Clone(c.AlreadyUndone)
 	return &request{
 		URL: c.URL, Payload: payload, Idempotency: &key, Method: c.Method, Encoding: cmp.Or(c.Encoding, keyed.Encoding),
 		Inputs: maps.Clone(c.Inputs), Outcome: outcomeRule(c.Outcome), Headers: keyed.Headers,

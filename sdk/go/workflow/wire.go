@@ -95,14 +95,17 @@ type request struct {
 }
 
 type idempotency struct {
-	Header     string  `json:"header,omitempty"`
-	LifetimeMs int64   `json:"lifetime_ms,omitempty"`
-	Lookup     *lookup `json:"lookup,omitempty"`
+	Header        string           `json:"header,omitempty"`
+	LifetimeMs    int64            `json:"lifetime_ms,omitempty"`
+	Lookup        *lookup          `json:"lookup,omitempty"`
+	InBody        bool             `json:"in_body,omitempty"`
+	AlreadyUndone []assent.Refusal `json:"already_undone,omitempty"`
 }
 
 type lookup struct {
 	URL      string `json:"url"`
 	SettleMs int64  `json:"settle_ms,omitempty"`
+	*assent.LookupRule
 }
 
 type row struct {

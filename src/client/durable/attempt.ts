@@ -64,7 +64,7 @@ const JITTER = 0.1;
  * Statuses that count as a refusal only on a first attempt, because the retry of a successful call
  * can get them too. The cluster omits them from `refused_by` for a retry.
  */
-const FIRST_ATTEMPT_ONLY_STATUSES = [400, 403, 422];
+const FIRST_ATTEMPT_ONLY_STATUSES = [400, 403, 404, 405, 410, 412, 421, 422];
 const ONLY_FIRST_ATTEMPT =
   ', which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")';
 const KEY_EXPIRED = "was not sent, because its idempotency key has expired by this worker's clock";

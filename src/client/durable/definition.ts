@@ -47,6 +47,8 @@ export interface CompensationCall extends ProviderRequestOptions {
   readonly payload?: Payload;
   /** Fields that are added to the payload, from the action's response: `{ charge: '/id' }`. */
   readonly inputs?: Readonly<Record<string, JsonPointer>>;
+  /** The errors that count as its success, in the form of `refusedBy`. */
+  readonly alreadyUndone?: readonly ProviderRefusal[];
   /**
    * The compensation is retried until this field of its response has a value listed in `success`.
    */

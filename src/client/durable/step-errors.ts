@@ -11,6 +11,8 @@ const ABOUT_EVENT = /^(.*?)events\[(\d+)\]((?:\.[^\s:]+)?)(.*)$/s;
  * user-defined name of a header or an input.
  */
 const OPTIONS: readonly (readonly [RegExp, string])[] = [
+  [/^compensation\.idempotency\.already_undone/, 'compensate.alreadyUndone'],
+  [/^idempotency\.lookup\.not_found/, 'idempotency.lookup.notFound'],
   // A compensation inherits these options from its step, so the error names the step's option.
   [/^compensation\.(?=idempotency|headers)/, ''],
   [/^compensation/, 'compensate'],

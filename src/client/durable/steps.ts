@@ -11,7 +11,7 @@ import {
 import type { Branch } from '../branch.ts';
 import { type Duration, durationMs } from '../duration.ts';
 import { UsageError } from '../errors.ts';
-import { idempotencyOnWire } from '../idempotency.ts';
+import { idempotencyOnWire, keyInBody } from '../idempotency.ts';
 import { isDate } from '../realms.ts';
 import type { Schema } from '../schema.ts';
 import {
@@ -107,6 +107,7 @@ const COMPENSATION_FIELDS: FieldsOf<CompensationOptions> = {
   method: true,
   encoding: true,
   inputs: true,
+  alreadyUndone: true,
   outcome: true,
 };
 const RETRY_FIELDS: FieldsOf<RetryPolicy> = {
@@ -213,7 +214,7 @@ function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFie
     throw new UsageError('trustAnyPage is not for a step with idempotency');
   const onWire = idempotencyOnWire(idempotency, 'call');
   return {
-    idempotency: onWire,
+    idempotency: { ...onWire, in_body: keyInBody(payload) },
     payload,
     method,
     encoding,
@@ -365,17 +366,24 @@ function compensationOf(
   if (typeof compensate !== 'object')
     throw invalidOption('compensate', '{ url, payload }', compensate);
   checkFields(checkObject(compensate, 'compensate'), 'compensate', COMPENSATION_FIELDS);
-  const { url, method, encoding = keyed?.encoding, inputs, outcome } = compensate;
+  const { url, method, encoding = keyed?.encoding, inputs, outcome, alreadyUndone } = compensate;
   if (typeof url !== 'string' || url === '') throw invalidOption('compensate.url', 'a URL', url);
   const payload = bodyOf(compensate, stepBody);
   if (keyed === undefined) {
+    if (alreadyUndone !== undefined)
+      throw new UsageError("alreadyUndone needs a call with idempotency: 'key'");
     if ((method ?? encoding ?? inputs ?? outcome) === undefined) return { url, payload };
     throw new UsageError(
       "method, encoding, inputs and outcome of compensate need a call with idempotency: 'key'",
     );
   }
   checkStringMap(inputs, 'compensate.inputs');
-  const idempotency = { ...keyed.idempotency, lookup: undefined };
+  const idempotency = {
+    ...keyed.idempotency,
+    lookup: undefined,
+    in_body: keyInBody(payload),
+    already_undone: alreadyUndone,
+  };
   return { url, payload, idempotency, method, encoding, inputs, outcome, headers: keyed.headers };
 }
 

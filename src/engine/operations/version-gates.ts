@@ -7,6 +7,7 @@ import {
   EVIDENCE_VERSION,
   isPivotEvent,
   LONG_WORKFLOWS_VERSION,
+  type ProviderCall,
   SIGNAL_NUMBER_SEPARATOR,
   type WorkflowEvent,
 } from '../transaction/index.ts';
@@ -56,6 +57,11 @@ export const VERSION_GATES: readonly VersionGate[] = [
     feature:
       'the workflow uses a child, continueAsNew, onRollback, an optional step, a date or a repeatable signal',
     isUsedBy: usesLongWorkflow,
+  },
+  {
+    version: EVIDENCE_VERSION,
+    feature: 'a step has a rule for its lookup, a list for "already undone", or a key in its body',
+    isUsedBy: usesProviderEvidence,
   },
   { version: EVIDENCE_VERSION, feature: 'it has a gid retention', isUsedBy: hasGidRetention },
 ];
@@ -108,6 +114,18 @@ function usesIdempotencyKeys(request: OperationRequest): boolean {
     event.type === 'compensation'
       ? event.compensation.provider !== undefined
       : event.type === 'step' && event.provider !== undefined,
+  );
+}
+
+function usesProviderEvidence(request: OperationRequest): boolean {
+  const uses = (call: ProviderCall | undefined): boolean =>
+    (call?.lookup?.rule ?? call?.alreadyUndone ?? call?.isKeyInBody) !== undefined;
+  const steps = 'transaction' in request && request.transaction.options.extensions?.steps;
+  if (steps) return steps.some((step) => uses(step.provider) || uses(step.compensateProvider));
+  return eventsOf(request).some(
+    (event) =>
+      ('provider' in event && uses(event.provider)) ||
+      ('compensation' in event && uses(event.compensation?.provider)),
   );
 }
 

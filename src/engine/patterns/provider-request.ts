@@ -18,6 +18,8 @@ import {
   KEY_HEADER,
   KEY_PLACEHOLDER,
   keyTextOf,
+  type Lookup,
+  type LookupRule,
   lastAttempt,
   type OutcomeRule,
   PLACEHOLDERS,
@@ -31,6 +33,7 @@ import {
   splitStepPayload,
   stepOptionsOf,
   type Transaction,
+  withKeyFilledIn,
 } from '../transaction/index.ts';
 import { isResolving } from './keyed-steps.ts';
 import { isDurable } from './row-kinds.ts';
@@ -47,12 +50,11 @@ export interface ProviderRequest {
 }
 
 const NO_BODY = new Uint8Array();
-const NOT_FOUND = 404;
 /**
- * On a retry, these statuses can also mean that the idempotency key is known or in use, or that a
- * gateway blocks retries.
+ * On a retry, these statuses can also mean that the idempotency key is known or in use, that the
+ * first call has changed the resource, or that a gateway blocks retries or has lost its route.
  */
-const AMBIGUOUS_ON_RETRY: readonly number[] = [400, 403, 422];
+const AMBIGUOUS_ON_RETRY: readonly number[] = [400, 403, 404, 405, 410, 412, 421, 422];
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -85,7 +87,7 @@ export function providerRequestOf(
       method: 'GET',
       headers: shared,
       body: NO_BODY,
-      outcomeRule: { ...rule, failure: [NOT_FOUND] },
+      outcomeRule: { ...rule, lookup: lookupRuleOf(call.lookup, field) },
     };
   }
   const values = valuesOf(transaction, row, call);
@@ -95,7 +97,7 @@ export function providerRequestOf(
   const inBody = [...values].filter(([name]) => !inUrl.has(name));
   const missingIn = (part: 'payload' | 'URL') => (name: string) =>
     new Error(missingInputText(transaction, row, name, part));
-  const json = withFields(payloadOf(transaction, row), new Map(inBody), missingIn('payload'));
+  const json = withFields(bodyOf(transaction, row, call), new Map(inBody), missingIn('payload'));
   const isForm = call.encoding === 'form';
   const own = { [call.header ?? KEY_HEADER]: key, ...(isForm && { 'Content-Type': FORM_TYPE }) };
   return {
@@ -146,12 +148,17 @@ export function mayBeResponseToRetry(
   return firstOnlyRefusalsOf(key.call).length > 0;
 }
 
+function lookupRuleOf({ rule }: Lookup, actionField: OutcomeRule['field']): LookupRule {
+  return { ...rule, field: rule?.field ?? actionField };
+}
+
 function ruleOf(call: ProviderCall, isFirst: boolean): OutcomeRule {
   const refusedBy = refusalsOf(call, isFirst);
   return {
     failure: refusedBy.filter((one) => typeof one === 'number'),
     bodyRefusals: refusedBy.filter((one) => typeof one !== 'number'),
     firstOnly: firstOnlyRefusalsOf(call),
+    alreadyUndone: call.alreadyUndone,
   };
 }
 
@@ -182,6 +189,12 @@ function originalUrlOf({ definition }: Transaction, row: number): string {
   const { op, branchId = '' } = definition.branches[row] ?? {};
   const step = definition.steps[Number.parseInt(branchId, 10) - 1];
   return (op === 'action' ? step?.action : step?.compensate) ?? '';
+}
+
+/** The key is filled in before the inputs, whose values are only data. */
+function bodyOf(transaction: Transaction, row: number, call: ProviderCall): Uint8Array {
+  const payload = payloadOf(transaction, row);
+  return call.isKeyInBody ? withKeyFilledIn(payload, keyTextOf(transaction, row)) : payload;
 }
 
 function payloadOf(transaction: Transaction, row: number): Uint8Array {

@@ -42,6 +42,7 @@ import {
 import {
   type BranchDefinition,
   calledTargetOf,
+  hasKeyPlaceholder,
   type IdempotencyKey,
   isFinal,
   placeholdersIn,
@@ -283,6 +284,11 @@ function payloadRefusal(
   });
   if (needsFields && !canTakeInputs(payload))
     return impossible('the payload must be a JSON object, to be a form or to take inputs');
+  const call = state.branches[row]?.key?.call;
+  if (call && (call.isKeyInBody ?? call.deduplication) === undefined && hasKeyPlaceholder(payload))
+    return impossible(
+      `the ${name} began without a key in its body, so {idempotency_key} would be sent as it is`,
+    );
   const bytes = definition.payloads.reduce((sum, { length }) => sum + length, payload.length);
   return bytes <= PAYLOAD_BYTES_MAX
     ? undefined

@@ -11,6 +11,7 @@ export * from './lineage.ts';
 export * from './outcome-rule.ts';
 export * from './payloads.ts';
 export * from './provider-calls.ts';
+export * from './provider-evidence.ts';
 export * from './routes.ts';
 export * from './service-url.ts';
 export * from './target-name.ts';

@@ -41,8 +41,12 @@ function statusOfProvider({ failure = [] }: OutcomeRule, status: number): number
 /** Whether the rule needs the whole response body, and not only its beginning. */
 export function readsBody(rule: OutcomeRule | undefined): boolean {
   if (rule === undefined) return false;
-  const { field, bodyRefusals = [], isOfTypedWorkflow } = rule;
-  return field !== undefined || bodyRefusals.length > 0 || isOfTypedWorkflow === true;
+  const { field, bodyRefusals = [], isOfTypedWorkflow, lookup, alreadyUndone } = rule;
+  return (
+    (field ?? lookup ?? alreadyUndone) !== undefined ||
+    bodyRefusals.length > 0 ||
+    isOfTypedWorkflow === true
+  );
 }
 
 export function isDtmStatus(status: number): boolean {
@@ -54,7 +58,7 @@ export function verdictByField(
   field: NonNullable<OutcomeRule['field']>,
   body: string,
 ): Verdict | undefined {
-  const value = valueAt(body, field.path);
+  const value = parsedValueAt(body, field.path);
   return VERDICTS.find((verdict) => field[verdict]?.some((listed) => listed === value));
 }
 
@@ -63,14 +67,15 @@ export function verdictByField(
  * "704", and a missing value proves nothing.
  */
 export function isRefusedByBody(refusal: BodyRefusal, body: string): boolean {
-  const value = valueAt(body, refusal.path);
+  const value = parsedValueAt(body, refusal.path);
   if (refusal.values !== undefined) return refusal.values.some((one) => one === value);
   const isScalar =
     typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
   return isScalar && refusal.except?.every((one) => String(one) !== String(value)) === true;
 }
 
-function valueAt(body: string, path: string): unknown {
+/** Undefined: the body is not JSON, or lacks the value. */
+export function parsedValueAt(body: string, path: string): unknown {
   const text = isReadableJson(body) ? jsonValueAt(body, path) : undefined;
   return text === undefined ? undefined : JSON.parse(text);
 }

@@ -10,7 +10,7 @@ export const KEY_HEADER = 'Idempotency-Key';
 export const KEY_LIFETIME_MS = 86_400_000;
 /** By default, a lookup's "not found" counts only after this long: the action may be in transit. */
 export const LOOKUP_SETTLE_MS = 5 * 60_000;
-/** The placeholder for the action's key in a lookup URL, which asks for the action's outcome. */
+/** Stands for a call's own key in its payload, and for the action's key in a lookup URL. */
 export const KEY_PLACEHOLDER = 'idempotency_key';
 export const PLACEHOLDERS = /\{(\w+)\}/g;
 
@@ -65,6 +65,17 @@ export function keyTextOf({ definition, state }: Transaction, row: number): stri
   const parts = [seed, definition.gid, branchId, op, state.branches[row]?.key?.generation ?? 0];
   const hex = hashPayload(new TextEncoder().encode(JSON.stringify(parts)));
   return hex.replace(/^(.{8})(.{4}).(.{3}).(.{3})/, '$1-$2-4$3-a$4-');
+}
+
+export function hasKeyPlaceholder(payload: Uint8Array | string | undefined): boolean {
+  const text = typeof payload === 'string' ? payload : new TextDecoder().decode(payload);
+  return text.includes(`{${KEY_PLACEHOLDER}}`);
+}
+
+/** Works on bytes, because a payload need not be UTF-8. A UUID needs no escaping in JSON. */
+export function withKeyFilledIn(payload: Uint8Array, key: string): Uint8Array {
+  const text = Buffer.from(payload).toString('latin1');
+  return Buffer.from(text.replaceAll(`{${KEY_PLACEHOLDER}}`, key), 'latin1');
 }
 
 export function placeholdersIn(url: string): readonly string[] {

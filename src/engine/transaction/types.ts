@@ -112,11 +112,11 @@ export interface ProviderCall {
   readonly method?: HttpMethod | undefined;
   readonly encoding?: 'form' | undefined;
   readonly refusedBy?: readonly ProviderRefusal[] | undefined;
-  /**
-   * A rollback looks the outcome up at this URL by GET, instead of repeating the action. "Not
-   * found" counts only after `settleMs`, because the action may still be in transit.
-   */
-  readonly lookup?: { readonly url: string; readonly settleMs?: number | undefined } | undefined;
+  readonly lookup?: Lookup | undefined;
+  /** The errors that count as a compensation's success. These two require cluster version 14. */
+  readonly alreadyUndone?: readonly ProviderRefusal[] | undefined;
+  /** The key replaces its placeholder in the payload. Older calls keep their bytes without it. */
+  readonly isKeyInBody?: true | undefined;
   /** These four are for workflows. `inputs`: JSON Pointers into the result of the action. */
   readonly inputs?: StepValues | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
@@ -132,6 +132,25 @@ export interface ProviderCall {
   readonly deduplication?: 'barrier' | 'none' | undefined;
   /** The inputs that appeared in the URL of a workflow's step before an operator replaced it. */
   readonly urlInputs?: readonly string[] | undefined;
+}
+
+/** A GET by which a rollback learns an action's outcome, instead of repeating the action. */
+export interface Lookup {
+  readonly url: string;
+  /** "Not found" counts only after this long, because the action may still be in transit. */
+  readonly settleMs?: number | undefined;
+  /** Requires cluster version 14. */
+  readonly rule?: LookupRule | undefined;
+}
+
+/** How the response to a lookup is read (provider-evidence.ts). */
+export interface LookupRule {
+  readonly found?: readonly ProviderRefusal[] | undefined;
+  readonly notFound?: readonly ProviderRefusal[] | undefined;
+  /** A JSON Pointer to the part that stands for the action's response, such as `/data/0`. */
+  readonly result?: string | undefined;
+  /** Replaces the action's. */
+  readonly field?: OutcomeRule['field'] | undefined;
 }
 
 /** A response that counts as the provider's business failure. */
@@ -213,6 +232,9 @@ export interface OutcomeRule {
   /** An internal rule: any 2xx is a success, and only `failure` and `bodyRefusals` are failures. */
   readonly isOfProvider?: true;
   readonly bodyRefusals?: readonly BodyRefusal[];
+  readonly alreadyUndone?: ProviderCall['alreadyUndone'];
+  /** An internal rule: the call is a lookup, and nothing else decides its outcome. */
+  readonly lookup?: LookupRule;
   /**
    * Statuses that are a failure only on a first attempt, because the retry of a successful call can
    * get them too. Used to explain why such a retry has an unknown outcome.

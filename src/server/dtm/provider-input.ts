@@ -4,6 +4,8 @@
 import { randomUUID } from 'node:crypto';
 import {
   BARRIER_PIVOT,
+  type Extensions,
+  hasKeyPlaceholder,
   isHttpUrl,
   isJsonPointer,
   KEY_PLACEHOLDER,
@@ -22,11 +24,14 @@ import {
   readStringMap,
   wrongType,
 } from './json-body.ts';
-import { outcomeRuleOf } from './outcome-input.ts';
-import { refusalsOf } from './refusal-input.ts';
+import { outcomeRuleOf, pointerOf } from './outcome-input.ts';
+import { refusalsOf, responseListOf } from './refusal-input.ts';
 import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
 
 const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'] as const;
+/** Newer options are members of `idempotency`, where an older node rejects what it does not know. */
+const KEY_FIELDS = ['header', 'lifetime_ms', 'lookup', 'in_body', 'already_undone'];
+const LOOKUP_FIELDS = ['url', 'settle_ms', 'found', 'not_found', 'result', 'outcome'];
 const DURATION_MS_MIN = 1_000;
 const DURATION_MS_MAX = 3_650 * 86_400_000;
 const CALL_BYTES_MAX = 8 * 1024;
@@ -55,7 +60,9 @@ function providerCallOf({
   prefix = '',
 }: RawProviderOptions): ProviderCall {
   const field = `${path}.idempotency`;
-  const raw = objectOf(idempotency, field, ['header', 'lifetime_ms', 'lookup']);
+  const raw = objectOf(idempotency, field, KEY_FIELDS);
+  const inBody = raw['in_body'] ?? undefined;
+  if (inBody !== undefined && inBody !== true) throw wrongType(`${field}.in_body`, 'true', inBody);
   const header = raw['header'] ?? undefined;
   if (header !== undefined && !isKeyHeader(header))
     throw wrongType(`${field}.header`, 'the name of a header that has no other meaning', header);
@@ -73,6 +80,7 @@ function providerCallOf({
     lifetimeMs: durationOf(raw['lifetime_ms'], `${field}.lifetime_ms`),
     method: oneOf('method', METHODS),
     encoding: oneOf('encoding', ['json', 'form']) === 'form' ? 'form' : undefined,
+    isKeyInBody: inBody,
   };
 }
 
@@ -86,6 +94,30 @@ function providerActionOf(raw: RawProviderOptions, url: string): ProviderCall {
     refusedBy: refusedBy === undefined ? undefined : refusalsOf(refusedBy, `${path}.refused_by`),
     lookup: lookup === undefined ? undefined : lookupOf(lookup, url, `${path}.idempotency.lookup`),
   };
+}
+
+/** @throws InvalidRequestError */
+function providerCompensationOf(raw: RawProviderOptions): ProviderCall {
+  const alreadyUndone = responseListOf(
+    raw.idempotency,
+    'already_undone',
+    `${raw.path}.idempotency`,
+  );
+  return { ...providerCallOf(raw), alreadyUndone };
+}
+
+function checkHasNoUndoRule({ idempotency, path }: RawProviderOptions): void {
+  if ((idempotency['already_undone'] ?? undefined) === undefined) return;
+  throw new InvalidRequestError(`${path}.idempotency.already_undone is only for a compensation`);
+}
+
+/** Marks the call if one of the payloads has the key's placeholder. */
+export function withKeyInBody(
+  call: ProviderCall,
+  ...payloads: readonly (Uint8Array | string | undefined)[]
+): ProviderCall {
+  if (call.deduplication !== undefined) return call;
+  return payloads.some(hasKeyPlaceholder) ? { ...call, isKeyInBody: true } : call;
 }
 
 function isKeyHeader(name: unknown): name is string {
@@ -111,7 +143,8 @@ function durationOf(value: unknown, field: string): number | undefined {
 }
 
 function lookupOf(raw: unknown, actionUrl: string, field: string): ProviderCall['lookup'] {
-  const { url, settle_ms: settleMs } = objectOf(raw, field, ['url', 'settle_ms']);
+  const lookup = objectOf(raw, field, LOOKUP_FIELDS);
+  const { url, settle_ms: settleMs, result = null } = lookup;
   if (typeof url !== 'string') throw wrongType(`${field}.url`, 'a URL', url);
   checkBranchUrl(url, 'http', `${field}.url`);
   checkProviderUrl(url, [KEY_PLACEHOLDER], `${field}.url`);
@@ -119,7 +152,14 @@ function lookupOf(raw: unknown, actionUrl: string, field: string): ProviderCall[
   // concurrency limits, pauses and egress check.
   if (new URL(url).origin !== new URL(actionUrl).origin)
     throw new InvalidRequestError(`${field}.url must have the scheme, host and port of its action`);
-  return { url, settleMs: durationOf(settleMs, `${field}.settle_ms`) };
+  const rule = {
+    found: responseListOf(lookup, 'found', field),
+    notFound: responseListOf(lookup, 'not_found', field),
+    result: result === null ? undefined : pointerOf(result, `${field}.result`),
+    field: fieldRuleOf(lookup, field),
+  };
+  const hasRule = Object.values(rule).some((one) => one !== undefined);
+  return { url, settleMs: durationOf(settleMs, `${field}.settle_ms`), ...(hasRule && { rule }) };
 }
 
 /** `inputs`: the names that its placeholders can have. @throws InvalidRequestError */
@@ -182,17 +222,23 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
   const idempotency = objectOf(fields['idempotency'], `${path}.idempotency`);
   const raw = { idempotency, holder: fields, path };
   const provider = bounded(providerActionOf(raw, action), path);
-  if (!hasCompensation) return { provider };
+  if (!hasCompensation) {
+    checkHasNoUndoRule(raw);
+    return { provider };
+  }
   checkProviderUrl(
     compensate,
     Object.keys({ ...inputs, ...compensateInputs }),
     `${path}.compensate`,
   );
-  const compensateProvider = providerCallOf({
-    ...raw,
-    holder: { compensate_encoding: fields['encoding'], ...fields },
-    prefix: 'compensate_',
-  });
+  const compensateProvider = bounded(
+    providerCompensationOf({
+      ...raw,
+      holder: { compensate_encoding: fields['encoding'], ...fields },
+      prefix: 'compensate_',
+    }),
+    path,
+  );
   const compensatePayload = fields['compensate_payload'];
   if (compensatePayload === undefined) return { provider, compensateProvider };
   if (typeof compensatePayload !== 'string')
@@ -201,11 +247,27 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
   return { provider, compensateProvider, compensatePayload };
 }
 
-/** @throws InvalidRequestError */
-export function checkFormPayloads(
-  steps: readonly StepOptions[],
+/** Completes the steps' options with what their payloads show. @throws InvalidRequestError */
+export function withPayloadsChecked(
+  extensions: Extensions,
   payloads: readonly Uint8Array[],
-): void {
+): Extensions {
+  if (extensions.steps === undefined) return extensions;
+  checkFormPayloads(extensions.steps, payloads);
+  const steps = extensions.steps.map((step, at) => {
+    const { provider, compensateProvider: undo, compensatePayload } = step;
+    if (provider === undefined) return step;
+    const marked = (call: ProviderCall) => withKeyInBody(call, payloads[at], compensatePayload);
+    return {
+      ...step,
+      provider: marked(provider),
+      ...(undo && { compensateProvider: marked(undo) }),
+    };
+  });
+  return { ...extensions, steps };
+}
+
+function checkFormPayloads(steps: readonly StepOptions[], payloads: readonly Uint8Array[]): void {
   for (const [at, { provider, compensateProvider, compensatePayload }] of steps.entries()) {
     const isShared = compensatePayload === undefined && compensateProvider?.encoding === 'form';
     if (isShared || provider?.encoding === 'form')
@@ -225,6 +287,7 @@ export function workflowActionOf(event: JsonObject, path: string, url: string): 
   };
   if (url === '') return codeCallOf(raw);
   checkProviderUrl(url, [], `${path}.url`);
+  checkHasNoUndoRule(raw);
   const own = { headers: headersOf(event, path), field: fieldRuleOf(event, path) };
   return bounded({ ...providerActionOf(raw, url), ...own }, path);
 }
@@ -244,7 +307,7 @@ export function workflowCompensationOf(undo: JsonObject, path: string, url: stri
   }
   checkProviderUrl(url, [...inputs.keys()], `${path}.url`);
   const call = {
-    ...providerCallOf(raw),
+    ...providerCompensationOf(raw),
     headers: headersOf(undo, path),
     field: fieldRuleOf(undo, path),
     inputs: inputs.size === 0 ? undefined : Object.fromEntries(inputs),

@@ -4,31 +4,67 @@
 
 import type { ProviderRefusal } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
-import { objectOf, wrongType } from './json-body.ts';
+import { type JsonObject, objectOf, wrongType } from './json-body.ts';
 import { fieldValuesOf, pointerOf } from './outcome-input.ts';
 
 const REFUSALS_MAX = 32;
 /** A provider can send these statuses before it has checked the idempotency key. */
 const INCONCLUSIVE_STATUSES: readonly unknown[] = [401, 407, 408, 409, 425, 429];
-const RULE = `a list of at most ${REFUSALS_MAX} statuses from 400 to 499, except ${INCONCLUSIVE_STATUSES.join(', ')}, which say nothing about an earlier attempt`;
+const ERRORS = `400 to 499, except ${INCONCLUSIVE_STATUSES.join(', ')}`;
+const RULE = `a list of at most ${REFUSALS_MAX} statuses from ${ERRORS}, which say nothing about an earlier attempt`;
 
 /** @throws InvalidRequestError */
 export function refusalsOf(raw: unknown, field: string): readonly ProviderRefusal[] {
-  if (!Array.isArray(raw) || raw.length > REFUSALS_MAX) throw wrongType(field, RULE, raw);
+  return responsesOf(raw, field, RULE, isConclusive);
+}
+
+/** The other lists of this form, each with its rule and a test for a status. */
+const LISTS = {
+  found: ['200 to 299', isOk],
+  not_found: [`200 to 299 or ${ERRORS}`, (status) => isOk(status) || isConclusive(status)],
+  // A 409 may also mean that the key is in use, so only its body can tell.
+  already_undone: [
+    `${ERRORS} (but 409 with values)`,
+    (status, hasValues) => isConclusive(status) || (status === 409 && hasValues),
+  ],
+} satisfies Record<string, readonly [string, StatusTest]>;
+
+/** `path` is that of `holder`. @throws InvalidRequestError */
+export function responseListOf(
+  holder: JsonObject,
+  name: keyof typeof LISTS,
+  path: string,
+): readonly ProviderRefusal[] | undefined {
+  const raw = holder[name] ?? undefined;
+  const [range, isAllowed] = LISTS[name];
+  const rule = `a list of at most ${REFUSALS_MAX} statuses from ${range}`;
+  return raw === undefined ? undefined : responsesOf(raw, `${path}.${name}`, rule, isAllowed);
+}
+
+type StatusTest = (status: number, hasValues: boolean) => boolean;
+
+function responsesOf(
+  raw: unknown,
+  field: string,
+  rule: string,
+  isAllowed: StatusTest,
+): readonly ProviderRefusal[] {
+  if (!Array.isArray(raw) || raw.length > REFUSALS_MAX) throw wrongType(field, rule, raw);
   return raw.map((entry: unknown, at) => {
     const isObject = typeof entry === 'object' && entry !== null;
     const status: unknown = isObject ? Reflect.get(entry, 'status') : entry;
-    if (!isRefusing(status)) throw wrongType(field, RULE, raw);
+    if (typeof status !== 'number' || !isAllowed(status, isObject && 'values' in entry))
+      throw wrongType(field, rule, raw);
     return isObject ? conditionOf(entry, status, `${field}[${at}]`) : status;
   });
 }
 
-function isRefusing(status: unknown): status is number {
-  return (
-    typeof status === 'number' &&
-    /^4\d\d$/.test(String(status)) &&
-    !INCONCLUSIVE_STATUSES.includes(status)
-  );
+function isOk(status: number): boolean {
+  return /^2\d\d$/.test(String(status));
+}
+
+function isConclusive(status: number): boolean {
+  return /^4\d\d$/.test(String(status)) && !INCONCLUSIVE_STATUSES.includes(status);
 }
 
 function conditionOf(entry: object, status: number, field: string): ProviderRefusal {

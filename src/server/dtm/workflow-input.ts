@@ -24,6 +24,7 @@ import { parseJson, wrongType } from './json-body.ts';
 import {
   checkObjectPayload,
   unkeyedPivotOf,
+  withKeyInBody,
   workflowActionOf,
   workflowCompensationOf,
 } from './provider-input.ts';
@@ -397,7 +398,7 @@ function idempotentStepOf(
   const step = stepOf(event, name, limits);
   if (step.fingerprint.includes('\n'))
     throw wrongType(event.pathOf('fingerprint'), 'one line', step.fingerprint);
-  return { ...step, provider, body };
+  return { ...step, provider: withKeyInBody(provider, body), body };
 }
 
 function cleanupOf(event: JsonFields, limits: InputLimits): Compensation {
@@ -445,7 +446,7 @@ function compensationOf(event: JsonFields, limits: InputLimits): Compensation {
   const inUrl = placeholdersIn(url);
   const inBody = Object.keys(provider.inputs ?? {}).filter((name) => !inUrl.includes(name));
   const shadowed = inBody.length === 0 ? undefined : shadowedInput(Buffer.from(payload), inBody);
-  if (shadowed === undefined) return { url, payload, provider };
+  if (shadowed === undefined) return { url, payload, provider: withKeyInBody(provider, payload) };
   throw new InvalidRequestError(
     `${undo.pathOf('inputs')}.${shadowed} is a field that the payload has already; give the compensation a payload without it`,
   );

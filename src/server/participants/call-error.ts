@@ -82,6 +82,7 @@ export function unusableResponse(status: number): Problem {
 export function whyNoResult(rule: OutcomeRule | undefined, status: number): Problem {
   if (rule === undefined) return unusableResponse(status);
   const isOk = statusByRule(rule, status) === 200;
+  if (rule.lookup !== undefined && (isOk || status === 404)) return answered(status, NO_PROOF);
   if (rule.firstOnly?.includes(status) === true) return answered(status, ONLY_FIRST_ATTEMPT);
   if (rule.isOfProvider === true && !isOk) return answered(status, ', so its outcome is unknown');
   if (!isOk) return answered(status, ', which is no result by the outcome rule');
@@ -96,6 +97,9 @@ export function whyNoResult(rule: OutcomeRule | undefined, status: number): Prob
  */
 const ONLY_FIRST_ATTEMPT =
   ', which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")';
+
+const NO_PROOF =
+  ', which by the rule of the lookup does not show whether the action took effect (if that lasts, ask the provider, and use "assent txn resolve")';
 
 export function noResponseWithin(timeoutMs: number, isConnected: boolean): Problem {
   return isConnected

@@ -212,7 +212,7 @@ describe('a rollback', () => {
 
   it('believes a lookup that finds nothing only after the settle time', async () => {
     const { cluster, calls, status } = await started((path) =>
-      path === '/charges' ? unavailable() : new Response('', { status: 404 }),
+      path === '/charges' ? unavailable() : Response.json({ code: 'no_charge' }, { status: 404 }),
     );
     const saga = cluster.client.saga({ gid: 'g', retryLimit: 1 });
     await cluster.run(saga.add(sagaStep({ idempotency: LOOKUP })).submit());

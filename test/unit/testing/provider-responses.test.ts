@@ -128,13 +128,16 @@ describe.each([
     expect([status, ...counts, callsOf(SHIP).length]).toEqual(['failed', 2, 0, 0]);
   });
 
-  it.each([400, 403, 422])('a plain %i refuses the first attempt, and no repeat', async (code) => {
-    const plain = paying({ refusedBy: [code] });
-    const first = await ordered(plain, [[code, {}], AUTHORISED]);
-    expect([first.status, ...first.counts]).toEqual(['failed', 1, 0]);
-    const repeated = await ordered(plain, [LOST, [code, {}], AUTHORISED]);
-    expect([repeated.status, ...repeated.counts]).toEqual(['failed', 3, 1]);
-  });
+  it.each([400, 403, 404, 422])(
+    'a plain %i refuses the first attempt, and no repeat',
+    async (code) => {
+      const plain = paying({ refusedBy: [code] });
+      const first = await ordered(plain, [[code, {}], AUTHORISED]);
+      expect([first.status, ...first.counts]).toEqual(['failed', 1, 0]);
+      const repeated = await ordered(plain, [LOST, [code, {}], AUTHORISED]);
+      expect([repeated.status, ...repeated.counts]).toEqual(['failed', 3, 1]);
+    },
+  );
 
   it('a plain status that answers a repeat says why it does not refuse', async () => {
     const { record } = await ordered(paying({ refusedBy: [422] }), [LOST, [422, {}]]);

@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -85,3 +87,12 @@ type Response struct {
 	// Indirect says that the error is that of a later request, such as one after a redirect.
 	Indirect bool
 }
+
+// RefusesOnlyFirst reports whether a provider or its gateway may also answer the repeat of a success so.
+func RefusesOnlyFirst(status int) bool {
+	return slices.Contains([]int{400, 403, 404, 405, 410, 412, 421, 422}, status)
+}
+
+// HasKeyPlaceholder decides the field in_body, which makes a node reject the step if it would send the
+// placeholder as it is.
+func HasKeyPlaceholder(payload string) bool { return strings.Contains(payload, "{idempotency_key}") }

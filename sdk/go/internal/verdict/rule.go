@@ -61,7 +61,7 @@ func (r Rule) ForRepeat() Rule {
 	repeat := r
 	repeat.refusedBy, repeat.firstOnly = nil, slices.Clone(r.firstOnly)
 	for _, one := range r.refusedBy {
-		if one.isBare && (one.Status == 400 || one.Status == 403 || one.Status == 422) {
+		if one.isBare && core.RefusesOnlyFirst(one.Status) {
 			repeat.firstOnly = append(repeat.firstOnly, one.Status)
 		} else {
 			repeat.refusedBy = append(repeat.refusedBy, one)

@@ -12,8 +12,9 @@ import {
   type EgressPolicy,
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
-import type { HttpMethod } from '../../../engine/transaction/index.ts';
 import {
+  type HttpMethod,
+  lookupResult,
   READ_RESPONSE_LENGTH_MAX,
   readsBody,
   statusByRule,
@@ -481,9 +482,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
       rule === undefined
         ? this.#format.read(status, responseBody, trustAnyPage)
         : readByRule(this.#format, rule, { status, responseBody }, trustAnyPage);
-    const hasValues = kind === 'success' && this.call.isSource === true;
-    const bytesMax = hasValues ? READ_RESPONSE_LENGTH_MAX : detailBytesMax;
-    const detail = truncateText(responseBody.toString(), bytesMax);
+    const text = responseBody.toString();
+    const detail = kind === 'success' ? this.#resultIn(text) : truncateText(text, detailBytesMax);
     if (
       rule !== undefined &&
       status === 401 &&
@@ -510,6 +510,12 @@ export class HttpCall implements RoutedCall, QueuedCall {
     }
     const durationMs = this.#durationMs();
     return kind === 'failure' ? { kind, detail, durationMs, status } : { kind, detail, durationMs };
+  }
+
+  #resultIn(text: string): string {
+    const { outcomeRule, isSource } = this.call;
+    const result = outcomeRule?.lookup ? lookupResult(outcomeRule.lookup, text) : text;
+    return truncateText(result, isSource ? READ_RESPONSE_LENGTH_MAX : this.#owner.detailBytesMax);
   }
 
   #dtmStatus(): number {

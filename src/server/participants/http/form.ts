@@ -10,7 +10,10 @@ import type { BranchCall } from '../../../engine/targets/index.ts';
 import type { HttpMethod } from '../../../engine/transaction/index.ts';
 import {
   isDtmStatus,
+  isListedResponse,
   isRefusedByBody,
+  type LookupRule,
+  lookupVerdict,
   type OutcomeRule,
   statusByRule,
   verdictByField,
@@ -130,6 +133,10 @@ function objectIn(body: string): Readonly<Record<string, unknown>> | undefined {
   }
 }
 
+function readLookup(rule: LookupRule, status: number, body: string): OutcomeKind {
+  return status < 300 && isHtmlPage(body) ? 'unknown' : lookupVerdict(rule, status, body);
+}
+
 /** Classifies a response by the `outcome` rule that the client has set (docs/protocol.md §13.3). */
 export function readByRule(
   format: HttpCallFormat,
@@ -138,6 +145,13 @@ export function readByRule(
   trustAnyPage: boolean,
 ): OutcomeKind {
   const { responseBody } = response;
+  if (rule.lookup !== undefined)
+    return readLookup(rule.lookup, response.status, responseBody.toString());
+  if (
+    rule.alreadyUndone &&
+    isListedResponse(rule.alreadyUndone, response.status, responseBody.toString())
+  )
+    return 'success';
   const isRefused = rule.bodyRefusals?.some(
     (one) => one.status === response.status && isRefusedByBody(one, responseBody.toString()),
   );
