@@ -40,6 +40,7 @@ type settings struct {
 	timeout       time.Duration
 	deadline      time.Time
 	retryInterval time.Duration
+	gidRetention  time.Duration
 	changedSteps  []string
 	header        map[string]string
 

@@ -221,7 +221,7 @@ func newStartRequest(def *definition, gid, input string, s *settings) *startRequ
 		Callback:      s.callback,
 		TimeoutToFail: roundUp(def.timeout, time.Second),
 		RetryInterval: roundUp(def.retryInterval, time.Second),
-		BranchHeaders: def.header,
+		BranchHeaders: core.WithGIDRetention(def.header, def.gidRetention),
 		Labels:        s.labels,
 	}
 }

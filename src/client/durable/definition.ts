@@ -302,6 +302,8 @@ interface Settings {
    * compensations that it sends.
    */
   readonly retryInterval?: Duration;
+  /** How long after its end the gid and the outcome are remembered. Children inherit it. */
+  readonly gidRetention?: Duration;
   /** Sent with every call, compensation and callback. */
   readonly headers?: Readonly<Record<string, string>>;
   /**
@@ -339,6 +341,7 @@ const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
   signals: true,
   timeout: true,
   retryInterval: true,
+  gidRetention: true,
   headers: true,
   changedSteps: true,
   strict: true,
@@ -361,7 +364,8 @@ export function defineWorkflow<
     checkName(signal, 'the name of a signal');
     checkSchema(schema, `signals.${signal}`);
   }
-  for (const [option, value] of Object.entries({ timeout, retryInterval })) {
+  const { gidRetention } = definition;
+  for (const [option, value] of Object.entries({ timeout, retryInterval, gidRetention })) {
     if (value !== undefined && durationMs(value, option) === 0)
       throw invalidOption(option, 'above 0', value);
   }

@@ -188,5 +188,16 @@ export {
   termsFor,
   termsOf,
 } from './terms.ts';
+export {
+  decodeTombstone,
+  encodeTombstone,
+  isTombstoneKey,
+  type RememberedGid,
+  readRemembered,
+  rememberedIn,
+  TOMBSTONE_SWEEP,
+  TOMBSTONES,
+  tombstoneKey,
+} from './tombstones.ts';
 export { decodeTopic, encodeTopic, type Topic } from './topic-codec.ts';
 export type * from './types.ts';
