@@ -28,7 +28,7 @@ func BranchFromRequest(r *http.Request) (*Branch, error) {
 	if b.GID == "" || b.TransType == "" || b.BranchID == "" || b.Op == "" {
 		return nil, usagef("the request has no branch: its query needs gid, trans_type, branch_id and op")
 	}
-	return core.Incoming(b), nil
+	return core.Incoming(core.WithHints(b, query.Get)), nil
 }
 
 // WithBranch returns a context in which a barrier finds the branch. It is for handlers that do not use

@@ -43,6 +43,7 @@ func (c conn) Call(ctx context.Context, call core.Call) core.Response {
 		Status:     answer.Status,
 		Body:       strings.ToValidUTF8(answer.Text, "\ufffd"),
 		RetryAfter: verdict.RetryAfter(answer.retryAfter, time.Now()),
+		Receipt:    answer.receipt,
 	}
 	if response.Verdict == core.Unknown {
 		response.Detail = answered(answer.Response, verdict.Doubt(answer.Response, rule))
@@ -95,6 +96,7 @@ func answered(response verdict.Response, doubt string) string {
 type serviceAnswer struct {
 	verdict.Response
 	retryAfter string
+	receipt    string
 	repeated   bool
 }
 
@@ -146,7 +148,7 @@ func (c *Client) call(ctx context.Context, call core.Call, query url.Values, red
 		next, ok := exchange.ParseURL(to, location)
 		if !ok || location == "" || count == redirectsMax || !slices.Contains(redirects, response.Status) {
 			answer.Status, answer.Text, answer.Unreadable = response.Status, grant.Redact(string(response.Body)), response.Unreadable
-			answer.retryAfter = response.Header.Get("Retry-After")
+			answer.retryAfter, answer.receipt = response.Header.Get("Retry-After"), response.Header.Get(core.ReceiptHeader)
 			return answer, nil
 		}
 		leftOrigin = leftOrigin || exchange.Origin(next) != exchange.Origin(first)
@@ -173,6 +175,9 @@ func branchURL(call core.Call, more url.Values) (*url.URL, bool) {
 	b := call.Branch
 	query := url.Values{"gid": {b.GID}, "trans_type": {b.TransType}, "branch_id": {b.BranchID}, "op": {b.Op}}
 	maps.Copy(query, more)
+	for name, value := range call.BarrierHints {
+		query.Set(name, value)
+	}
 	if u.RawQuery != "" {
 		u.RawQuery += "&"
 	}

@@ -80,6 +80,7 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 			}
 			return nil
 		})
+		w.Header().Set(core.ReceiptHeader, core.ScopeFrom(ctx).Receipt())
 		if err == nil {
 			core.WriteJSON(w, http.StatusOK, []byte(escapeWords.Replace(string(result))))
 			return

@@ -28,6 +28,8 @@ export interface BranchCall {
   /** The coordinator's address. Not sent if undefined. */
   readonly dtm?: string | undefined;
   readonly phase2Url?: string | undefined;
+  /** The cluster's parameters for the service's barrier. */
+  readonly barrierHints?: Readonly<Record<string, string>> | undefined;
   /** Default: POST. */
   readonly method?: string | undefined;
   readonly payload?: Uint8Array | undefined;
@@ -60,6 +62,7 @@ export class BranchReply {
 function parameters(call: BranchCall): [string, string][] {
   const { gid, transactionType, branchId, op, dtm, phase2Url } = call;
   const known: [string, string | undefined][] = [
+    ...Object.entries(call.barrierHints ?? {}),
     ['branch_id', branchId],
     ['dtm', dtm],
     ['gid', gid],

@@ -4,6 +4,7 @@
 // As in dtm, the coordinator treats these keywords in a body as the call's outcome
 // (docs/protocol.md §4.4).
 
+import { RECEIPT_HEADER, receiptOf } from './barrier/evidence.ts';
 import type { MetadataSource, QuerySource } from './branch.ts';
 import { type Branch, branchFromMetadata, branchFromQuery } from './branch.ts';
 import { GrpcStatus } from './coordinator/grpc-status.ts';
@@ -81,14 +82,39 @@ export async function serveBranch(
   query: QuerySource,
   execute: (branch: Branch) => Promise<unknown>,
 ): Promise<BranchHttpAnswer> {
+  let branch: Branch | undefined;
+  let answer: BranchHttpAnswer;
   try {
-    const branch = branchFromQuery(query);
-    const value = await branch.calls.within(async () => await execute(branch));
-    if (value === undefined) return httpAnswerOf();
-    return { status: 200, headers: JSON_HEADERS, body: successJson(value) };
+    branch = branchFromQuery(query);
+    answer = await successOf(branch, execute);
   } catch (error) {
-    return httpAnswerOf(error ?? new Error('rejected without a reason'));
+    answer = httpAnswerOf(error ?? new Error('rejected without a reason'));
   }
+  const receipt = receiptOf(branch?.recorded ?? []);
+  return { ...answer, headers: { [RECEIPT_HEADER]: receipt, ...answer.headers } };
+}
+
+async function successOf(
+  branch: Branch,
+  execute: (branch: Branch) => Promise<unknown>,
+): Promise<BranchHttpAnswer> {
+  const value = await branch.calls.within(async () => await execute(branch));
+  if (value === undefined) return httpAnswerOf();
+  return { status: 200, headers: JSON_HEADERS, body: successJson(value) };
+}
+
+interface GrpcServerCall {
+  readonly metadata: MetadataSource;
+  sendMetadata?(metadata: unknown): void;
+}
+
+/** The class comes from the request, because the server may have its own copy of grpc-js. */
+function sendReceipt(call: GrpcServerCall, { recorded }: Branch): void {
+  if (call.sendMetadata === undefined || !('set' in call.metadata)) return;
+  const Metadata = call.metadata.constructor as new () => { set(key: string, value: string): void };
+  const metadata = new Metadata();
+  metadata.set(RECEIPT_HEADER, receiptOf(recorded));
+  call.sendMetadata(metadata);
 }
 
 /** Wraps `execute` as a unary grpc-js handler. Its return value is the reply. */
@@ -101,7 +127,11 @@ export function grpcBranchHandler<Request, Reply>(
   ): void => {
     const run = async () => {
       const branch = branchFromMetadata(call.metadata);
-      return await branch.calls.within(async () => await execute(branch, call.request));
+      try {
+        return await branch.calls.within(async () => await execute(branch, call.request));
+      } finally {
+        sendReceipt(call, branch);
+      }
     };
     run().then(
       (reply) => callback(null, reply),

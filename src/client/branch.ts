@@ -2,6 +2,7 @@
 //
 // Source: docs/protocol.md §4.2 and §10.4 (query parameters), §3.4 (metadata).
 
+import { type BarrierHints, hintsFrom, NO_HINTS } from './barrier/evidence.ts';
 import { CallTracker } from './calls.ts';
 import { UsageError } from './errors.ts';
 import type { LocalTransaction } from './local-transaction.ts';
@@ -37,6 +38,10 @@ export class Branch {
    * it too, which hides the caller's value. A barrier rejects such a branch. @internal
    */
   ambiguous: string | undefined;
+  /** @internal */
+  hints: BarrierHints = NO_HINTS;
+  /** The ids of the barrier calls that have committed, or have found their record. @internal */
+  readonly recorded: string[] = [];
   #barriers = 0;
 
   constructor(info: BranchInfo) {
@@ -91,7 +96,7 @@ function parameters(source: QuerySource): (name: string) => readonly string[] {
 }
 
 function branchFrom(value: (name: string) => string): Branch {
-  return new Branch({
+  const branch = new Branch({
     gid: value('gid'),
     transactionType: value('trans_type'),
     branchId: value('branch_id'),
@@ -99,6 +104,8 @@ function branchFrom(value: (name: string) => string): Branch {
     dtm: value('dtm'),
     phase2Url: value('phase2_url'),
   });
+  branch.hints = hintsFrom(value);
+  return branch;
 }
 
 const SPECIAL_OPS = ['cancel', 'compensate', 'rollback', 'msg'];

@@ -45,7 +45,7 @@ export class CallTracker {
   readonly #open = new Map<Call, Promise<void>>();
   readonly #failed: FailedCall[] = [];
   #fatal: Error | undefined;
-  readonly #checks: (() => void)[] = [];
+  readonly #checks: (() => unknown)[] = [];
 
   /**
    * Starts a call that the enclosing function must await. With `mustSucceed`, catching its failure
@@ -87,7 +87,7 @@ export class CallTracker {
    * Registers a check that runs if the function returns, or throws a business failure
    * (`FailureError`). An error from the check replaces that outcome.
    */
-  checkAtEnd(check: () => void): void {
+  checkAtEnd(check: () => unknown): void {
     this.#checks.push(check);
   }
 
@@ -101,7 +101,7 @@ export class CallTracker {
       // After the first failure of a Promise.all, the other calls must settle before a rollback.
       await this.#end();
       if (this.#fatal !== undefined) throw this.#fatal;
-      if (failureIn(error) !== undefined) for (const check of this.#checks) check();
+      if (failureIn(error) !== undefined) for (const check of this.#checks) await check();
       throw error;
     }
     const [open] = this.#open.keys();
@@ -119,7 +119,7 @@ export class CallTracker {
       const message = `the function returned although ${what} had failed: ${messageOf(error)}`;
       throw new UsageError(`an \`await\` is missing: ${message}`, error);
     }
-    for (const check of this.#checks) check();
+    for (const check of this.#checks) await check();
     const caught = this.#failed.find(({ mustSucceed }) => mustSucceed);
     if (caught === undefined) return value;
     throw new UsageError(

@@ -129,7 +129,9 @@ const step = {
   service: z.string().optional().describe('The URL that code calls.'),
   read_only: flag.describe('It has no effect, so it never makes an outcome unknown.'),
 };
+const receipt = z.string().optional().describe('The recorded barrier calls: `01.02`, or `none`.');
 const result = {
+  receipt,
   name: nameOrSlot,
   status: z.enum(['succeed', 'failed']),
   data: z.string().optional(),
@@ -196,6 +198,7 @@ const events = z
           duration_ms: durationMs.optional(),
           retry_in_ms: durationMs.min(1),
           not_sent: flag,
+          receipt,
           error_kind: errorKind,
           delivery: z.enum(['unsent', 'sent', 'indirect']).optional(),
           ...trace,
@@ -246,6 +249,7 @@ const openStep = named(
   object({
     name,
     branch_id: z.string().optional().describe('For its barrier. Default: its name.'),
+    barrier_hints: stringMap.optional().describe('For the query of its call, or its branch.'),
     attempts: count,
     retry_in_ms: count.describe('It may run only if this is 0.'),
     // The step is delayed by a limit of its target service.

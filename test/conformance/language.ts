@@ -58,7 +58,11 @@ interface Attempted extends Started {
   readonly retry?: { readonly maxAttempts?: number; readonly initialMs?: number };
   readonly optional?: boolean;
   readonly timeoutMs?: number;
-  readonly idempotency?: { readonly header?: string; readonly lifetimeMs?: number };
+  readonly idempotency?: {
+    readonly header?: string;
+    readonly lifetimeMs?: number;
+    readonly lookup?: { readonly url: string; readonly result: `/${string}` };
+  };
 }
 
 export type Refusal =
@@ -77,6 +81,7 @@ export interface CallStatement extends Attempted {
   /** Whether the response is recorded and returned. */
   readonly result?: boolean;
   readonly method?: 'PUT';
+  readonly pivot?: true;
   readonly headers?: Texts;
   readonly encoding?: 'form';
   readonly refusedBy?: readonly Refusal[];
@@ -86,6 +91,7 @@ export interface CallStatement extends Attempted {
     readonly url: string;
     readonly payload?: Expression;
     readonly inputs?: Readonly<Record<string, `/${string}`>>;
+    readonly alreadyUndone?: readonly Refusal[];
   };
 }
 

@@ -1,12 +1,12 @@
-// A handler that goes on to another barrier call after a refusal, on every database (sequence.ts BS1).
+// Fallbacks after a refusal, pivots and lost records, on every database (sequence.ts BS1, BS2, BS3).
 
 import { Cluster, Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { Branch, FailureError, redisBarrier } from '../../src/client/index.ts';
+import { Branch, FailureError, redisBarrier, serveBranch } from '../../src/client/index.ts';
 import { type Skipped, startRedis, startRedisCluster } from './index.ts';
 import { BANKS, type Bank } from './lib/banks.ts';
 
-type Account = Pick<Bank, 'kind' | 'call' | 'fail' | 'balance' | 'close'>;
+type Account = Pick<Bank, 'kind' | 'call' | 'fail' | 'balance' | 'prune' | 'close'>;
 
 async function onRedis(redis: Redis | Cluster, stop: () => Promise<void>): Promise<Account> {
   const barrier = redisBarrier(redis);
@@ -16,6 +16,10 @@ async function onRedis(redis: Redis | Cluster, stop: () => Promise<void>): Promi
     call: (branch, amount) => barrier.adjust(branch, 'account', amount),
     fail: (branch) => barrier.adjust(branch, 'account', -1_000_000),
     balance: async () => Number(await redis.get('account')),
+    prune: async () => {
+      for (const node of redis instanceof Cluster ? redis.nodes('master') : [redis])
+        for (const key of await node.keys('*')) if (key !== 'account') await node.del(key);
+    },
     close: async () => {
       redis.disconnect();
       await stop();
@@ -55,7 +59,10 @@ function deliver(op: string, handler: (branch: Branch) => Promise<unknown>): Pro
   return branch.calls.within(() => handler(branch));
 }
 
-describe.each(STORES)('a fallback on %s', (name, open) => {
+const serve = (query: string, handler: (branch: Branch) => Promise<unknown>) =>
+  serveBranch(`gid=g${gids}&trans_type=saga&branch_id=01&op=${query}`, handler);
+
+describe.each(STORES)('a barrier on %s', (name, open) => {
   let opened: Account | Skipped;
   let bank: Account;
   let before: number;
@@ -87,6 +94,61 @@ describe.each(STORES)('a fallback on %s', (name, open) => {
     gids += 1;
     bank = opened;
     before = await bank.balance();
+  });
+
+  it('BS3: fails every compensation and repeat after its record is lost', async () => {
+    expect((await serve('action', pay(false))).headers['assent-barrier']).toBe('01');
+    await bank.prune();
+    for (const op of ['compensate', 'compensate', 'action', 'rollback']) {
+      const answer = await serve(`${op}&barrier_ids=01`, (branch) => refund(branch).catch(String));
+      expect(answer.status).toBe(500);
+      expect(answer.body).toContain('has lost its record of the action');
+    }
+    expect(await moved()).toBe(1);
+  });
+
+  it.each(['barrier_ids=01', 'barrier_age=999999'])(
+    'compensates fewer calls with %s',
+    async (hint) => {
+      await serve('action', pay(false));
+      for (const op of ['compensate', 'compensate'])
+        expect((await serve(`${op}&${hint}`, refund)).status).toBe(200);
+      expect(await moved()).toBe(0);
+    },
+  );
+
+  it('doubts a missing record only if it would have expired', async () => {
+    const expected = name.startsWith('Redis') ? 500 : 200;
+    expect((await serve('compensate&barrier_age=604800', refund)).status).toBe(expected);
+    expect((await serve('action&barrier_age=604800', pay(false))).status).toBe(expected);
+    expect((await serve('compensate&barrier_age=3600', refund)).status).toBe(200);
+    expect(await moved()).toBe(0);
+  });
+
+  const PIVOT = 'action&barrier_pivot=1';
+  const payOnce = (branch: Branch) => bank.call(branch, 1);
+
+  it("BS2: refuses every attempt after a pivot's refusal", async () => {
+    const refuse = (branch: Branch) => bank.fail(branch, REFUSAL);
+    for (const handler of [refuse, payOnce, payOnce, pay(false)])
+      expect((await serve(PIVOT, handler)).status).toBe(409);
+    expect(await moved()).toBe(0);
+  });
+
+  it('BS2: never refuses a pivot whose fallback has taken effect', async () => {
+    expect((await serve(PIVOT, pay(true))).status).toBe(200);
+    expect((await serve(PIVOT, payOnce)).status).toBe(500);
+    expect((await serve(PIVOT, pay(false))).status).toBe(200);
+    expect(await moved()).toBe(10);
+  });
+
+  it('BS2: does not both refuse and run a pivot whose attempts race', async () => {
+    const [first] = await Promise.all([
+      serve(PIVOT, (branch) => bank.fail(branch, REFUSAL)),
+      serve(PIVOT, payOnce),
+    ]);
+    const last = await serve(PIVOT, payOnce);
+    expect(await moved()).toBe([first.status, last.status].includes(409) ? 0 : 1);
   });
 
   it.each([

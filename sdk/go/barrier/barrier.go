@@ -11,6 +11,7 @@
 package barrier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,7 +99,7 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	if err := settleFailed(ctx, scope, key); err != nil {
 		return err
 	}
-	err = b.run(ctx, own, work)
+	err = b.settlePivot(ctx, own, b.run(ctx, own, work))
 	committed = err == nil
 	// A message's local transaction is never redelivered.
 	if own.op != opMsg {
@@ -141,12 +142,18 @@ func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) err
 // enter inserts the rows, starting with that of the op which the call undoes.
 func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row) (skips bool, err error) {
 	isEmpty := false
-	if origin, undoes := own.origin(); undoes {
+	origin, undoes := own.origin()
+	if undoes {
 		if isEmpty, err = b.table.insert(ctx, s, origin); err != nil {
 			return false, err
 		}
 	}
 	isFirst, err := b.table.insert(ctx, s, own)
+	// The error rolls the inserts back, so a retry fails too.
+	if branch, _ := core.BranchFrom(ctx); err == nil && isFirst && (isEmpty || !undoes) && core.WasRecorded(branch, own.barrierID) {
+		return false, fmt.Errorf(`the barrier has lost its record of the %s of branch %s of %s (call %s), which was deleted. This %s was not run. Restore the record, or settle the step by hand and use "assent txn resolve"`,
+			cmp.Or(origin.op, own.op), own.branchID, own.gid, own.barrierID, own.op)
+	}
 	if err == nil && !isFirst && own.op == opMsg {
 		return false, ErrDuplicate
 	}

@@ -34,6 +34,18 @@ func settleFailed(ctx context.Context, scope *core.Scope, own core.BarrierKey) e
 	return nil
 }
 
+// settlePivot stores a pivot's refusal before it is returned, because no compensation will block a delayed
+// attempt. If one has taken effect meanwhile, the error is no refusal.
+func (b *Barrier[Tx]) settlePivot(ctx context.Context, own row, err error) error {
+	if branch, _ := core.BranchFrom(ctx); err == nil || !core.IsPivot(branch) || !assent.IsFailure(err) {
+		return err
+	}
+	if problem := b.storeRefusal(ctx, own); problem != nil {
+		return fmt.Errorf("barrier: the refusal of a pivot was not stored: %v", problem)
+	}
+	return err
+}
+
 func (b *Barrier[Tx]) failure(own row, err error) *core.FailedBarrier {
 	switch {
 	case err == nil:

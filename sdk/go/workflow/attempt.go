@@ -21,6 +21,7 @@ import (
 const (
 	refusalBytesMax = 4096
 	detailBytesMax  = 1024
+	receiptBytesMax = 64
 	backoffJitter   = 0.1
 	// The longest backoff that the protocol allows.
 	backoffMax = 3650 * 24 * time.Hour
@@ -34,6 +35,7 @@ type attempt struct {
 	step   *step
 	op     string
 	branch core.Branch
+	hints  map[string]string
 	// number counts from 1.
 	number int
 	key    *handedKey
@@ -126,22 +128,26 @@ func (a *attempt) run(ctx context.Context, conn core.Conn) *event {
 }
 
 func (a *attempt) eventOf(end outcome, took time.Duration) *event {
-	name := a.step.name
+	name, receipt := a.step.name, truncate(end.Receipt, receiptBytesMax)
+	// An empty receipt is worth its record only if a compensation or a poll can follow.
+	if receipt == core.EmptyReceipt && a.step.begin.Compensation == nil && end.Verdict != core.Ongoing {
+		receipt = ""
+	}
 	switch {
 	case end.Verdict == core.Success && a.op == opRollback:
 		return &event{Type: "compensated", Name: name}
 	case end.Verdict == core.Success:
-		return &event{Type: "result", Name: name, Status: statusSucceed, Data: end.data}
+		return &event{Type: "result", Name: name, Status: statusSucceed, Data: end.data, Receipt: receipt}
 	case end.Verdict == core.Failure:
 		body := truncate(strings.TrimSpace(end.Body), refusalBytesMax)
-		return &event{Type: "result", Name: name, Status: statusFailed, Data: stepFailure{Status: end.Status, Body: &body}.String()}
+		return &event{Type: "result", Name: name, Status: statusFailed, Data: stepFailure{Status: end.Status, Body: &body}.String(), Receipt: receipt}
 	}
 	word, detail, kind, delivery := "unknown", end.Detail, cmp.Or(end.ErrorKind, "other"), end.delivery()
 	if end.Verdict == core.Ongoing {
 		word, detail, kind, delivery = "ongoing", end.Body, "", ""
 	}
 	return &event{
-		Type: "attempt", Name: name, Op: a.op, request: request{Outcome: word}, trace: end.trace,
+		Type: "attempt", Name: name, Op: a.op, request: request{Outcome: word}, trace: end.trace, Receipt: receipt,
 		Detail:     truncate(detail, detailBytesMax),
 		DurationMs: took.Milliseconds(),
 		RetryInMs:  max(1, a.backoff().Milliseconds(), end.RetryAfter.Milliseconds()),
@@ -190,6 +196,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	default:
 		end = &outcome{Response: core.Response{Detail: errorDetail(err), ErrorKind: errorKind(err)}, trace: traceOf(err, source)}
 	}
+	end.Receipt = core.ScopeFrom(ctx).Receipt()
 }
 
 func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
@@ -197,7 +204,7 @@ func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
 	if a.key != nil && a.key.Request != nil {
 		call = a.recordedCall()
 	}
-	call.Branch = a.branch
+	call.Branch, call.BarrierHints = a.branch, a.hints
 	end := outcome{Response: conn.Call(ctx, call)}
 	if end.Verdict == core.Success && a.step.work.keepsBody {
 		end.data = recordOfBody(end.Body)

@@ -54,9 +54,10 @@ type event struct {
 	ReadOnly     bool          `json:"read_only,omitempty"`
 	KnowsEffects bool          `json:"knows_effects,omitempty"`
 
-	Status string `json:"status,omitempty"`
-	Data   string `json:"data,omitempty"`
-	NowMs  int64  `json:"now_ms,omitempty"`
+	Status  string `json:"status,omitempty"`
+	Data    string `json:"data,omitempty"`
+	NowMs   int64  `json:"now_ms,omitempty"`
+	Receipt string `json:"receipt,omitempty"`
 	// isUntimed says that the cluster has rejected this result with a time, so it gets none.
 	isUntimed bool
 
@@ -129,6 +130,8 @@ type openStep struct {
 	Attempts  int        `json:"attempts"`
 	RetryInMs int64      `json:"retry_in_ms"`
 	Key       *handedKey `json:"idempotency"`
+	// BarrierHints go into the query of a call, or into the branch of code.
+	BarrierHints map[string]string `json:"barrier_hints"`
 	// Resolve says that the action must have a result before it is compensated.
 	Resolve bool `json:"resolve"`
 	// Queued says that it waits for a limit of its target.

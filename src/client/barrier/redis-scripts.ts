@@ -52,13 +52,15 @@ export const RESULT_PREFIX = 'op:';
  *
  * KEYS[2] is the account, KEYS[3] this call's barrier key, and for a compensation KEYS[4] is the
  * barrier key of the op that it undoes (dtm's "origin"). ARGV[3] is the amount, ARGV[4] its
- * negative, and ARGV[5] is non-empty if the result is to be stored.
+ * negative, and ARGV[5] is non-empty if the result is to be stored. ARGV[6] is non-empty if one of
+ * the barrier keys must exist.
  */
 export const ADJUST = `${PRELUDE}
 local own = redis.call('GET', KEYS[3])
 local origin = KEYS[4] and redis.call('GET', KEYS[4])
 if string.find(own or origin or '', '^${POINTER_PREFIX}') then return 'CROSSSLOT' end
 if own then return 'REPEATED' end
+if ARGV[6] ~= '' and not origin then return 'LOST' end
 if KEYS[4] and (not origin or origin == 'rollback') then
   if not origin then remember(KEYS[4], 'rollback') end
   remember(KEYS[3], 'op')

@@ -35,7 +35,7 @@ import {
   ROLLBACK,
   skipReason,
 } from './rules.ts';
-import { checkFoundRow, runInSequence } from './sequence.ts';
+import { checkFoundRow, lostRecordError, runInSequence } from './sequence.ts';
 
 const DAY_SECONDS = 86_400;
 const EXPIRY_SECONDS = 7 * DAY_SECONDS;
@@ -50,7 +50,10 @@ export interface RedisClient {
 }
 
 export interface RedisBarrierOptions {
-  /** How long duplicates are detected. Make it longer than any transaction. */
+  /**
+   * How long a call stays on record. Default: 7 days. A later repeat or compensation fails, so make
+   * it longer than any transaction.
+   */
   readonly expirySeconds?: number;
   /** Accept any `maxmemory-policy`. A duplicate call whose key was evicted takes effect again. */
   readonly allowEviction?: boolean;
@@ -60,6 +63,8 @@ interface Adjustment extends BarrierRows {
   readonly key: string;
   readonly amount: number;
   readonly storesResult: boolean;
+  /** Without a key of this call or of its origin, nothing may be done. */
+  readonly needsRecord?: boolean;
 }
 
 /**
@@ -79,8 +84,12 @@ function refusalKeyOf(row: BarrierRow): string {
   return `${keyOf(row)}-${REFUSED}`;
 }
 
-function argumentsOf({ amount, storesResult }: Adjustment): readonly (string | number)[] {
-  return [amount, -amount, storesResult ? 'yes' : ''];
+function argumentsOf({
+  amount,
+  storesResult,
+  needsRecord,
+}: Adjustment): readonly (string | number)[] {
+  return [amount, -amount, storesResult ? 'yes' : '', needsRecord ? 'yes' : ''];
 }
 
 /** Undefined if the value is not a pointer. */
@@ -98,6 +107,8 @@ export class RedisBarrier {
    * server.
    */
   #isCluster = false;
+  /** The requests that have found a record. Those of their later calls would be younger. */
+  readonly #unexpired = new WeakSet<Branch>();
 
   constructor(redis: RedisClient, options: RedisBarrierOptions = {}) {
     const { expirySeconds = EXPIRY_SECONDS, allowEviction = false } = options;
@@ -139,12 +150,16 @@ export class RedisBarrier {
     });
   }
 
-  async #adjust(branch: Branch, adjustment: Adjustment): Promise<BarrierResult<number>> {
-    const { key, amount, own, origin } = adjustment;
+  async #adjust(branch: Branch, call: Adjustment): Promise<BarrierResult<number>> {
+    const { key, amount, own, origin } = call;
+    const needsRecord = branch.hints.ids.includes(own.barrierId) || this.#mayHaveExpired(branch);
+    const adjustment = { needsRecord, ...call };
     if (!Number.isSafeInteger(amount)) throw new UsageError(`${amount} is not an integer amount`);
     const reply = await this.#onServerOrCluster(() =>
       this.#isCluster ? this.#adjustInCluster(adjustment) : this.#adjustOnSingleServer(adjustment),
     );
+    if (reply === 'LOST') throw lostRecordError(branch, call);
+    if (needsRecord) this.#unexpired.add(branch);
     if (reply === 'FAILURE') throw new FailureError(`the amount at ${key} does not suffice`);
     const inserted = { own: reply !== 'REPEATED', origin: reply === 'EMPTY' };
     const why = skipReason(own.op, inserted);
@@ -156,10 +171,16 @@ export class RedisBarrier {
     return { kind: 'skipped', why };
   }
 
+  #mayHaveExpired(branch: Branch): boolean {
+    return branch.hints.ageSeconds >= this.#expirySeconds && !this.#unexpired.has(branch);
+  }
+
   /** The refusal's key is written first, and counts only once the call's own key is `rollback`. */
-  async #storeRefusal(own: BarrierRow): Promise<boolean> {
+  async #storeRefusal({ hints }: Branch, own: BarrierRow): Promise<boolean> {
     await this.#onServerOrCluster(() => this.#setIfAbsent(refusalKeyOf(own), REFUSED));
-    return (await this.#onServerOrCluster(() => this.#setIfAbsent(keyOf(own), ROLLBACK))) === null;
+    const found = await this.#onServerOrCluster(() => this.#setIfAbsent(keyOf(own), ROLLBACK));
+    // A pivot has no compensation, so only a refusal can have written that value.
+    return found === null || (hints.isPivot && found === ROLLBACK);
   }
 
   async #isRefused(row: BarrierRow): Promise<boolean> {
@@ -168,8 +189,12 @@ export class RedisBarrier {
   }
 
   async queryPrepared(branch: Branch): Promise<void> {
-    const key = keyOf(checkBackRow(branch));
-    const found = await this.#onServerOrCluster(() => this.#setIfAbsent(key, ROLLBACK));
+    const own = checkBackRow(branch);
+    const isOld = this.#mayHaveExpired(branch);
+    const found = await this.#onServerOrCluster(() =>
+      this.#setIfAbsent(keyOf(own), isOld ? '' : ROLLBACK),
+    );
+    if (isOld && found === null) throw lostRecordError(branch, { own, origin: undefined });
     if ((found ?? ROLLBACK) === ROLLBACK) {
       throw new FailureError('the local transaction did not commit');
     }
@@ -181,7 +206,7 @@ export class RedisBarrier {
       async () =>
         await runInSequence(branch, {
           transact,
-          storeRefusal: (own) => this.#storeRefusal(own),
+          storeRefusal: (own) => this.#storeRefusal(branch, own),
           checkBack: () => this.queryPrepared(branch),
         }),
     );
@@ -204,16 +229,19 @@ export class RedisBarrier {
     return this.#eval(ADJUST, [key, ...rows.map(keyOf)], argumentsOf(adjustment));
   }
 
-  async #adjustInCluster(adjustment: Adjustment): Promise<unknown> {
+  async #adjustInCluster({ needsRecord, ...adjustment }: Adjustment): Promise<unknown> {
     const { key, own, origin } = adjustment;
     const name = keyOf(own);
     // The compensated op may have changed an amount in another slot, so block that op with a
     // separate script first.
-    if (origin !== undefined) {
-      const done = (await this.#setIfAbsent(keyOf(origin), ROLLBACK)) ?? ROLLBACK;
-      if (done === ROLLBACK)
-        return (await this.#setIfAbsent(name, 'op')) === null ? 'EMPTY' : 'REPEATED';
-    }
+    const done =
+      origin === undefined
+        ? null
+        : await this.#setIfAbsent(keyOf(origin), needsRecord ? '' : ROLLBACK);
+    if (needsRecord && done === null)
+      return (await this.#setIfAbsent(name, '')) === null ? 'LOST' : 'REPEATED';
+    if (origin !== undefined && (done ?? ROLLBACK) === ROLLBACK)
+      return (await this.#setIfAbsent(name, 'op')) === null ? 'EMPTY' : 'REPEATED';
     const slot = this.#slotOf(key);
     const isSameSlot = this.#slotOf(name) === slot;
     const found = await this.#eval(

@@ -8,6 +8,8 @@
 //   BS1. A call starts only if no earlier failed call of its request can still take effect. A
 //        refusal (a FailureError) is stored first. After any other error the request fails, and is
 //        redelivered as a whole.
+//   BS2. A pivot's refusal is stored before the handler sees it, so no other attempt takes effect.
+//   BS3. A call that misses a record which it was told to expect fails, and records nothing.
 
 import type { Branch } from '../branch.ts';
 import { FailureError, messageOf, UsageError } from '../errors.ts';
@@ -17,6 +19,7 @@ import {
   type BarrierRow,
   type BarrierRows,
   barrierRows,
+  type InsertResult,
   REFUSED,
 } from './rules.ts';
 
@@ -64,14 +67,63 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   try {
     const storing = failures && storeRefusals(branch, failures);
     if (storing !== undefined && call.isSynchronous) throw failRequest(branch, cannotWaitError());
-    const result =
-      storing === undefined ? call.transact(rows) : (storing.then(() => call.transact(rows)) as T);
-    if (isPromise(result)) result.catch(record);
+    const transact = (): T =>
+      branch.hints.isPivot ? transactPivot(branch, call, rows) : call.transact(rows);
+    const result = storing === undefined ? transact() : (storing.then(transact) as T);
+    const committed = (): void => void branch.recorded.push(rows.own.barrierId);
+    if (isPromise(result)) result.then(committed, record);
+    else committed();
     return result;
   } catch (error) {
     record(error);
     throw error;
   }
+}
+
+/** Stores a refusal before it is thrown (BS2). */
+function transactPivot<T>(branch: Branch, call: BarrierCall<T>, rows: BarrierRows): T {
+  const store = (row: BarrierRow) =>
+    storeRefusals(branch, { unstored: [() => call.storeRefusal(row)] });
+  const failed = (error: unknown): Promise<never> => {
+    if (!(error instanceof FailureError)) throw error;
+    if (storedRefusals.has(error)) {
+      // The request that stored it may have gone on to a fallback. One that ends here blocks that.
+      const next = Number(rows.own.barrierId) + 1;
+      const row = { ...rows.own, barrierId: String(next).padStart(2, '0') };
+      branch.calls.checkAtEnd(() => (branch.barrierCount < next ? store(row) : undefined));
+      throw error;
+    }
+    const storing = store(rows.own);
+    if (storing === undefined) throw error;
+    return storing.then(() => Promise.reject(error));
+  };
+  try {
+    const result = call.transact(rows);
+    return isPromise(result) ? (result.catch(failed) as T) : result;
+  } catch (error) {
+    return failed(error) as T;
+  }
+}
+
+/** Throws if the call had to insert a row that was on record, which rolls the insert back (BS3). */
+export function checkNotLost(branch: Branch, rows: BarrierRows, inserted: InsertResult): void {
+  const isMissing = inserted.own && (rows.origin === undefined || inserted.origin);
+  if (isMissing && branch.hints.ids.includes(rows.own.barrierId))
+    throw lostRecordError(branch, rows);
+}
+
+/** Fails the request even if the handler catches the error. */
+export function lostRecordError(branch: Branch, { origin, own }: BarrierRows): Error {
+  const { op, branchId, gid, barrierId } = origin ?? own;
+  const what = `its record of the ${op} of branch ${branchId} of ${gid} (call ${barrierId})`;
+  const problem = branch.hints.ids.includes(barrierId)
+    ? `has lost ${what}, which has expired or was deleted`
+    : `may have lost ${what}, which would be older than expirySeconds`;
+  const remedy = 'Restore the record, or settle the step by hand and use "assent txn resolve"';
+  return failRequest(
+    branch,
+    new Error(`the barrier ${problem}. This ${own.op} was not run. ${remedy}`),
+  );
 }
 
 /** Handles a stored refusal, for a call whose row already existed with this `reason`. */
@@ -83,10 +135,12 @@ export function checkFoundRow(branch: Branch, own: BarrierRow, reason: unknown):
     requireNextCall(branch, own, problem);
   }
   if (reason !== REFUSED) return;
+  const { isPivot } = branch.hints;
   const error = new FailureError(
-    `barrier call ${barrierId} of the ${op} of branch ${branchId} of ${gid} was refused in an earlier request, which went on to another call`,
+    `barrier call ${barrierId} of the ${op} of branch ${branchId} of ${gid} was refused in an earlier request${isPivot ? '' : ', which went on to another call'}`,
   );
   storedRefusals.add(error);
+  if (isPivot) throw error;
   // The retry must go on to the next call too. Otherwise a handler that catches only its own
   // FailureError subclass would refuse a request whose first delivery has taken effect.
   requireNextCall(branch, own, `${error.message}. Its repeat must too: catch FailureError itself`);
@@ -104,7 +158,7 @@ function recordFailure(branch: Branch, error: unknown, store: Failures['unstored
   const failures = failuresByBranch.get(branch) ?? { unstored: [] };
   failuresByBranch.set(branch, failures);
   if (!(error instanceof FailureError)) failures.error ??= { cause: error };
-  else if (!storedRefusals.has(error)) failures.unstored.push(store);
+  else if (!storedRefusals.has(error) && !branch.hints.isPivot) failures.unstored.push(store);
 }
 
 /** Undefined if nothing is left to wait for. */

@@ -2,6 +2,7 @@
 // the outcome is returned as an event for the cluster.
 
 import { createHash } from 'node:crypto';
+import { EMPTY_RECEIPT, hintsFrom, receiptOf } from '../barrier/evidence.ts';
 import { Branch } from '../branch.ts';
 import type { Context } from '../context.ts';
 import { AttemptError } from '../coordinator/failover.ts';
@@ -36,6 +37,8 @@ export interface Task {
   readonly action: HttpCall | Code;
   readonly work: Work;
   readonly keepsBody: boolean;
+  readonly barrierHints?: Readonly<Record<string, string>> | undefined;
+  readonly hasCompensation?: boolean;
   readonly isPivot?: boolean;
   readonly key: IssuedIdempotencyKey | undefined;
   /** The time since the request that fetched the idempotency key `key` was sent. */
@@ -57,6 +60,10 @@ type Outcome =
       readonly trace?: TraceFields;
     };
 
+/** `receipt` lists the barrier calls that the attempt has recorded. */
+type Reported = Outcome & { readonly receipt?: string | undefined };
+
+const RECEIPT_CHARS_MAX = 64;
 const REFUSAL_CHARS_MAX = 4_096;
 const DETAIL_CHARS_MAX = 1_024;
 const JITTER = 0.1;
@@ -88,7 +95,7 @@ export async function attempt(
   const { name, op, action, work } = task;
   const startedMs = clock.nowMs();
   const timeoutMs = work.timeoutMs ?? caller.timeoutMs;
-  const outcome = await new Promise<Outcome>((resolve) => {
+  const outcome = await new Promise<Reported>((resolve) => {
     const reason = whyNotSent(task);
     if (reason !== undefined) {
       resolve({ kind: 'unknown', detail: reason, errorKind: 'other', delivery: 'unsent' });
@@ -108,12 +115,13 @@ export async function attempt(
       resolve(ended);
     });
   });
+  const receipt = receiptFieldOf(outcome, task);
   if (outcome.kind === 'done')
     return op === 'rollback'
       ? { type: 'compensated', name }
-      : { type: 'result', name, status: 'succeed', data: outcome.data };
+      : { type: 'result', name, status: 'succeed', data: outcome.data, ...receipt };
   if (outcome.kind === 'refused')
-    return { type: 'result', name, status: 'failed', data: toJson(outcome.refusal) };
+    return { type: 'result', name, status: 'failed', data: toJson(outcome.refusal), ...receipt };
   const { errorKind, delivery = 'sent' } = outcome;
   return {
     type: 'attempt',
@@ -129,24 +137,42 @@ export async function attempt(
     ...((task.key !== undefined || task.isPivot === true) &&
       delivery === 'unsent' && { not_sent: true }),
     ...(errorKind !== undefined && { error_kind: errorKind, delivery }),
+    ...receipt,
     ...outcome.trace,
   };
 }
 
+/** An empty receipt is worth its record only if a compensation or a poll can follow. */
+function receiptFieldOf({ kind, receipt }: Reported, task: Task): { receipt: string } | undefined {
+  const isUseful = receipt !== EMPTY_RECEIPT || task.hasCompensation === true || kind === 'ongoing';
+  return receipt !== undefined && isUseful
+    ? { receipt: receipt.slice(0, RECEIPT_CHARS_MAX) }
+    : undefined;
+}
+
 async function runCode(
-  { clock }: Context,
+  context: Context,
   code: Code,
   task: Task,
   signal: AbortSignal,
+): Promise<Reported> {
+  const { gid, branchId, isCleanup, barrierHints } = task;
+  const op = isCleanup ? 'action' : task.op;
+  const branch = new Branch({ gid, transactionType: 'workflow', branchId, op });
+  branch.hints = hintsFrom((name) => barrierHints?.[name]);
+  const outcome = await outcomeOfCode(context, code, task, branch, signal);
+  return { receipt: receiptOf(branch.recorded), ...outcome };
+}
+
+async function outcomeOfCode(
+  { clock }: Context,
+  code: Code,
+  task: Task,
+  branch: Branch,
+  signal: AbortSignal,
 ): Promise<Outcome> {
-  const { gid, branchId, op, number, isCleanup } = task;
+  const { op, number } = task;
   try {
-    const branch = new Branch({
-      gid,
-      transactionType: 'workflow',
-      branchId,
-      op: isCleanup ? 'action' : op,
-    });
     const stepContext = {
       attempt: number,
       signal,
@@ -228,7 +254,7 @@ async function call(
   http: HttpCall,
   task: Task,
   signal: AbortSignal,
-): Promise<Outcome> {
+): Promise<Reported> {
   const { url, method, body, headers } = http;
   const { gid, branchId, op } = task;
   let responses = 0;
@@ -249,9 +275,11 @@ async function call(
       transactionType: 'workflow',
       branchId,
       op,
+      barrierHints: task.barrierHints,
       isPlain: http.isProvider === true,
     } as const;
-    return outcomeOf(await exchange(send, request), http, task.keepsBody);
+    const response = await exchange(send, request);
+    return { receipt: response.receipt, ...outcomeOf(response, http, task.keepsBody) };
   } catch (error) {
     return outcomeOfError(error, responses > 0);
   }

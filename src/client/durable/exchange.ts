@@ -39,7 +39,13 @@ export async function exchange(
     const { status, raw } = response;
     const to = count < REDIRECTS_MAX ? redirectOf(response, url) : undefined;
     if (to === undefined)
-      return { status, text: await textOf(response), retryAfter: raw?.retryAfter, redirection };
+      return {
+        status,
+        text: await textOf(response),
+        retryAfter: raw?.retryAfter,
+        receipt: raw?.receipt,
+        redirection,
+      };
     redirectedFrom.push(url);
     hasLeftOrigin ||= to.origin !== new URL(first).origin;
     // Any header may be a credential, so none goes to another host.

@@ -24,6 +24,8 @@ export interface ServiceResponse {
   /** The decoded body. Undefined if it is too large, or cannot be decompressed. */
   readonly text: string | undefined;
   readonly retryAfter: string | undefined;
+  /** The barrier calls that the service says it has recorded. */
+  readonly receipt?: string | undefined;
   readonly redirection: Redirection | undefined;
 }
 

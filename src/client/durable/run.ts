@@ -452,6 +452,8 @@ export class Run {
       work,
       keepsBody: schema !== undefined || isInput,
       key: open.idempotency,
+      barrierHints: open.barrier_hints,
+      hasCompensation: begin.type === 'step' && begin.compensation !== undefined,
       isPivot: isPivot(begin),
       isListedAsChanged: isListedAsChanged(this.#deps.workflow, name),
     });
@@ -478,6 +480,7 @@ export class Run {
       action,
       work,
       keepsBody: false,
+      barrierHints: due.barrier_hints,
       key,
     });
   }

@@ -80,6 +80,7 @@ export interface ResultEvent {
   readonly name: string;
   readonly status: 'succeed' | 'failed';
   readonly data?: string | undefined;
+  readonly receipt?: string;
   /** Set by `flow.now()`. The event is then sent with the type `timed_result`. */
   now_ms?: number;
   /** The cluster has rejected this result's timestamp, so it is sent again without one. */
@@ -95,6 +96,7 @@ export interface AttemptEvent extends TraceFields {
   readonly duration_ms: number;
   readonly retry_in_ms: number;
   readonly not_sent?: true;
+  readonly receipt?: string;
   readonly error_kind?: string;
   /** `indirect`: the error is that of a later request, such as one after a redirect. */
   readonly delivery?: 'unsent' | 'sent' | 'indirect';
@@ -145,6 +147,7 @@ export interface OpenStep {
   readonly name: string;
   readonly attempts: number;
   readonly retry_in_ms: number;
+  readonly barrier_hints?: Readonly<Record<string, string>>;
   /** Present if the step has an idempotency key, and may be sent now. */
   readonly idempotency?: IssuedIdempotencyKey;
   /** The compensation must wait until the outcome of its action is known. */

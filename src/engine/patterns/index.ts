@@ -16,6 +16,7 @@ export {
   recordedResults,
   retryNow,
 } from './attempts.ts';
+export { barrierHintsOf } from './barrier-hints.ts';
 export { hasOpenJoins } from './children.ts';
 export { asDurable, dueJoins, returnedText, rollingBack, withReplayPlanned } from './durable.ts';
 export { EFFECTS_MAX, effectsOf, notUndone, outcomeOf } from './effects.ts';

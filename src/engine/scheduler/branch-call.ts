@@ -138,11 +138,11 @@ export function withValues(transaction: Transaction, row: number, end: CallEnd):
   if (typeof values !== 'string') return { values, ...end, detail };
   const reason = `sent an answer without the values that other calls need: ${values}`;
   return {
+    ...end,
     kind: 'unknown',
     reason,
     error: BAD_ANSWER,
     detail: `${reason}: ${detail}`,
-    durationMs: end.durationMs,
   };
 }
 

@@ -22,7 +22,7 @@
 //       So a change of leader puts no queued call in doubt.
 
 import type { Cancel } from '../../base/ports.ts';
-import { keyMayHaveExpired, type Pattern } from '../patterns/index.ts';
+import { barrierHintsOf, keyMayHaveExpired, type Pattern } from '../patterns/index.ts';
 import type { BranchCall, CallOutcome, Route, TargetThrottle } from '../targets/index.ts';
 import type { BranchResult } from '../transaction/index.ts';
 import {
@@ -225,7 +225,7 @@ export class Calls {
     nowMs: number,
   ): void {
     const { route, permits } = slot;
-    const request = this.#requestOf(run, pattern, row, slot);
+    const request = this.#requestOf(run, pattern, row, slot, nowMs);
     const { target } = route.target.record;
     const call: StartedCall = {
       row,
@@ -288,10 +288,12 @@ export class Calls {
   }
 
   /** Releases the slot if it throws. */
-  #requestOf(run: Run, pattern: Pattern, row: number, slot: CallSlot): BranchCall {
+  #requestOf(run: Run, pattern: Pattern, row: number, slot: CallSlot, nowMs: number): BranchCall {
     try {
       const { route } = slot.route;
-      const bare = branchCall(run.transaction, pattern, row, { route, term: this.#term });
+      const plain = branchCall(run.transaction, pattern, row, { route, term: this.#term });
+      const barrierHints = barrierHintsOf(run.transaction, row, nowMs);
+      const bare = barrierHints === undefined ? plain : { barrierHints, ...plain };
       return this.#deps.observer?.withContext(bare, run.transaction) ?? bare;
     } catch (error) {
       this.#release(run, slot);

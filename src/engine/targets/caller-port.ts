@@ -4,6 +4,7 @@
 
 import type {
   AttemptError,
+  BarrierHints,
   HttpMethod,
   OutcomeRule,
   Protocol,
@@ -40,6 +41,8 @@ export interface BranchCall {
   readonly method?: HttpMethod | undefined;
   /** Other calls take values from this call's response, so more than a short prefix is kept. */
   readonly isSource?: boolean | undefined;
+  /** Sent with dtm's parameters, in the query or as gRPC metadata. */
+  readonly barrierHints?: BarrierHints;
 }
 
 export type CallOutcome =

@@ -31,3 +31,16 @@ export function withEvidence<T extends object>(
   const withError = error === undefined ? bare : { error, ...bare };
   return receipt === undefined ? withError : { receipt, ...withError };
 }
+
+/** The response header in which a service lists the barrier calls that it has on record. */
+export const RECEIPT_HEADER = 'assent-barrier';
+export const EMPTY_RECEIPT = 'none';
+const RECEIPT = /^(?:none|\d\d(?:\.\d\d){0,15})$/;
+
+/** Undefined unless the value is a valid receipt, such as `01.02`. */
+export function receiptIn(value: unknown): string | undefined {
+  return typeof value === 'string' && RECEIPT.test(value) ? value : undefined;
+}
+
+/** What a call tells a barrier, as parameters whose values need no escaping. */
+export type BarrierHints = Readonly<Record<string, string>>;

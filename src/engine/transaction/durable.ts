@@ -83,6 +83,7 @@ export type WorkflowEvent =
        * The time that `flow.now()` has returned after this result, so that a replay gets the same.
        */
       readonly nowMs?: number;
+      readonly receipt?: string | undefined;
     }
   /** What `flow.now()` has returned before the workflow was created. */
   | { readonly type: 'started'; readonly nowMs: number }

@@ -10,6 +10,7 @@ import {
   DETAIL_BYTES_MAX,
   isHttpUrl,
   placeholdersIn,
+  receiptIn,
   SIGNAL_NUMBER_SEPARATOR,
   type Signal,
   type TransactionInput,
@@ -281,6 +282,7 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
         name: nameWithOccurrenceOf(event),
         status: event.oneOf('status', 'succeed', 'failed'),
         data: data('data'),
+        ...receiptOf(event),
         ...(type === 'timed_result' && { nowMs: event.count('now_ms', DATE_MS_MAX) }),
       };
     case 'started':
@@ -300,6 +302,7 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
         retryInMs: event.count('retry_in_ms', DURATION_MS_MAX, 1),
         ...(event.isTrue('not_sent') ? { isUnsent: true } : {}),
         ...errorOf(event),
+        ...receiptOf(event),
         ...trace(),
       };
     case 'compensated':
@@ -337,6 +340,12 @@ function errorOf(event: JsonFields): { readonly error?: AttemptError } {
     ? event.oneOf('delivery', 'unsent', 'sent', 'indirect')
     : 'indirect';
   return { error: { kind: ATTEMPT_ERROR_KIND.test(kind) ? kind : 'other', delivery } };
+}
+
+/** A worker passes on what a service has sent, so an invalid receipt is only ignored. */
+function receiptOf(event: JsonFields): { readonly receipt: string } | undefined {
+  const receipt = receiptIn(event.text('receipt'));
+  return receipt === undefined ? undefined : { receipt };
 }
 
 type StepEvent = Extract<WorkflowEvent, { readonly type: 'step' }>;

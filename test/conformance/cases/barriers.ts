@@ -97,6 +97,41 @@ export const BARRIERS: Cases = {
     expect(s.services.reports('handler')[1]).toMatchObject({ argument: { id: 'p1' } });
   },
 
+  async 'a compensation is stuck once the rows of its action are pruned'(s) {
+    const { app, effects } = await bank(s);
+    s.services.on('ship', async () => {
+      await (await s.world.database()).prune(s.gid);
+      return OK;
+    });
+    const url = app.url('call');
+    await app.deploy([
+      workflow([s.call('charge', { url, compensate: { url } }), s.call('ship'), FAIL]),
+    ]);
+    const run = await s.start(app);
+    const error = await s.until(async () => (await run.status()).error || undefined);
+    expect(error).toContain('the barrier has lost its record of the action');
+    expect(
+      await callBranch(app, 'call', {
+        gid: s.gid,
+        branch_id: 'charge',
+        op: 'compensate',
+        barrier_ids: '01',
+      }),
+    ).toMatchObject({ status: 500 });
+    expect(await effects()).toEqual(['action']);
+  },
+
+  async "a pivot's refusal also refuses a delayed attempt"(s) {
+    const { app, send, effects } = await bank(s);
+    s.services.on('handler', instruct({ fail: 'no funds' }), OK);
+    await app.deploy([workflow([s.bareCall('pay', { url: app.url('call'), pivot: true })])]);
+    await (await s.start(app)).failure();
+    expect(await send('call', 'action', { branch_id: 'pay', barrier_pivot: '1' })).toMatchObject({
+      status: 409,
+    });
+    expect(await effects()).toEqual([]);
+  },
+
   async 'a check-back that comes first keeps the local transaction from committing'(s) {
     const { app, send, effects } = await bank(s);
     const checkBack = () => send('check-back', 'msg', { trans_type: 'msg', branch_id: '00' });

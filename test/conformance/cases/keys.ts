@@ -34,6 +34,26 @@ function providerOf(s: Stage): Provider {
 }
 
 export const KEYS: Cases = {
+  async 'a search finds the charge, whose refund has its key in the body and is already done'(s) {
+    s.services.on('charge', UNAVAILABLE);
+    s.services.on('search', json({ data: [{ id: 'c1' }] }));
+    s.services.on('refund', json({ code: 'already_refunded' }, 400));
+    const step = charge(s, {
+      idempotency: { lookup: { url: s.services.url('search'), result: '/data/0' } },
+      payload: { key: '{idempotency_key}' },
+      retry: { maxAttempts: 1 },
+      compensate: {
+        url: s.services.url('refund'),
+        inputs: { charge: '/id' },
+        alreadyUndone: [400],
+      },
+    });
+    await (await s.run([step])).failure();
+    const keys = s.services.calls.map(({ headers }) => headers['idempotency-key']);
+    expect(s.services.payloads('charge')).toEqual([{ key: keys[0] }]);
+    expect(s.services.payloads('refund')).toEqual([{ key: keys[2], charge: 'c1' }]);
+  },
+
   async 'a repeat has the same key and request, and no branch in its query'(s) {
     const provider = providerOf(s);
     s.services.on('charge', provider.losing(), provider.losing(UNAVAILABLE), provider.serve);

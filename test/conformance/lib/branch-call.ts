@@ -8,6 +8,8 @@ export interface BranchIds {
   readonly trans_type?: string;
   readonly branch_id?: string;
   readonly op?: string;
+  readonly barrier_ids?: string;
+  readonly barrier_pivot?: '1';
 }
 
 export function branchRequest(app: App, route: Route, ids: BranchIds, text = '{}'): Request {

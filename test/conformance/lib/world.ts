@@ -21,6 +21,8 @@ export interface Database {
   readonly url: string;
   /** The ops of the handlers and local transactions that have committed, in their order. */
   effects(gid: string): Promise<readonly string[]>;
+  /** Deletes the barrier's rows. */
+  prune(gid: string): Promise<unknown>;
 }
 
 export class World {
@@ -89,6 +91,7 @@ export class World {
     );
     return {
       url: server.url,
+      prune: (gid) => query('DELETE FROM dtm_barrier.barrier WHERE gid = $1', [gid]),
       async effects(gid) {
         const { rows } = await query('SELECT op FROM effect WHERE gid = $1 ORDER BY id', [gid]);
         return rows.map(({ op }) => op);

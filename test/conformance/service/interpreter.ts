@@ -69,7 +69,12 @@ function attemptOptionsOf({
     optional,
     timeout: timeoutMs,
     idempotency:
-      idempotency && defined({ header: idempotency.header, lifetime: idempotency.lifetimeMs }),
+      idempotency &&
+      defined({
+        header: idempotency.header,
+        lifetime: idempotency.lifetimeMs,
+        lookup: idempotency.lookup,
+      }),
   });
 }
 
@@ -181,8 +186,12 @@ class Interpreter {
         trustAnyPage,
         outcome: field && { field },
       }),
+      ...defined({ pivot: it.pivot }),
       ...(compensate && {
-        compensate: { ...this.#requestOf(compensate), ...defined({ inputs: compensate.inputs }) },
+        compensate: {
+          ...this.#requestOf(compensate),
+          ...defined({ inputs: compensate.inputs, alreadyUndone: compensate.alreadyUndone }),
+        },
       }),
     };
     return it.result === true

@@ -29,6 +29,8 @@ export interface Bank {
   /** Takes back the `amount` of the action's result. */
   undo(branch: Branch): Promise<unknown>;
   balance(): Promise<number>;
+  /** Deletes all records of the barrier. */
+  prune(): Promise<unknown>;
   sql?(statement: string): Promise<unknown>;
   readonly ledger?: Ledger;
   readonly table?: string;
@@ -61,6 +63,7 @@ const onServer =
       ...around(ledger.barrier, (teller, amount) => add(teller, 1, amount)),
       balance: () => balanceOf(ledger, 1),
       sql: (statement) => ledger.query(statement),
+      prune: () => ledger.query('DELETE FROM dtm_barrier.barrier'),
       table: 'dtm_barrier.barrier',
       ledger,
       close: () => ledger.close().then(() => server.stop()),
@@ -91,6 +94,7 @@ async function onSqlite(): Promise<Bank> {
     balance: async () =>
       (database.prepare('SELECT balance FROM account').get() as { balance: number }).balance,
     sql: async (statement) => database.exec(statement),
+    prune: async () => database.exec('DELETE FROM barrier'),
     table: 'barrier',
     close: async () => void database.close(),
   };
@@ -107,6 +111,7 @@ async function onMongo(): Promise<Bank | Skipped> {
       accounts.updateOne({}, { $inc: { balance } }, { session }),
     ),
     balance: async () => (await accounts.findOne())!.balance,
+    prune: () => client.db('dtm_barrier').collection('barrier').deleteMany(),
     close: () => client.close().then(() => server.stop()),
   };
 }

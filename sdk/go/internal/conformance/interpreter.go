@@ -202,9 +202,10 @@ func (in *interpreter) stepOptions(s statement) []workflow.Option {
 		when(s.TimeoutMs > 0, workflow.Timeout(s.TimeoutMs.duration())),
 		when(s.Method != "", workflow.Method(s.Method)),
 		when(s.Encoding == "form", workflow.Form()),
+		when(s.Pivot, workflow.Pivot()),
 		when(s.TrustAnyPage, workflow.TrustAnyPage()))
 	if key := s.Idempotency; key != nil {
-		options = append(options, workflow.Idempotency{Header: key.Header, Lifetime: key.LifetimeMs.duration()})
+		options = append(options, workflow.Idempotency{Header: key.Header, Lifetime: key.LifetimeMs.duration(), LookupURL: key.Lookup.URL, LookupRule: key.Lookup.LookupRule})
 	}
 	if field := s.Field; field != nil {
 		options = append(options, workflow.Outcome(*field))
@@ -222,7 +223,11 @@ func (in *interpreter) stepOptions(s statement) []workflow.Option {
 			return err
 		}))
 	default:
-		return append(options, workflow.Compensation{URL: undo.URL, Payload: in.value(undo.Payload), Inputs: undo.Inputs})
+		var undone []assent.Refusal
+		for _, r := range undo.AlreadyUndone {
+			undone = append(undone, assent.Refusal(r))
+		}
+		return append(options, workflow.Compensation{URL: undo.URL, Payload: in.value(undo.Payload), Inputs: undo.Inputs, AlreadyUndone: undone})
 	}
 }
 

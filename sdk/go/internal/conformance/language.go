@@ -34,6 +34,7 @@ type statement struct {
 		InitialMs   millis
 	}
 	Optional    bool
+	Pivot       bool
 	TimeoutMs   millis
 	Idempotency *idempotency
 	Compensate  *target
@@ -61,15 +62,20 @@ type statement struct {
 }
 
 type target struct {
-	URL     string
-	IsCode  bool
-	Payload any
-	Inputs  map[string]string
+	URL           string
+	IsCode        bool
+	Payload       any
+	Inputs        map[string]string
+	AlreadyUndone []refusal
 }
 
 type idempotency struct {
 	Header     string
 	LifetimeMs millis
+	Lookup     struct {
+		URL string
+		*assent.LookupRule
+	}
 }
 
 type refusal assent.Refusal

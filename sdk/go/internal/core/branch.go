@@ -11,6 +11,9 @@ type Branch struct {
 
 	// scope is set for the branch of a request, so that all its contexts share one.
 	scope *Scope
+	// These are set by [WithHints].
+	recordedIDs string
+	isPivot     bool
 }
 
 // Incoming returns the branch of one request.

@@ -57,6 +57,8 @@ type Call struct {
 	// Field is the wire's outcome.field, or nil.
 	Field        json.RawMessage
 	TrustAnyPage bool
+	// BarrierHints are the cluster's parameters for the service's barrier.
+	BarrierHints map[string]string
 }
 
 // A Verdict is what a response means for a step (docs/protocol.md §4.4).
@@ -86,6 +88,8 @@ type Response struct {
 	ErrorKind string
 	// Indirect says that the error is that of a later request, such as one after a redirect.
 	Indirect bool
+	// Receipt lists the barrier calls that the attempt has recorded. It is empty if they are not known.
+	Receipt string
 }
 
 // RefusesOnlyFirst reports whether a provider or its gateway may also answer the repeat of a success so.

@@ -281,6 +281,8 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
     return draft.state.status === 'prepared' ? `step ${name} is not open` : undefined;
   if (draft.rows[row]?.op === 'wait' && !draft.hasSignal(name))
     return `the signal ${name} has not arrived`;
+  const { receipt } = event;
+  if (receipt !== undefined) draft.addDetails(row, { receipt });
   if (status === 'succeed' || !mayFollowRollbackRetry(draft, row))
     draft.end(row, status, data, nowMs);
   return undefined;

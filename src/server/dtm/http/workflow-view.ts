@@ -6,6 +6,7 @@
 
 import { describeTransaction, lastError } from '../../../engine/descriptions/index.ts';
 import {
+  barrierHintsOf,
   CALLBACK_ROW,
   callbackOf,
   cancellationOf,
@@ -230,6 +231,7 @@ export function runView(
       // the next checkpoint request.
       retry_in_ms: key && mayStart && workerKeyOf(transaction, row) === undefined ? 1 : waitMs,
       idempotency,
+      barrier_hints: barrierHintsOf(transaction, row, state.updateTimeMs),
       queued,
       exhausted: details?.isExhausted,
     };

@@ -272,7 +272,9 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     if (this.#deadline !== undefined) this.#owner.deadlines.remove(this.#deadline);
     this.isSettled = true;
     this.#owner.slotFreed(this, reachability);
-    this.#owner.settled(this, outcome);
+    const receipt = this.#exchange?.receipt;
+    const isPlain = receipt === undefined || outcome.kind === 'notSent';
+    this.#owner.settled(this, isPlain ? outcome : { receipt, ...outcome });
   }
 
   /** Ends a call that was never dispatched. */

@@ -2,6 +2,7 @@
 // Invariant: `ended` is called once, or never after `cancel`. The stream is closed in either case.
 
 import { percentDecoded } from '../../../base/parse.ts';
+import { RECEIPT_HEADER, receiptIn } from '../../../engine/transaction/index.ts';
 import {
   type ClientSession,
   ERROR,
@@ -36,6 +37,8 @@ const HTTP_OK = 200;
 const GATEWAY_STATUSES = [502, 503, 504];
 
 export class GrpcExchange implements StreamReader {
+  /** The barrier calls that the service says it has recorded. */
+  receipt: string | undefined;
   readonly #stream: Http2Stream;
   readonly #owner: ExchangeOwner;
   #ended: ((result: GrpcResult) => void) | undefined;
@@ -68,6 +71,7 @@ export class GrpcExchange implements StreamReader {
   head(headers: Headers): void {
     this.#owner.headArrived();
     this.#httpStatus = Number(headers[':status']);
+    this.receipt = receiptIn(headers[RECEIPT_HEADER]);
     const type = headers['content-type'];
     // Abort if this is not gRPC, such as a gateway's error page: it says nothing about the outcome.
     if (type === undefined ? this.#httpStatus !== HTTP_OK : !/^application\/grpc/i.test(type)) {

@@ -188,6 +188,7 @@ export class CallMetadata {
       'dtm-dtm': '',
     };
     for (const [name, value] of more) headers[name] = value;
+    for (const name in call.barrierHints) headers[`dtm-${name}`] = call.barrierHints[name];
     if (call.credentials !== undefined) Object.assign(headers, call.credentials.headers);
     if (daprApp !== undefined) headers[DAPR_APP_KEY] = daprApp;
     if (this.#clusterId) headers[CLUSTER_ID_KEY] = this.#clusterId();

@@ -128,7 +128,8 @@ export function escapeQuery(text: string): string {
 
 /** The query that identifies a branch call, sorted by name as dtm sends it. */
 export function branchQuery(call: BranchCall): string {
-  return `branch_id=${escapeQuery(call.branchId)}&gid=${escapeQuery(call.gid)}&op=${escapeQuery(call.op)}&trans_type=${call.type}`;
+  const hints = call.barrierHints ? `${new URLSearchParams(call.barrierHints).toString()}&` : '';
+  return `${hints}branch_id=${escapeQuery(call.branchId)}&gid=${escapeQuery(call.gid)}&op=${escapeQuery(call.op)}&trans_type=${call.type}`;
 }
 
 /** Caches up to `sizeMax` parsed URLs. */

@@ -16,7 +16,9 @@ import {
   type HttpMethod,
   lookupResult,
   READ_RESPONSE_LENGTH_MAX,
+  RECEIPT_HEADER,
   readsBody,
+  receiptIn,
   statusByRule,
   truncateText,
 } from '../../../engine/transaction/index.ts';
@@ -154,6 +156,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   #location: string | undefined;
   #encoding = '';
   #retryAfter: string | undefined;
+  #receipt: string | undefined;
   #response: ResponseText | undefined;
   #responseBytes = 0;
   #redirection: Redirection | undefined;
@@ -320,14 +323,16 @@ export class HttpCall implements RoutedCall, QueuedCall {
     if (!this.isSettled) {
       this.isSettled = true;
       this.#dropResponse();
-      const retryAfter = this.#retryAfter;
-      const isPlain =
-        retryAfter === undefined || outcome.kind === 'notSent' || outcome.kind === 'success';
-      this.#owner.settled(
-        this,
-        isPlain ? outcome : { ...outcome, status: this.#status, retryAfter },
-      );
+      this.#owner.settled(this, this.#withHeaders(outcome));
     }
+  }
+
+  #withHeaders(bare: CallOutcome): CallOutcome {
+    if (bare.kind === 'notSent') return bare;
+    const retryAfter = this.#retryAfter;
+    const outcome = this.#receipt === undefined ? bare : { receipt: this.#receipt, ...bare };
+    const isPlain = retryAfter === undefined || outcome.kind === 'success';
+    return isPlain ? outcome : { ...outcome, status: this.#status, retryAfter };
   }
 
   // Runs right before the request is written to its connection.
@@ -366,6 +371,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     )
       this.url = new URL(this.route.endpoint.url.origin + this.path);
     this.#encoding = String(headers['content-encoding'] ?? '');
+    this.#receipt = receiptIn(headers[RECEIPT_HEADER]);
     const retryAfter = headers['retry-after'];
     this.#retryAfter = Array.isArray(retryAfter) ? retryAfter[0] : retryAfter;
   }

@@ -362,10 +362,11 @@ export class Http1Connection implements RequestController {
 
   /** Only the headers that callers use. */
   #headers(): Readonly<Record<string, string>> {
-    const { location, contentEncoding, retryAfter } = this.#reader;
+    const { location, contentEncoding, retryAfter, receipt } = this.#reader;
     if (location === undefined && contentEncoding === undefined && retryAfter === undefined)
-      return NO_HEADERS;
+      return receipt === undefined ? NO_HEADERS : { 'assent-barrier': receipt };
     return {
+      ...(receipt === undefined ? {} : { 'assent-barrier': receipt }),
       ...(location === undefined ? {} : { location }),
       ...(retryAfter === undefined ? {} : { 'retry-after': retryAfter }),
       ...(contentEncoding === undefined ? {} : { 'content-encoding': contentEncoding }),

@@ -43,6 +43,7 @@ const STATUS_LINE = /^HTTP\/(\d\.\d) +([1-9]\d\d)(?:[ \t].*)?$/s;
 const LENGTH = /^0*\d{1,15}$/;
 const CHUNK_SIZE = /^0*([0-9a-f]{1,12})[ \t]*(?:;.*)?$/is;
 const FIELDS: ReadonlySet<string> = new Set([
+  'assent-barrier',
   'connection',
   'content-encoding',
   'content-length',
@@ -72,6 +73,7 @@ interface CachedHead {
   readonly keepAliveMs: number;
   readonly location: string | undefined;
   readonly retryAfter: string | undefined;
+  readonly receipt: string | undefined;
   readonly contentEncoding: string | undefined;
   readonly phase: Phase;
   readonly remainingBytes: number;
@@ -92,6 +94,7 @@ export class ResponseReader {
   status = 0;
   location: string | undefined;
   retryAfter: string | undefined;
+  receipt: string | undefined;
   /** The codings of the body that is returned, in the order in which they were applied. */
   contentEncoding: string | undefined;
   /** The connection may be used again when the response is complete. */
@@ -182,6 +185,7 @@ export class ResponseReader {
       this.keepAliveMs = known.keepAliveMs;
       this.location = known.location;
       this.retryAfter = known.retryAfter;
+      this.receipt = known.receipt;
       this.contentEncoding = known.contentEncoding;
       this.#phase = known.phase;
       this.#remainingBytes = known.remainingBytes;
@@ -196,6 +200,7 @@ export class ResponseReader {
       keepAliveMs: this.keepAliveMs,
       location: this.location,
       retryAfter: this.retryAfter,
+      receipt: this.receipt,
       contentEncoding: this.contentEncoding,
       phase: this.#phase,
       remainingBytes: this.#remainingBytes,
@@ -280,6 +285,7 @@ export class ResponseReader {
     this.#phase = 'status';
     this.location = undefined;
     this.retryAfter = undefined;
+    this.receipt = undefined;
     this.contentEncoding = undefined;
     this.keepAliveMs = Infinity;
     if (this.#fields.length > 0) this.#fields = [];
@@ -347,6 +353,7 @@ export class ResponseReader {
     this.status = status;
     this.location = fields.find(({ name }) => name === 'location')?.value;
     this.retryAfter = fields.find(({ name }) => name === 'retry-after')?.value;
+    this.receipt = fields.find(({ name }) => name === 'assent-barrier')?.value;
     this.contentEncoding = allCodings.length === 0 ? undefined : allCodings.join(', ');
     this.keepAliveMs = Number(timeout ?? Infinity) * 1000;
     this.keepsAlive =

@@ -30,6 +30,18 @@ it.each([ADVANCE, SEND_INTENT, { ...ADVANCE, keys: { sendIntents: [], unsent: [3
   },
 );
 
+it('a forwarded result and a stored attempt keep their evidence', () => {
+  const evidence = { error: { kind: 'http_404', delivery: 'indirect' }, receipt: '01' } as const;
+  const command = { ...ADVANCE, results: [result(3, 'ongoing'), result(1, 'unknown', evidence)] };
+  expect(decodeCommand(encodeCommand(command))).toEqual(command);
+  const node = new Replica();
+  node.submit(keyedInput([{}, {}]));
+  node.advance('g', 'submitted', command.results);
+  const { definition, state } = node.get('g');
+  const read = decodeTransaction(encodeDefinition(definition), encodeState(state));
+  expect(read.state.branches[1]!.firstAttempts).toMatchObject([evidence]);
+});
+
 it('a row keeps every field of its key', () => {
   const key: Required<IdempotencyKey> = {
     call: { header: 'K', lookup: { url: 'http://s0/ü' }, inputs: { id: '/id' }, refusedBy: [402] },

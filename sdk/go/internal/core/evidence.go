@@ -1,0 +1,46 @@
+package core
+
+// What a barrier and the cluster tell each other, so that a lost record is not taken for a call that never
+// came (docs/protocol.md §10.7).
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// A receipt is a response header that lists the barrier calls which are on record.
+const (
+	ReceiptHeader = "Assent-Barrier"
+	EmptyReceipt  = "none"
+	receiptIDsMax = 16
+)
+
+// WithHints adds the cluster's hints, which parameter returns by name.
+func WithHints(branch Branch, parameter func(name string) string) Branch {
+	branch.recordedIDs, branch.isPivot = parameter("barrier_ids"), parameter("barrier_pivot") == "1"
+	return branch
+}
+
+// WasRecorded reports whether the action, or an earlier attempt of this call, has recorded the barrier call.
+func WasRecorded(branch *Branch, barrierID string) bool {
+	return slices.Contains(strings.Split(branch.recordedIDs, "."), barrierID)
+}
+
+// IsPivot reports whether a refusal must block delayed attempts, because no compensation will.
+func IsPivot(branch *Branch) bool { return branch.isPivot }
+
+// Receipt is final after [Scope.End].
+func (s *Scope) Receipt() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var ids []string
+	for _, number := range slices.Sorted(maps.Keys(s.barriers)) {
+		if s.barriers[number] && len(ids) < receiptIDsMax {
+			ids = append(ids, fmt.Sprintf("%02d", number))
+		}
+	}
+	return cmp.Or(strings.Join(ids, "."), EmptyReceipt)
+}

@@ -1,0 +1,31 @@
+// What a barrier and the cluster tell each other, so that a lost record is not taken for a call that
+// never came (docs/protocol.md §10.7). Pure.
+
+/** The response header that lists the barrier calls which are on record. */
+export const RECEIPT_HEADER = 'assent-barrier';
+export const EMPTY_RECEIPT = 'none';
+const RECEIPT_IDS_MAX = 16;
+
+export interface BarrierHints {
+  /** The barrier calls that the action, or an earlier attempt of this call, has recorded. */
+  readonly ids: readonly string[];
+  /** How old a record may be that `ids` lacks. */
+  readonly ageSeconds: number;
+  /** No compensation will block a delayed attempt, so a refusal must. */
+  readonly isPivot: boolean;
+}
+
+export const NO_HINTS: BarrierHints = { ids: [], ageSeconds: 0, isPivot: false };
+
+export function hintsFrom(value: (name: string) => string | undefined): BarrierHints {
+  return {
+    ids: value('barrier_ids')?.split('.') ?? [],
+    ageSeconds: Number(value('barrier_age')) || 0,
+    isPivot: value('barrier_pivot') === '1',
+  };
+}
+
+export function receiptOf(barrierIds: readonly string[]): string {
+  const listed = barrierIds.filter(({ length }) => length === 2).sort();
+  return listed.slice(0, RECEIPT_IDS_MAX).join('.') || EMPTY_RECEIPT;
+}

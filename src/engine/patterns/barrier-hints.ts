@@ -1,0 +1,120 @@
+// What a call tells a service's barrier, which cannot tell a lost record from a call that never came
+// (docs/protocol.md §10.7). A receipt is a service's list of the barrier calls that it has recorded.
+//
+// Invariants
+//   BH1. A barrier is told to expect only records that a receipt has listed. So a compensation stays
+//        empty where the action used no barrier, or fewer calls of it.
+//   BH2. Where a record may exist that no receipt lists, the barrier is told how old it may be.
+
+import {
+  type Attempt,
+  actionRowOf,
+  type BarrierHints,
+  type BranchProgress,
+  EMPTY_RECEIPT,
+  lastAttempt,
+  mayHaveTakenEffect,
+  type Transaction,
+} from '../transaction/index.ts';
+import { isCompensation } from './row-kinds.ts';
+
+/** A lesser age is not sent, so that ordinary retries have exactly dtm's parameters. */
+const AGE_MS_MIN = 3_600_000;
+
+interface Records {
+  readonly ids?: string;
+  /** The earliest time of a record that `ids` may lack. */
+  readonly sinceMs?: number | undefined;
+}
+
+/** Undefined if there is nothing to tell. The names are sorted, and come before dtm's. */
+export function barrierHintsOf(
+  transaction: Transaction,
+  row: number,
+  nowMs: number,
+): BarrierHints | undefined {
+  const records = recordsFor(transaction, row);
+  const isPivot = transaction.state.branches[row]?.key?.call.deduplication !== undefined;
+  if (records === undefined && !isPivot) return undefined;
+  const { ids = '', sinceMs = nowMs } = records ?? {};
+  const isOld = nowMs - sinceMs >= AGE_MS_MIN;
+  if (!isOld && ids === '' && !isPivot) return undefined;
+  return {
+    ...(isOld && { barrier_age: String(Math.ceil((nowMs - sinceMs) / 1_000)) }),
+    ...(ids !== '' && { barrier_ids: ids }),
+    ...(isPivot && { barrier_pivot: '1' }),
+  };
+}
+
+/** A compensation depends on the records of its action, and a repeat on its own. */
+function recordsFor(transaction: Transaction, row: number): Records | undefined {
+  const op = transaction.definition.branches[row]?.op;
+  const progress = transaction.state.branches[row];
+  if (progress === undefined) return undefined;
+  if (op === 'action' || op === 'confirm' || progress.details?.isCleanup === true)
+    return progress.attemptCount === 0 ? undefined : recordsOf(transaction, row, false);
+  // The initiator makes a try, or a message's local transaction, after this row is created.
+  if (op === 'cancel' || op === 'msg') return { sinceMs: progress.createTimeMs };
+  return isCompensation(op)
+    ? recordsOf(transaction, actionRowOf(transaction, row), true)
+    : undefined;
+}
+
+function recordsOf(transaction: Transaction, row: number, isUndone: boolean): Records | undefined {
+  const progress = transaction.state.branches[row];
+  if (progress === undefined || transaction.definition.branches[row]?.url === '') return undefined;
+  const attempts = progress.firstAttempts.concat(progress.lastAttempts);
+  const final = finalReceiptOf(progress);
+  const listed = [final, ...attempts.map(({ receipt }) => receipt)].flatMap(idsIn);
+  const ids = [...new Set(listed)].sort().join('.');
+  if (idsIn(final).length > 0 || isResolved(transaction, row)) return { ids };
+  const startMs = startMsOf(transaction, row);
+  // A worker's success is no attempt, and a call in flight is not recorded.
+  const mayHaveRunLast = isUndone && final === undefined && progress.status !== 'failed';
+  const lastMs = mayHaveRunLast ? (attempts.at(-1)?.atMs ?? startMs) : undefined;
+  return { ids, sinceMs: firstDoubtMs(progress, attempts, startMs) ?? lastMs };
+}
+
+function idsIn(receipt = EMPTY_RECEIPT): readonly string[] {
+  return receipt === EMPTY_RECEIPT ? [] : receipt.split('.');
+}
+
+function finalReceiptOf(progress: BranchProgress): string | undefined {
+  const last = lastAttempt(progress);
+  const isFinal = last?.outcome === 'success' || last?.outcome === 'failure';
+  return progress.details?.receipt ?? (isFinal ? last.receipt : undefined);
+}
+
+/** An operator's word ends the doubt about unlisted records. */
+function isResolved({ state }: Transaction, row: number): boolean {
+  const isOpen = state.branches[row]?.status === 'prepared';
+  return (
+    !isOpen &&
+    state.repairs?.some((one) => one.action === 'resolve-branch' && one.row === row) === true
+  );
+}
+
+/** The row was not called earlier. A sequential saga's previous action is two rows back. */
+function startMsOf({ definition, state }: Transaction, row: number): number {
+  const isSequential = definition.type === 'saga' && !definition.concurrent;
+  const previous = isSequential ? state.branches[row - 2] : undefined;
+  return previous?.firstAttempts[0]?.atMs ?? state.branches[row]?.createTimeMs ?? 0;
+}
+
+/** The earliest time at which an attempt may have left a record that no receipt lists. */
+function firstDoubtMs(
+  { unknownCount }: BranchProgress,
+  attempts: readonly Attempt[],
+  startMs: number,
+): number | undefined {
+  const hasDropped = attempts.filter(({ outcome }) => outcome === 'unknown').length < unknownCount;
+  for (const [at, one] of attempts.entries()) {
+    const previous = attempts[at - 1];
+    const followsGap = hasDropped && one.attempt > (previous?.attempt ?? 0) + 1;
+    // A lost run is recorded only when the next one begins.
+    if (followsGap || one.error?.kind === 'lease_lost') return previous?.atMs ?? startMs;
+    const isListed = one.outcome !== 'unknown' && one.receipt !== undefined;
+    if (!isListed && mayHaveTakenEffect(one)) return one.atMs;
+  }
+  return undefined;
+}
