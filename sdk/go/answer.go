@@ -16,6 +16,7 @@ const resultHint = "your http/grpc result should be specified as in:"
 var (
 	// The codes whose outcome is none (docs/errors.md). A response without one may be a proxy's.
 	notDoneCodes = []string{"RECEIVE_TIMEOUT", "NO_LEADER", "OVERLOADED", "NO_SPACE", "DRAINING", "STARTING", "RECOVERING", "QUARANTINED", "READ_TIMEOUT"}
+	endedCodes   = []string{"ALREADY_SUCCEEDED", "ALREADY_ROLLED_BACK", "ALREADY_FAILED"}
 	unknownGID   = regexp.MustCompile(`(?s)^no TransGlobal with gid: .* found$`)
 	failureWord  = regexp.MustCompile(`(?:^|:?\s+)FAILURE($| \()`)
 )
@@ -55,6 +56,8 @@ func errorOf(status int, code string, body []byte) *Error {
 		// With 404, the code means that there is no such route. Without the header, it may be a proxy's.
 		case status == http.StatusInternalServerError && (code != "" && e.Code == "NOT_FOUND" || unknownGID.MatchString(fields.Message)):
 			e.kind = ErrNotFound
+		case status == http.StatusInternalServerError && slices.Contains(endedCodes, e.Code):
+			e.kind, e.unknown = ErrAlreadyEnded, e.Code != "ALREADY_ROLLED_BACK"
 		case code == "INVALID_REQUEST":
 			e.kind = ErrInvalidRequest
 		default:

@@ -22,6 +22,10 @@ var (
 	ErrGIDTaken = errors.New("assent: gid taken")
 	// ErrNotFound says that the gid was never used, or that its retention is over.
 	ErrNotFound = errors.New("assent: not found")
+	// ErrAlreadyEnded says that the transaction with this gid has ended, and that only its outcome is remembered.
+	// The call ran nothing. The Code of the [Error] is ALREADY_SUCCEEDED, ALREADY_ROLLED_BACK or ALREADY_FAILED.
+	// Unless it was rolled back, the error also matches [ErrOutcomeUnknown], but a retry changes nothing.
+	ErrAlreadyEnded = errors.New("assent: already ended")
 	// ErrInvalidRequest says that the cluster rejected the request, and would reject it again.
 	ErrInvalidRequest = errors.New("assent: invalid request")
 	// ErrUnavailable says that no node responded in time.

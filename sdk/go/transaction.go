@@ -43,6 +43,8 @@ type TxOptions struct {
 	RetryLimit int
 	// ParkAfterAttempts parks the transaction for an operator after this many attempts of one call.
 	ParkAfterAttempts int
+	// GIDRetention is how long after its end the gid and the outcome are remembered.
+	GIDRetention time.Duration
 	// BranchProtocol is how the cluster calls a URL that does not say: "http" (default), "grpc" or "json-rpc".
 	BranchProtocol string
 }
@@ -73,7 +75,7 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 	if err := checkGID(gid); err != nil {
 		return txBody{}, err
 	}
-	if err := cmp.Or(checkDuration("Timeout", o.Timeout), checkDuration("CallTimeout", o.CallTimeout), checkDuration("RetryInterval", o.RetryInterval)); err != nil {
+	if err := cmp.Or(checkDuration("Timeout", o.Timeout), checkDuration("CallTimeout", o.CallTimeout), checkDuration("RetryInterval", o.RetryInterval), checkDuration("GIDRetention", o.GIDRetention)); err != nil {
 		return txBody{}, err
 	}
 	if min(o.RetryLimit, o.ParkAfterAttempts) < 0 {
@@ -100,7 +102,7 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 	}
 	return txBody{
 		GID: gid, Type: transType, Protocol: cmp.Or(o.BranchProtocol, "http"),
-		Name: o.Name, Labels: o.Labels, Outcome: o.Outcome, BranchHeaders: headers,
+		Name: o.Name, Labels: o.Labels, Outcome: o.Outcome, BranchHeaders: core.WithGIDRetention(headers, o.GIDRetention),
 		WaitResult: o.WaitResult, RetryLimit: o.RetryLimit,
 		TimeoutToFail:  roundUp(o.Timeout, time.Second),
 		RequestTimeout: roundUp(o.CallTimeout, time.Second),

@@ -38,6 +38,7 @@ const START_OPTIONS: FieldsOf<
   }
 > = {
   gid: true,
+  gidRetention: true,
   name: true,
   labels: true,
   outcome: true,

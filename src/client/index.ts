@@ -2,6 +2,7 @@
 // participants. It imports no server code, and the application supplies the database and gRPC
 // drivers.
 
+export { AlreadyEndedError } from './already-ended.ts';
 export type { Barrier } from './barrier/barrier.ts';
 export { MongoBarrier, mongoBarrier } from './barrier/mongodb.ts';
 export { mysqlBarrier } from './barrier/mysql.ts';

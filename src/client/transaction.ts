@@ -3,11 +3,13 @@
 // Source: docs/protocol.md §1.3 (fields), §5.3 (options).
 
 import { checkString } from './arguments.ts';
+import { type Duration, durationMs } from './duration.ts';
 import { UsageError } from './errors.ts';
 import { type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
+import { asciiJson } from './payload.ts';
 import type { TransactionType } from './transaction-record.ts';
 
-/** Durations are whole seconds: the protocol has no finer unit. */
+/** dtm's durations are whole seconds: the protocol has no finer unit. */
 export interface TransactionOptions {
   /** Assent only: what operators see and search for, such as `checkout`. A workflow has its own. */
   readonly name?: string;
@@ -15,6 +17,8 @@ export interface TransactionOptions {
   readonly labels?: Readonly<Record<string, string>>;
   /** Assent only: how the coordinator tells success from failure in a branch's HTTP response. */
   readonly outcome?: OutcomeRule;
+  /** Assent only: how long after its end the gid and the outcome are remembered, such as '400d'. */
+  readonly gidRetention?: Duration;
   /** Wait until the transaction has finished, or each branch was tried once. */
   readonly waitResult?: boolean;
   readonly timeoutToFailSeconds?: number;
@@ -92,6 +96,23 @@ export function withOptionHeaders(options: TransactionOptions): TransactionOptio
 export function extensionFields({ name, labels, outcome }: TransactionOptions): object | undefined {
   if ((name ?? labels ?? outcome) === undefined) return undefined;
   return { name, labels, outcome: outcomeOnWire(outcome) };
+}
+
+/**
+ * The branch headers of a request, with `fields` in Assent-Options (docs/protocol.md §13.5). The gid
+ * retention always travels there, because an older node then rejects it instead of ignoring it.
+ */
+export function headersOnWire(
+  { branchHeaders, gidRetention }: TransactionOptions,
+  fields?: object,
+): TransactionOptions['branchHeaders'] {
+  if (fields === undefined && gidRetention === undefined) return branchHeaders;
+  const retentionMs =
+    gidRetention === undefined ? undefined : durationMs(gidRetention, 'gidRetention');
+  if (retentionMs !== undefined && branchHeaders?.['Assent-Options'] !== undefined)
+    throw new UsageError('gidRetention cannot be combined with the header Assent-Options');
+  const json = JSON.stringify({ ...fields, gid_retention_ms: retentionMs });
+  return { ...branchHeaders, 'Assent-Options': asciiJson(json) };
 }
 
 export function checkGid(gid: string): string {

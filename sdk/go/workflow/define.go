@@ -81,6 +81,15 @@ func continuation(next *continued, returned error) *ending {
 	return &ending{err: usagef("%v", returned)}
 }
 
+// GIDRetention is how long after its end a workflow's gid and outcome are remembered. Children inherit it.
+// A Start with a remembered gid runs nothing, and its error matches [assent.ErrAlreadyEnded].
+func GIDRetention(d time.Duration) Option {
+	return option{"GIDRetention", forDefine, func(s *settings) error {
+		s.gidRetention = d
+		return require(d >= time.Millisecond, "must be at least 1 ms, and a number without a unit counts nanoseconds")
+	}}
+}
+
 // Declare names a workflow that another program implements, in any language, so that this one can start it,
 // run it as a child, or signal it. It takes the options of [Define].
 func Declare[In, Out any](name string, options ...Option) *Workflow[In, Out] {
@@ -93,6 +102,7 @@ func Declare[In, Out any](name string, options ...Option) *Workflow[In, Out] {
 		encodeInput:   func(input any) (string, error) { return encodeInput[In](name, input) },
 		timeout:       s.timeout,
 		retryInterval: s.retryInterval,
+		gidRetention:  s.gidRetention,
 		header:        s.header,
 		changedSteps:  s.changedSteps,
 		err:           cmp.Or(checkName(name, "the name of a workflow"), err),

@@ -94,6 +94,12 @@ const (
 // Status does not wait.
 func (h *Handle[Out]) Status(ctx context.Context) (Status, error) {
 	v, err := h.query(ctx, "")
+	if ended := (*assent.Error)(nil); errors.As(err, &ended) && errors.Is(ended, assent.ErrAlreadyEnded) {
+		if ended.Code == "ALREADY_SUCCEEDED" {
+			return Status{State: Succeeded}, nil
+		}
+		return Status{State: Failed}, nil
+	}
 	if err != nil {
 		return Status{}, err
 	}
@@ -145,7 +151,7 @@ func (h *handle) waitForEnd(ctx context.Context) (v *view, err error) {
 		}
 		wasFound, sent := v != nil, time.Now()
 		if v, err = h.query(ctx, "wait"); err != nil {
-			if !wasFound && (errors.Is(err, assent.ErrNotFound) || errors.Is(err, assent.ErrGIDTaken) || errors.Is(err, assent.ErrUsage)) {
+			if errors.Is(err, assent.ErrAlreadyEnded) || !wasFound && (errors.Is(err, assent.ErrNotFound) || errors.Is(err, assent.ErrGIDTaken) || errors.Is(err, assent.ErrUsage)) {
 				return nil, err
 			}
 			return nil, h.goesOn(err)

@@ -3,32 +3,23 @@
 //
 // Source: docs/protocol.md §3.2 (field numbers), §3.5.
 
-import { asciiJson } from '../payload.ts';
 import {
   type BranchRegistration,
   extensionFields,
+  headersOnWire,
   type TransactionOptions,
   type TransactionRequest,
 } from '../transaction.ts';
 import type { Subscription, WorkflowProgress, WorkflowRecord } from './coordinator.ts';
 import { ProtoWriter, readFields } from './protobuf.ts';
 
-/**
- * Adds Assent's own options (name, labels, outcome rules) as a header, because dtm's messages have
- * no fields for them (docs/protocol.md §13.5).
- */
-function headersOf(options: TransactionOptions): TransactionOptions['branchHeaders'] {
-  const fields = extensionFields(options);
-  if (fields === undefined) return options.branchHeaders;
-  return { ...options.branchHeaders, 'Assent-Options': asciiJson(JSON.stringify(fields)) };
-}
-
+/** Assent's own options go into a header, because dtm's messages have no fields for them. */
 function transactionOptions(options: TransactionOptions): Buffer {
   return new ProtoWriter()
     .flag(1, options.waitResult)
     .count(2, options.timeoutToFailSeconds)
     .count(3, options.retryIntervalSeconds)
-    .textMap(5, headersOf(options))
+    .textMap(5, headersOnWire(options, extensionFields(options)))
     .count(6, options.requestTimeoutSeconds)
     .count(7, options.retryLimit)
     .finish();

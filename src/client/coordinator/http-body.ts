@@ -6,6 +6,7 @@ import { payloadText } from '../payload.ts';
 import {
   type BranchRegistration,
   extensionFields,
+  headersOnWire,
   type TransactionOptions,
   type TransactionRequest,
 } from '../transaction.ts';
@@ -23,7 +24,7 @@ function optionFields(options: TransactionOptions): JsonObject {
     timeout_to_fail: options.timeoutToFailSeconds,
     request_timeout: options.requestTimeoutSeconds,
     retry_interval: options.retryIntervalSeconds,
-    branch_headers: options.branchHeaders,
+    branch_headers: headersOnWire(options),
     retry_limit: options.retryLimit,
   };
 }

@@ -2,6 +2,7 @@
 //
 // Source: docs/protocol.md §1.2, and docs/errors.md for what is retryable.
 
+import { AlreadyEndedError, ENDINGS } from '../already-ended.ts';
 import {
   CoordinatorError,
   combineOutcomes,
@@ -135,6 +136,8 @@ export function successText(response: HttpResponse, request: string, earlier: Ou
   if (outcome !== undefined) {
     throw new AttemptError(`${status}: ${message}`, outcome, undefined, true);
   }
+  const ending = status === 500 ? ENDINGS.get(code) : undefined;
+  if (ending !== undefined) throw new AlreadyEndedError(message, status, ending);
   if (INVALID_STATUSES.has(status) || code === 'INVALID_REQUEST') {
     throw new InvalidRequestError(message, earlier);
   }

@@ -1,6 +1,7 @@
 // A client's view of one typed (durable) workflow: signal it, cancel it, and get its status or
 // result. A worker executes the workflow's function in runs, each under a lease from the cluster.
 
+import { AlreadyEndedError } from '../already-ended.ts';
 import { checkString } from '../arguments.ts';
 import { type Clock, pause } from '../clock.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
@@ -153,7 +154,10 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
   }
 
   async status(options: CallOptions = {}): Promise<WorkflowStatus> {
-    const view = await this.#query(false, options);
+    const view = await this.#query(false, options).catch((error: unknown): WorkflowView => {
+      if (!(error instanceof AlreadyEndedError)) throw error;
+      return { status: error.ending === 'succeeded' ? 'succeed' : 'failed' };
+    });
     const { status, waiting_for: waitingFor, error, reason, committed, generation } = view;
     return {
       status: status === 'prepared' || status === 'submitted' ? 'running' : status,
@@ -181,6 +185,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
       if (polls > 0) await pause(clock, Math.max(pauseMs, backoffMs), options.signal, 'poll');
       const sentMs = clock.nowMs();
       view = await this.#query(true, options).catch((error: unknown) => {
+        if (error instanceof AlreadyEndedError) throw error;
         // A failed query has no effect, but the caller asks about the workflow, which goes on. So
         // the error's outcome is `unknown`, unless the workflow was never found.
         const isAbsent = error instanceof GidTakenError || error instanceof WorkflowNotFoundError;

@@ -52,7 +52,7 @@ function transactionOptionsOf(
   workflow: Omit<Workflow, 'run'>,
   { labels, serverless }: Partial<RemoteStartOptions>,
 ): TransactionOptions {
-  const { timeout, retryInterval, headers } = workflow;
+  const { timeout, retryInterval, headers, gidRetention } = workflow;
   const seconds = (duration: NonNullable<typeof timeout>): number =>
     Math.ceil(durationMs(duration, 'a duration') / 1_000);
   return {
@@ -60,6 +60,7 @@ function transactionOptionsOf(
     ...(retryInterval === undefined ? {} : { retryIntervalSeconds: seconds(retryInterval) }),
     ...(serverless === true ? { requestTimeoutSeconds: CALLBACK_TIMEOUT_SECONDS } : {}),
     ...(headers === undefined ? {} : { branchHeaders: headers }),
+    ...(gidRetention === undefined ? {} : { gidRetention }),
     ...(labels === undefined ? {} : { labels }),
   };
 }

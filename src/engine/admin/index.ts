@@ -52,4 +52,5 @@ export {
   TOO_MANY_PATHS,
   targetHistory,
 } from './targets.ts';
+export { sweepTombstones, tombstoneExpiry } from './tombstones.ts';
 export { wakeQueuedWorkflows } from './wake-queued.ts';

@@ -7,7 +7,7 @@ import {
   type Patterns,
   type RequestOutcome,
 } from '../patterns/index.ts';
-import { gidProblem, type MutableState } from '../state/index.ts';
+import { gidProblem, type MutableState, rememberedIn, tombstoneKey } from '../state/index.ts';
 import {
   calledTargetOf,
   error,
@@ -26,6 +26,7 @@ import {
   transportOf,
   workflowNameIn,
 } from '../transaction/index.ts';
+import { rememberedResult, withReusedGid } from './gid-reuse.ts';
 import { initialPrincipals, subscribedRows } from './principals.ts';
 import { authorsOfRows, publishProblem, subscribersFor, type TopicTable } from './topics.ts';
 import type { TransactionTable } from './transaction-table.ts';
@@ -182,6 +183,9 @@ export function buildTransaction(
   defaults: TransactionDefaults,
   submitted: boolean,
 ): Transaction | OperationResult {
+  const tombstone = context.state.get(tombstoneKey(input.gid));
+  const remembered = rememberedIn(tombstone);
+  if (remembered !== undefined) return rememberedResult(remembered);
   const { topics } = context;
   // Read the subscribers first, so that a storage error is not blamed on the pattern.
   const subscribers = subscribersFor(topics, input);
@@ -202,7 +206,8 @@ export function buildTransaction(
   const refusal =
     refusalIfUncallable(created, pattern) ?? refusalIfOverloaded(context, created.definition);
   if (refusal !== undefined) return refusal;
-  return input.trace === undefined ? created : traced(created, input.trace, context.term);
+  const built = input.trace === undefined ? created : traced(created, input.trace, context.term);
+  return tombstone === undefined ? built : withReusedGid(built);
 }
 
 function traced(

@@ -21,6 +21,7 @@ export { resolveStep } from './durable/resolutions.ts';
 export { recordSignal } from './durable/signal.ts';
 export { repeatableNameOf } from './durable/signal-slots.ts';
 export { forceStopped } from './force-stop.ts';
+export { ENDING_TEXTS, rememberedResult, rememberedText } from './gid-reuse.ts';
 export { transactionWriter } from './import.ts';
 export { withKeysUpdated, withReleaseTime } from './keys.ts';
 export { withPayloadAt } from './late-results.ts';

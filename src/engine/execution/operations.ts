@@ -50,6 +50,7 @@ import {
 import { affectedAncestors } from './durable/ancestors.ts';
 import { changeDurable, startDurable } from './durable/operations.ts';
 import { forceStopped } from './force-stop.ts';
+import { refusalIfRemembered } from './gid-reuse.ts';
 import { principalsWithActor, subscribingPrincipal, withAuthorRecorded } from './principals.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
@@ -157,10 +158,8 @@ function submit(
   const stored = load(context, input.gid);
   if (stored !== undefined && isHeld(stored) && requester?.isRescue !== true) return HELD_ERROR;
   const strict = defaults.strictResubmit;
-  if (input.type === 'workflow' || stored?.definition.type === 'workflow') {
-    const { timeMs } = context;
-    return applyOutcome(context, stored, endWorkflow(stored, input, { timeMs, strict }));
-  }
+  if (input.type === 'workflow' || stored?.definition.type === 'workflow')
+    return submitWorkflow(context, stored, input, strict);
   if (stored === undefined)
     return refusalIfPrepareLost(context, input) ?? create(context, input, defaults, true);
   switch (stored.state.status) {
@@ -181,6 +180,17 @@ function submit(
   }
 }
 
+function submitWorkflow(
+  context: OperationContext,
+  stored: Transaction | undefined,
+  input: TransactionInput,
+  strict: boolean,
+): OperationResult {
+  const { state, timeMs } = context;
+  const refusal = stored ? undefined : refusalIfRemembered(state, input.gid);
+  return refusal ?? applyOutcome(context, stored, endWorkflow(stored, input, { timeMs, strict }));
+}
+
 /**
  * On a restored cluster, rejects a submit without steps for an unknown gid. It would succeed as a
  * no-op, although the restore may have lost its prepare.
@@ -192,9 +202,10 @@ function refusalIfPrepareLost(
   const hasWork = steps.length > 0 && (type === 'saga' || type === 'msg');
   return hasWork || restorePointOf(state) === undefined
     ? undefined
-    : error(
-        `no TransGlobal with gid: ${gid} found. The submit has no steps, and this cluster was restored, so what was prepared may be lost`,
-      );
+    : (refusalIfRemembered(state, gid) ??
+        error(
+          `no TransGlobal with gid: ${gid} found. The submit has no steps, and this cluster was restored, so what was prepared may be lost`,
+        ));
 }
 
 function refusalOfRepeat(
@@ -298,7 +309,8 @@ function tryAgain(context: OperationContext, stored: Transaction): OperationResu
  */
 function abort(context: OperationContext, request: Request<'abort'>): OperationResult {
   const stored = load(context, request.gid);
-  if (stored === undefined) return unknownGid(request.gid);
+  if (stored === undefined)
+    return refusalIfRemembered(context.state, request.gid) ?? unknownGid(request.gid);
   if (isHeld(stored) && request.requester?.isRescue !== true) return HELD_ERROR;
   const { definition, state } = stored;
   // A stated type must match: a client of another transaction with the same gid must not abort a
@@ -364,7 +376,8 @@ function prepareWorkflow(
  */
 function forceStop(context: OperationContext, request: Request<'forceStop'>): OperationResult {
   const stored = load(context, request.gid);
-  if (stored === undefined) return unknownGid(request.gid);
+  if (stored === undefined)
+    return refusalIfRemembered(context.state, request.gid) ?? unknownGid(request.gid);
   const { state } = stored;
   if (isFinal(state.status)) {
     if (state.forced !== undefined && request.strict !== true) return success(stored);

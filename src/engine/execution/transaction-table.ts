@@ -72,6 +72,7 @@ import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { reportToParent } from './durable/child-reports.ts';
 import { orphanChildren } from './durable/orphans.ts';
 import { withRestoreDoubt } from './durable/restore-doubt.ts';
+import { writeTombstone } from './gid-reuse.ts';
 import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
 import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
@@ -172,6 +173,7 @@ export class TransactionTable {
   readonly #hasLargeHistory: boolean;
   /** Whether the cluster version allows storing the effects of workflows. */
   readonly storesEffects: boolean;
+  readonly #hasTombstones: boolean;
   #lastKeys: RecordKeys | undefined;
   /**
    * Whether the cluster keeps a history. Only true is cached: a command of this entry may start it.
@@ -193,6 +195,7 @@ export class TransactionTable {
     this.#timeMs = timeMs;
     this.storesEffects = clusterVersion >= EVIDENCE_VERSION;
     this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
+    this.#hasTombstones = clusterVersion >= EVIDENCE_VERSION;
   }
 
   /** A command that spans transactions must then stop (command-budget.ts CB1). */
@@ -308,6 +311,8 @@ export class TransactionTable {
     const stored = this.#store(before, saved);
     this.#deps.budget.wroteTransaction(writtenBytes);
     if (by.isHistorical === true) return stored;
+    if (this.#hasTombstones && isFinal(saved.state.status))
+      writeTombstone(this.#state, this, saved);
     if (before?.state.status !== saved.state.status) {
       for (const listener of this.#deps.statusListeners)
         listener.statusChanged(this.#state, before?.state.status, saved, this.#timeMs);

@@ -21,6 +21,7 @@ import {
   restartHistoryMigration,
   signalWorkflow,
   suspendRestored,
+  sweepTombstones,
   wakeQueuedWorkflows,
 } from '../admin/index.ts';
 import { changeToken, logIn, logOut, revokeLogin } from '../authorization/index.ts';
@@ -44,6 +45,7 @@ const BUILT_IN_COMMANDS: readonly AdminCommand[] = [
   expireHistory,
   migrateHistory,
   restartHistoryMigration,
+  sweepTombstones,
   declareMembers,
   recordMemberStep,
   recordLeaderMove,

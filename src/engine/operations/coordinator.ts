@@ -5,7 +5,7 @@ import { messageOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
 import { ADMIN_VERSION, type AppliedEntry, type OperationRequest } from '../commands/index.ts';
-import { IncompleteTransactionError, type TopicPage } from '../state/index.ts';
+import { IncompleteTransactionError, type RememberedGid, type TopicPage } from '../state/index.ts';
 import { isHistoryDamaged, isStateDamaged, StoreError } from '../store/index.ts';
 import { headerOptionsOf, type Transaction } from '../transaction/index.ts';
 import {
@@ -23,6 +23,7 @@ import type {
   ListPage,
   OperationOutcome,
   OperationsConfig,
+  QueryOutcome,
   Read,
   ReadOutcome,
   RefusalCode,
@@ -35,6 +36,7 @@ import { Waits } from './waits.ts';
 /** Reads this node's applied state. The reads are linearizable after a ReadIndex. */
 export interface TransactionReads {
   load(gid: string): Promise<Transaction | undefined>;
+  remembered(gid: string): Promise<RememberedGid | undefined>;
   /** Returns undefined if `position` is not a cursor of this scan. */
   list(filter: ListFilter): Promise<ListPage | undefined>;
   dueAfter(dueMs: number, limit: number): Promise<readonly string[]>;
@@ -211,8 +213,12 @@ export class LocalCoordinator implements Coordinator {
     return this.#waits.wait(gid, this.#config.requestTimeoutMs + this.#config.waitGraceMs);
   }
 
-  query(gid: string): Promise<ReadOutcome<Transaction | undefined>> {
-    return this.readNewest(() => this.#deps.reads.load(gid));
+  async query(gid: string): Promise<QueryOutcome> {
+    const found = await this.readNewest(() => this.#deps.reads.load(gid));
+    if (found.kind !== 'value' || found.value !== undefined) return found;
+    const read = await this.readLocal(() => this.#deps.reads.remembered(gid));
+    if (read.kind !== 'value') return read;
+    return read.value === undefined ? found : { ...found, remembered: read.value };
   }
 
   /** Read-your-writes after `execute`, which needs no ReadIndex. */

@@ -3,7 +3,7 @@
 import type { Priority } from '../../base/priority.ts';
 import type { LogIndex, NodeId, ProposeResult, Term } from '../../raft/index.ts';
 import type { Command, OperationRequest } from '../commands/index.ts';
-import type { TopicPage } from '../state/index.ts';
+import type { RememberedGid, TopicPage } from '../state/index.ts';
 import type {
   OperationResult,
   Transaction,
@@ -92,7 +92,7 @@ export interface Coordinator {
   /** Waits, across leader changes, until the transaction ends or is idle, or for the timeout. */
   waitResult(gid: string): Promise<WaitOutcome>;
   /** A linearizable read, confirmed by Raft's ReadIndex. */
-  query(gid: string): Promise<ReadOutcome<Transaction | undefined>>;
+  query(gid: string): Promise<QueryOutcome>;
   /** Read-your-writes after `execute`. Local, because all earlier commits are applied here. */
   readBack(gid: string): Promise<ReadOutcome<Transaction | undefined>>;
   list(filter: ListFilter): Promise<ReadOutcome<ListPage>>;
@@ -130,3 +130,8 @@ export interface OperationsConfig {
   /** The delay between attempts to open this node's Raft client session, for deduplication. */
   readonly retryMs: number;
 }
+
+/** `remembered` is set if the transaction is deleted, and the cluster still knows how it ended. */
+export type QueryOutcome = ReadOutcome<Transaction | undefined> & {
+  readonly remembered?: RememberedGid;
+};

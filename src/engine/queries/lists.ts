@@ -11,6 +11,8 @@ import {
   listRanges,
   mergeListing,
   positionAfter,
+  type RememberedGid,
+  readRemembered,
   type StateReader,
   type TopicPage,
   topicKey,
@@ -36,6 +38,10 @@ export class StateQueries implements TransactionReads {
 
   load(gid: string): Promise<Transaction | undefined> {
     return readTransaction(this.#reader(), gid);
+  }
+
+  remembered(gid: string): Promise<RememberedGid | undefined> {
+    return readRemembered(this.#reader(), gid);
   }
 
   async list(filter: ListFilter): Promise<ListPage | undefined> {

@@ -76,6 +76,7 @@ import { Quarantine } from './quarantine.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 import type { StartCheck } from './start-check.ts';
 import type { StateComparison } from './state-comparison.ts';
+import { tombstoneTask } from './tombstone-task.ts';
 
 export class LocalReplica {
   readonly identity: Identity;
@@ -405,6 +406,7 @@ export class LocalReplica {
     const { scheduler: config, isHistoryOff = false } = this.#config;
     const retention = [
       { start: () => new Retention(deps, config) },
+      tombstoneTask(config),
       ...(isHistoryOff
         ? []
         : [historyTask({ store, admin, aheadOfWallMs: () => this.raft.aheadOfWallMs(), config })]),

@@ -53,6 +53,8 @@ export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
   /** How often finished transactions past their retention are deleted. */
   readonly purgeIntervalMs: number;
   readonly purgeBatchMax: number;
+  /** How long a tombstone is kept, unless its transaction has said otherwise. */
+  readonly gidRetentionMs: number;
 }
 
 export const DEFAULT_SCHEDULER_CONFIG: SchedulerConfig = {
@@ -84,4 +86,5 @@ export const DEFAULT_SCHEDULER_CONFIG: SchedulerConfig = {
   forwardedResultsMax: 10_000,
   purgeIntervalMs: 10_000,
   purgeBatchMax: 500,
+  gidRetentionMs: 3_650 * 86_400_000,
 };

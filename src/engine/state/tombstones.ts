@@ -83,9 +83,9 @@ export function rememberedIn(bytes: Uint8Array | undefined): RememberedGid | und
 }
 
 /** For a gid that has no transaction. While it has one, the transaction counts. */
-export async function readRemembered(
+export function readRemembered(
   reader: Pick<StateReader, 'get'>,
   gid: string,
 ): Promise<RememberedGid | undefined> {
-  return rememberedIn(await reader.get(tombstoneKey(gid)));
+  return reader.get(tombstoneKey(gid)).then(rememberedIn);
 }

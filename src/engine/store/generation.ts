@@ -15,7 +15,13 @@ import {
   HistoryScrub,
   type RecordPage,
 } from '../history/index.ts';
-import type { KeyRange, StateReader } from '../state/index.ts';
+import {
+  isTombstoneKey,
+  type Key,
+  type KeyRange,
+  type StateReader,
+  TOMBSTONES,
+} from '../state/index.ts';
 import { ApplyState, type ApplyTarget } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
@@ -88,6 +94,7 @@ export class Generation {
   readonly #sharedKv: SharedKv;
   readonly #verifyingReader: VerifyingReader;
   readonly #records: RecordFilter;
+  readonly #tombstones: RecordFilter;
   readonly #lost: LostRecords;
   readonly #layers: StateLayers;
   readonly #apply: ApplyState;
@@ -110,7 +117,9 @@ export class Generation {
     this.#verifyingReader = new VerifyingReader(start.sums, deps);
     const disk = { sharedKv: this.#sharedKv, reader: this.#verifyingReader };
     this.#records = new RecordFilter(deps.clock, disk, config, (key) => lost.checkListed(key));
-    this.#layers = new StateLayers(config.readCacheBytesMax, this.#records);
+    this.#tombstones = new RecordFilter(deps.clock, disk, config, undefined, TOMBSTONES);
+    const records = this.#filtersByKey();
+    this.#layers = new StateLayers(config.readCacheBytesMax, records);
     const lost: LostRecords = new LostRecords(
       this.#layers,
       this.#records,
@@ -122,7 +131,7 @@ export class Generation {
     this.#layers.watermarkMs = start.history.flushedWatermarkMs;
     const history = new HistoryReader(start.history, { layers: this.#layers, ...disk });
     this.#historyReader = history;
-    const components = { layers: this.#layers, records: this.#records, lost, history, ...disk };
+    const components = { layers: this.#layers, records, lost, history, ...disk };
     this.reader = new LayeredReader(components, config, deps.clock);
     const meta = start.meta ?? EMPTY_META;
     const { configuration } = start;
@@ -157,9 +166,20 @@ export class Generation {
       config,
     );
     this.#records.fill();
+    this.#tombstones.fill();
     this.#scrub.start();
     this.#watchDamage(deps.logger);
     this.#wakeHistory();
+  }
+
+  #filtersByKey(): Pick<RecordFilter, 'add' | 'delete' | 'mayHave'> {
+    const filterOf = (key: Key): RecordFilter =>
+      isTombstoneKey(key) ? this.#tombstones : this.#records;
+    return {
+      add: (key) => filterOf(key).add(key),
+      delete: (key) => filterOf(key).delete(key),
+      mayHave: (key) => filterOf(key).mayHave(key),
+    };
   }
 
   #makeCompactor({ clock, logger, fatal, fetchHistory }: GenerationDeps): Compactor {
@@ -274,6 +294,7 @@ export class Generation {
     this.#isClosing = true;
     this.#scrub.stop();
     this.#records.stop();
+    this.#tombstones.stop();
     const historyStopped = Promise.all([this.#compactor.stop(), this.#historyScrub.stop()]);
     await this.#flusher.stop();
     await historyStopped;

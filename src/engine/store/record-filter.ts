@@ -1,7 +1,7 @@
 // Bloom filter over the keys of each transaction's two records, its definition and state. Almost
 // every gid that a leader looks up is new, and LevelDB misses search several files and trigger seek
 // compactions: a tenth of the leader's CPU time. A false positive costs one read. There are no
-// false negatives (RF1).
+// false negatives (RF1). Tombstones have a filter of their own, because they can be far more.
 //
 // Invariants
 //   RF1. The filter is used only when it contains every record that LevelDB has. If one was
@@ -15,7 +15,6 @@ import { KeyHash } from '../../base/key-hash.ts';
 import type { Clock } from '../../base/ports.ts';
 import {
   isDefinitionKey,
-  isRecordKey,
   type Key,
   type KeyRange,
   listingRange,
@@ -35,6 +34,7 @@ const RETRY_MS = 60_000;
 
 /** A Bloom filter over the transaction records in LevelDB, which saves reads for new gids. */
 export class RecordFilter {
+  readonly #range: KeyRange;
   readonly #clock: Clock;
   readonly #sharedKv: SharedKv;
   readonly #reader: VerifyingReader;
@@ -57,14 +57,16 @@ export class RecordFilter {
 
   /**
    * After each fill, `onListed` gets every key of the listing index, to check that the
-   * transaction's records exist.
+   * transaction's records exist. `range` has whole kinds of keys: its bounds are single bytes.
    */
   constructor(
     clock: Clock,
     deps: { readonly sharedKv: SharedKv; readonly reader: VerifyingReader },
     config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>,
     onListed?: (key: Key) => void,
+    range: KeyRange = recordRange(),
   ) {
+    this.#range = range;
     this.#onListed = onListed;
     this.#clock = clock;
     this.#sharedKv = deps.sharedKv;
@@ -74,12 +76,17 @@ export class RecordFilter {
 
   /** False if LevelDB certainly does not have the key. */
   mayHave(key: Key): boolean {
-    return this.#complete === undefined || !isRecordKey(key) || this.#complete.has(key);
+    return this.#complete === undefined || !this.#covers(key) || this.#complete.has(key);
+  }
+
+  #covers(key: Key): boolean {
+    const kind = key.charCodeAt(0);
+    return kind >= this.#range.gte.charCodeAt(0) && kind < this.#range.lt.charCodeAt(0);
   }
 
   /** LevelDB has the key now (RF2). */
   add(key: Key): void {
-    if (!isRecordKey(key)) return;
+    if (!this.#covers(key)) return;
     if (isDefinitionKey(key)) this.#stored.add(key);
     this.#filling?.add(key);
     const complete = this.#complete;
@@ -110,7 +117,7 @@ export class RecordFilter {
       filling.add(key);
       if (!isDeleted && isDefinitionKey(key)) this.#stored.add(key);
     };
-    this.#scan(recordRange(), visit).then(
+    this.#scan(this.#range, visit).then(
       (isComplete) => {
         this.#filling = undefined;
         if (!isComplete) return;

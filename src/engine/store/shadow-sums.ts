@@ -12,7 +12,7 @@
 //        not maintain them (0.8, after a downgrade) begins a new epoch.
 
 import { Buffer } from 'node:buffer';
-import { isIndexKey, isRecordKey, type Key } from '../state/index.ts';
+import { isIndexKey, isRecordKey, isTombstoneKey, type Key } from '../state/index.ts';
 import { CHECKSUM_BYTES, checksummedPut, toBytes, toKey, verifiedValue } from './layout.ts';
 import type { KvOperation, KvPair, KvSnapshot, OrderedKv } from './ports.ts';
 
@@ -56,8 +56,8 @@ export class ShadowSums {
    * not on disk yet.
    */
   changeFor(key: Key, change: KvOperation, isNew: boolean): KvOperation | undefined {
-    if (isIndexKey(key) || (isNew && isRecordKey(key))) return undefined;
-    // For keys other than a transaction's records, `isNew` is set without a read, so a shadow left
+    if (isIndexKey(key) || (isNew && (isRecordKey(key) || isTombstoneKey(key)))) return undefined;
+    // For keys other than records and tombstones, `isNew` is set without a read, so a shadow left
     // by a removed transaction may still exist.
     if (change.type === 'del' || isNew) return { type: 'del', key: shadowKey(key) };
     const bytes = Buffer.allocUnsafe(NUMBER_BYTES + CHECKSUM_BYTES);

@@ -23,6 +23,10 @@ export interface Lineage {
   readonly hasReturned?: true | undefined;
   /** The workflow's parent was stopped by force. */
   readonly isOrphan?: true | undefined;
+  /** A relative or an earlier run has a step with an idempotency key (execution/gid-reuse.ts). */
+  readonly hasUsedKeys?: true | undefined;
+  /** Barriers may know the gid of this workflow, or of a relative, from an earlier workflow. */
+  readonly hasReusedGid?: true | undefined;
   /** This is the record of an earlier run of the workflow with that gid. */
   readonly runOf?: string | undefined;
   /**

@@ -1,11 +1,13 @@
 // The admin API's handlers that list, count, show and explain transactions.
 
 import { awaitedRows, targetOfRow } from '../../engine/descriptions/index.ts';
+import { rememberedText } from '../../engine/execution/index.ts';
 import {
   countTransactions,
   type QueryContext,
   searchTransactions,
 } from '../../engine/queries/index.ts';
+import { readRemembered } from '../../engine/state/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import { redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
@@ -151,6 +153,8 @@ async function load({ replica }: Call, gid: string, withPayloads: boolean): Prom
     withPayloads ? 'withPayloads' : 'withoutPayloads',
   );
   if (found !== undefined) return found;
+  const remembered = await readRemembered(replica.store.reader, gid);
+  if (remembered !== undefined) throw new ApiError('NO_SUCH_THING', rememberedText(remembered));
   throw new ApiError(
     'NO_SUCH_THING',
     `there is no transaction with the gid ${shownValue(gid)}; a finished one is deleted when its retention ends`,

@@ -1,6 +1,7 @@
 // Refuses URLs that the egress policy forbids, before anything is recorded. No call to them could
 // succeed.
 
+import { rememberedText } from '../../engine/execution/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import {
   type Protocol,
@@ -10,7 +11,7 @@ import {
 } from '../../engine/transaction/index.ts';
 import type { Egress } from '../egress/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
-import { type ErrorReply, invalidReply, readReply } from '../listener/reply.ts';
+import { type ErrorReply, errorReply, invalidReply, readReply } from '../listener/reply.ts';
 import type { RegistrationInput } from './registration-input.ts';
 
 /** @throws InvalidRequestError */
@@ -54,7 +55,9 @@ export async function refusalIfNew(
   input: TransactionInput,
   forbidden: string,
 ): Promise<ErrorReply | undefined> {
-  const found = readReply(await coordinator.query(input.gid));
+  const outcome = await coordinator.query(input.gid);
+  if (outcome.remembered) return errorReply(undefined, rememberedText(outcome.remembered));
+  const found = readReply(outcome);
   if (found.kind !== 'success') return found;
   if (found.value === undefined) return invalidReply(forbidden);
   // Even for an existing gid, refuse a `Host` header that is forbidden, or a URL form that needs a

@@ -29,10 +29,11 @@ import { newKeySeed, providerOptionsOf } from './provider-input.ts';
 import { checkBranchHeaders, checkShownText, printable } from './validation.ts';
 
 const OPTIONS_HEADER = 'Assent-Options';
-const OPTION_FIELDS = ['name', 'labels', 'outcome', 'steps'];
+const OPTION_FIELDS = ['name', 'labels', 'outcome', 'steps', 'gid_retention_ms'];
 
 const EXTENSIONS_BYTES_MAX = 128 * 1024;
 const STEP_NAME_LENGTH_MAX = 100;
+const GID_RETENTION_MS_MAX = 3_650 * 86_400_000;
 const LABELS_MAX = 16;
 const LABEL_KEY = /^[A-Za-z0-9][\w./-]{0,62}$/;
 const LABEL_VALUE_LENGTH_MAX = 128;
@@ -80,7 +81,8 @@ export function extensionsOf(
     steps,
     keySeed: steps?.some(({ provider }) => provider !== undefined) ? newKeySeed() : undefined,
     continuation: undefined,
-    gidRetentionMs: undefined,
+    // Only in the header, where an older node rejects it. It would ignore a field of the request.
+    gidRetentionMs: gidRetentionOf(inHeader['gid_retention_ms'] ?? undefined),
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));
@@ -127,6 +129,14 @@ function nameOf(value: unknown, field: string, lengthMax: number): string | unde
   if (value === undefined || value === '') return undefined;
   if (typeof value !== 'string') throw wrongType(field, 'a string', value);
   return checkShownText(value, field, lengthMax);
+}
+
+function gidRetentionOf(value: unknown): number | undefined {
+  if (value === undefined) return undefined;
+  const isInteger = typeof value === 'number' && Number.isInteger(value);
+  if (isInteger && value > 0 && value <= GID_RETENTION_MS_MAX) return value;
+  const expected = `an integer from 1 to ${GID_RETENTION_MS_MAX}`;
+  throw wrongType(`${OPTIONS_HEADER}.gid_retention_ms`, expected, value);
 }
 
 function labelsOf(labels: ReadonlyMap<string, string>): Extensions['labels'] {

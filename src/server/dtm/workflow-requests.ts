@@ -4,7 +4,7 @@
 // control.
 
 import type { OperationRequest } from '../../engine/commands/index.ts';
-import { NOT_DURABLE, validateInput } from '../../engine/execution/index.ts';
+import { NOT_DURABLE, rememberedResult, validateInput } from '../../engine/execution/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import { isDurable } from '../../engine/patterns/index.ts';
 import {
@@ -163,11 +163,15 @@ export class WorkflowRequests {
 }
 
 async function readDurable(coordinator: Coordinator, gid: string): Promise<Reply<Transaction>> {
-  const found = readReply(await coordinator.query(gid));
+  const outcome = await coordinator.query(gid);
+  const found = readReply(outcome);
   if (found.kind !== 'success') return found;
   const { value } = found;
-  if (value === undefined)
-    return operationReply({ kind: 'applied', result: unknownGid(gid) }, gid) as Reply<never>;
+  if (value === undefined) {
+    // No view, because an older SDK would take a success without its result for `undefined`.
+    const result = outcome.remembered ? rememberedResult(outcome.remembered) : unknownGid(gid);
+    return operationReply({ kind: 'applied', result }, gid) as Reply<never>;
+  }
   return isDurable(value) ? successReply(value) : failureReply(NOT_DURABLE);
 }
 

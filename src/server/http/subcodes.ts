@@ -5,12 +5,16 @@
 // They are derived from the message instead of being a field of the result, because results are
 // part of the Raft log's format, and may come from a leader of an older release.
 
+import { ENDING_TEXTS } from '../../engine/execution/index.ts';
 import { type ErrorReply, type FailureReply, GID_TAKEN } from '../listener/reply.ts';
 
 /** Codes in a response body that distinguish errors with the same status (docs/errors.md). */
 export const SUBCODES = [
   'NOT_FOUND',
   'GID_TAKEN',
+  'ALREADY_SUCCEEDED',
+  'ALREADY_ROLLED_BACK',
+  'ALREADY_FAILED',
   'OTHER_WORKFLOW',
   'OTHER_CALLBACK',
   'SIGNAL_LATE',
@@ -33,10 +37,18 @@ const WORKFLOW_SUBCODES: readonly (readonly [RegExp, Subcode])[] = [
   [/^the workflow has rejected this signal: /, 'SIGNAL_REJECTED'],
 ];
 
+const ENDING_SUBCODES: readonly (readonly [string, Subcode])[] = [
+  [ENDING_TEXTS.succeeded, 'ALREADY_SUCCEEDED'],
+  [ENDING_TEXTS['rolled-back'], 'ALREADY_ROLLED_BACK'],
+  [ENDING_TEXTS.failed, 'ALREADY_FAILED'],
+];
+
 /** Ignores the message of a failure, because that can be a user's own rollback reason. */
 export function subcodeOfTransaction(reply: FailureReply | ErrorReply): Subcode | undefined {
   if (reply.kind === 'failure')
     return reply.detail?.startsWith(GID_TAKEN) === true ? 'GID_TAKEN' : undefined;
+  if (reply.code === undefined)
+    return ENDING_SUBCODES.find(([text]) => reply.message.startsWith(text))?.[1];
   const isUnknown =
     reply.code === 'INVALID_REQUEST' && reply.message.startsWith('no TransGlobal with gid: ');
   return isUnknown ? 'NOT_FOUND' : undefined;

@@ -91,6 +91,7 @@ export function replicaConfig(config: Config): ReplicaConfig {
       retryIntervalMsMax: transactions.retryIntervalMsMax,
       purgeIntervalMs: retention.purgeIntervalMs,
       purgeBatchMax: retention.purgeBatchMax,
+      gidRetentionMs: retention.gidMs,
     },
     alerts: alertsConfig(config),
     coordinator: {

@@ -15,6 +15,7 @@ import {
   SHORT_RESULT_BYTES_MAX,
 } from '../../patterns/index.ts';
 import { isFinal, stepNameOf, type Transaction } from '../../transaction/index.ts';
+import { familyFlagsOf } from '../gid-reuse.ts';
 import { checkedForParentMs } from '../restored-progress.ts';
 import { WorkflowDraft } from './draft.ts';
 
@@ -83,6 +84,8 @@ function report(
   const step = rowOf(draft.transaction, child, 'child');
   const { pivot, knowsEffects } = draft.progressOf(join)?.details ?? {};
   const isFailed = status === 'failed';
+  const flags = familyFlagsOf(child);
+  if (flags !== undefined) draft.state.lineage = { ...draft.state.lineage, ...flags };
   if (isFinal(status)) draft.close(join, 'succeed');
   if (isFailed || pivot === 'passed') recordEffects(draft, join, child);
   // The failed child has left effects that a rollback of the parent cannot undo, so its step is

@@ -26,6 +26,7 @@ import {
 } from '../../transaction/index.ts';
 import { buildTransaction, load, type OperationContext } from '../creation.ts';
 import { forceStopped } from '../force-stop.ts';
+import { familyFlagsOf } from '../gid-reuse.ts';
 import { restoredStartOf } from '../keys.ts';
 import { isParked } from '../parking.ts';
 import { isHeld, mayBeUncommitted, withHold } from '../uncertain.ts';
@@ -99,7 +100,9 @@ function newChild(
 ): Transaction | OperationResult {
   const { timeMs, aheadOfWallMs = 0 } = context;
   const { gid, branches, options, baseIntervalMs, ...limits } = parent.definition;
-  const extensions = { ...start.options.extensions, keySeed: keyTextOf(parent, row) };
+  const { gidRetentionMs } = options.extensions ?? {};
+  const inherited = gidRetentionMs === undefined ? undefined : { gidRetentionMs };
+  const extensions = { ...inherited, ...start.options.extensions, keySeed: keyTextOf(parent, row) };
   const input = {
     ...start,
     type: 'workflow',
@@ -124,6 +127,8 @@ function newChild(
   const draft = new WorkflowDraft(asDurable(created), context);
   draft.planCallback(timeMs);
   draft.state.lineage = {
+    ...created.state.lineage,
+    ...familyFlagsOf(parent),
     parent: { gid, branchId: branches[row]?.branchId ?? '', depth: depthOf(parent) + 1 },
     startMs: timeMs - aheadOfWallMs,
     restored: restoredStartOf(context.state, parent, row),

@@ -31,6 +31,7 @@ import {
   type WorkflowEvent,
 } from '../../transaction/index.ts';
 import { applyOutcome, buildTransaction, load, type OperationContext } from '../creation.ts';
+import { refusalIfRemembered, refusalIfReusedWithKey } from '../gid-reuse.ts';
 import { withAuthorRecorded } from '../principals.ts';
 import { differingWork } from '../resubmit.ts';
 import { HELD_ERROR, isHeld } from '../uncertain.ts';
@@ -78,7 +79,7 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
   const { gid, change, rowsMax = REGISTERED_ROWS_MAX } = request;
   const stored = load(context, gid);
-  if (stored === undefined) return unknownGid(gid);
+  if (stored === undefined) return refusalIfRemembered(context.state, gid) ?? unknownGid(gid);
   if (!isDurable(stored)) return failure(NOT_DURABLE);
   if (isHeld(stored)) return HELD_ERROR;
   const at = logTimeOf(context, rowsMax);
@@ -158,8 +159,11 @@ function applyWithChildrenAndContinuation(
   if (recorded.after === undefined) return recorded.result;
   // A child can be refused, so this must precede `withRunnableRows`, which already writes permits
   // under the rate and concurrency limits.
-  const children = newChildren(context, recorded.after, stored?.state.branches.length ?? 0, events);
+  const firstRow = stored?.state.branches.length ?? 0;
+  const children = newChildren(context, recorded.after, firstRow, events);
   if ('kind' in children) return children;
+  const refusal = refusalIfReusedWithKey(recorded.after, firstRow, children);
+  if (refusal !== undefined) return refusal;
   const outcome = withRunnableRows(context, recorded, run);
   const { after = recorded.after } = outcome;
   const last = events.at(-1);

@@ -129,6 +129,14 @@ export const SERVING_SECTIONS = {
         'How long a finished transaction can still be queried. After that it is deleted.',
       ),
     ),
+    gidMs: live(
+      ms(
+        10 * YEAR_MS,
+        DAY_MS,
+        10 * YEAR_MS,
+        'How long the gid and the outcome of a transaction that mixes idempotency keys with barriers are remembered. Keep it above the age at which barrier rows are deleted.',
+      ),
+    ),
     preparedExpiryMs: live(
       ms(
         7 * DAY_MS,

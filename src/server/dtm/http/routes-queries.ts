@@ -20,6 +20,7 @@ import { InvalidRequestError } from '../../listener/errors.ts';
 import { readReply } from '../../listener/reply.ts';
 import { isTransactionType, type TransactionRequests, validateGid } from '../index.ts';
 import { seesPayloads } from './masked-view.ts';
+import { rememberedView } from './remembered-view.ts';
 import {
   allByGidText,
   estimatedMemoryBytes,
@@ -100,7 +101,12 @@ class QueryRoutes {
     const nothing = valueResponse({ branches: [], transaction: null });
     // An invalid gid cannot exist, so it is reported as not found.
     if (validateGid(gid) !== undefined) return nothing;
-    const reply = readReply(await coordinator.query(gid));
+    const outcome = await coordinator.query(gid);
+    if (outcome.remembered) {
+      const transaction = rememberedView(gid, outcome.remembered, this.#options.viewOptions);
+      return valueResponse({ branches: [], transaction });
+    }
+    const reply = readReply(outcome);
     if (reply.kind !== 'success') return replyResponse(reply);
     if (reply.value === undefined) return nothing;
     // `reserveBytes` counts the response against the node's limit on in-flight bytes.
@@ -166,7 +172,12 @@ class QueryRoutes {
     const position = parameters.text('position').slice(0, POSITION_LENGTH_MAX);
     const nothing = valueResponse({ next_position: position, transactions: null });
     if (validateGid(gid) !== undefined) return nothing;
-    const reply = readReply(await coordinator.query(gid));
+    const outcome = await coordinator.query(gid);
+    if (outcome.remembered) {
+      const transaction = rememberedView(gid, outcome.remembered, this.#options.viewOptions);
+      return valueResponse({ next_position: position, transactions: [transaction] });
+    }
+    const reply = readReply(outcome);
     if (reply.kind !== 'success') return replyResponse(reply);
     if (reply.value === undefined) return nothing;
     reserveBytes(estimatedMemoryBytes(reply.value));

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { KeyHash } from '../../../../src/base/key-hash.ts';
+import { tombstoneKey } from '../../../../src/engine/state/index.ts';
 import { FingerprintSet } from '../../../../src/engine/store/fingerprint-set.ts';
 import { RecordFilter, ScalableBloomFilter } from '../../../../src/engine/store/record-filter.ts';
 import { applyEntry, ManualClock, StoreFixture, settle, text } from './harness.ts';
@@ -118,6 +119,22 @@ describe('the records of a store', () => {
     expect(text(store.apply.get('\x02!aa'))).toBe('new');
     expect(isEachFound()).toBe(true);
     await store.close();
+  });
+
+  test('RF1: include the tombstones, and a new gid costs no read for one', async () => {
+    const fixture = new StoreFixture(1);
+    const keys = ['before', 'after'].map(tombstoneKey);
+    for (const [at, key] of keys.entries()) {
+      const store = await fixture.open();
+      await settle();
+      await fixture.clock.advance(1_000);
+      await applyEntry(store, at + 1, [[key, 'ended']]);
+      await store.flush();
+      expect(store.apply.get(tombstoneKey('new'))).toBeUndefined();
+      expect(store.metrics().diskReadCount).toBe(0);
+      for (const known of keys.slice(0, at + 1)) expect(text(store.apply.get(known))).toBe('ended');
+      await store.close();
+    }
   });
 
   test('P1, RF3: are known by the old set until the new one is complete', async () => {

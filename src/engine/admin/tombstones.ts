@@ -1,0 +1,64 @@
+// Deletes expired tombstones (state/tombstones.ts), and records how far their sweep has got.
+
+import type { AdminOutcome } from '../commands/index.ts';
+import { type AdminContext, type Now, retentionTimeMs, timeJumpsOf } from '../execution/index.ts';
+import {
+  decodeTombstone,
+  isTombstoneKey,
+  type Key,
+  type ReadableState,
+  TOMBSTONE_SWEEP,
+} from '../state/index.ts';
+import { EVIDENCE_VERSION } from '../transaction/index.ts';
+import { adminCommand } from './command.ts';
+
+/** A cluster that never mixes keys with barriers does not pay for years of tombstones. */
+const RETENTION_WITHOUT_KEYS_MS = 30 * 86_400_000;
+/** The end time of a tombstone is rounded down by less than this. */
+const PRECISION_MS = 1_000;
+
+/** Returns the test of whether an encoded tombstone has expired. Only elapsed time counts. */
+export function tombstoneExpiry(
+  state: ReadableState,
+  now: Now,
+  settingMs: number,
+): (bytes: Uint8Array) => boolean {
+  const jumps = timeJumpsOf(state);
+  const hasSeenKeys = TOMBSTONE_SWEEP.get(state, 'sweep')?.hasSeenKeys === true;
+  const defaultMs = hasSeenKeys ? settingMs : Math.min(settingMs, RETENTION_WITHOUT_KEYS_MS);
+  return (bytes) => {
+    const { endedMs, retentionMs = defaultMs } = decodeTombstone(bytes);
+    return [endedMs, endedMs + PRECISION_MS].every(
+      (atMs) => atMs + retentionMs <= retentionTimeMs(jumps, atMs, now),
+    );
+  };
+}
+
+interface SweepBatch {
+  /** They are checked again, because a gid may have been reused since the leader read them. */
+  readonly expired: readonly Key[];
+  /** The last key that was examined. Undefined: the sweep is complete. */
+  readonly after: Key | undefined;
+  /** The setting `retention.gidMs`. */
+  readonly settingMs: number;
+}
+
+export const sweepTombstones = adminCommand({
+  name: 'sweepTombstones',
+  needs: 'cluster:admin',
+  since: EVIDENCE_VERSION,
+  run(context: AdminContext, { expired, after, settingMs }: SweepBatch): AdminOutcome<null> {
+    const { state, timeMs } = context;
+    const hasExpired = tombstoneExpiry(state, context, settingMs);
+    for (const key of expired.filter(isTombstoneKey)) {
+      const bytes = state.get(key);
+      if (bytes !== undefined && hasExpired(bytes)) state.delete(key);
+    }
+    const sweep = TOMBSTONE_SWEEP.get(state, 'sweep');
+    if (sweep !== undefined) {
+      const endedMs = after === undefined ? timeMs : sweep.endedMs;
+      TOMBSTONE_SWEEP.put(state, 'sweep', { ...sweep, endedMs, after });
+    }
+    return { kind: 'done', result: null };
+  },
+});

@@ -1,0 +1,165 @@
+// Keeps a reused gid from running by half. Barriers know a step by its gid, and would skip it. Its
+// idempotency keys come from a new seed, so providers would execute it. Hence a transaction that
+// ends may leave a tombstone (state/tombstones.ts), which outlives its record.
+//
+// Invariants
+//   GR1. The gid of a transaction whose family has used both keys and barriers, or that has a gid
+//        retention, is remembered by the command that ends it. Nothing starts under such a gid.
+//   GR2. A typed workflow that has used only barriers may have keyed steps that it did not reach.
+//        Its gid can be used again, but the new family then records no step with a key.
+//   GR3. The response for a remembered gid is an error without a code, which no client takes for a
+//        result or for "nothing happened". The request's content can no longer be compared.
+
+import { isDurable, outcomeOf, stepsOf } from '../patterns/index.ts';
+import {
+  encodeTombstone,
+  endedMs,
+  gidProblem,
+  type MutableState,
+  type ReadableState,
+  type RememberedGid,
+  rememberedIn,
+  TOMBSTONE_SWEEP,
+  tombstoneKey,
+} from '../state/index.ts';
+import {
+  ACCEPTED_BEFORE,
+  type BranchProgress,
+  error,
+  GENERATION_SEPARATOR,
+  type Lineage,
+  type OperationResult,
+  type ProviderCall,
+  type Transaction,
+} from '../transaction/index.ts';
+
+interface Table {
+  loadIfIntact(gid: string): Transaction | undefined;
+}
+
+/** Begins the message for a remembered gid. Subcodes are derived from it. */
+export const ENDING_TEXTS: Readonly<Record<RememberedGid['ending'], string>> = {
+  succeeded: 'the transaction with this gid has succeeded',
+  'rolled-back': 'the transaction with this gid was rolled back',
+  failed: 'the transaction with this gid has failed, and some of its effects may remain',
+};
+
+export function rememberedText({ ending, type, endedMs: atMs }: RememberedGid): string {
+  return `${ENDING_TEXTS[ending]} (${type}, ended ${new Date(atMs).toISOString()}). Its retention is over, so its input and result are deleted. The gid cannot be used again`;
+}
+
+/** The response to any request about a remembered gid (GR3). */
+export function rememberedResult(remembered: RememberedGid): OperationResult {
+  return { kind: 'error', code: ACCEPTED_BEFORE, message: rememberedText(remembered) };
+}
+
+/** For a gid that has no transaction. */
+export function refusalIfRemembered(
+  state: ReadableState,
+  gid: string,
+): OperationResult | undefined {
+  if (gidProblem(gid) !== undefined) return undefined;
+  const remembered = rememberedIn(state.get(tombstoneKey(gid)));
+  return remembered && rememberedResult(remembered);
+}
+
+const REUSED_WITH_KEY = error(
+  'a step with an idempotency key cannot run, because this gid, or that of a parent or child, was used before: barriers would skip their steps, and the provider would not. Use a new gid',
+);
+
+/** A new transaction whose gid has a `reusable` tombstone, or why it is refused (GR2). */
+export function withReusedGid(created: Transaction): Transaction | OperationResult {
+  const { definition, state } = created;
+  if (definition.type === 'workflow')
+    return { definition, state: { ...state, lineage: { hasReusedGid: true } } };
+  const steps = definition.options.extensions?.steps ?? [];
+  return steps.some(({ provider }) => isNewToService(provider)) ? REUSED_WITH_KEY : created;
+}
+
+/** Refuses a workflow's rows from `firstRow` on, if one has a key beside a reused gid (GR2). */
+export function refusalIfReusedWithKey(
+  workflow: Transaction,
+  firstRow: number,
+  children: readonly Transaction[],
+): OperationResult | undefined {
+  const isReused = ({ state }: Transaction): boolean => state.lineage?.hasReusedGid === true;
+  const addsKey = isReused(workflow) && workflow.state.branches.slice(firstRow).some(hasKey);
+  return addsKey || children.some((child) => isReused(child) && usesKeys(child))
+    ? REUSED_WITH_KEY
+    : undefined;
+}
+
+/** What a workflow passes on to its children, its parent and its next run. Undefined: nothing. */
+export function familyFlagsOf(workflow: Transaction): Lineage | undefined {
+  const { hasReusedGid } = workflow.state.lineage ?? {};
+  const reuse = hasReusedGid && { hasReusedGid };
+  return usesKeys(workflow) ? { hasUsedKeys: true, ...reuse } : reuse;
+}
+
+/** Writes the tombstone of a finished transaction, if it needs one (GR1, GR2). */
+export function writeTombstone(state: MutableState, table: Table, ended: Transaction): void {
+  const { gid, type, options, retentionMs: recordMs } = ended.definition;
+  if (options.extensions === undefined && !isDurable(ended)) return;
+  const retentionMs = options.extensions?.gidRetentionMs;
+  if (retentionMs === undefined ? !needsTombstone(ended) : retentionMs <= recordMs) return;
+  const hasSeenKeys = familyUsesKeys(table, ended);
+  const ending = hasSeenKeys || retentionMs !== undefined ? endingOf(ended) : 'reusable';
+  const key = tombstoneKey(gid);
+  const atMs = endedMs(ended.state);
+  const bytes = encodeTombstone({ type, ending, endedMs: atMs, retentionMs });
+  state.put(key, bytes, state.get(key) === undefined);
+  const sweep = TOMBSTONE_SWEEP.get(state, 'sweep');
+  if (sweep === undefined || (hasSeenKeys && !sweep.hasSeenKeys))
+    TOMBSTONE_SWEEP.put(state, 'sweep', { endedMs: atMs, ...sweep, hasSeenKeys });
+}
+
+function needsTombstone(ended: Transaction): boolean {
+  const { gid, lineage } = ended.state;
+  // A derived gid recurs only with the parent's, so one tombstone serves a whole fan-out.
+  if (lineage?.parent && gid.startsWith(lineage.parent.gid + GENERATION_SEPARATOR)) return false;
+  return (isDurable(ended) || usesKeys(ended)) && mayHaveUsedBarriers(ended);
+}
+
+function endingOf(ended: Transaction): RememberedGid['ending'] {
+  if (ended.state.status === 'succeed') return 'succeeded';
+  return outcomeOf(ended) === 'none' ? 'rolled-back' : 'failed';
+}
+
+/** Whether the service would execute the call again under a reused gid. */
+function isNewToService(call: ProviderCall | undefined): boolean {
+  return call !== undefined && call.deduplication !== 'barrier';
+}
+
+function hasKey({ key }: BranchProgress): boolean {
+  return isNewToService(key?.call);
+}
+
+function usesKeys({ state }: Transaction): boolean {
+  return state.lineage?.hasUsedKeys === true || state.branches.some(hasKey);
+}
+
+/** The ancestors may have used keys since they started this child. */
+function familyUsesKeys(table: Table, member: Transaction): boolean {
+  if (usesKeys(member)) return true;
+  const link = member.state.lineage?.parent;
+  if (link === undefined) return false;
+  const parent = table.loadIfIntact(link.gid);
+  // The depth bounds the walk, even if a stopped parent's gid now belongs to another workflow.
+  const depth = parent?.state.lineage?.parent?.depth ?? 0;
+  return parent !== undefined && depth < link.depth && familyUsesKeys(table, parent);
+}
+
+/** The cluster cannot see into code, children and earlier runs, so they all count. */
+function mayHaveUsedBarriers(ended: Transaction): boolean {
+  const { type, lineage, branches } = ended.state;
+  const hasCheckBack = type === 'msg' && ended.definition.queryPrepared !== '';
+  const hasCleanup = branches.some((row) => row.details?.isCleanup === true && row.isUndoRequired);
+  if (hasCheckBack || hasCleanup || lineage?.generation !== undefined) return true;
+  return stepsOf(ended).some(({ row, state, undo }) => {
+    const call = branches[row]?.key?.call;
+    if (undo.kind === 'read_only' || (isNewToService(call) && call?.isCode !== true)) return false;
+    // Even an empty compensation leaves a record, which blocks its action.
+    const hasUndo = 'row' in undo && branches[undo.row]?.isUndoRequired === true;
+    return hasUndo || (state.kind !== 'never_sent' && state.kind !== 'refused');
+  });
+}

@@ -1,0 +1,95 @@
+// Which transactions leave a tombstone, what it refuses, and when it may be deleted.
+
+import { expect, it } from 'vitest';
+import { recordTimeJump } from '../../../../src/engine/execution/index.ts';
+import { TOMBSTONES, tombstoneKey } from '../../../../src/engine/state/index.ts';
+import {
+  ACCEPTED_BEFORE,
+  EVIDENCE_VERSION,
+  type TransactionInput,
+} from '../../../../src/engine/transaction/index.ts';
+import { bareInput, DEFAULTS, sagaInput } from '../machine/fixtures.ts';
+import { WithHistory } from '../machine/history-fixtures.ts';
+import { KEYED, keyedInput } from '../machine/keyed-fixtures.ts';
+
+const DAY_MS = 86_400_000;
+const MIXED = keyedInput([{}, KEYED]);
+const WORKFLOW = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/' });
+
+/** It begins before the upgrade, ends at `clusterVersion`, and is deleted four days later. */
+function expired(transaction: TransactionInput, clusterVersion = EVIDENCE_VERSION): WithHistory {
+  const replica = new WithHistory().expire(0);
+  replica.clusterVersion = EVIDENCE_VERSION - 1;
+  const events = [
+    { type: 'step', name: 'a', url: 'http://a/', fingerprint: 'f', compensation: undefined },
+  ] as const;
+  if (transaction.type === 'saga') replica.submit(transaction);
+  else
+    replica.operate({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: '0', events });
+  replica.clusterVersion = clusterVersion;
+  expect(
+    replica.operate({ kind: 'forceStop', gid: 'g', by: 'operator', reason: 'test' }).kind,
+  ).toBe('success');
+  replica.nowMs += 4 * DAY_MS;
+  return replica.expire(replica.nowMs);
+}
+
+function survivesSweep(replica: WithHistory, settingMs: number): boolean {
+  expect(replica.give('sweepTombstones', { expired: [tombstoneKey('g')], settingMs }).kind).toBe(
+    'success',
+  );
+  return replica.state.keys(TOMBSTONES).length > 0;
+}
+
+it('GR1, GR3: no request under a remembered gid starts anything, or reports a failure', () => {
+  const replica = expired(MIXED);
+  const workflow = { transaction: WORKFLOW, defaults: DEFAULTS };
+  const results = [
+    replica.submit(MIXED),
+    replica.submit(sagaInput('g', 1)),
+    replica.submit(WORKFLOW),
+    replica.prepare(bareInput('g', { type: 'tcc' })),
+    replica.operate({ kind: 'prepareWorkflow', ...workflow }),
+    replica.operate({ kind: 'startWorkflow', ...workflow, run: '1', events: [] }),
+    replica.operate({ kind: 'abort', gid: 'g', type: '', rollbackReason: '' }),
+  ];
+  for (const result of results)
+    expect(result).toMatchObject({ kind: 'error', code: ACCEPTED_BEFORE });
+  expect(replica.placeOf('g')).not.toContain('live');
+});
+
+it('writes no tombstone for a plain saga, for keys alone, against the option, or before the upgrade', () => {
+  const extensions = { ...MIXED.options.extensions, gidRetentionMs: DAY_MS };
+  const replicas = [
+    expired(sagaInput('g', 2)),
+    expired(keyedInput([KEYED, KEYED])),
+    expired({ ...MIXED, options: { extensions } }),
+    expired(MIXED, EVIDENCE_VERSION - 1),
+  ];
+  expect(replicas.map(({ state }) => state.keys(TOMBSTONES).length)).toEqual([0, 0, 0, 0]);
+});
+
+it('GR2: the gid of a workflow with barriers is free for a plain saga, and not for keys', () => {
+  const replica = expired(WORKFLOW);
+  expect([replica.submit(MIXED).kind, replica.submit(sagaInput('g', 1)).kind]).toEqual([
+    'error',
+    'success',
+  ]);
+});
+
+it('keeps tombstones for 30 days in a cluster without keys', () => {
+  const replica = expired(WORKFLOW);
+  expect(survivesSweep(replica, 100 * DAY_MS)).toBe(true);
+  replica.nowMs += 27 * DAY_MS;
+  expect(survivesSweep(replica, 100 * DAY_MS)).toBe(false);
+});
+
+it('does not count a jump of the clock towards the retention of a tombstone', () => {
+  const replica = expired(MIXED);
+  replica.nowMs += 500 * DAY_MS;
+  recordTimeJump(replica.state, { toMs: replica.nowMs, byMs: 500 * DAY_MS });
+  replica.nowMs += 96 * DAY_MS - 1;
+  expect(survivesSweep(replica, 100 * DAY_MS)).toBe(true);
+  replica.nowMs += 1_001;
+  expect(survivesSweep(replica, 100 * DAY_MS)).toBe(false);
+});

@@ -1,0 +1,181 @@
+// A gid that is used again after its retention, as a program sees it.
+
+import { expect, it, onTestFinished } from 'vitest';
+import {
+  AlreadyEndedError,
+  defineWorkflow,
+  FailureError,
+  type Flow,
+  fetchHandler,
+} from '../../../src/client/index.ts';
+import { type ClusterOptions, startCluster } from '../../../src/testing/index.ts';
+
+const charge = (flow: Flow) =>
+  flow.call('charge', {
+    url: 'http://pay/charges',
+    payload: {},
+    idempotency: 'key',
+    compensate: { url: 'http://pay/refunds' },
+  });
+const credit = (flow: Flow) =>
+  flow.call('credit', {
+    url: 'http://wallet/credit',
+    payload: {},
+    compensate: { url: 'http://wallet/debit' },
+  });
+const paying = defineWorkflow({ name: 'paying', run: charge });
+const crediting = defineWorkflow({ name: 'crediting', run: credit });
+const both = async (flow: Flow) => [await charge(flow), await credit(flow)];
+
+async function shop(
+  run: (flow: Flow) => Promise<unknown>,
+  {
+    settings = {},
+    ...options
+  }: Pick<ClusterOptions, 'settings'> & { gidRetention?: `${number}d` } = {},
+) {
+  const cluster = await startCluster({ settings });
+  onTestFinished(() => cluster.close());
+  for (const url of ['http://pay', 'http://wallet']) cluster.serve(url, () => Response.json({}));
+  const plan = defineWorkflow({ name: 'plan', run, ...options });
+  const workflows = [plan, paying, crediting];
+  const worker = cluster.client.worker({
+    callback: 'http://app/resume',
+    workflows,
+    onError: () => undefined,
+  });
+  cluster.serve('http://app', fetchHandler({ '/resume': worker }));
+  const start = (gid = 'g') => worker.start(plan, undefined, { gid });
+  const calls = (path: string) => cluster.calls.filter(({ url }) => url.includes(path)).length;
+  const skipDays = async (days: number) => {
+    await cluster.skip(`${days}d`);
+    await cluster.skip('1m');
+  };
+  const handle = await start();
+  await cluster.ended('g');
+  await skipDays(2);
+  return { cluster, start, calls, skipDays, handle, remote: () => worker.handle(plan, 'g') };
+}
+
+let runCount = 0;
+it.each<[string, (flow: Flow) => Promise<unknown>]>([
+  ['one workflow', both],
+  [
+    'a child with the key',
+    async (flow) => [await credit(flow), await flow.executeChild('c', paying, undefined)],
+  ],
+  [
+    'a child with the barrier',
+    async (flow) => [await flow.executeChild('c', crediting, undefined), await charge(flow)],
+  ],
+  ['a fan-out', async (flow) => [await credit(flow), await flow.fanOut('c', paying, [null])]],
+  [
+    'an earlier run with the key',
+    async (flow) => {
+      if ((await flow.step('count', () => (runCount += 1))) > 1) return credit(flow);
+      await charge(flow);
+      return flow.continueAsNew(undefined);
+    },
+  ],
+])('GR1, GR3: remembers keys and barriers in %s, and makes up no result', async (_, run) => {
+  const { cluster, start, calls, skipDays, remote } = await shop(run);
+  await cluster.crashLeader();
+  await skipDays(400);
+  const ended = { ending: 'succeeded', outcome: 'unknown' };
+  await expect(start()).rejects.toMatchObject(ended);
+  await expect(remote().result()).rejects.toBeInstanceOf(AlreadyEndedError);
+  await expect(remote().cancel()).rejects.toMatchObject(ended);
+  expect(await remote().status()).toMatchObject({ status: 'succeed' });
+  expect(await cluster.client.query('g')).toMatchObject({ status: 'succeed', branches: [] });
+  expect([calls('/charges'), calls('/credit')]).toEqual([1, 1]);
+});
+
+it.each([
+  [false, 'rolled-back', 'none', []],
+  [true, 'failed', 'unknown', ['*']],
+])(
+  'GR3: remembers whether a failure has left effects: %s',
+  async (commits, ending, outcome, notUndone) => {
+    const { cluster, start, remote } = await shop(async (flow) => {
+      await both(flow);
+      if (commits) await flow.commit();
+      throw new FailureError('no');
+    });
+    await expect(start()).rejects.toMatchObject({ ending, outcome });
+    await expect(remote().result()).rejects.toMatchObject({ ending, outcome });
+    expect(await cluster.client.query('g')).toMatchObject({ status: 'failed', notUndone });
+  },
+);
+
+it.each([
+  ['/credit', credit],
+  ['/charges', charge],
+])('runs a workflow again that only calls %s', async (path, run) => {
+  const { cluster, start, calls } = await shop(run);
+  expect(await cluster.client.query('g')).toBeUndefined();
+  await cluster.run((await start()).result());
+  expect(calls(path)).toBe(2);
+});
+
+it.each<[string, (flow: Flow) => Promise<unknown>]>([
+  ['g', charge],
+  ['g~c', (flow) => flow.executeChild('c', paying, undefined)],
+])('GR2: stops %s before a key that the first workflow has not reached', async (gid, pay) => {
+  let isTrial = true;
+  const { cluster, start, calls } = await shop(async (flow) => {
+    await credit(flow);
+    if (!isTrial) await pay(flow);
+  });
+  isTrial = false;
+  await start();
+  await cluster.skip('1m');
+  expect(calls('/charges')).toBe(0);
+  expect((await cluster.client.query(gid))?.lastError).toContain('was used before');
+});
+
+it("GR1: remembers a child's own gid if its parent uses a key later", async () => {
+  const { cluster, start, calls } = await shop(async (flow) => {
+    await flow.executeChild('c', crediting, undefined, { gid: 'delivery' });
+    await charge(flow);
+  });
+  await expect(start('other')).rejects.toThrow(
+    'step c: the transaction with this gid has succeeded',
+  );
+  expect(await cluster.client.query('delivery')).toMatchObject({ status: 'succeed' });
+  expect(calls('/charges')).toBe(1);
+});
+
+it('remembers a workflow and its children for its gidRetention', async () => {
+  const run = (flow: Flow) => flow.executeChild('c', crediting, undefined);
+  const { cluster, start, calls, skipDays } = await shop(run, {
+    gidRetention: '90d',
+    settings: { 'retention.purgeBatchMax': 1 },
+  });
+  await skipDays(87);
+  await expect(start()).rejects.toBeInstanceOf(AlreadyEndedError);
+  expect(await cluster.client.query('g~c')).toMatchObject({ status: 'succeed' });
+  await skipDays(3);
+  await cluster.run((await start()).result());
+  expect(calls('/credit')).toBe(2);
+  expect(cluster.calls.filter(({ headers }) => 'assent-options' in headers)).toEqual([]);
+});
+
+it('forgets after retention.gidMs', async () => {
+  const { cluster, skipDays } = await shop(both, { settings: { 'retention.gidMs': '5d' } });
+  expect(await cluster.client.query('g')).toBeDefined();
+  await skipDays(5);
+  expect(await cluster.client.query('g')).toBeUndefined();
+});
+
+it('remembers a saga with a gidRetention, and rejects one of zero', async () => {
+  const { cluster, skipDays } = await shop(credit);
+  const submit = (gidRetention: '9d' | 0) =>
+    cluster.client
+      .saga({ gid: 's', gidRetention })
+      .add({ action: 'http://wallet/credit', compensate: '' })
+      .submit();
+  await expect(submit(0)).rejects.toThrow('gid_retention_ms');
+  await submit('9d');
+  await skipDays(2);
+  await expect(submit('9d')).rejects.toMatchObject({ ending: 'succeeded' });
+});
