@@ -58,7 +58,13 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'an action that the provider has refused is compensated (IK3)',
     testFile: LEADER_TEST,
     testName: 'does not compensate a refused action',
-    edits: [{ file: PATTERN, replace: "action.status === 'failed' ||", by: '' }],
+    edits: [
+      {
+        file: PATTERN,
+        replace: '!mayHaveEffect(keyedStateOf(action))',
+        by: "keyedStateOf(action).kind === 'never_sent'",
+      },
+    ],
   },
   {
     name: 'leaderSendsExpiredKey',

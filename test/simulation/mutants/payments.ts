@@ -23,8 +23,8 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   }),
   mutant('refundsDeclinedCharge', 'a refused action is compensated', 1, {
     file: 'engine/patterns/keyed-steps.ts',
-    replace: "action.status === 'failed' ||",
-    by: '',
+    replace: '!mayHaveEffect(keyedStateOf(action))',
+    by: "keyedStateOf(action).kind === 'never_sent'",
   }),
   mutant('trustsFormerLeadersSilence', "a leader takes its predecessor's call for unsent", 2, {
     file: 'engine/execution/keys.ts',

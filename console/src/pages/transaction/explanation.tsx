@@ -67,7 +67,7 @@ function toneOf(detail: Detail) {
 }
 
 export function Explanation({ detail }: { detail: Detail }) {
-  const { obstacle, explanation, forced, rollbackReason } = detail;
+  const { obstacle, explanation, rollbackReason } = detail;
   const words = useWords();
   const answer = detail.rows[obstacle?.row ?? -1]?.attempts.at(-1)?.answer;
   const isEnglish = useLanguage() === 'en';

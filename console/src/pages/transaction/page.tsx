@@ -109,7 +109,12 @@ function Transaction({ gid }: { gid: string }) {
         }
       </QueryState>
       {intent !== undefined && (
-        <RepairDialog gid={gid} intent={intent} onClose={() => onIntent(undefined)} />
+        <RepairDialog
+          gid={gid}
+          isChild={found?.parentGid !== undefined}
+          intent={intent}
+          onClose={() => onIntent(undefined)}
+        />
       )}
     </Page>
   );
