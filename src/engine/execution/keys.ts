@@ -2,14 +2,24 @@
 // each may have been sent, by whom, and since when. A key here is always an idempotency key, and a
 // row is a branch row: one op of one branch.
 
-import { asUnsent, hasKeys, withCompensationsAligned, withKeysOfSteps, withPivotsCommitted } from '../patterns/index.ts';
+import {
+  hasKeys,
+  withCompensationsAligned,
+  withKeysOfSteps,
+  withPivotsCommitted,
+} from '../patterns/index.ts';
 import { type MutableState, type RestorePoint, restorePointOf } from '../state/index.ts';
 import {
+  asAnnounced,
+  asRestored,
+  asSent,
+  asUnsent,
   type BranchProgress,
+  isAnnouncedIn,
   isFinal,
   type KeyChanges,
+  keyStateOf,
   type RestoredStart,
-  SENDER,
   type Transaction,
 } from '../transaction/index.ts';
 import {
@@ -47,7 +57,7 @@ export function withUnsent(
   { unsent: rows }: KeyChanges,
   term: number,
 ): Transaction {
-  return withChangedKeys(stored, rows, (key) => (key.sender === term ? asUnsent(key) : key));
+  return withChangedKeys(stored, rows, (key) => (isAnnouncedIn(key, term) ? asUnsent(key) : key));
 }
 
 /** Records that calls with a key may be sent, before they are (patterns/keyed-steps.ts IK1). */
@@ -57,8 +67,8 @@ export function withSendIntents(
   { term, timeMs }: { readonly term: number; readonly timeMs: number },
 ): Transaction {
   return withChangedKeys(stored, sendIntents, (key) => {
-    if (key.sinceMs === undefined) return { ...key, sinceMs: timeMs, term, sender: term };
-    return key.sender === SENDER.oldCluster ? { ...key, sender: SENDER.unknown } : key;
+    if (key.sinceMs === undefined) return asAnnounced(key, timeMs, term);
+    return keyStateOf(key).kind === 'restored' ? asSent(key) : key;
   });
 }
 
@@ -68,7 +78,7 @@ export function withSendIntents(
  */
 export function withKeysInDoubt(stored: Transaction): Transaction {
   return withChangedKeys(stored, stored.state.branches.keys(), (key) =>
-    key.sender > 0 ? { ...key, sender: SENDER.unknown } : key,
+    keyStateOf(key).kind === 'announced' ? asSent(key) : key,
   );
 }
 
@@ -133,10 +143,8 @@ function withKeysBackdated(
     const reachedMs = reachedByOldClusterMs(transaction, row, start);
     if (reachedMs === undefined) return key;
     if (key.sinceMs !== undefined && key.sinceMs <= reachedMs)
-      return { ...key, sender: key.sender === SENDER.oldCluster ? key.sender : SENDER.unknown };
-    return isAction && wasRollingBack
-      ? key
-      : { ...key, sinceMs: reachedMs, sender: SENDER.oldCluster };
+      return keyStateOf(key).kind === 'restored' ? key : asSent(key);
+    return isAction && wasRollingBack ? key : asRestored(key, reachedMs);
   });
 }
 

@@ -42,11 +42,9 @@ export {
 export { ageUncertaintyMs, type ClockReadings, keyMayHaveExpired } from './key-age.ts';
 export {
   asPossiblySent,
-  asUnsent,
   hasKeys,
   isResolving,
   isSkipped,
-  newKey,
   notRepeatedText,
   replacementKey,
   rowToCall,

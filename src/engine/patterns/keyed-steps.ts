@@ -17,15 +17,17 @@
 
 import {
   actionRowOf,
+  asSent,
+  asUnsent,
   awaitsPermit,
   BARRIER_PIVOT,
   type BranchProgress,
   type IdempotencyKey,
   isFinal,
+  keyStateOf,
   keyTextOf,
   lastAttempt,
-  type ProviderCall,
-  SENDER,
+  newKey,
   stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
@@ -44,21 +46,6 @@ export function hasKeys({ state }: Transaction): boolean {
   return state.branches.some(({ key }) => key !== undefined);
 }
 
-export function newKey(call: ProviderCall): IdempotencyKey {
-  return { call, generation: 0, sender: SENDER.unknown };
-}
-
-/** Resets the idempotency key to "never sent". */
-export function asUnsent(key: IdempotencyKey): IdempotencyKey {
-  return {
-    ...key,
-    sinceMs: undefined,
-    term: undefined,
-    behindMs: undefined,
-    sender: SENDER.unknown,
-  };
-}
-
 /** The new idempotency key that the row gets from the transaction's next operator repair. */
 export function replacementKey(key: IdempotencyKey, { state }: Transaction): IdempotencyKey {
   const repairSeq = (state.repairs?.at(-1)?.seq ?? 0) + 1;
@@ -71,9 +58,9 @@ export function replacementKey(key: IdempotencyKey, { state }: Transaction): Ide
  */
 export function asPossiblySent(progress: BranchProgress): BranchProgress {
   const { key } = progress;
-  if (key === undefined || key.sender === SENDER.unknown || key.sender === SENDER.oldCluster)
-    return progress;
-  return { ...progress, key: { ...key, sender: SENDER.unknown } };
+  const { kind } = keyStateOf(key);
+  if (key === undefined || (kind !== 'announced' && kind !== 'issued')) return progress;
+  return { ...progress, key: asSent(key) };
 }
 
 /**
@@ -121,8 +108,8 @@ export function withActionsResolvedFirst(
 /** The idempotency key, if the log already allows a workflow's worker to send it (IK1). */
 export function workerKeyOf(transaction: Transaction, row: number): IdempotencyKey | undefined {
   const { key } = transaction.state.branches[row] ?? {};
-  if (key?.call.deduplication === 'none' && key.sender !== SENDER.worker) return undefined;
-  return key?.sinceMs === undefined || key.sender === SENDER.oldCluster ? undefined : key;
+  if (key?.call.deduplication === 'none' && keyStateOf(key).kind !== 'issued') return undefined;
+  return key?.sinceMs === undefined || keyStateOf(key).kind === 'restored' ? undefined : key;
 }
 
 /** The error text for a call that is not retried (IK4). */
@@ -130,7 +117,7 @@ export function notRepeatedText(transaction: Transaction, row: number): string {
   const { key } = transaction.state.branches[row] ?? {};
   const deduplication = key?.call.deduplication ?? 'key';
   const why =
-    key?.sender === SENDER.oldCluster
+    keyStateOf(key).kind === 'restored'
       ? 'the cluster from which this one was restored may have sent it'
       : WHY_NOT_REPEATED[deduplication];
   const check =

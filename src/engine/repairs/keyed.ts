@@ -32,8 +32,8 @@ import {
   isKeySent,
   isReadableJson,
   keyExpiresMs,
+  keyStateOf,
   keyTextOf,
-  SENDER,
   type Transaction,
 } from '../transaction/index.ts';
 import { hasStepOutcomes, openStepRows } from './steps.ts';
@@ -172,7 +172,7 @@ function mayBeInFlight(
   { state, timeMs }: RepairContext,
 ): boolean {
   const { key, retryAtMs = 0 } = stored.state.branches[row] ?? {};
-  if (key?.sinceMs === undefined || key.sender === SENDER.oldCluster) return false;
+  if (key?.sinceMs === undefined || keyStateOf(key).kind === 'restored') return false;
   // A workflow's worker sends only while it holds the lease (see `outcomeRefusal`). A parked
   // (suspended) transaction makes no calls, nor does a cluster in post-restore quarantine.
   if (isRunByWorker(stored, row) || stored.state.parked !== undefined) return false;
@@ -194,7 +194,7 @@ function withNewKey(
   old: IdempotencyKey,
   context: RepairContext,
 ): Transaction {
-  const checkedForMs = old.sender === SENDER.oldCluster ? old.originMs : undefined;
+  const checkedForMs = keyStateOf(old).kind === 'restored' ? old.originMs : undefined;
   const key = { ...replacementKey(old, { definition, state }), checkedForMs };
   const branches = state.branches.map((progress, at) =>
     at === row

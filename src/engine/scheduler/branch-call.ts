@@ -22,6 +22,7 @@ import {
   callTimeoutMs,
   DETAIL_BYTES_MAX,
   headerOptionsOf,
+  isAnnouncedIn,
   lastAttempt,
   outcomeRuleOf,
   payloadBytes,
@@ -71,7 +72,7 @@ export function branchCall(
     };
   }
   if (key !== undefined) {
-    const isFirst = key.sender === term;
+    const isFirst = isAnnouncedIn(key, term);
     const { method, body, ...request } = providerRequestOf(transaction, row, key.call, isFirst);
     const isSource = isSourceRow(transaction, row);
     return { ...call, ...request, protocol: 'http', plainMethod: method, payload: body, isSource };

@@ -14,12 +14,13 @@ import {
 import type { BranchCall } from '../targets/index.ts';
 import {
   type BranchResult,
+  isAnnouncedIn,
   KEY_PLACEHOLDER,
   type KeyChanges,
+  keyStateOf,
   LOOKUP_SETTLE_MS,
   NOT_REPEATED,
   placeholdersIn,
-  SENDER,
   type Transaction,
 } from '../transaction/index.ts';
 import { emptyUrlResult, progressOf, type StartedCall } from './branch-call.ts';
@@ -53,12 +54,12 @@ export function verdictOf(transaction: Transaction, row: number, at: ClockReadin
   const { key } = progressOf(transaction, row);
   if (key === undefined) return 'call';
   const isOnlyForRollback = isResolving(transaction, row);
-  const hasExpired = keyMayHaveExpired(key, at, key.sender === at.term);
+  const hasExpired = keyMayHaveExpired(key, at, isAnnouncedIn(key, at.term));
   // `sender` is the Raft term of the only leader that may have sent the key. If that is still this
   // term, nothing was sent: the result of a call would have changed `sender`.
-  if (key.sender === at.term && (isOnlyForRollback || hasExpired)) return 'unsent';
+  if (isAnnouncedIn(key, at.term) && (isOnlyForRollback || hasExpired)) return 'unsent';
   if (isLookup(transaction, row)) return 'call';
-  const isRestored = key.sender === SENDER.oldCluster;
+  const isRestored = keyStateOf(key).kind === 'restored';
   if (hasExpired || (isOnlyForRollback && isRestored)) return 'stuck';
   return key.sinceMs === undefined || isRestored ? 'logIntent' : 'call';
 }
@@ -84,7 +85,7 @@ export function gateKeyedCalls(
     if (verdict === 'unsent') unsent.push(row);
     if (verdict === 'logIntent' && reserve(row)) sendIntents.push(row);
     if (verdict !== 'call' || withdrawn.includes(row)) continue;
-    const isFirstCall = progressOf(run.transaction, row).key?.sender === at.term;
+    const isFirstCall = isAnnouncedIn(progressOf(run.transaction, row).key, at.term);
     (isFirstCall && !reserve(row) ? unsent : call).push(row);
   }
   return { call, sendIntents, unsent };

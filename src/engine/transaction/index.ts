@@ -7,6 +7,7 @@ export * from './form-encoding.ts';
 export * from './header-options.ts';
 export * from './json-pointer.ts';
 export * from './json-scan.ts';
+export * from './key-state.ts';
 export * from './lineage.ts';
 export * from './outcome-rule.ts';
 export * from './payloads.ts';

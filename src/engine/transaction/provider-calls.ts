@@ -26,16 +26,6 @@ export function isKeySent(key: IdempotencyKey | undefined): boolean {
   return key !== undefined && key.call.deduplication === undefined;
 }
 
-/** Who may have sent a key. `IdempotencyKey.sender` is one of these, or a leader's Raft term. */
-export const SENDER = {
-  /** Any leader or worker may have sent it, unless `sinceMs` is absent. */
-  unknown: 0,
-  /** Only the worker that holds the workflow's lease. It has reported no attempt so far. */
-  worker: -1,
-  /** This cluster has not sent it, but the one whose backup it was restored from may have. */
-  oldCluster: -2,
-} as const;
-
 /** A safety margin for network delay and the provider's clock skew. */
 const MARGIN_RATIO = 0.1;
 const MARGIN_MS_MAX = 60 * 60_000;

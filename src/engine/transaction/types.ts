@@ -184,7 +184,7 @@ export interface IdempotencyKey {
    * By how much cluster time may have understated the key's age when a worker got it for a retry.
    */
   readonly behindMs?: number | undefined;
-  /** The term of the only leader that may have sent the key, or a value of `SENDER`. */
+  /** Who may have sent the key. Only key-state.ts reads and writes this. */
   readonly sender: number;
   /** Set by a rollback. From this time on, the action is called only to learn its outcome. */
   readonly closedMs?: number | undefined;

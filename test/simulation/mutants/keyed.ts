@@ -23,7 +23,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'engine/execution/durable/checkpoint.ts',
-        replace: 'event.isUnsent && key?.sender === SENDER.worker',
+        replace: "keyStateOf(key).kind === 'issued'",
         by: 'event.isUnsent && key !== undefined',
       },
     ],
@@ -33,7 +33,9 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a leader declares unsent what an earlier one may have sent (IK1)',
     testFile: LEADER_TEST,
     testName: 'still doubts it',
-    edits: [{ file: 'engine/execution/keys.ts', replace: 'key.sender === term', by: 'term > 0' }],
+    edits: [
+      { file: 'engine/execution/keys.ts', replace: 'isAnnouncedIn(key, term)', by: 'term > 0' },
+    ],
   },
   {
     name: 'compensateBeforeResolving',

@@ -28,12 +28,12 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   }),
   mutant('trustsFormerLeadersSilence', "a leader takes its predecessor's call for unsent", 2, {
     file: 'engine/execution/keys.ts',
-    replace: '{ ...key, sinceMs: timeMs, term, sender: term }',
+    replace: 'asAnnounced(key, timeMs, term)',
     by: '{ ...key, sinceMs: timeMs, term, sender: term + 1 }',
   }),
   mutant('repeatsExpiredKey', 'an unknown outcome is repeated after the lifetime of its key', 2, {
     file: 'engine/scheduler/keyed-calls.ts',
-    replace: 'keyMayHaveExpired(key, at, key.sender === at.term)',
+    replace: 'keyMayHaveExpired(key, at, isAnnouncedIn(key, at.term))',
     by: 'at.nowMs < 0',
   }),
   mutant(
@@ -94,7 +94,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   ),
   mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 123, {
     file: 'engine/execution/durable/checkpoint.ts',
-    replace: 'event.isUnsent && key?.sender === SENDER.worker',
+    replace: "keyStateOf(key).kind === 'issued'",
     by: 'event.isUnsent && key !== undefined',
   }),
   mutant('runTakesTimeoutForUnsent', 'a run reports a call that has timed out as not sent', 2, {

@@ -21,7 +21,6 @@ import { backoffMs } from '../../../base/backoff.ts';
 import {
   acquireLease,
   asPossiblySent,
-  asUnsent,
   awaitsReplay,
   CALLBACK_ROW,
   firstOnlyRefusalsOf,
@@ -38,11 +37,12 @@ import {
   workerRunsNext,
 } from '../../patterns/index.ts';
 import {
+  asUnsent,
   type Checkpoint,
   error,
   isFinal,
+  keyStateOf,
   nameOfTransaction,
-  SENDER,
   stepNameOf,
   success,
   type Transaction,
@@ -163,7 +163,7 @@ export function withLeaseGranted(stored: Transaction, run: string, at: LogTime):
   // Marks the idempotency keys that an earlier run was given as possibly sent: only that run knew
   // whether it had sent them.
   for (const [row, progress] of stored.state.branches.entries())
-    if (progress.key?.sender === SENDER.worker) draft.change(row, asPossiblySent(progress));
+    if (keyStateOf(progress.key).kind === 'issued') draft.change(row, asPossiblySent(progress));
   draft.state.lease = { run, untilMs, term: at.term, seq: 0 };
   if (isFree) {
     const attemptCount = (draft.progressOf(CALLBACK_ROW)?.attemptCount ?? 0) + 1;
@@ -317,7 +317,12 @@ function recordAttempt(
     const { key } = draft.progressOf(row) ?? {};
     // Resets the idempotency key to "never sent", except in a rollback, where the cluster may have
     // sent it too.
-    if (event.isUnsent && key?.sender === SENDER.worker && draft.state.status === 'prepared')
+    if (
+      event.isUnsent &&
+      key &&
+      keyStateOf(key).kind === 'issued' &&
+      draft.state.status === 'prepared'
+    )
       draft.change(row, { key: asUnsent(key) });
     draft.recordAttempt(row, withEvidence({ outcome, detail, durationMs, intervalMs }, event));
     recordTrace(draft, row, event.trace);

@@ -16,7 +16,13 @@ import {
   workerRunsNext,
 } from '../../patterns/index.ts';
 import type { ReadableState } from '../../state/index.ts';
-import { NOT_REPEATED, SENDER, type Transaction } from '../../transaction/index.ts';
+import {
+  asIssued,
+  asSent,
+  keyStateOf,
+  NOT_REPEATED,
+  type Transaction,
+} from '../../transaction/index.ts';
 import { withRestoredKeys } from '../keys.ts';
 import { aheadOfWallUntilMsOf } from '../time-jumps.ts';
 import { type LogTime, WorkflowDraft } from './draft.ts';
@@ -49,9 +55,9 @@ export function withKeysIssued(
     const { key, retryAtMs = 0 } = draft.progressOf(row) ?? {};
     if (key === undefined || retryAtMs > at.timeMs) continue;
     // This cluster has not sent the key, but the one whose backup it was restored from may have.
-    const isRestored = key.sender === SENDER.oldCluster;
+    const isRestored = keyStateOf(key).kind === 'restored';
     const isOnlyForRollback = draft.state.status === 'aborting' && draft.rows[row]?.op === 'action';
-    const isFirstCall = key.sender === SENDER.worker;
+    const isFirstCall = keyStateOf(key).kind === 'issued';
     const lagMs = Math.max(behindMs + ageUncertaintyMs(key, term), key.behindMs ?? 0);
     if (keyMayHaveExpired(key, moment, isFirstCall) || (isRestored && isOnlyForRollback)) {
       const detail = notRepeatedText(transaction, row);
@@ -64,10 +70,10 @@ export function withKeysIssued(
         intervalMs,
       });
     } else if (key.sinceMs === undefined) {
-      draft.change(row, { key: { ...key, sinceMs: nowMs, term, sender: SENDER.worker } });
+      draft.change(row, { key: asIssued(key, nowMs, term) });
     } else if (isRestored || (!isFirstCall && lagMs > (key.behindMs ?? 0))) {
       // The worker is sent the key's remaining lifetime, which must allow for cluster time's lag.
-      draft.change(row, { key: { ...key, behindMs: lagMs, sender: SENDER.unknown } });
+      draft.change(row, { key: { ...asSent(key), behindMs: lagMs } });
     }
   }
   return draft.transaction;

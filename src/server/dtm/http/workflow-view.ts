@@ -34,10 +34,10 @@ import {
   isKeySent,
   KEY_HEADER,
   keyExpiresMs,
+  keyStateOf,
   keyTextOf,
   nameOfTransaction,
   payloadBytes,
-  SENDER,
   splitStepPayload,
   stepNameOf,
   type Transaction,
@@ -195,7 +195,7 @@ function idempotencyView(transaction: Transaction, row: number): View | undefine
   return {
     ...view,
     header: key.call.header ?? KEY_HEADER,
-    refused_by: refusalsOf(key.call, key.sender === SENDER.worker),
+    refused_by: refusalsOf(key.call, keyStateOf(key).kind === 'issued'),
     outcome: key.call.field && { field: key.call.field },
     request,
   };

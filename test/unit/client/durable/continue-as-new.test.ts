@@ -10,6 +10,7 @@ import {
   typed,
   type Workflow,
 } from '../../../../src/client/index.ts';
+import { operatorOf } from './operator.ts';
 import { S, status, undoable, type World, world } from './world.ts';
 
 const signals = { note: repeatable(z.number()), once: typed<string>() };
@@ -265,14 +266,12 @@ describe('a repeatable signal', () => {
     );
   });
 
-  it('is not held up by an invalid one', async () => {
+  it("is not held up by an operator's invalid one", async () => {
     const at = await world();
     const seen: number[] = [];
     await started(at, collect(seen, 9));
     at.crash();
-    const lax = { ...loopOf(collect(seen, 9)), signals: { note: repeatable(typed<unknown>()) } };
-    for (const note of [1, 'two', 3])
-      await at.cluster.run(at.cluster.client.workflow(lax, 'g').signal('note', note));
+    for (const note of [1, 'two', 3]) await operatorOf(at).signal('note#', note);
     at.deploy(loopOf(collect(seen, 9)));
     await at.cluster.skip('3h');
     expect([seen, at.errors]).toEqual([[1, 3], []]);

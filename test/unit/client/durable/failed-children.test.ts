@@ -1,9 +1,9 @@
 // A parent must not look fully rolled back while effects of its failed child stand.
 
-import { assert, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { defineWorkflow, FailureError, type Flow } from '../../../../src/client/index.ts';
-import { MemoryCluster } from '../../../../src/testing/cluster.ts';
+import { operatorOf } from './operator.ts';
 import { S, undoable, workflowOf, world } from './world.ts';
 
 const Plan = z.enum(['fail', 'continue', 'commit', 'wait', 'continued']);
@@ -37,9 +37,7 @@ describe.each([
     await at.cluster.run(at.deploy(parent, middle, payer).start(parent, undefined, { gid: 'g' }));
     if (plan === 'wait') {
       await at.cluster.skip('1m');
-      const stop = { kind: 'forceStop', gid: payerGid, by: 'ann', reason: '' } as const;
-      assert(at.cluster instanceof MemoryCluster);
-      await at.cluster.run(at.cluster.node.serve((node) => node.execute(stop, 1_000)));
+      await operatorOf(at).repair(payerGid, 'force-stop', { rollBackParent: true });
     }
     const error = await at.failure(at.cluster.client.workflow(parent, 'g'));
     const calls = at.cluster.calls.filter(({ url }) => url.startsWith(S));

@@ -9,7 +9,7 @@ import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import { S, type World } from './world.ts';
 
-export function operatorOf({ cluster }: World) {
+export function operatorOf({ cluster }: Pick<World, 'cluster'>) {
   assert(cluster instanceof MemoryCluster);
   const { node } = cluster;
   const ask = <T>(request: (coordinator: Coordinator) => Promise<T>): Promise<T> =>
@@ -42,6 +42,8 @@ export function operatorOf({ cluster }: World) {
     resume: () => change({ kind: 'resume' }),
     repair: (gid: string, action: string, more = {}) =>
       command('repairTransaction', { gid, action, ...more }),
+    signal: (name: string, data: unknown) =>
+      command('signalWorkflow', { gid: 'g', name, data: JSON.stringify(data), rowsMax: 2_000 }),
     retry: (gid = 'g') => command('repairTransaction', { gid, action: 'retry' }),
     resolve: (branchId: string, how: object) =>
       command('repairTransaction', {

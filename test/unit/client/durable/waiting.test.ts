@@ -7,6 +7,7 @@ import {
   typed,
   WorkflowNotFoundError,
 } from '../../../../src/client/index.ts';
+import { operatorOf } from './operator.ts';
 import { S, status, undoable, world } from './world.ts';
 
 const definition = {
@@ -94,20 +95,18 @@ describe('a signal', () => {
     expect(await cluster.run(handle.result())).toBe('paid');
   });
 
-  it('with invalid data is rejected, and leaves room for another', async () => {
-    const { cluster, handle, order } = await started();
+  it("with an operator's invalid data is rejected and reported, and can be sent again", async () => {
+    const { cluster, handle } = await started();
     await expect(handle.signal('approval', 'yes' as never)).rejects.toThrow(
       'signal approval is invalid',
     );
-    const unchecked = cluster.client.workflow(
-      { ...order, signals: { approval: typed<string>() } },
-      'g',
-    );
-    await cluster.run(unchecked.signal('approval', 'yes'));
-    await cluster.skip('1h');
-    await expect(cluster.run(unchecked.signal('approval', 'yes'))).rejects.toThrow(
-      /has rejected this signal: .*expected object/,
-    );
+    for (const count of [1, 2]) {
+      await operatorOf({ cluster }).signal('approval', 'yes');
+      await cluster.skip('1h');
+      expect((await cluster.run(handle.status())).untakenSignals).toEqual([
+        { name: 'approval', count, rejected: count },
+      ]);
+    }
     await cluster.run(handle.signal('approval', YES));
     expect(await cluster.run(handle.result())).toBe('paid');
   });

@@ -12,6 +12,14 @@ import { Cluster } from '../replica/simulated-cluster.ts';
 
 const MIB = 2 ** 20;
 const STOP = { kind: 'forceStop', gid: 'root', by: 'ada', reason: '' } as const;
+const stopChild = (gid: string) =>
+  ({
+    kind: 'directive',
+    name: 'repairTransaction',
+    input: JSON.stringify({ gid, action: 'force-stop', rollBackParent: true }),
+    actor: CLUSTER_ACTOR,
+    reason: '',
+  }) as const;
 const gidsOf = (count: number) => Array.from({ length: count }, (_, at) => `item-${at}`);
 
 const childEvent = (gid: string) =>
@@ -72,8 +80,10 @@ it.each(['an ancestor', 'forceStop', 'a repair'])(
     const items = gidsOf(8);
     const { node, admin, bounded, drain, isOrphan } = scene(items);
     bounded(() => {
-      if (way === 'a repair') admin('repairTransaction', { gid: 'slice', action: 'force-stop' });
-      else node.operate({ ...STOP, gid: way === 'forceStop' ? 'slice' : 'root' });
+      if (way === 'a repair')
+        admin('repairTransaction', { gid: 'slice', action: 'force-stop', rollBackParent: true });
+      else node.operate(STOP);
+      if (way === 'forceStop') node.operate({ ...STOP, gid: 'slice' });
       node.advance('slice', 'prepared', []);
     });
     expect(node.get('slice').state.status).toBe('failed');
@@ -92,7 +102,7 @@ it.each(['an ancestor', 'forceStop', 'a repair'])(
 it('a damaged child does not keep the stop from its siblings', () => {
   const { node, drain, isOrphan } = scene(gidsOf(5));
   node.state.delete(definitionKey('item-3'));
-  node.operate({ ...STOP, gid: 'slice' });
+  node.operate(stopChild('slice'));
   drain();
   expect(isOrphan('item-4')).toBe(true);
 });
@@ -117,7 +127,7 @@ it('CB1: holding restored transactions counts the results of children', () => {
 it('P4: the next leader passes on a stop that the last one has only queued, past a child that throws', async () => {
   const items = gidsOf(6);
   const cluster = await new Cluster(3, 1_000, { segmentBytes: 4 * MIB }).start();
-  for (const request of [...family(items), { ...STOP, gid: 'slice' }]) {
+  for (const request of [...family(items), stopChild('slice')]) {
     const outcome = await cluster.settled(cluster.replica(0).coordinator.execute(request, 9_000));
     expect(outcome).toMatchObject({ result: { kind: 'success' } });
   }
@@ -144,7 +154,7 @@ it('a child that has ended before its batch is not rewritten', () => {
   const { node, drain } = scene(gidsOf(1));
   const pending = { parent: 'slice', stoppedMs: START_MS, children: ['running'] };
   ORPHAN_QUEUE.append(node.state, () => pending);
-  node.operate({ ...STOP, gid: 'running' });
+  node.operate(stopChild('running'));
   const ended = node.get('running').state;
   expect(ended.status).toBe('failed');
   drain();
@@ -153,7 +163,7 @@ it('a child that has ended before its batch is not rewritten', () => {
 
 it.each([
   ['root', 'Its running children are stopped'],
-  ['running', 'This can roll back its parent slice'],
+  ['running', 'this can roll back its parent slice'],
 ])('the preview of the force stop of %s names its effect on the family', (gid, effect) => {
   const { node } = scene([]);
   const context = { state: node.state, timeMs: node.nowMs, by: 'ada', reason: '' };
@@ -162,3 +172,26 @@ it.each([
   expect(summary).toContain(effect);
   expect(summary).not.toContain('nothing is undone');
 });
+
+it("GU4: dtm's forceStop has no preview, so it refuses a child whose parent is running", () => {
+  const { node } = scene([]);
+  expect(JSON.stringify(node.operate({ ...STOP, gid: 'running' }))).toContain('--roll-back-parent');
+  expect(node.get('running').state.status).toBe('prepared');
+});
+
+it.each([
+  ['is rolling back', { kind: 'abort', gid: 'root', type: '', rollbackReason: '' }, 'aborting'],
+  ['was stopped', STOP, 'prepared'],
+] as const)(
+  'PV5: no pivot begins while an ancestor %s, and has not told it',
+  (_how, end, status) => {
+    const { node } = scene([]);
+    node.operate(end);
+    const provider = { isPivot: true } as const;
+    for (const request of runOf('running', [
+      { type: 'step', name: 'pay', url: 'http://bank/', fingerprint: '', provider },
+    ]))
+      node.operate(request);
+    expect(node.get('running').state).toMatchObject({ status, branches: { length: 1 } });
+  },
+);
