@@ -56,10 +56,16 @@ export class FlakyProvider {
     return this.#balances.get(customer) ?? 0;
   }
 
-  async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  /** `hold` delays a request that has arrived. */
+  async serve(
+    request: IncomingMessage,
+    response: ServerResponse,
+    hold?: () => Promise<unknown>,
+  ): Promise<void> {
     // Its sender may be killed.
     const body = await text(request).catch(() => undefined);
     if (body === undefined) return;
+    await hold?.();
     const reply = await this.#once(request.headers['idempotency-key'], request.url ?? '', body);
     if (this.isMute(body)) return void response.writeHead(502).end();
     if (!this.#random.chance(0.06))

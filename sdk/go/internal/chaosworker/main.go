@@ -37,7 +37,7 @@ func main() {
 	}
 	worker, err := workflow.NewWorker(client, workflow.WorkerOptions{
 		Callback:  origin + "/assent",
-		Workflows: append(families(), planned, order),
+		Workflows: append(append(families(), payouts()...), planned, order),
 	})
 	if err != nil {
 		log.Fatal(err)
