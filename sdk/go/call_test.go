@@ -222,3 +222,14 @@ func TestARedirectIsSignedOnlyOnItsOwnRoute(t *testing.T) {
 		equal(t, conn.Call(t.Context(), core.Call{Branch: step, URL: s.url + "/pay"}).Body, want)
 	}
 }
+
+func TestAnErrorSaysWhetherARedirectCameFirst(t *testing.T) {
+	conn := core.Of(newClient(t, assent.Options{}))
+	moved := via(303, reply(404, ""))
+	s := newService(t, map[string]http.HandlerFunc{"/pay": moved, "/moved": moved})
+	for path, indirect := range map[string]bool{"/pay": true, "/moved": false} {
+		got := conn.Call(t.Context(), core.Call{Branch: step, URL: s.url + path})
+		equal(t, got.ErrorKind, "http_404")
+		equal(t, got.Indirect, indirect)
+	}
+}

@@ -84,7 +84,8 @@ func TestSaga(t *testing.T) {
 				}
 				reply(201, `{"id":"ch_1"}`)(w, r)
 			},
-			"/payouts": reply(400, `{"code":"closed"}`),
+			"/payouts":             reply(400, `{"code":"closed"}`),
+			"/charges/ch_1/refund": reply(400, `{"code":"already_refunded"}`),
 		})
 		is(t, client.RunSaga(t.Context(), "keyed", assent.Saga{Steps: []assent.SagaStep{
 			{
@@ -93,6 +94,7 @@ func TestSaga(t *testing.T) {
 				Idempotency: &assent.Idempotency{
 					Header: "Request-Id", Lifetime: time.Hour, Method: "PUT", Encoding: "form", LookupURL: s.url + "/keys/{idempotency_key}",
 					CompensatePayload: map[string]bool{"all": true}, CompensateEncoding: "json",
+					AlreadyUndone: []assent.Refusal{{Status: 400}}, LookupRule: &assent.LookupRule{Result: "/data/0", NotFound: []assent.Refusal{}},
 				},
 			},
 			{

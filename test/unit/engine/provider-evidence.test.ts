@@ -1,11 +1,17 @@
 // What the responses of real gateways and searches prove (docs/protocol.md §15.2).
 
 import { expect, it } from 'vitest';
+import { VERSION_GATES } from '../../../src/engine/operations/version-gates.ts';
+import { providerRequestOf } from '../../../src/engine/patterns/index.ts';
 import {
+  EVIDENCE_VERSION,
   type LookupRule,
   lookupVerdict,
+  type ProviderCall,
   withKeyFilledIn,
 } from '../../../src/engine/transaction/index.ts';
+import { DEFAULTS, Replica } from './machine/fixtures.ts';
+import { KEYED, keyedInput, keyedStep } from './machine/keyed-fixtures.ts';
 
 it.each([
   '',
@@ -68,4 +74,29 @@ it.each<[LookupRule, number, string, string]>([
 it('a key is filled in without changing other bytes', () => {
   const payload = Buffer.from('\xff{idempotency_key}{idempotency_key}', 'latin1');
   expect([...withKeyFilledIn(payload, 'k')]).toEqual([255, 107, 107]);
+});
+
+it('IK5: a call that an older node has accepted keeps its placeholder', () => {
+  const payload = '{"key":"{idempotency_key}"}';
+  const node = new Replica();
+  node.submit(keyedInput([KEYED], { payloads: [Buffer.from(payload)] }));
+  const stored = node.get('g');
+  const { body } = providerRequestOf(stored, 1, stored.state.branches[1]!.key!.call);
+  expect(Buffer.from(body).toString()).toBe(payload);
+});
+
+it.each<[ProviderCall, boolean]>([
+  [{ lookup: { url: 'http://pay' } }, false],
+  [{ lookup: { url: 'http://pay', rule: { result: '/0' } } }, true],
+  [{ alreadyUndone: [404] }, true],
+  [{ isKeyInBody: true }, true],
+])('%j needs cluster version 14: %s', (call, isGated) => {
+  const gates = VERSION_GATES.filter(({ version }) => version === EVIDENCE_VERSION);
+  const checkpoint = { run: 'r', seq: 1, known: 0, events: [keyedStep('pay', call)] };
+  const transaction = keyedInput([{ ...KEYED, compensateProvider: call }]);
+  for (const request of [
+    { kind: 'submit', transaction, defaults: DEFAULTS },
+    { kind: 'changeWorkflow', gid: 'g', change: { checkpoint }, rowsMax: 100 },
+  ] as const)
+    expect(gates.some(({ isUsedBy }) => isUsedBy(request))).toBe(isGated);
 });

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { repairTransaction } from '../../../../src/engine/admin/index.ts';
 import type { RepairRequest } from '../../../../src/engine/commands/index.ts';
 import { planRepair, repairReport } from '../../../../src/engine/repairs/index.ts';
+import type { AttemptError } from '../../../../src/engine/transaction/index.ts';
 import { bytes, Replica, result, sagaInput } from '../machine/fixtures.ts';
 import { occasionOf, propose, STEPS } from './operated-replica.ts';
 
@@ -61,15 +62,16 @@ describe('the hash of a dry run', () => {
 });
 
 describe('a corrected payload', () => {
-  const REFUSED = 'POST /do got no answer: connection refused';
-  const BAD = 'POST /do answered 400; only 200 means done';
-  const LOST = 'POST /do did not answer within 3000 ms';
+  const REFUSED: AttemptError = { kind: 'connection_refused', delivery: 'unsent' };
+  const BAD: AttemptError = { kind: 'http_400', delivery: 'sent' };
+  const LOST: AttemptError = { kind: 'timeout', delivery: 'sent' };
 
-  function attempted(details: readonly string[]) {
+  function attempted(errors: readonly (AttemptError | undefined)[]) {
+    const detail = 'POST /do answered 400; only 200 means done';
     const replica = new Replica();
     replica.submit(sagaInput('g', 3));
-    for (const [at, detail] of details.entries())
-      replica.advance('g', 'submitted', [result(1, 'unknown', { attempt: at + 1, detail })]);
+    for (const [at, error] of errors.entries())
+      replica.advance('g', 'submitted', [result(1, 'unknown', { attempt: at + 1, detail, error })]);
     const edit = (more = {}) =>
       propose(replica, repairTransaction, {
         gid: 'g',
@@ -98,10 +100,12 @@ describe('a corrected payload', () => {
     ['a call may be on its way', []],
     ['an answer was lost', [LOST]],
     ['an earlier answer was lost', [LOST, REFUSED, BAD]],
-    ['the service has failed', ['POST /do answered 500; only 200 means done']],
+    ['the service has failed', [{ ...BAD, kind: 'http_500' }]],
+    ['the rejection came after a redirect', [{ ...BAD, delivery: 'indirect' as const }]],
+    ['an older record has only its text', [undefined]],
     ['not all attempts are kept', Array.from({ length: 8 }, () => BAD)],
-  ])('RR4: needs force if %s', (_when, details) => {
-    const { replica, edit } = attempted(details);
+  ])('RR4: needs force if %s', (_when, errors) => {
+    const { replica, edit } = attempted(errors);
     expect(edit).toThrow('may have taken effect');
     expect(edit({ force: true }).changed).toBe(true);
     expect(replica.get('g').definition.payloads.at(-1)).toEqual(bytes('50'));
