@@ -25,7 +25,7 @@ import type { Ending } from './ending.ts';
 import { exhaustedText, WorkflowNotFoundError } from './errors.ts';
 import { Execution } from './execution.ts';
 import { isPivot } from './pivots.ts';
-import { shortenedResult } from './results.ts';
+import { substituteFor } from './rejected-ends.ts';
 import { traceOf } from './stack-trace.ts';
 import { hasEffect, type Step, type Work } from './steps.ts';
 import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from './wire.ts';
@@ -58,8 +58,6 @@ const RETRIES_LISTED_MAX = 5;
 const QUEUED_MS_MAX = 500;
 /** The cluster accepts a result of this length even if the workflow is over its size limits. */
 const DETAIL_CHARS_MAX = 100;
-/** The longest backoff that the protocol allows. */
-const MANUAL_RETRY_DELAY_MS = 3_650 * 86_400_000;
 
 /** Drives a workflow under one lease: executes its steps, and checkpoints them to the cluster. */
 export class Run {
@@ -626,26 +624,4 @@ export class Run {
  */
 function isDueSoon(open: OpenStep | undefined): boolean {
   return (open?.retry_in_ms ?? 0) <= (open?.queued === true ? QUEUED_MS_MAX : 0);
-}
-
-/** What is recorded of an attempt whose end the cluster has rejected. */
-function substituteFor(end: AttemptEnd, { message }: InvalidRequestError): readonly AttemptEnd[] {
-  if (end.type !== 'result') return [];
-  // A cluster below version 13 rejects only the timestamp, so try again without it.
-  const { now_ms: nowMs, ...untimed } = end;
-  if (nowMs !== undefined) return [{ ...untimed, isUntimed: true }];
-  // Nodes before 0.15 accept no result at all once the workflow is over its size limits. Then
-  // record an attempt that only an operator retries.
-  return [
-    shortenedResult(end, message) ?? {
-      type: 'attempt',
-      name: end.name,
-      op: 'action',
-      outcome: 'unknown',
-      error_kind: 'other',
-      detail: `has ended, but that cannot be recorded, and a retry repeats it: ${message}`,
-      duration_ms: 0,
-      retry_in_ms: MANUAL_RETRY_DELAY_MS,
-    },
-  ];
 }
