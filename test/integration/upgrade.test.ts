@@ -7,6 +7,7 @@ import {
   amendedWorkflow,
   committedWorkflow,
   continuedWorkflows,
+  pivotWorkflows,
   recordedWorkflow,
 } from '../fixtures/recorded-workflow.ts';
 import { listen } from '../helpers/frameworks.ts';
@@ -164,6 +165,41 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 18))(
       expect(await client.query(gid)).toMatchObject({ status: 'succeed' });
   },
 );
+
+it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 22))(
+  'the cancellation of version %s awaits its pivot, whose success keeps the debit',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const handle = client.workflow(pivotWorkflows('http://127.0.0.1:9').parent, 'pivot');
+    expect(await handle.cancel('again')).toEqual({ state: 'pending' });
+    await v1At(node.node(1).url)('POST /v1/transactions/{gid}/resolve-branch', {
+      gid: 'pivot~send',
+      branchId: 'payout',
+      op: 'action',
+      outcome: 'succeeded',
+      reason: 'the bank has paid',
+    });
+    await expect(handle.result()).rejects.toMatchObject({
+      outcome: 'unknown',
+      effects: [
+        { gid: 'pivot', step: 'debit', state: 'done' },
+        { gid: 'pivot~send', step: 'payout', state: 'done' },
+      ],
+    });
+    expect((await handle.status()).untakenSignals).toMatchObject([{ name: 'note', count: 1 }]);
+  },
+);
+
+it('a pivot is refused until the upgrade is finalized', async () => {
+  const { client, node } = await openRecorded('0.18.0');
+  const steps = [{ action: 'http://127.0.0.1:9/payouts', pivot: true }];
+  const saga = { gid: 'pivot', trans_type: 'saga', steps, payloads: ['{}'] };
+  expect((await client.post('submit', saga)).text).toContain('needs cluster version 14');
+  expect((await client.query('pivot')).transaction).toBeNull();
+  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+  expect((await client.post('submit', saga)).status).toBe(200);
+});
 
 it('a child or a repeatable signal is refused until the upgrade is finalized', async () => {
   const { node } = await openRecorded('0.17.0');
