@@ -162,6 +162,9 @@ it('the schemas cover the exchanges of a worker that sends every event', async (
         await flow.commit();
         await flow.waitFor('amount', { timeout: new Date(flow.now().getTime() + 9 * DAY_MS) });
         await flow.waitFor('note');
+        await flow.closeSignal('note');
+        await flow.call('quote', { url: service, readOnly: true });
+        await flow.call('ship', { url: service, pivot: true });
         await flow.fanOut('items', item, [1, 2]);
         return flow.continueAsNew(2);
       }
