@@ -60,7 +60,15 @@ function wakeFirst(context: AdminContext, limiter: StepLimiter, queue: Queue): v
   const draft = new WorkflowDraft(stored, context);
   const rows = rowsOfWorker(stored).filter((one) => throttleOf(draft, one)?.queue === id);
   const row = rows.find((one) => throttleOf(draft, one)?.ticket?.seq === first);
-  if (row === undefined) return;
+  const keepsPlace = rows.some((one) => {
+    const { ticket, invited } = throttleOf(draft, one) ?? {};
+    return (ticket ?? invited) !== undefined;
+  });
+  const hasDequeued = dequeueCompensations(draft, id, keepsPlace ? rows : []);
+  if (row === undefined) {
+    if (hasDequeued) table.save(stored, draft.transaction);
+    return;
+  }
   const invited = Math.min(rows.length, share);
   const { sinceMs } = throttleOf(draft, row) ?? {};
   setThrottle(draft, row, { sinceMs, queue: id, invited }, timeMs);
@@ -71,4 +79,16 @@ function wakeFirst(context: AdminContext, limiter: StepLimiter, queue: Queue): v
   table.save(stored, draft.transaction);
   if (stored.state.parked === undefined && !isWorkerFailing(stored))
     limiter.recordWakeup(stored.state.gid, queue, invited);
+}
+
+/**
+ * Ends the wait of the compensations that the queue will not wake, because a rollback has changed
+ * what runs next. They queue again in their turn. Returns whether there were any.
+ */
+function dequeueCompensations(draft: WorkflowDraft, queue: string, kept: readonly number[]): boolean {
+  const rows = draft.rows.flatMap(({ op }, row) =>
+    op === 'rollback' && throttleOf(draft, row)?.queue === queue && !kept.includes(row) ? row : [],
+  );
+  for (const row of rows) setThrottle(draft, row, {}, undefined);
+  return rows.length > 0;
 }

@@ -178,6 +178,22 @@ it('a limit holds for the compensation of an optional step, and across runs', as
   expect(at.spanMs()).toBeLessThan(1.5 * 20 * 100);
 });
 
+it('a queued compensation that a rollback postpones does not wait for its lost turn', async () => {
+  const at = await measured();
+  await at.limit({ callsPerSecond: 0.2 });
+  const fail = (): Promise<never> => Promise.reject(new Error('no'));
+  const handle = await begun(at.world, async (flow) => {
+    const options = { service: S, retry: ONCE, optional: true, compensate: () => at.work() };
+    await flow.step('pay', fail, options).catch(() => undefined);
+    await flow.step('later', () => 1, { compensate: () => at.cluster.sleep('20s') });
+    await flow.sleep('rest', '1d');
+  });
+  await at.cluster.skip('1s');
+  await at.cluster.run(handle.cancel());
+  expect(await at.cluster.ended('g', { within: '2m' })).toMatchObject({ status: 'failed' });
+  expect(at.load.startsMs).toHaveLength(1);
+});
+
 describe('a rate limit', () => {
   it.each([
     [0.5, 10, 1],
