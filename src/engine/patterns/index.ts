@@ -82,7 +82,7 @@ export { isCompensation, isDurable, isStep, isTimer } from './row-kinds.ts';
 export { rowOrderOf } from './row-order.ts';
 export { compensationsOfAnyLeader, NO_UNCOMMITTED_PROGRESS } from './saga-compensation.ts';
 export { sagaOrderOf } from './saga-input.ts';
-export { ignoresLimits, sagaPivotOf, withRollbackDeferred } from './saga-pivot.ts';
+export { ignoresLimits, isPastPivot, sagaPivotOf, withRollbackDeferred } from './saga-pivot.ts';
 export {
   canTakeInputs,
   hasSameInputs,

@@ -13,7 +13,7 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 import { isPivot } from './pivots.ts';
-import { reachableFrom, successorsOf } from './saga-view.ts';
+import { graphOf, reachableFrom, stepOfRow, successorsOf } from './saga-view.ts';
 import { keyedStateOf, mayHaveEffect, type StepState } from './step-state.ts';
 
 const REFUSED_RETRY_MS_MAX = 60 * 60_000;
@@ -43,6 +43,14 @@ export function ignoresLimits(pivot: SagaPivot | undefined): boolean {
     pivot?.state.kind === 'done' ||
     (pivot?.state.kind === 'in_doubt' && pivot.pendingRollback !== undefined)
   );
+}
+
+/** Whether a refusal of the row would be retried, now or once the pivot has succeeded (PV4). */
+export function isPastPivot(transaction: Transaction, row: number): boolean {
+  const pivot = sagaPivotOf(transaction);
+  if (pivot?.state.kind !== 'in_doubt') return pivot?.state.kind === 'done';
+  const { successors } = graphOf(transaction.definition);
+  return row !== pivot.row && reachableFrom(stepOfRow(pivot.row), successors).has(stepOfRow(row));
 }
 
 /** The saga after a rollback that its pivot defers or forbids (PV3). Undefined: it may begin. */

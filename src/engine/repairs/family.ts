@@ -12,7 +12,7 @@ import {
   type RepairRequest,
 } from '../commands/index.ts';
 import { affectedAncestors, withKeysUpdated } from '../execution/index.ts';
-import { isDurable, outcomeOf, rollingBack, stepsOf } from '../patterns/index.ts';
+import { cancellationOf, isDurable, outcomeOf, rollingBack, stepsOf } from '../patterns/index.ts';
 import { IncompleteTransactionError, readingOf } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 
@@ -22,7 +22,7 @@ const RECORD_BYTES_MIN = 1_024;
 
 const EFFECT_TEXTS: Readonly<Record<FamilyMember['effect'], string>> = {
   'rolled-back': 'rolled back',
-  'may-roll-back': 'rolled back unless the failure is caught',
+  'may-roll-back': 'rolled back unless the failure is caught or a pivot succeeds',
   stopped: 'stopped',
   succeeds: 'kept',
   continues: 'left to finish',
@@ -142,8 +142,10 @@ class Family {
   rollBackChildren(
     parent: Transaction,
     relation: FamilyMember['relation'],
-    effect: FamilyMember['effect'],
+    ofParent: FamilyMember['effect'],
   ): readonly string[] {
+    // The pivot's success would commit the children that have returned by then.
+    const effect = cancellationOf(parent.state) === 'pending' ? 'may-roll-back' : ofParent;
     const partial: string[] = [];
     for (const { gid, branchId, isDue } of this.#openChildren(parent)) {
       this.members.push({ gid, relation, effect: isDue ? effect : 'succeeds' });

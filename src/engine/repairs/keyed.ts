@@ -15,13 +15,13 @@ import { awaitedRows, isRunByWorker, pathOfRow, targetOfRow } from '../descripti
 import { pauseOf, recordResult, TARGETS, targetAsOf, WorkflowDraft } from '../execution/index.ts';
 import {
   isDurable,
+  isPastPivot,
   isResolving,
   keyedStateOf,
   leasedUntilMs,
   leaseHolder,
   replacementKey,
   retryNow,
-  sagaPivotOf,
   valuesNeededOf,
 } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
@@ -94,7 +94,7 @@ export function planKeyedOutcome(
   }
   const isAction = stored.definition.branches[row]?.op === 'action';
   if (outcome === 'refused') {
-    if (!isAction || goesOnlyForward(stored))
+    if (!isAction || goesOnlyForward(stored, row))
       return impossible(`the ${name} cannot be refused; use not-done to send it with a new key`);
     const detail = attributionText('marked as refused', context);
     const after = withRowEnded(
@@ -126,8 +126,8 @@ export function planKeyedOutcome(
   return { ...plan, shapesCalls: isStepResult || values !== undefined };
 }
 
-function goesOnlyForward(stored: Transaction): boolean {
-  return stored.state.type === 'msg' || sagaPivotOf(stored)?.state.kind === 'done';
+function goesOnlyForward(stored: Transaction, row: number): boolean {
+  return stored.state.type === 'msg' || isPastPivot(stored, row);
 }
 
 function outcomeRefusal(

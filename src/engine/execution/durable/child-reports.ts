@@ -119,7 +119,7 @@ function recordEffects(draft: WorkflowDraft, join: number, child: Transaction): 
  */
 function leavesEffects(child: Transaction): boolean {
   const { forced, lineage, rollbackReason } = child.state;
-  if (lineage?.mayLackSteps === true && !rollbackReason.startsWith('failed: ')) return true;
+  if (lineage?.mayLackSteps === true && !/^(failed|refused): /.test(rollbackReason)) return true;
   if (notUndone(child, 'keyed').length > 0) return true;
   return (
     forced !== undefined || lineage?.generation !== undefined || committedSteps(child).length > 0

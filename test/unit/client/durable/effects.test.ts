@@ -129,3 +129,14 @@ it.each([
   );
   expect(await at.operator.repair('g', action)).toContain(text);
 });
+
+it('an abort promises no rollback of a child that a pivot in doubt may commit', async () => {
+  const at = await bank();
+  const debit = named('debit', (flow) => flow.call('debit', undoable('debit')));
+  const parent = named('w', async (flow) => {
+    await flow.executeChild('debit', debit, null);
+    await flow.call('payout', { ...PAYOUT, pivot: true });
+  });
+  await at.start(parent, debit);
+  expect(await at.operator.repair('g', 'abort')).toContain('1 is rolled back unless');
+});

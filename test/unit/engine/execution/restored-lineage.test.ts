@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { repairTransaction } from '../../../../src/engine/admin/index.ts';
 import { blockersOf } from '../../../../src/engine/descriptions/index.ts';
 import { isUncertain } from '../../../../src/engine/execution/index.ts';
+import { outcomeOf } from '../../../../src/engine/patterns/index.ts';
 import {
   isFromOldCluster,
   quarantineCopy,
@@ -13,10 +14,10 @@ import {
   restorePointOf,
   revokeCopyQuarantine,
 } from '../../../../src/engine/state/index.ts';
-import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import { EVIDENCE_VERSION, type WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { runView } from '../../../../src/server/dtm/http/workflow-view.ts';
-import { DAY_MS } from '../machine/fixtures.ts';
-import { HOUR_MS, keyedStep, restore } from '../machine/keyed-fixtures.ts';
+import { DAY_MS, Replica } from '../machine/fixtures.ts';
+import { HOUR_MS, KEYED, keyedInput, keyedStep, restore } from '../machine/keyed-fixtures.ts';
 import { propose } from '../repairs/operated-replica.ts';
 import { CONTINUE, child, SUSPEND, Workflows } from './lineage-fixtures.ts';
 
@@ -180,4 +181,27 @@ describe("after a child's call is resolved as not done, its parent's next key", 
     node.nowMs += 2 * DAY_MS;
     expect(keyLeftMs(node, 'g')).toBe('outcome_unknown');
   });
+});
+
+it.each([
+  [HOUR_MS, 'unknown'],
+  [3 * DAY_MS, 'none'],
+])('a refusal behind a restored sleep of %i ms has the outcome %s', (sleepMs, outcome) => {
+  const node = restored(sleepMs, 2 * DAY_MS);
+  node.clusterVersion = EVIDENCE_VERSION;
+  node.work('g', [{ type: 'fail', reason: 'refused: step pay was refused' }]);
+  expect(outcomeOf(node.get('g'))).toBe(outcome);
+});
+
+it('PV4: in a restored saga, no step behind a pivot in doubt can be marked as refused', () => {
+  const node = new Replica();
+  const steps = ['pay', 'book'].map((path) => ({ action: `http://s/${path}`, compensate: '' }));
+  node.submit(keyedInput([{ ...KEYED, isPivot: true }, KEYED], { steps }));
+  const refusal = { gid: 'g', action: 'resolve-branch', op: 'action', outcome: 'refused' } as const;
+  restore(node.state, node.nowMs++, () => {
+    propose(node, repairTransaction, { action: 'release', gid: 'g' });
+  });
+  const refuse = (branchId: string) => propose(node, repairTransaction, { ...refusal, branchId });
+  expect(() => refuse('02')).toThrow('cannot be refused');
+  expect(refuse('01').changed).toBe(true);
 });
