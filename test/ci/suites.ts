@@ -137,7 +137,12 @@ function withReleasePart(suite: Suite, seconds: number): readonly Suite[] {
 }
 
 /** The seconds of one seed. */
-const SEED_SECONDS: Readonly<Record<string, number>> = { raft: 0.15, payments: 3, family: 5 };
+const SEED_SECONDS: Readonly<Record<string, number>> = {
+  raft: 0.15,
+  payments: 3,
+  family: 5,
+  combined: 0.3,
+};
 
 const FIXED_SEEDS = LEVELS.map(
   (level): Suite => ({

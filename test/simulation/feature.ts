@@ -1,6 +1,7 @@
 // What a feature brings to the simulator: its folder in features/ exports this as `FEATURE`.
 
 import type { MachineFeature } from '../../src/engine/machine/index.ts';
+import type { Feature } from '../../src/server/admin/feature.ts';
 import type { Mutant } from './mutants/types.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Prng } from './prng.ts';
@@ -14,7 +15,7 @@ export interface LevelDefinition {
   readonly summary: string;
   /** The full run of CI has the seeds from 1 to this one. `sim:forever` begins with the next. */
   readonly ciSeeds: number;
-  /** Absent: the level has no whole nodes. */
+  /** Absent: the level has its own harness (run-level.ts). */
   readonly drawOptions?: (random: Prng, nodes: number | undefined) => ReplicaOptions;
 }
 
@@ -30,6 +31,8 @@ export interface FeatureRun {
 export interface SimulatedFeature {
   /** For reference-state.ts, which executes every command again. */
   readonly machine: MachineFeature;
+  /** The feature with its routes, for each node of the level `combined`. */
+  readonly combined?: () => Feature;
   readonly level?: LevelDefinition;
   readonly mutants: readonly Mutant[];
   /** Called once for each run of whole nodes. Undefined: its nodes lack the feature. */

@@ -100,6 +100,12 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     ciSeeds: 10,
     drawOptions: drawZonesOptions,
   },
+  {
+    name: 'combined',
+    summary:
+      "random programs, repairs, restores and faults at once, judged by the services' ledgers",
+    ciSeeds: 200,
+  },
 ];
 
 export const LEVELS: readonly Level[] = DEFINITIONS.map(({ name }) => name);

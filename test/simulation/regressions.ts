@@ -139,4 +139,9 @@ export const REGRESSIONS: readonly Regression[] = [
     level: 'history',
     found: 'the simulated transport gave a reply to a process that had died, whose repair went on',
   },
+  {
+    seed: 370,
+    level: 'combined',
+    found: "an abort's preview promised the rollback of a child that a pivot then committed",
+  },
 ];

@@ -1,5 +1,6 @@
 // One run at any level, and the search for a seed that finds a mutant.
 
+import { runCombinedSimulation } from './combined/simulation.ts';
 import { definitionOf } from './levels.ts';
 import { withMutant } from './mutate.ts';
 import { runRaftSimulation } from './raft-sim.ts';
@@ -10,6 +11,7 @@ import type { Level, RunRequest, RunResult } from './run-result.ts';
 export const SEARCH_SEEDS = 200;
 
 export async function runLevel(level: Level, request: RunRequest): Promise<RunResult> {
+  if (level === 'combined') return runCombinedSimulation(request);
   const { drawOptions } = definitionOf(level);
   return drawOptions === undefined
     ? runRaftSimulation(request)

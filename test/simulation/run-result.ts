@@ -16,6 +16,7 @@ export type Level =
   | 'family'
   | 'copies'
   | 'zones'
+  | 'combined'
   | FeatureLevel;
 type FeatureLevel = 'archive' | 'webhook';
 

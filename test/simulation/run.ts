@@ -151,6 +151,7 @@ async function runMutant(name: string): Promise<number> {
 async function runAll(args: Arguments): Promise<number> {
   const beganMs = performance.now();
   const failed: string[] = [];
+  const totals = new Map<string, number>();
   let count = 0;
   for (const seed of args.seeds) {
     const seedBeganMs = performance.now();
@@ -163,6 +164,8 @@ async function runAll(args: Arguments): Promise<number> {
       nodes: args.nodes,
       print: args.trace ? write : undefined,
     });
+    for (const [key, value] of Object.entries(result.stats))
+      totals.set(key, (totals.get(key) ?? 0) + value);
     if (result.failure === undefined) {
       reportRun(args, result, performance.now() - seedBeganMs);
       continue;
@@ -182,6 +185,12 @@ async function runAll(args: Arguments): Promise<number> {
     return 1;
   }
   if (!args.hashOnly && args.seeds.length > 1) {
+    write(
+      `in all: ${[...totals]
+        .map(([key, sum]) => `${key}=${sum}`)
+        .sort()
+        .join(' ')}`,
+    );
     write(`${count} seeds ok in ${seconds} s`);
   }
   return 0;
