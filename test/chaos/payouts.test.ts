@@ -44,6 +44,20 @@ interface Ended extends Payout {
   readonly hitInFlight: 'cancel' | 'timeout' | undefined;
 }
 
+function countsOf(ends: readonly Ended[], paidCents: (payout: Payout) => number) {
+  const counts: Record<string, number> = {};
+  const count = (what: string) => (counts[what] = (counts[what] ?? 0) + 1);
+  for (const end of ends) {
+    count(end.record.status === 'succeed' ? 'succeeded' : `failed with the outcome ${end.outcome}`);
+    if (end.cancellation !== undefined) count(`cancellation ${end.cancellation}`);
+    if (end.hitInFlight !== undefined)
+      count(
+        `${end.hitInFlight} in flight: ${end.kind}, ${paidCents(end) > 0 ? 'paid' : 'declined'}`,
+      );
+  }
+  return Object.fromEntries(Object.entries(counts).sort());
+}
+
 it.for(LANGUAGES)(
   '%s keeps wallet plus bank unchanged for every seller',
   { timeout: 600_000 },
@@ -193,18 +207,6 @@ it.for(LANGUAGES)(
     await until('the slow calls', 60_000, async () => bank.isIdle || undefined);
 
     const paidCents = ({ gid, cents }: Payout) => bank.balanceOf(gid) * cents;
-    const counts: Record<string, number> = {};
-    const count = (what: string) => (counts[what] = (counts[what] ?? 0) + 1);
-    for (const end of ends) {
-      count(
-        end.record.status === 'succeed' ? 'succeeded' : `failed with the outcome ${end.outcome}`,
-      );
-      if (end.cancellation !== undefined) count(`cancellation ${end.cancellation}`);
-      if (end.hitInFlight !== undefined)
-        count(
-          `${end.hitInFlight} in flight: ${end.kind}, ${paidCents(end) > 0 ? 'paid' : 'declined'}`,
-        );
-    }
     const { goRuns } = workers;
     console.log(
       JSON.stringify({
@@ -213,7 +215,7 @@ it.for(LANGUAGES)(
         kills: KILLS,
         goRuns,
         ...bank.counts,
-        ...Object.fromEntries(Object.entries(counts).sort()),
+        ...countsOf(ends, paidCents),
       }),
     );
     expect(workers.errors).toEqual([]);

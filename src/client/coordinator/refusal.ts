@@ -91,6 +91,11 @@ function isComparable(mutation: Mutation, { transactionType }: TransactionRecord
   return mutation !== 'prepare' || HAS_STEPS.has(transactionType);
 }
 
+/** Nodes before 0.22 report only what a forced stop has left in place. */
+function outcomeOfRollback({ outcome, notUndone }: TransactionRecord): Outcome {
+  return outcome ?? (notUndone.length > 0 ? 'unknown' : 'none');
+}
+
 /** Undefined if the request has in fact succeeded. */
 export function errorOfRefusal(
   mutation: Mutation,
@@ -118,8 +123,7 @@ export function errorOfRefusal(
     case 'aborting':
     case 'failed':
       if (mutation === 'abort' && isSame) return undefined;
-      // Nodes before 0.22 report only what a forced stop has left in place.
-      return refused(record.outcome ?? (record.notUndone.length > 0 ? 'unknown' : 'none'));
+      return refused(outcomeOfRollback(record));
     case 'prepared':
       // An earlier attempt without a response may still arrive.
       return refused(combineOutcomes(refusal.outcome, 'none'));

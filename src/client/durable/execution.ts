@@ -21,13 +21,7 @@ import { NondeterminismError, UsageError } from '../errors.ts';
 import { drainMicrotasks, PromiseScope } from '../promise-scope.ts';
 import { isPromise } from '../realms.ts';
 import type { Batch } from './batch.ts';
-import {
-  addedCompensationOf,
-  isListedAsChanged,
-  missingStepProblem,
-  stepMismatch,
-  unknownCompensationProblem,
-} from './changes.ts';
+import { isListedAsChanged, missingStepProblem, unknownCompensationProblem } from './changes.ts';
 import { abandonedBranchError, addedCommitProblem, CommitPoints } from './commit-points.ts';
 import { type CommitOptions, checkName, type Flow, type Workflow } from './definition.ts';
 import { DeployCheck } from './deploy-check.ts';
@@ -42,6 +36,7 @@ import { ReplayClock } from './replay-clock.ts';
 import { deferred, type RequestedStep, withStepName } from './requested-step.ts';
 import { recordedValue, resultJson, whyUnrecorded } from './results.ts';
 import { REJECTED, REJECTED_DATA, settlementOf } from './settlement.ts';
+import { StepComparison } from './step-comparison.ts';
 import { hasEffect, PATCH, patchStep, type Step } from './steps.ts';
 import { safeValidate, validateTwice } from './validation.ts';
 import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from './wire.ts';
@@ -65,8 +60,7 @@ export class Execution {
   readonly #clock: ReplayClock;
   readonly #deployCheck: DeployCheck;
   readonly #freshResults: ResultEvent[] = [];
-  /** Compensations that a deploy has added to recorded steps. */
-  readonly #addedCompensations: WorkflowEvent[] = [];
+  readonly #comparison: StepComparison;
   readonly #newCleanups: WorkflowEvent[] = [];
   readonly #promises = new PromiseScope((error) => this.#host.onLateError(error));
   readonly #patches = new Map<string, boolean>();
@@ -77,8 +71,6 @@ export class Execution {
    * values.
    */
   #skippedCount = 0;
-  /** Why a compensation that a deploy has added cannot be recorded. */
-  #unrecordable: NondeterminismError | undefined;
   #ending: Ending | undefined;
   #isAdvancing = false;
 
@@ -92,6 +84,7 @@ export class Execution {
     this.#gid = gid;
     this.#host = host;
     this.#journal = journal;
+    this.#comparison = new StepComparison(workflow, gid, journal);
     this.#clock = new ReplayClock(journal, () => host.wallMs());
     this.#deployCheck = new DeployCheck(workflow, journal, (placeholder, endsAtInsertion) =>
       new Execution(workflow, gid, NO_HOST, journal.copy()).#lookAhead(
@@ -242,7 +235,7 @@ export class Execution {
 
   /** Whether a deploy may have added a compensation that is in no checkpoint yet. */
   mayLackCompensation(): boolean {
-    return this.#addedCompensations.length > 0 || this.#unreachedWithoutCompensation().length > 0;
+    return this.#comparison.added.length > 0 || this.#unreachedWithoutCompensation().length > 0;
   }
 
   /** Whether the function has not ended, and waits for none of its steps. */
@@ -260,9 +253,10 @@ export class Execution {
     // Skip any pending step: an inserted one may have begun, but gets no result during a rollback.
     for (const { name } of this.#unreachedWithoutCompensation())
       await this.#skipTo(name, () => true);
-    if (this.#unrecordable !== undefined) return this.#unrecordable;
+    const { unrecordable, added } = this.#comparison;
+    if (unrecordable !== undefined) return unrecordable;
     const broken = this.#ending?.kind === 'broken' ? this.#ending : undefined;
-    if (broken !== undefined && this.#addedCompensations.length > 0) return broken.error;
+    if (broken !== undefined && added.length > 0) return broken.error;
     const unreached = this.#unreachedWithoutCompensation();
     const why = unknownCompensationProblem(this.#workflow, unreached, broken);
     return why && new NondeterminismError(this.#gid, why);
@@ -457,7 +451,7 @@ export class Execution {
       if (this.#requested.has(key))
         throw new UsageError('another step has this name. In a loop, add an index or an id');
       const recorded = this.#journal.recorded.get(step.name);
-      if (recorded !== undefined) this.#compare(step, recorded);
+      if (recorded !== undefined) this.#comparison.check(step, recorded, this.#skippedCount > 0);
       this.#commits.noteRequested(step.name);
       // A cleanup (`flow.onRollback`) has no result, and no position among the steps.
       const isCleanup = step.begin.type === 'cleanup';
@@ -469,25 +463,6 @@ export class Execution {
       this.end({ kind: 'broken', error: withStepName(name, error) });
     }
     return promise;
-  }
-
-  /** @throws NondeterminismError */
-  #compare(step: Step, recorded: JournalRow): void {
-    const { name } = step;
-    const compensation = addedCompensationOf(step, recorded);
-    const change = stepMismatch(this.#workflow, step, recorded, this.#journal.isRollingBack);
-    if (compensation === undefined) {
-      if (change !== undefined) throw new NondeterminismError(this.#gid, change);
-      return;
-    }
-    if (change !== undefined || this.#skippedCount > 0) {
-      const difference =
-        change ??
-        `step ${name} has a new compensation, but comes after a new step that never ran. Deploy the earlier code`;
-      this.#unrecordable = new NondeterminismError(this.#gid, difference);
-      throw this.#unrecordable;
-    }
-    this.#addedCompensations.push({ type: 'compensation', name, compensation });
   }
 
   #find(name: string): RequestedStep | undefined {
@@ -596,7 +571,7 @@ export class Execution {
   async #beginNewSteps(batch: Batch): Promise<boolean> {
     this.#recordCommit(batch);
     while (!batch.isFull && this.#ending?.kind !== 'broken') {
-      const event = this.#addedCompensations.shift() ?? this.#nextCleanup();
+      const event = this.#comparison.added.shift() ?? this.#nextCleanup();
       if (event === undefined) break;
       batch.add(event);
     }

@@ -13,6 +13,7 @@ export const LOOKUP_SETTLE_MS = 5 * 60_000;
 /** Stands for a call's own key in its payload, and for the action's key in a lookup URL. */
 export const KEY_PLACEHOLDER = 'idempotency_key';
 export const PLACEHOLDERS = /\{(\w+)\}/g;
+const OPEN_BRACE = 0x7b;
 
 /** A pivot behind a barrier is repeated for as long as a Redis barrier keeps its keys by default. */
 export const BARRIER_PIVOT: ProviderCall = {
@@ -64,8 +65,24 @@ export function hasKeyPlaceholder(payload: Uint8Array | string | undefined): boo
 
 /** Works on bytes, because a payload need not be UTF-8. A UUID needs no escaping in JSON. */
 export function withKeyFilledIn(payload: Uint8Array, key: string): Uint8Array {
-  const text = Buffer.from(payload).toString('latin1');
-  return Buffer.from(text.replaceAll(`{${KEY_PLACEHOLDER}}`, key), 'latin1');
+  const encoder = new TextEncoder();
+  const [placeholder, value] = [encoder.encode(`{${KEY_PLACEHOLDER}}`), encoder.encode(key)];
+  const parts: Uint8Array[] = [];
+  let from = 0;
+  for (let at = payload.indexOf(OPEN_BRACE); at >= 0; at = payload.indexOf(OPEN_BRACE, at + 1)) {
+    if (!placeholder.every((byte, offset) => payload[at + offset] === byte)) continue;
+    parts.push(payload.subarray(from, at), value);
+    from = at + placeholder.length;
+  }
+  if (from === 0) return payload;
+  parts.push(payload.subarray(from));
+  const filled = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
+  let offset = 0;
+  for (const part of parts) {
+    filled.set(part, offset);
+    offset += part.length;
+  }
+  return filled;
 }
 
 export function placeholdersIn(url: string): readonly string[] {

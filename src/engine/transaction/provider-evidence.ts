@@ -2,7 +2,6 @@
 // calls are made during outages, when a gateway may respond in the provider's place. So a response
 // that could be a gateway's leaves the outcome unknown, unless the step's rule vouches for it.
 
-import { isObject } from '../../base/parse.ts';
 import { jsonValueAt } from './json-pointer.ts';
 import { isReadableJson, isRefusedByBody, parsedValueAt, verdictByField } from './outcome-rule.ts';
 import type { Attempt, LookupRule, ProviderRefusal } from './types.ts';
@@ -81,7 +80,8 @@ function isEmpty(value: unknown): boolean {
 /** A resource may have empty lists too, but unlike the envelope of a search, it has an id. */
 function mayBeEmptySearch(value: unknown, depth: number): boolean {
   if (isEmpty(value)) return true;
-  if (Array.isArray(value) || !isObject(value) || depth > ENVELOPE_DEPTH_MAX) return false;
+  if (typeof value !== 'object' || value === null) return false;
+  if (Array.isArray(value) || depth > ENVELOPE_DEPTH_MAX) return false;
   const members = Object.entries(value);
   if (members.some(([name, one]) => MATCHES.test(name) && isEmpty(one))) return true;
   if (members.some(([name]) => ID.test(name))) return false;

@@ -80,7 +80,7 @@ const PERMISSION_MEANINGS: Readonly<Record<(typeof PERMISSIONS)[number], string>
 /** A metric goes into the first table whose pattern matches. */
 const METRIC_TABLES: Readonly<Record<string, RegExp>> = {
   dtm: /^dtm_/,
-  transactions: /^assent_transactions_/,
+  transactions: /^assent_(?:transactions|workflow)_/,
   api: /^assent_(?:api|grpc|build|heap|node|log_lines)_/,
   raft: /^assent_raft_/,
   log: /^assent_log_/,

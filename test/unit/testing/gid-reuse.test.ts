@@ -10,14 +10,14 @@ import {
 } from '../../../src/client/index.ts';
 import { type ClusterOptions, startCluster } from '../../../src/testing/index.ts';
 
-const charge = (flow: Flow) =>
+const charge = (flow: Flow): Promise<unknown> =>
   flow.call('charge', {
     url: 'http://pay/charges',
     payload: {},
     idempotency: 'key',
     compensate: { url: 'http://pay/refunds' },
   });
-const credit = (flow: Flow) =>
+const credit = (flow: Flow): Promise<unknown> =>
   flow.call('credit', {
     url: 'http://wallet/credit',
     payload: {},

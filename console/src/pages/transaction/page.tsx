@@ -67,22 +67,7 @@ function Transaction({ gid }: { gid: string }) {
       heading={<UntrustedText mono text={gid} />}
       description={exists && <Naming detail={found} />}
       back={{ href: '/transactions', label: words.back }}
-      actions={
-        exists && (
-          <>
-            <CopyButton text={gid} label={words.copy('gid')} />
-            {isTyped && <SignalButton detail={found} />}
-            <RepairButton intent={{ action: 'edit-headers' }} {...repairProps} />
-            {ACTIONS.map((action) => (
-              <RepairButton
-                key={action}
-                intent={{ action, isCancel: isTyped && action === 'abort' }}
-                {...repairProps}
-              />
-            ))}
-          </>
-        )
-      }
+      actions={exists && <Actions detail={found} repairProps={repairProps} />}
     >
       <QueryState query={query}>
         {(detail) =>
@@ -117,6 +102,25 @@ function Transaction({ gid }: { gid: string }) {
         />
       )}
     </Page>
+  );
+}
+
+function Actions({ detail, repairProps }: { detail: Detail; repairProps: RepairProps }) {
+  const words = useWords();
+  const isTyped = isTypedWorkflow(detail);
+  return (
+    <>
+      <CopyButton text={detail.gid} label={words.copy('gid')} />
+      {isTyped && <SignalButton detail={detail} />}
+      <RepairButton intent={{ action: 'edit-headers' }} {...repairProps} />
+      {ACTIONS.map((action) => (
+        <RepairButton
+          key={action}
+          intent={{ action, isCancel: isTyped && action === 'abort' }}
+          {...repairProps}
+        />
+      ))}
+    </>
   );
 }
 

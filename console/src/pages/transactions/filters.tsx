@@ -105,6 +105,20 @@ function Spans({ change }: { change: (patch: Filter) => void }) {
   );
 }
 
+function OutcomeFilter({ draft, change }: { draft: Filter; change: (patch: Filter) => void }) {
+  const words = useWords();
+  return (
+    <Checkbox
+      isSelected={draft.outcome === 'unknown'}
+      onChange={(isOn) =>
+        change(isOn ? { outcome: 'unknown', statuses: ['failed'] } : { outcome: undefined })
+      }
+    >
+      {words.onlyNotUndone}
+    </Checkbox>
+  );
+}
+
 function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void }) {
   const words = useWords();
   const [, setParams] = useParams();
@@ -135,14 +149,7 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
           value={labels}
           onChange={setLabels}
         />
-        <Checkbox
-          isSelected={draft.outcome === 'unknown'}
-          onChange={(isOn) =>
-            change(isOn ? { outcome: 'unknown', statuses: ['failed'] } : { outcome: undefined })
-          }
-        >
-          {words.onlyNotUndone}
-        </Checkbox>
+        <OutcomeFilter draft={draft} change={change} />
         {(['target', 'path', 'errorKind'] as const).map((field) => (
           <TextField
             key={field}
