@@ -4,6 +4,7 @@
 // nothing of it. `npm run sim:search` renews their seeds.
 
 import { FEATURES } from '../features.ts';
+import { COMBINED_MUTANTS } from './combined.ts';
 import { CONSENSUS_MUTANTS } from './consensus.ts';
 import { COPY_MUTANTS } from './copies.ts';
 import { DURABLE_MUTANTS } from './durable.ts';
@@ -41,6 +42,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...HISTORY_MUTANTS,
   ...DURABLE_MUTANTS,
   ...FAMILY_MUTANTS,
+  ...COMBINED_MUTANTS,
   ...FEATURES.flatMap(({ mutants }) => mutants),
 ];
 
