@@ -67,6 +67,11 @@ export class CommitPoints {
   #lastDelivered: string | undefined;
   /** The steps whose success the function has seen since the last commit. */
   readonly #succeeded: string[] = [];
+  /**
+   * A pivot that has succeeded, and the steps before it. The next commit still names them, because
+   * the cluster has not committed them if the step began before a deploy made it a pivot.
+   */
+  readonly #upToPivot: string[] = [];
   readonly #unrecorded: string[] = [];
 
   get isWaiting(): boolean {
@@ -75,15 +80,12 @@ export class CommitPoints {
 
   /** Records the success of a step that is not yet final in the journal. */
   noteSuccess({ name, begin }: Step): void {
-    // The cluster commits a pivot, and all before it.
-    if (isPivot(begin)) this.#dropUpTo(name);
-    else this.#succeeded.push(name);
-  }
-
-  #dropUpTo(pivot: string): void {
+    this.#succeeded.push(name);
+    if (!isPivot(begin)) return;
     const names = [...this.#causes.keys()];
-    const later = new Set(names.slice(names.indexOf(pivot)));
-    this.#succeeded.push(...this.#succeeded.splice(0).filter((name) => later.has(name)));
+    const later = new Set(names.slice(names.indexOf(name) + 1));
+    for (const one of this.#succeeded.splice(0))
+      (later.has(one) ? this.#succeeded : this.#upToPivot).push(one);
   }
 
   noteRequested(name: string): void {
@@ -187,7 +189,8 @@ export class CommitPoints {
    * reject with it.
    */
   settle(unhandled: readonly unknown[]): void {
-    if (unhandled.length === 0) this.#unrecorded.push(...this.#succeeded.splice(0));
+    if (unhandled.length === 0)
+      this.#unrecorded.push(...this.#upToPivot.splice(0), ...this.#succeeded.splice(0));
     for (const { resolve, reject } of this.#waiting.splice(0)) {
       if (unhandled.length === 0) resolve();
       else reject(unhandled[0]);
