@@ -25,7 +25,7 @@ import {
   wrongType,
 } from './json-body.ts';
 import { outcomeRuleOf, pointerOf } from './outcome-input.ts';
-import { refusalsOf, responseListOf } from './refusal-input.ts';
+import { checkUnkeyedPivotRefusals, refusalsOf, responseListOf } from './refusal-input.ts';
 import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
 
 const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'] as const;
@@ -267,6 +267,13 @@ export function withPayloadsChecked(
   return { ...extensions, steps };
 }
 
+/** @throws InvalidRequestError */
+export function checkPivotRules({ steps = [], outcome: inherited }: Extensions): void {
+  for (const [at, { isPivot, provider, outcome = inherited }] of steps.entries())
+    if (isPivot && provider === undefined)
+      checkUnkeyedPivotRefusals(outcome?.failure ?? [], `steps[${at}].outcome.failure`);
+}
+
 function checkFormPayloads(steps: readonly StepOptions[], payloads: readonly Uint8Array[]): void {
   for (const [at, { provider, compensateProvider, compensatePayload }] of steps.entries()) {
     const isShared = compensatePayload === undefined && compensateProvider?.encoding === 'form';
@@ -329,6 +336,7 @@ export function unkeyedPivotOf(event: JsonObject, path: string, url: string): Pr
     typeof one === 'number' && one >= 400 && one < 600;
   if (!Array.isArray(refusedBy) || !refusedBy.every(isStatus))
     throw wrongType(`${path}.refused_by`, 'a list of statuses from 400 to 599', refusedBy);
+  checkUnkeyedPivotRefusals(refusedBy, `${path}.refused_by`);
   return bounded({ ...BARRIER_PIVOT, method, refusedBy, headers: headersOf(event, path) }, path);
 }
 

@@ -2,6 +2,7 @@
 // that mean that the provider, such as a payment API, has refused the step for good. A refusal ends
 // the step without a compensation, so it must prove that no earlier attempt has succeeded either.
 
+import { firstOnlyRefusalsOf } from '../../engine/patterns/index.ts';
 import type { ProviderRefusal } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { type JsonObject, objectOf, wrongType } from './json-body.ts';
@@ -16,6 +17,25 @@ const RULE = `a list of at most ${REFUSALS_MAX} statuses from ${ERRORS}, which s
 /** @throws InvalidRequestError */
 export function refusalsOf(raw: unknown, field: string): readonly ProviderRefusal[] {
   return responsesOf(raw, field, RULE, isConclusive);
+}
+
+/**
+ * The statuses that refuse a pivot without a key count on every attempt, so a gateway must not be
+ * likely to send them for the repeat of a success.
+ * @throws InvalidRequestError
+ */
+export function checkUnkeyedPivotRefusals(
+  statuses: readonly (number | string)[],
+  field: string,
+): void {
+  const isProof = (status: number): boolean =>
+    status === 409 ||
+    (isConclusive(status) && firstOnlyRefusalsOf({ refusedBy: [status] }).length === 0);
+  const weak = statuses.find((status) => typeof status === 'string' || !isProof(status));
+  if (weak !== undefined)
+    throw new InvalidRequestError(
+      `${field}: a pivot without an idempotency key cannot be refused by ${weak}, which says nothing about an earlier attempt. Let its service answer 409 or 402`,
+    );
 }
 
 /** The other lists of this form, each with its rule and a test for a status. */

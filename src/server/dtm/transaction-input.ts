@@ -18,7 +18,7 @@ import { InvalidRequestError } from '../listener/errors.ts';
 import { extensionsOf, isOptionsHeader } from './extension-input.ts';
 import { checkBytes, checkEmbeddedJson, type InputLimits } from './input-limits.ts';
 import type { JsonObject, RawStep } from './json-body.ts';
-import { withPayloadsChecked } from './provider-input.ts';
+import { checkPivotRules, withPayloadsChecked } from './provider-input.ts';
 import {
   checkBranchHeaders,
   checkBranchUrl,
@@ -124,7 +124,10 @@ export class TransactionInputs {
     }
     const options = optionsOf(raw.options, protocol ?? 'http');
     const extensions = extensionsOf(raw, type, protocol ?? 'http', this.#limits);
-    if (extensions !== undefined) options.extensions = withPayloadsChecked(extensions, payloads);
+    if (extensions !== undefined) {
+      checkPivotRules(extensions);
+      options.extensions = withPayloadsChecked(extensions, payloads);
+    }
     const input: TransactionInput = {
       gid,
       type,
