@@ -11,6 +11,7 @@ import {
   stepNameOf,
   type Transaction,
 } from '../transaction/index.ts';
+import { hasOpenJoins } from './children.ts';
 import { committedSteps } from './journal.ts';
 import { isDurable } from './row-kinds.ts';
 import { mayHaveEffect, type Step, stepsOf } from './step-state.ts';
@@ -44,15 +45,28 @@ export function effectsOf(transaction: Transaction, countMax = EFFECTS_MAX): rea
     else
       effects.push({ gid, step: isDurable(transaction) ? stepNameOf(branchId) : branchId, state });
   }
-  if (effects.length <= countMax && lineage?.mayLackSteps !== true) return effects;
+  if (effects.length <= countMax && !mayLackSteps(transaction)) return effects;
   return [...effects.slice(0, countMax - 1), { gid, step: ALL_STEPS, state: 'in_doubt' }];
 }
 
+/** The client of a dtm workflow may record a step only after it has run. */
+function mayLackSteps(transaction: Transaction): boolean {
+  const { type, forced, lineage } = transaction.state;
+  const isStoppedClient = type === 'workflow' && forced !== undefined && !isDurable(transaction);
+  return isStoppedClient || lineage?.mayLackSteps === true;
+}
+
+/** A child reports what remains of it only at its end. */
 export function outcomeOf(transaction: Transaction): 'none' | 'unknown' {
+  return hasOpenJoins(transaction) || leavesSteps(transaction) ? 'unknown' : 'none';
+}
+
+/** Whether anything remains, apart from the children that have yet to roll back. */
+export function leavesSteps(transaction: Transaction): boolean {
   const isPartial =
     isDurable(transaction) &&
     (transaction.state.forced !== undefined || committedSteps(transaction).length > 0);
-  return isPartial || effectsOf(transaction).length > 0 ? 'unknown' : 'none';
+  return isPartial || effectsOf(transaction).length > 0;
 }
 
 /** The branch ids of the remaining steps that no commit has made final. */

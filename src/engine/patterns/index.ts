@@ -19,7 +19,7 @@ export {
 export { barrierHintsOf } from './barrier-hints.ts';
 export { hasOpenJoins } from './children.ts';
 export { asDurable, dueJoins, returnedText, rollingBack, withReplayPlanned } from './durable.ts';
-export { EFFECTS_MAX, effectsOf, notUndone, outcomeOf } from './effects.ts';
+export { EFFECTS_MAX, effectsOf, leavesSteps, notUndone, outcomeOf } from './effects.ts';
 export { type ImportContext, type ImportedRecord, importedTransaction } from './imported.ts';
 export {
   awaitsReplay,

@@ -60,7 +60,7 @@ export function awaitedPivotRow(state: TransactionState): number | undefined {
 /** How pivots limit a rollback that has begun. Undefined: they do not. */
 export function cancellationOf(state: TransactionState): 'pending' | 'too_late' | undefined {
   if (awaitedPivotRow(state) !== undefined) return 'pending';
-  return has(state, 'passed') ? 'too_late' : undefined;
+  return pivotStateOf(state) === 'passed' ? 'too_late' : undefined;
 }
 
 /** Commits the steps that a pivot has made final, and withdraws their compensations (PV2). */
@@ -102,9 +102,12 @@ function isCommittable(
   { state, undo, isCommitted }: Step,
 ): boolean {
   if (isCommitted || undo.kind === 'read_only') return false;
-  // A child that is still running, or was told to roll back, undoes its own steps.
-  if (undo.kind === 'child')
-    return state.kind === 'done' && branches[undo.row]?.details?.isTold !== true;
+  if (undo.kind === 'child') {
+    const join = branches[undo.row];
+    if (join?.status === 'succeed' && join.details?.pivot !== undefined) return true;
+    // A child that is still running, or was told to roll back, undoes its own steps.
+    return state.kind === 'done' && join?.details?.isTold !== true;
+  }
   if (state.kind !== 'in_doubt') return state.kind === 'done';
   // It ran beside the pivot, and may be what paid for it.
   return state.isOpen && status === 'aborting' && 'row' in undo;

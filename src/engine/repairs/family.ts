@@ -12,7 +12,14 @@ import {
   type RepairRequest,
 } from '../commands/index.ts';
 import { affectedAncestors, withKeysUpdated } from '../execution/index.ts';
-import { cancellationOf, isDurable, outcomeOf, rollingBack, stepsOf } from '../patterns/index.ts';
+import {
+  cancellationOf,
+  isDurable,
+  leavesSteps,
+  pivotStateOf,
+  rollingBack,
+  stepsOf,
+} from '../patterns/index.ts';
 import { IncompleteTransactionError, readingOf } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 
@@ -60,6 +67,19 @@ export function withFamily(
   for (const ancestor of ancestors)
     family.rollBackChildren(family.rolledBack(ancestor), 'other', 'may-roll-back');
   return withMembers(plan, family, risk, partial);
+}
+
+/** Adds to the summary that the repair passes a pivot (patterns/pivots.ts PV2), if it does. */
+export function withPassedPivot(stored: Transaction, plan: PlannedRepair): PlannedRepair {
+  if (!isDurable(stored) || pivotStateOf(stored.state) !== 'open') return plan;
+  const { state } = plan.after;
+  const isChild = state.lineage?.parent !== undefined;
+  const pivot = pivotStateOf(state);
+  const isLeftOpen = pivot === 'open' && isChild && state.status === 'failed';
+  if (pivot !== 'passed' && !isLeftOpen) return plan;
+  const where = isChild ? ', here or in any ancestor' : '';
+  const summary = `${plan.summary} A pivot then counts as done, so the steps before it are NOT undone${where}.`;
+  return { ...plan, summary };
 }
 
 function withMembers(
@@ -155,7 +175,7 @@ class Family {
       const isUndone =
         after !== undefined &&
         this.rollBackChildren(after, relation, effect).length === 0 &&
-        outcomeOf(after) === 'none';
+        !leavesSteps(after);
       if (!isUndone) partial.push(branchId);
     }
     return partial;

@@ -34,7 +34,7 @@ import {
   type Transaction,
   truncateText,
 } from '../transaction/index.ts';
-import { withFamily } from './family.ts';
+import { withFamily, withPassedPivot } from './family.ts';
 import { planAbort, planForceStop } from './giving-up.ts';
 import { planHeaders } from './headers.ts';
 import { planAddBranch, planRelease, planReverse } from './restored.ts';
@@ -58,7 +58,7 @@ export function planRepair(
 ): Plan {
   const own = planOf(stored, request, context);
   if (own.kind === 'refused' || own.after === stored) return own;
-  const plan = withFamily(stored, request, own, context);
+  const plan = withFamily(stored, request, withPassedPivot(stored, own), context);
   if (plan.kind === 'refused') return plan;
   const earlier = stored.state.repairs ?? [];
   const repair: Repair = {

@@ -1,9 +1,10 @@
 // A restored workflow that fails may have gone further in the old cluster. Those steps are in no
 // journal, so its rollback cannot undo them, and its outcome is unknown. That holds after a refusal
-// too, because the old cluster may have taken another path, such as a fallback.
+// too, because the old cluster may have taken another path, such as a fallback. Likewise, it may
+// have had the submit of any other transaction that was still prepared.
 
 import { isDurable, isRunning } from '../../patterns/index.ts';
-import type { ReadableState } from '../../state/index.ts';
+import { isFromOldCluster, type ReadableState } from '../../state/index.ts';
 import type { Transaction } from '../../transaction/index.ts';
 import { restoredStartOf } from '../keys.ts';
 
@@ -14,8 +15,16 @@ export function withRestoreDoubt(
 ): Transaction {
   const { definition, state } = after;
   const hasFailed = state.status === 'aborting' || state.status === 'failed';
-  if (!hasFailed || before === undefined || !isRunning(before.state) || !isDurable(after))
-    return after;
-  if (restoredStartOf(stored, after, state.branches.length)?.reachedMs === undefined) return after;
+  if (!hasFailed || before === undefined || !isRunning(before.state)) return after;
+  if (!mayHaveGoneFurther(stored, after)) return after;
   return { definition, state: { ...state, lineage: { ...state.lineage, mayLackSteps: true } } };
+}
+
+function mayHaveGoneFurther(stored: ReadableState, failed: Transaction): boolean {
+  const { type, status, branches } = failed.state;
+  if (isDurable(failed))
+    return restoredStartOf(stored, failed, branches.length)?.reachedMs !== undefined;
+  // The rollback of a restored saga compensates all its steps.
+  if (type === 'saga' && status === 'aborting') return false;
+  return isFromOldCluster(stored, failed);
 }

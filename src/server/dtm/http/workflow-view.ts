@@ -20,6 +20,7 @@ import {
   leaseMsOf,
   nextCompensation,
   openTimers,
+  outcomeOf,
   providerRequestOf,
   refusalsOf,
   rowToCall,
@@ -90,13 +91,10 @@ function statusView(transaction: Transaction, isNamed: boolean): View {
   if (status === 'aborting' || status === 'failed') {
     const [reason, committed] = [state.rollbackReason, committedView(transaction)];
     view['reason'] = reason;
-    view['failure'] = failureView({
-      reason,
-      forced,
-      committed,
-      generation,
-      effects: effectsOf(transaction),
-    });
+    view['failure'] = {
+      ...failureView({ reason, forced, committed, generation, effects: effectsOf(transaction) }),
+      outcome: outcomeOf(transaction),
+    };
     view['cancellation'] = cancellationOf(state);
     if (status === 'failed') view['committed'] = committed;
   }

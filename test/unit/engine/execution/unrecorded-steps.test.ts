@@ -1,0 +1,36 @@
+// A failed transaction whose record may lack steps does not have the outcome `none`.
+
+import { expect, it } from 'vitest';
+import { repairTransaction } from '../../../../src/engine/admin/index.ts';
+import { effectsOf, outcomeOf } from '../../../../src/engine/patterns/index.ts';
+import { EVIDENCE_VERSION } from '../../../../src/engine/transaction/index.ts';
+import { bareInput, DAY_MS, DEFAULTS, Replica, sagaInput } from '../machine/fixtures.ts';
+import { restore } from '../machine/keyed-fixtures.ts';
+import { propose } from '../repairs/operated-replica.ts';
+
+it.each([
+  sagaInput('g', 1),
+  sagaInput('g', 1, { type: 'msg', queryPrepared: 'http://app/' }),
+  bareInput('g', { type: 'tcc' }),
+  bareInput('g', { type: 'xa' }),
+])('the old cluster may have had the submit of a prepared $type', (input) => {
+  const outcomes = [false, true].map((isRestored) => {
+    const node = new Replica();
+    node.clusterVersion = EVIDENCE_VERSION;
+    node.prepare(input);
+    if (isRestored) restore(node.state, node.nowMs, () => undefined);
+    node.nowMs += 8 * DAY_MS;
+    if (input.type === 'saga') node.advance('g', 'prepared', [], { to: 'failed', reason: 'old' });
+    else propose(node, repairTransaction, { action: 'abort', gid: 'g' });
+    return outcomeOf(node.get('g'));
+  });
+  expect(outcomes).toEqual(['none', 'unknown']);
+});
+
+it('the client of a stopped dtm workflow may have run a step that it has not recorded', () => {
+  const node = new Replica();
+  const transaction = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/' });
+  node.operate({ kind: 'prepareWorkflow', transaction, defaults: DEFAULTS });
+  propose(node, repairTransaction, { action: 'force-stop', gid: 'g' });
+  expect(effectsOf(node.get('g'))).toEqual([{ gid: 'g', step: '*', state: 'in_doubt' }]);
+});
