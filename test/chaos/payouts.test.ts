@@ -55,7 +55,7 @@ function countsOf(ends: readonly Ended[], paidCents: (payout: Payout) => number)
         `${end.hitInFlight} in flight: ${end.kind}, ${paidCents(end) > 0 ? 'paid' : 'declined'}`,
       );
   }
-  return Object.fromEntries(Object.entries(counts).sort());
+  return counts;
 }
 
 it.for(LANGUAGES)(
@@ -207,6 +207,7 @@ it.for(LANGUAGES)(
     await until('the slow calls', 60_000, async () => bank.isIdle || undefined);
 
     const paidCents = ({ gid, cents }: Payout) => bank.balanceOf(gid) * cents;
+    const counts = countsOf(ends, paidCents);
     const { goRuns } = workers;
     console.log(
       JSON.stringify({
@@ -215,7 +216,7 @@ it.for(LANGUAGES)(
         kills: KILLS,
         goRuns,
         ...bank.counts,
-        ...countsOf(ends, paidCents),
+        ...Object.fromEntries(Object.entries(counts).sort()),
       }),
     );
     expect(workers.errors).toEqual([]);

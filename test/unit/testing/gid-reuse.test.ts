@@ -25,7 +25,10 @@ const credit = (flow: Flow): Promise<unknown> =>
   });
 const paying = defineWorkflow({ name: 'paying', run: charge });
 const crediting = defineWorkflow({ name: 'crediting', run: credit });
-const both = async (flow: Flow) => [await charge(flow), await credit(flow)];
+const both = async (flow: Flow) => {
+  await charge(flow);
+  await credit(flow);
+};
 
 async function shop(
   run: (flow: Flow) => Promise<unknown>,
@@ -62,13 +65,25 @@ it.each<[string, (flow: Flow) => Promise<unknown>]>([
   ['one workflow', both],
   [
     'a child with the key',
-    async (flow) => [await credit(flow), await flow.executeChild('c', paying, undefined)],
+    async (flow) => {
+      await credit(flow);
+      await flow.executeChild('c', paying, undefined);
+    },
   ],
   [
     'a child with the barrier',
-    async (flow) => [await flow.executeChild('c', crediting, undefined), await charge(flow)],
+    async (flow) => {
+      await flow.executeChild('c', crediting, undefined);
+      await charge(flow);
+    },
   ],
-  ['a fan-out', async (flow) => [await credit(flow), await flow.fanOut('c', paying, [null])]],
+  [
+    'a fan-out',
+    async (flow) => {
+      await credit(flow);
+      await flow.fanOut('c', paying, [null]);
+    },
+  ],
   [
     'an earlier run with the key',
     async (flow) => {
