@@ -93,7 +93,9 @@ export class Operator {
       step.isDeclined && step.follows.some((earlier) => earlier.isPivot && ledger.stands(earlier));
     if (isSaga && plans.stepsOf(gid).some(cannotGoOn)) return this.repair(gid, 'force-stop');
     const offer = (await this.offers(gid)).find(({ action }) => action === 'resolve-branch');
-    for (const call of offer?.branches ?? []) await this.#resolve(gid, call, false);
+    // In any order, because each repair retries the other calls, which then cannot be resolved.
+    const calls = this.#random.shuffle(offer?.branches ?? []);
+    for (const call of calls) await this.#resolve(gid, call, false);
   }
 
   async offers(gid: string): Promise<readonly Offer[]> {
