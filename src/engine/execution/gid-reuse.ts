@@ -154,6 +154,8 @@ function mayHaveUsedBarriers(ended: Transaction): boolean {
   const { type, lineage, branches } = ended.state;
   const hasCheckBack = type === 'msg' && ended.definition.queryPrepared !== '';
   const hasCleanup = branches.some((row) => row.details?.isCleanup === true && row.isUndoRequired);
+  // A restore may have lost the steps that did.
+  if (lineage?.mayLackSteps === true) return true;
   if (hasCheckBack || hasCleanup || lineage?.generation !== undefined) return true;
   return stepsOf(ended).some(({ row, state, undo }) => {
     const call = branches[row]?.key?.call;

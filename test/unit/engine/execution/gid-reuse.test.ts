@@ -10,7 +10,7 @@ import {
 } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DEFAULTS, sagaInput } from '../machine/fixtures.ts';
 import { WithHistory } from '../machine/history-fixtures.ts';
-import { KEYED, keyedInput } from '../machine/keyed-fixtures.ts';
+import { KEYED, keyedInput, keyedStep, restore } from '../machine/keyed-fixtures.ts';
 
 const DAY_MS = 86_400_000;
 const MIXED = keyedInput([{}, KEYED]);
@@ -92,4 +92,15 @@ it('does not count a jump of the clock towards the retention of a tombstone', ()
   expect(survivesSweep(replica, 100 * DAY_MS)).toBe(true);
   replica.nowMs += 1_001;
   expect(survivesSweep(replica, 100 * DAY_MS)).toBe(false);
+});
+
+it('GR1: a restored workflow that may have used barriers in the old cluster is remembered', () => {
+  const replica = new WithHistory().expire(0);
+  replica.clusterVersion = EVIDENCE_VERSION;
+  const start = { transaction: WORKFLOW, defaults: DEFAULTS, run: '0', events: [keyedStep('a')] };
+  replica.operate({ kind: 'startWorkflow', ...start });
+  restore(replica.state, replica.nowMs, () => {
+    replica.operate({ kind: 'forceStop', gid: 'g', by: 'operator', reason: 'test' });
+  });
+  expect(replica.state.keys(TOMBSTONES)).toEqual([tombstoneKey('g')]);
 });
