@@ -56,6 +56,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   benchmark('start', PROGRAMS, 'The time until a node is ready, and the size of the package'),
   benchmark('steady', EVERYTHING, 'Millions of stored sagas, while retention deletes old ones'),
   benchmark('testing', EVERYTHING, 'The test kit: its start, a time skip and an exploration'),
+  benchmark('tombstones', NOTHING, 'The bytes that a remembered gid takes'),
   benchmark('workflows', [...PROGRAMS, 'build:client'], 'Assent beside Restate and Temporal'),
 ];
 

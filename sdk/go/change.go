@@ -27,7 +27,7 @@ var (
 	// The gid exists, and is not rolled back.
 	wasThere = regexp.MustCompile(`^current status '(succeed|submitted)', cannot `)
 	// Such a transaction is failed, but was not compensated.
-	wasStopped = regexp.MustCompile(`^current status 'failed', cannot \w+\. force stopped by `)
+	hasEffects = regexp.MustCompile(`^current status '\w+', cannot \w+\. (force stopped by |effects remain\.)`)
 )
 
 // do requires dtm_result, because any server can return 200.
@@ -86,7 +86,7 @@ func meaningOf(e Error, change string, body txBody, found *record) error {
 	if e.kind == ErrGIDTaken {
 		return taken("gid %s belongs to another transaction, so this call did nothing: %s", body.GID, e.Message)
 	}
-	e.unknown = hadDoubt || waits || wasThere.MatchString(e.Message) || wasStopped.MatchString(e.Message)
+	e.unknown = hadDoubt || waits || wasThere.MatchString(e.Message) || hasEffects.MatchString(e.Message)
 	if found == nil {
 		return &e
 	}

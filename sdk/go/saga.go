@@ -47,6 +47,9 @@ type SagaStep struct {
 	// Pivot marks a step that cannot be undone. Once it may have been sent, a rollback first learns its
 	// outcome, and after its success the saga only goes forward.
 	Pivot bool
+	// UsesBarrier says that the service of a Pivot has a barrier. With neither this nor Idempotency, a pivot
+	// is sent at most once, and an attempt without a result waits for an operator.
+	UsesBarrier bool
 	// ReadOnly marks a step without an effect. Like a Pivot, it needs no Compensate.
 	ReadOnly bool
 }
@@ -123,7 +126,7 @@ func (s Saga) body(gid string) (txBody, error) {
 		if err != nil {
 			return body, err
 		}
-		added.Pivot, added.ReadOnly = step.Pivot, step.ReadOnly
+		added.Pivot, added.Barrier, added.ReadOnly = step.Pivot, step.UsesBarrier, step.ReadOnly
 		if step.Compensate == "" && (step.Pivot || step.ReadOnly) {
 			step.Compensate = NoCall
 		}

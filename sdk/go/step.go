@@ -18,6 +18,7 @@ type stepBody struct {
 	Outcome            *Outcome          `json:"outcome,omitempty"`
 	CompensateOutcome  *Outcome          `json:"compensate_outcome,omitempty"`
 	Pivot              bool              `json:"pivot,omitempty"`
+	Barrier            bool              `json:"barrier,omitempty"`
 	ReadOnly           bool              `json:"read_only,omitempty"`
 	Inputs             map[string]string `json:"inputs,omitempty"`
 	CompensateInputs   map[string]string `json:"compensate_inputs,omitempty"`

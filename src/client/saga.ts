@@ -58,6 +58,7 @@ export class Saga {
       inputs: true,
       compensateInputs: true,
       pivot: true,
+      barrier: true,
       readOnly: true,
       refusedBy: true,
       alreadyUndone: true,

@@ -44,6 +44,11 @@ export interface SagaStepOptions extends StepOptions {
    * after its success the saga only goes forward. Its `compensate` is `''`.
    */
   readonly pivot?: boolean;
+  /**
+   * For a pivot: its service uses a barrier, so it may be repeated. With neither this nor
+   * `idempotency`, it runs at most once, and an attempt without a result waits for an operator.
+   */
+  readonly barrier?: boolean;
   /** The step has no effect, so a rollback is complete without a compensation. */
   readonly readOnly?: boolean;
   /** Replaces `outcome` for the compensation. */
@@ -99,6 +104,7 @@ export function stepOptionsOnWire(
     inputs: references(step.inputs, 'inputs'),
     compensate_inputs: references(step.compensateInputs, 'compensateInputs'),
     pivot: flagOf(step.pivot, 'pivot'),
+    barrier: flagOf(step.barrier, 'barrier'),
     read_only: flagOf(step.readOnly, 'readOnly'),
     idempotency: idempotencyOf(step),
     refused_by: step.refusedBy,

@@ -18,7 +18,7 @@ export interface StepRefusal {
 
 /** The form of a rollback reason (docs/protocol.md §5.12). */
 const REASON =
-  /^(?:current status '\w+', cannot \w+\. )?url:(\S*) return failed: ?(.*?)(?: FAILURE)?$/s;
+  /^(?:current status '\w+', cannot \w+\. (?:effects remain\. )?)?url:(\S*) return failed: ?(.*?)(?: FAILURE)?$/s;
 
 /**
  * Returns undefined if no service has refused. Without a record, it reads the rollback reason in

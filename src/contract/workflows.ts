@@ -161,7 +161,7 @@ const events = z
           ...idempotentCallFields,
           idempotency: idempotency.optional(),
           refused_by: z.union([refusedBy, z.array(z.int().min(400).max(599))]).optional(),
-          barrier: flag.describe('Code without a key has a barrier, so it may be repeated.'),
+          barrier: flag.describe('A step without a key has a barrier, so it may be repeated.'),
         }),
         event('closing_wait', 'Closes a repeatable signal, and takes one that has arrived.', {
           name: nameOrSlot,

@@ -298,7 +298,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: 'chaos',
     lane: 'system',
-    seconds: 640,
+    seconds: 940,
     vitest: projects('chaos'),
     files: ['test/chaos/'],
     smoke: { env: { ASSENT_CHAOS_KILLS: '2', ASSENT_CHAOS_CLIENTS: '16' } },

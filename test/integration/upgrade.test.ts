@@ -178,6 +178,7 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 22))(
       branchId: 'payout',
       op: 'action',
       outcome: 'succeeded',
+      response: '{}',
       reason: 'the bank has paid',
     });
     await expect(handle.result()).rejects.toMatchObject({

@@ -93,7 +93,7 @@ func (f *Flow) Step(name string, code func(context.Context) error, options ...Op
 // Anything else is retried.
 //
 // Options: [Compensation], [Idempotency], [RefusedBy], [Refusals], [Outcome], [Method], [Form], [Header],
-// [TrustAnyPage], [Retry], [Optional], [Timeout], [Pivot], [ReadOnly].
+// [TrustAnyPage], [Retry], [Optional], [Timeout], [Pivot], [UsesBarrier], [ReadOnly].
 func Call[T any](flow *Flow, name, url string, payload any, options ...Option) (T, error) {
 	return CallAsync[T](flow, name, url, payload, options...).Get()
 }

@@ -10,7 +10,7 @@ const typePivot = "pivot_step"
 // Pivot marks a step that cannot be undone, such as a payout. Once it may have been sent, a rollback first
 // learns its outcome. Its success commits it and all steps before it, also in parent workflows.
 //
-// Code is repeated only with [Idempotency] or [UsesBarrier]. Otherwise it runs at most once, and an attempt
+// It is repeated only with [Idempotency] or [UsesBarrier]. Otherwise it runs at most once, and an attempt
 // without a result waits for an operator.
 func Pivot() Option {
 	return option{"Pivot", forStep | forCall, func(s *settings) error {
@@ -19,9 +19,9 @@ func Pivot() Option {
 	}}
 }
 
-// UsesBarrier says that the code of a [Pivot] uses a barrier, so it may be repeated.
+// UsesBarrier says that the code or service of a [Pivot] uses a barrier, so it may be repeated.
 func UsesBarrier() Option {
-	return option{"UsesBarrier", forStep, func(s *settings) error {
+	return option{"UsesBarrier", forStep | forCall, func(s *settings) error {
 		s.usesBarrier = true
 		return nil
 	}}
@@ -66,7 +66,7 @@ func (e *execution) checkPivot() error {
 	for _, s := range e.steps {
 		matters := s.op == opChild || s.isPivot() || (s.op == opAction && s.begin.Compensation != nil)
 		if s != pivot && matters && !s.promise.isSeen {
-			return usagef("the pivot %s would run beside step %s, and its success commits all earlier steps. Call Get on that future first, or give each branch a child workflow", pivot.name, s.name)
+			return usagef("the pivot %s would run beside step %s, and its success commits all earlier steps. Call Get on that future first, or move each branch, with all its steps, into a child workflow", pivot.name, s.name)
 		}
 	}
 	return e.unhandled()

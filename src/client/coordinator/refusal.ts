@@ -31,7 +31,7 @@ export interface RecordComparison {
  * is `failed` but was not compensated. Anchored, so that a participant's text cannot match.
  */
 const OUTCOME_UNKNOWN =
-  /^current status '(succeed|submitted)', cannot |^current status 'failed', cannot \w+\. force stopped by /;
+  /^current status '(succeed|submitted)', cannot |^current status '\w+', cannot \w+\. (force stopped by |effects remain\.)/;
 
 /**
  * The outcome when the coordinator's record is not available: `none` if nothing was done, `unknown`

@@ -164,7 +164,7 @@ export class CommitPoints {
         this.#stepsUpTo(step.name).some((name) => others.has(name))
       )
         return new UsageError(
-          `the pivot ${pivot.step.name} would run beside step ${step.name}, and its success commits all earlier steps. Await that branch first, or give each branch a child workflow`,
+          `the pivot ${pivot.step.name} would run beside step ${step.name}, and its success commits all earlier steps. Await that branch first, or move each branch, with all its steps, into a child workflow`,
         );
     }
     return undefined;

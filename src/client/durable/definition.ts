@@ -62,6 +62,11 @@ interface EffectOptions {
    * its outcome. Its success commits it and all steps before it, also in parent workflows.
    */
   readonly pivot?: boolean;
+  /**
+   * For a pivot: its service uses a barrier, so it may be repeated. With neither this nor
+   * `idempotency`, it runs at most once, and an attempt without a result waits for an operator.
+   */
+  readonly barrier?: boolean;
   /** The step has no effect, so it never makes the outcome of a failed workflow `unknown`. */
   readonly readOnly?: boolean;
 }
@@ -114,11 +119,6 @@ export interface StepContext {
 }
 
 export interface StepOptions<Result> extends EffectOptions {
-  /**
-   * For a pivot: its code uses a barrier, so it may be repeated. With neither this nor
-   * `idempotency`, it runs at most once, and an attempt without a result waits for an operator.
-   */
-  readonly barrier?: boolean;
   /**
    * A call that the cluster makes, or a function. Its `result` is undefined if none was recorded,
    * although the step may have taken effect.

@@ -316,6 +316,7 @@ export class Execution {
       abandonedBranch: () =>
         this.#isLive ? this.#commits.abandonedBranch(this.#requested.values()) : undefined,
       recorded: (name) => this.#journal.recorded.get(name),
+      hasSucceeded: (name) => this.#journal.results.get(name)?.status === 'succeed',
       isPending: (name) => this.#find(name)?.isDelivered === false,
     });
   }

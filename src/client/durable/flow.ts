@@ -57,6 +57,7 @@ export interface FlowHost extends Parent {
   recorded(name: string): JournalRow | undefined;
   /** Whether the function has started the step, and has not received its result. */
   isPending(name: string): boolean;
+  hasSucceeded(name: string): boolean;
 }
 
 export function flowOf(host: FlowHost): Flow {
@@ -148,18 +149,21 @@ async function closeSignal(
   options: SignalKey,
 ): Promise<unknown[]> {
   const queued: unknown[] = [];
+  let slot = '';
   const closingWait = (): Step => {
     if (!signalOf(host.workflow, signal, options.key).isRepeatable)
       throw new UsageError(
         'only a repeatable signal can be closed. Give the wait for any other a timeout',
       );
     const wait = nextWait(host, waitCounts, signal, options);
+    slot = wait.name;
     return { ...wait, begin: { type: 'wait', name: wait.name, duration_ms: 1, isClosing: true } };
   };
   for (;;) {
     const data = await host.requestStep(signal, closingWait);
-    if (data === undefined) return queued;
-    if (data !== REJECTED) queued.push(data);
+    if (data === REJECTED) continue;
+    if (!host.hasSucceeded(slot)) return queued;
+    queued.push(data);
   }
 }
 

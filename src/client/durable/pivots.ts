@@ -15,20 +15,19 @@ export function effectFieldsOfCall(options: CallStep, payload: string): Fields {
   return effectFields(options, { payload, method, headers, refused_by: refusedBy });
 }
 
-export function effectFieldsOfCode(options: StepOptions<unknown>): Fields {
+export function effectFields(options: CallStep | StepOptions<unknown>, request = {}): Fields {
   const barrier = flagOf(options.barrier, 'barrier');
   if (barrier && options.pivot !== true) throw new UsageError('barrier is only for a pivot');
-  return effectFields(options, { barrier });
-}
-
-function effectFields(options: CallStep | StepOptions<unknown>, pivot: object): Fields {
   const [isPivot, isReadOnly] = [
     flagOf(options.pivot, 'pivot'),
     flagOf(options.readOnly, 'readOnly'),
   ];
   if ([isPivot, isReadOnly, options.compensate].filter(Boolean).length > 1)
     throw new UsageError('a step can have only one of compensate, pivot and readOnly');
-  return { ...(isPivot && { pivot }), ...(isReadOnly && { read_only: true }) };
+  return {
+    ...(isPivot && { pivot: { ...request, barrier } }),
+    ...(isReadOnly && { read_only: true }),
+  };
 }
 
 export function isPivot(begin: BeginEvent): boolean {

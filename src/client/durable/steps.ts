@@ -25,7 +25,7 @@ import {
   signalOf,
   type Workflow,
 } from './definition.ts';
-import { effectFieldsOfCall, effectFieldsOfCode } from './pivots.ts';
+import { effectFields, effectFieldsOfCall } from './pivots.ts';
 import type { ResponseRule } from './response.ts';
 import { checkService } from './service.ts';
 import { type BeginEvent, type Compensation, canonical, toJson } from './wire.ts';
@@ -84,6 +84,7 @@ const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
   trustAnyPage: true,
   result: true,
   pivot: true,
+  barrier: true,
   readOnly: true,
   compensate: true,
   retry: true,
@@ -256,7 +257,7 @@ export function codeStep(
       fingerprint,
       compensation,
       service,
-      ...effectFieldsOfCode(options),
+      ...effectFields(options),
       ...(keyed && { keyed }),
     },
     work: {

@@ -12,6 +12,7 @@ import {
   endWorkflow,
   hasPlannedAttempt,
   isDurable,
+  outcomeOf,
   retryNow,
   startWorkflow,
   withReplayPlanned,
@@ -128,8 +129,18 @@ function prepare(
   return refusalIfRescheduled(input, stored) ?? success(stored);
 }
 
-function cannotPrepare({ state }: Transaction, differsIn: string | undefined): OperationResult {
-  return failure(`current status '${state.status}', cannot prepare.`, differsIn);
+function cannotPrepare(stored: Transaction, differsIn: string | undefined): OperationResult {
+  return failure(
+    `current status '${stored.state.status}', cannot prepare.${effectsNote(stored)}`,
+    differsIn,
+  );
+}
+
+/** Tells a client that cannot query, as over gRPC, that the rollback leaves effects. */
+function effectsNote(stored: Transaction): string {
+  const { status } = stored.state;
+  const isRollback = status === 'failed' || status === 'aborting';
+  return isRollback && outcomeOf(stored) === 'unknown' ? ' effects remain.' : '';
 }
 
 /**
@@ -421,13 +432,12 @@ function resetNextCronTime(
 }
 
 /** dtm's text, with its spelling mistake, and unless `strict`, the stored reason if any. */
-function cannotSubmit(
-  { state }: Transaction,
-  strict: boolean,
-  differsIn?: string,
-): OperationResult {
+function cannotSubmit(stored: Transaction, strict: boolean, differsIn?: string): OperationResult {
+  const { state } = stored;
   const text = `current status '${state.status}', cannot sumbmit.`;
   if (strict) return failure(text);
   const reason = withoutFailure(state.rollbackReason);
-  return failure(reason === '' ? text : `${text} ${reason}`, differsIn);
+  // Older clients expect the reason of a force stop right after dtm's text.
+  const noted = state.forced === undefined ? text + effectsNote(stored) : text;
+  return failure(reason === '' ? noted : `${noted} ${reason}`, differsIn);
 }

@@ -34,7 +34,8 @@ export function barrierHintsOf(
   nowMs: number,
 ): BarrierHints | undefined {
   const records = recordsFor(transaction, row);
-  const isPivot = transaction.state.branches[row]?.key?.call.deduplication !== undefined;
+  const call = transaction.state.branches[row]?.key?.call;
+  const isPivot = call?.isPivot === true && call.deduplication !== undefined;
   if (records === undefined && !isPivot) return undefined;
   const { ids = '', sinceMs = nowMs } = records ?? {};
   const isOld = nowMs - sinceMs >= AGE_MS_MIN;

@@ -20,7 +20,6 @@ import {
   asSent,
   asUnsent,
   awaitsPermit,
-  BARRIER_PIVOT,
   type BranchProgress,
   type IdempotencyKey,
   isFinal,
@@ -30,6 +29,7 @@ import {
   newKey,
   stepOptionsOf,
   type Transaction,
+  unkeyedCall,
 } from '../transaction/index.ts';
 import { isPivot, withPivotsCommitted } from './pivots.ts';
 import { isCompensation } from './row-kinds.ts';
@@ -130,7 +130,7 @@ export function notRepeatedText(transaction: Transaction, row: number): string {
 const WHY_NOT_REPEATED = {
   key: 'the provider may have forgotten its idempotency key',
   barrier: "the barrier's record of this pivot may have expired",
-  none: 'this pivot has neither an idempotency key nor a barrier',
+  none: 'this pivot has neither an idempotency key nor the option "barrier"',
 } as const;
 
 /** Whether the row is a compensation that was marked done without a call (IK3). */
@@ -157,11 +157,10 @@ export function withKeysOfSteps(transaction: Transaction): Transaction {
     const { op, url } = definition.branches[row] ?? {};
     const step = url === '' || op === 'msg' ? undefined : stepOptionsOf(definition, row);
     const call = op === 'action' ? step?.provider : step?.compensateProvider;
-    if (step !== undefined && step === pivot)
-      return {
-        ...progress,
-        key: newKey(call === undefined ? BARRIER_PIVOT : { ...call, isPivot: true }),
-      };
+    if (step?.isPivot) {
+      const own = call ?? unkeyedCall(step.hasBarrier === true);
+      return { ...progress, key: newKey(step === pivot ? { ...own, isPivot: true } : own) };
+    }
     return call === undefined ? progress : { ...progress, key: newKey(call) };
   });
   return { definition, state: { ...state, branches } };

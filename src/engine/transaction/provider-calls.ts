@@ -15,12 +15,13 @@ export const KEY_PLACEHOLDER = 'idempotency_key';
 export const PLACEHOLDERS = /\{(\w+)\}/g;
 const OPEN_BRACE = 0x7b;
 
-/** A pivot behind a barrier is repeated for as long as a Redis barrier keeps its keys by default. */
-export const BARRIER_PIVOT: ProviderCall = {
-  isPivot: true,
-  deduplication: 'barrier',
-  lifetimeMs: 7 * 86_400_000,
-};
+/**
+ * The call of a pivot without a key. Behind a barrier it is repeated for as long as a Redis barrier
+ * keeps its keys by default, and otherwise never.
+ */
+export function unkeyedCall(hasBarrier: boolean): ProviderCall {
+  return { deduplication: hasBarrier ? 'barrier' : 'none', lifetimeMs: 7 * 86_400_000 };
+}
 
 /** Whether the key goes to the service. That of a pivot without `idempotency` does not. */
 export function isKeySent(key: IdempotencyKey | undefined): boolean {

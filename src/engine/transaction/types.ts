@@ -98,6 +98,8 @@ export interface StepOptions {
   readonly compensatePayload?: string;
   /** The step cannot be undone (patterns/pivots.ts). Requires cluster version 14. */
   readonly isPivot?: true;
+  /** The service of this pivot has a barrier, so it may be repeated without a key. */
+  readonly hasBarrier?: true;
   /** The step has no effect, so it needs no compensation. */
   readonly isReadOnly?: true;
 }

@@ -234,6 +234,7 @@ function stepOf(
     inputs: inputsOf(texts('inputs'), `${step}.inputs`),
     compensateInputs: inputsOf(texts('compensate_inputs'), `${step}.compensate_inputs`),
     isPivot: flagOf(raw['pivot'], `${step}.pivot`),
+    hasBarrier: raw['pivot'] === true ? flagOf(raw['barrier'], `${step}.barrier`) : undefined,
     isReadOnly: flagOf(raw['read_only'], `${step}.read_only`),
   });
   if (options.isPivot && (type !== 'saga' || options.isReadOnly))

@@ -187,6 +187,7 @@ export const STEP_FIELDS: readonly string[] = [
   'compensate_inputs',
   'idempotency',
   'pivot',
+  'barrier',
   'read_only',
   ...PROVIDER_FIELDS,
 ];

@@ -3,7 +3,6 @@
 
 import { randomUUID } from 'node:crypto';
 import {
-  BARRIER_PIVOT,
   type Extensions,
   hasKeyPlaceholder,
   isHttpUrl,
@@ -14,6 +13,7 @@ import {
   type ProviderCall,
   placeholdersIn,
   type StepOptions,
+  unkeyedCall,
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { checkBytes } from './input-limits.ts';
@@ -269,8 +269,8 @@ export function withPayloadsChecked(
 
 /** @throws InvalidRequestError */
 export function checkPivotRules({ steps = [], outcome: inherited }: Extensions): void {
-  for (const [at, { isPivot, provider, outcome = inherited }] of steps.entries())
-    if (isPivot && provider === undefined)
+  for (const [at, { hasBarrier, provider, outcome = inherited }] of steps.entries())
+    if (hasBarrier && provider === undefined)
       checkUnkeyedPivotRefusals(outcome?.failure ?? [], `steps[${at}].outcome.failure`);
 }
 
@@ -324,20 +324,17 @@ export function workflowCompensationOf(undo: JsonObject, path: string, url: stri
 
 /** A pivot without a key. The cluster stores its request, to repeat it. @throws InvalidRequestError */
 export function unkeyedPivotOf(event: JsonObject, path: string, url: string): ProviderCall {
-  if (url === '')
-    return {
-      ...BARRIER_PIVOT,
-      isCode: true,
-      deduplication: event['barrier'] === true ? 'barrier' : 'none',
-    };
+  const hasBarrier = event['barrier'] === true;
+  const call = unkeyedCall(hasBarrier);
+  if (url === '') return { ...call, isCode: true };
   const { method } = providerCallOf({ idempotency: {}, holder: event, path });
   const refusedBy: unknown = event['refused_by'] ?? [];
   const isStatus = (one: unknown): one is number =>
     typeof one === 'number' && one >= 400 && one < 600;
   if (!Array.isArray(refusedBy) || !refusedBy.every(isStatus))
     throw wrongType(`${path}.refused_by`, 'a list of statuses from 400 to 599', refusedBy);
-  checkUnkeyedPivotRefusals(refusedBy, `${path}.refused_by`);
-  return bounded({ ...BARRIER_PIVOT, method, refusedBy, headers: headersOf(event, path) }, path);
+  if (hasBarrier) checkUnkeyedPivotRefusals(refusedBy, `${path}.refused_by`);
+  return bounded({ ...call, method, refusedBy, headers: headersOf(event, path) }, path);
 }
 
 /** For a step without a URL, which the worker runs as its own code. */

@@ -20,7 +20,7 @@ export function refusalsOf(raw: unknown, field: string): readonly ProviderRefusa
 }
 
 /**
- * The statuses that refuse a pivot without a key count on every attempt, so a gateway must not be
+ * The statuses that refuse a pivot with a barrier count on every attempt, so a gateway must not be
  * likely to send them for the repeat of a success.
  * @throws InvalidRequestError
  */

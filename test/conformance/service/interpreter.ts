@@ -186,7 +186,7 @@ class Interpreter {
         trustAnyPage,
         outcome: field && { field },
       }),
-      ...defined({ pivot: it.pivot }),
+      ...defined({ pivot: it.pivot, barrier: it.pivot }),
       ...(compensate && {
         compensate: {
           ...this.#requestOf(compensate),

@@ -175,9 +175,7 @@ export class Plans {
     const name = plan.isSaga ? `0${follows.length + 1}` : this.#name('step');
     const isPivot = mayBePivot && world.has('pivots') && follows.length > 0 && random.chance(0.4);
     const isCode = !plan.isSaga && random.chance(0.3);
-    const service = random.pick<Service>(
-      isPivot && isCode ? ['wallet', 'bank', 'mail'] : ['wallet', 'bank'],
-    );
+    const service = random.pick<Service>(isPivot ? ['wallet', 'bank', 'mail'] : ['wallet', 'bank']);
     const maxAttempts = !plan.isSaga && random.chance(0.4) ? 2 : undefined;
     const lacksCompensation = world.has('missingCompensations') && random.chance(0.3);
     const hasLookup = service === 'bank' && !isCode && random.chance(0.3);

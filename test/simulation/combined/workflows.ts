@@ -37,7 +37,7 @@ export interface WorkflowDeps {
 }
 
 function callOptionsOf(step: Step) {
-  const pivot = step.isPivot && { pivot: true };
+  const pivot = step.isPivot && { pivot: true, barrier: step.service === 'wallet' };
   if (step.service !== 'bank') return { ...pivot };
   const url = urlOf(step, 'lookup') + (step.lookup === 'key' ? '&key={idempotency_key}' : '');
   const lookup = step.lookup && { lookup: { url, settleTime: 2 * DELIVERY_MS_MAX } };

@@ -175,7 +175,9 @@ describe('the metrics of targets', () => {
 
 describe('the figures of transactions', () => {
   it('are left out while they are not known', async () => {
-    expect(await new Metrics('v0').text()).not.toMatch(/^assent_transactions_/m);
+    expect(await new Metrics('v0').text()).not.toMatch(
+      /^assent_transactions_(?!not_undone_total)/m,
+    );
   });
 
   it('come from one scan at a time, for which nobody waits, and which rests afterwards', async () => {

@@ -203,6 +203,7 @@ func (in *interpreter) stepOptions(s statement) []workflow.Option {
 		when(s.Method != "", workflow.Method(s.Method)),
 		when(s.Encoding == "form", workflow.Form()),
 		when(s.Pivot, workflow.Pivot()),
+		when(s.Pivot, workflow.UsesBarrier()),
 		when(s.TrustAnyPage, workflow.TrustAnyPage()))
 	if key := s.Idempotency; key != nil {
 		options = append(options, workflow.Idempotency{Header: key.Header, Lifetime: key.LifetimeMs.duration(), LookupURL: key.Lookup.URL, LookupRule: key.Lookup.LookupRule})

@@ -296,6 +296,7 @@ function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string 
 function mayFollowRollbackRetry(draft: WorkflowDraft, row: number): boolean {
   const { key } = draft.progressOf(row) ?? {};
   if (key?.closedMs === undefined || draft.at.timeMs < key.closedMs) return false;
+  if (key.call.deduplication === 'none') return false;
   return key.call.deduplication === 'barrier'
     ? key.call.isCode !== true
     : firstOnlyRefusalsOf(key.call).length > 0;

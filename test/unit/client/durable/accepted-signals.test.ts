@@ -34,6 +34,19 @@ it('closing a signal returns the queue, refuses later senders, and still accepts
   expect(await cluster.run(handle.status())).not.toHaveProperty('untakenSignals');
 });
 
+it('closing a signal also returns those without data', async () => {
+  const at = await world();
+  const workflow = defineWorkflow({
+    name: 'w',
+    signals: { tick: repeatable(z.unknown().transform(() => undefined)) },
+    run: (flow) =>
+      flow.sleep('collect', '1m').then(async () => (await flow.closeSignal('tick')).length),
+  });
+  const handle = await at.cluster.run(at.deploy(workflow).start(workflow, undefined));
+  for (const id of ['a', 'b']) await at.cluster.run(handle.signal('tick', undefined, { id }));
+  expect(await at.cluster.run(handle.result())).toBe(2);
+});
+
 it('the status reports what no wait has taken', async () => {
   const { cluster, handle, send } = await billing(false);
   await send(4);

@@ -25,7 +25,7 @@ it.each([true, false])('a commit holds after a deploy has set pivot to %s', asyn
 
 it.each([403, 404, 429])('a pivot without a key cannot be refused by %i', async (status) => {
   const at = await bank();
-  const payout = { url: PAYOUT.url, refusedBy: [402, status], pivot: true };
+  const payout = { url: PAYOUT.url, refusedBy: [402, status], pivot: true, barrier: true };
   await expect(at.start(named('w', (flow) => flow.call('payout', payout)))).rejects.toThrow(
     `cannot be refused by ${status}`,
   );
@@ -35,7 +35,7 @@ it.each([403, 404, 429])('a pivot without a key cannot be refused by %i', async 
 it("a saga's pivot without a key needs a rule that only its service can meet", async () => {
   const { cluster } = await bank();
   const saga = () => cluster.client.saga({ gid: 'g', outcome: { failure: ['4xx'] } });
-  const step = { action: PAYOUT.url, compensate: '', pivot: true };
+  const step = { action: PAYOUT.url, compensate: '', pivot: true, barrier: true };
   await expect(cluster.run(saga().add(step).submit())).rejects.toThrow('cannot be refused by 4xx');
   await cluster.run(
     saga()
@@ -112,7 +112,12 @@ it.each([
 
 it('the cluster repeats a large pivot after a change of leader', async () => {
   const at = await bank();
-  const payout = { url: PAYOUT.url, payload: { text: 'x'.repeat(100_000) }, pivot: true };
+  const payout = {
+    url: PAYOUT.url,
+    payload: { text: 'x'.repeat(100_000) },
+    pivot: true,
+    barrier: true,
+  };
   const handle = await at.start(named('w', (flow) => withdraw(flow, payout)));
   at.crash();
   await at.cluster.run(handle.cancel());

@@ -13,6 +13,7 @@ const BEHIND_BARRIER = {
   headers: { 'x-account': '7' },
   refusedBy: [402],
   pivot: true,
+  barrier: true,
 } as const;
 const done = (step: string, gid = 'g') => ({ gid, step, state: 'done' });
 

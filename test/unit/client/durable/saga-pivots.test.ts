@@ -1,6 +1,7 @@
 // The pivot of a saga.
 
 import { describe, expect, it } from 'vitest';
+import { refusedOutcome } from '../../../../src/client/coordinator/refusal.ts';
 import { bank } from './payouts.ts';
 import { S } from './world.ts';
 
@@ -22,7 +23,7 @@ async function submitted(payout: object, options: object) {
 
 describe.each([
   ['a key', KEYED, 402],
-  ['a barrier', {}, 409],
+  ['a barrier', { barrier: true }, 409],
 ])('with %s', (_kind, payout, refusal) => {
   describe.each([{ timeoutToFailSeconds: 5 }, { retryLimit: 1 }, {}])('and %o', (options) => {
     async function pending() {
@@ -109,3 +110,26 @@ it('rejects a pivot with a compensation, or beside another step', async () => {
   );
   await cluster.run(saga().add(PIVOT).runAfter(1, [0]).submit());
 });
+
+it.each([
+  ['', 'unknown'],
+  [`${S}/undo-mail`, 'none'],
+])(
+  'with the compensation "%s", the text of a refused resubmit means %s',
+  async (compensate, outcome) => {
+    const { cluster, respond } = await bank();
+    respond(409);
+    const submit = () =>
+      cluster.run(
+        cluster.client
+          .saga({ gid: 'g' })
+          .add({ action: `${S}/mail`, compensate })
+          .add(step('payout'))
+          .submit(),
+      );
+    await submit();
+    await cluster.ended('g');
+    const { message } = (await submit().catch((error: unknown) => error)) as Error;
+    expect(refusedOutcome(message, false)).toBe(outcome);
+  },
+);
