@@ -3,7 +3,7 @@
 // Invariant: the branch that a handler gets is the signed one. A URL that names another is rejected.
 
 import { checkFields, checkObject, type FieldsOf, invalidOption } from '../arguments.ts';
-import { Branch } from '../branch.ts';
+import { type Branch, branchFromQuery } from '../branch.ts';
 import { SYSTEM_CLOCK } from '../clock.ts';
 import { SignatureError, warn } from '../errors.ts';
 import { isUint8Array } from '../realms.ts';
@@ -110,15 +110,7 @@ export class SignatureVerifier {
       throw new SignatureError('the body must be given as it has arrived, not parsed');
     }
     const claims = await this.claimsOf(request);
-    const query = signedQuery(request.url, claims);
-    const branch = new Branch({
-      gid: claims.gid,
-      transactionType: claims.trans_type,
-      branchId: claims.branch_id,
-      op: claims.op,
-      dtm: query.get('dtm') ?? '',
-      phase2Url: query.get('phase2_url') ?? '',
-    });
+    const branch = branchFromQuery(signedQuery(request.url, claims));
     const { sub, others = [] } = claims;
     return { branch, callers: sub === undefined ? [] : [sub, ...others] };
   }
