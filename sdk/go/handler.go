@@ -55,6 +55,8 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 			respondError(w, http.StatusBadRequest, err.Error())
 			return
 		}
+		// With a receipt, a 400 is not taken for the rejection of a hint.
+		w.Header().Set(core.ReceiptHeader, core.EmptyReceipt)
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, o.bodyBytesMax))
 		if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
 			respondError(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the body has more than %d bytes", tooLarge.Limit))

@@ -125,6 +125,28 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     expect(await moved()).toBe(0);
   });
 
+  it('BS3: a repeated first call does not vouch for the record of the second', async () => {
+    await serve('compensate', (branch) => bank.call(branch, -1));
+    const { status } = await serve('compensate&barrier_age=604800', refund);
+    expect(status).toBe(name.startsWith('Redis') ? 500 : 200);
+  });
+
+  it('BS4: undoes nothing under a reused gid, and lets a repeat pass', async () => {
+    await serve('action', pay(false));
+    for (const op of ['compensate', 'compensate', 'rollback'])
+      expect((await serve(`${op}&barrier_reused=1`, refund)).body).toContain('was used before');
+    expect(await moved()).toBe(1);
+    await serve('compensate', refund);
+    expect((await serve('compensate&barrier_reused=1', refund)).status).toBe(200);
+  });
+
+  it.each(['', '&barrier_reused=1'])('stays empty after a refusal, with %j', async (hint) => {
+    const refused = await serve('action', (branch) => bank.fail(branch, REFUSAL));
+    expect(refused.headers['assent-barrier']).toBe('none');
+    expect((await serve(`compensate${hint}`, refund)).status).toBe(200);
+    expect(await moved()).toBe(0);
+  });
+
   const PIVOT = 'action&barrier_pivot=1';
   const payOnce = (branch: Branch) => bank.call(branch, 1);
 

@@ -149,8 +149,12 @@ func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row) (skips bool
 		}
 	}
 	isFirst, err := b.table.insert(ctx, s, own)
-	// The error rolls the inserts back, so a retry fails too.
-	if branch, _ := core.BranchFrom(ctx); err == nil && isFirst && (isEmpty || !undoes) && core.WasRecorded(branch, own.barrierID) {
+	branch, _ := core.BranchFrom(ctx)
+	// These errors roll the inserts back, so a retry fails too.
+	if err == nil && isFirst && undoes && !isEmpty && core.IsReused(branch) {
+		return false, fmt.Errorf(`the gid %s was used before, so the action on record may belong to the earlier workflow. This %s was not run. Settle the step by hand, and use "assent txn resolve"`, own.gid, own.op)
+	}
+	if err == nil && isFirst && (isEmpty || !undoes) && core.WasRecorded(branch, own.barrierID) {
 		return false, fmt.Errorf(`the barrier has lost its record of the %s of branch %s of %s (call %s), which was deleted. This %s was not run. Restore the record, or settle the step by hand and use "assent txn resolve"`,
 			cmp.Or(origin.op, own.op), own.branchID, own.gid, own.barrierID, own.op)
 	}

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -119,6 +120,9 @@ func codeStep[T any](name string, code func(context.Context) (T, error), source 
 	}, s.markEffect(begin, "")
 }
 
+// placeholderAsKey is as in the cluster, which does not see the payload of a call without a key.
+var placeholderAsKey = regexp.MustCompile(`(?i)(?:key|id|token|nonce|ref|reference|number|no)"\s*:\s*"[^"]*\{idempotency_key\}`)
+
 func callStep[T any](def *definition, target string, payload any, options []Option) (*step, error) {
 	s, err := settingsOf(forCall, options)
 	if err = cmp.Or(err, s.checkStep(), s.checkCall()); err != nil {
@@ -148,6 +152,8 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 			URL: target, Payload: body, Idempotency: s.idempotency, Method: s.method, Encoding: encodingOf(s.isForm),
 			Headers: s.header, RefusedBy: s.refusedBy, Outcome: outcomeRule(s.outcome),
 		}
+	} else if core.HasKeyPlaceholder(body) && placeholderAsKey.MatchString(body) {
+		return nil, errors.New("the payload has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text")
 	}
 	if begin.Compensation, err = s.compensation.request(body, keyed); err != nil {
 		return nil, err

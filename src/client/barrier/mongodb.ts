@@ -19,7 +19,7 @@ import {
   refusalRows,
   skipReason,
 } from './rules.ts';
-import { checkFoundRow, checkNotLost } from './sequence.ts';
+import { checkAgainstHints, checkFoundRow } from './sequence.ts';
 import { checkTable, DEFAULT_TABLE } from './table.ts';
 
 /** The subset of mongodb's ClientSession that is used. */
@@ -195,7 +195,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
       const rows = this.#rowsIn(session);
       const originInserted = origin !== undefined && (await this.#insert(origin, session));
       const inserted = { origin: originInserted, own: await this.#insert(own, session) };
-      checkNotLost(branch, { origin, own }, inserted);
+      checkAgainstHints(branch, { origin, own }, inserted);
       if (!inserted.own) checkFoundRow(branch, own, (await rows.readStored(own))?.reason);
       return await work({ origin, own, why: skipReason(branch.op, inserted), rows });
     } catch (error) {

@@ -35,7 +35,7 @@ import {
   ROLLBACK,
   skipReason,
 } from './rules.ts';
-import { checkFoundRow, lostRecordError, runInSequence } from './sequence.ts';
+import { checkFoundRow, lostRecordError, reusedGidError, runInSequence } from './sequence.ts';
 
 const DAY_SECONDS = 86_400;
 const EXPIRY_SECONDS = 7 * DAY_SECONDS;
@@ -155,11 +155,13 @@ export class RedisBarrier {
     const needsRecord = branch.hints.ids.includes(own.barrierId) || this.#mayHaveExpired(branch);
     const adjustment = { needsRecord, ...call };
     if (!Number.isSafeInteger(amount)) throw new UsageError(`${amount} is not an integer amount`);
+    if (branch.hints.isReused && (await this.#wouldUndo(call))) throw reusedGidError(branch);
     const reply = await this.#onServerOrCluster(() =>
       this.#isCluster ? this.#adjustInCluster(adjustment) : this.#adjustOnSingleServer(adjustment),
     );
     if (reply === 'LOST') throw lostRecordError(branch, call);
-    if (needsRecord) this.#unexpired.add(branch);
+    // A compensation's own record can outlive those of the action's later calls.
+    if (needsRecord && (origin === undefined || reply !== 'REPEATED')) this.#unexpired.add(branch);
     if (reply === 'FAILURE') throw new FailureError(`the amount at ${key} does not suffice`);
     const inserted = { own: reply !== 'REPEATED', origin: reply === 'EMPTY' };
     const why = skipReason(own.op, inserted);
@@ -169,6 +171,13 @@ export class RedisBarrier {
       checkFoundRow(branch, own, ACTION_REFUSED);
     }
     return { kind: 'skipped', why };
+  }
+
+  async #wouldUndo({ origin, own }: BarrierRows): Promise<boolean> {
+    const read = (row: BarrierRow) =>
+      this.#onServerOrCluster(() => this.#setIfAbsent(keyOf(row), ''));
+    const done = origin && (await read(origin));
+    return (done ?? ROLLBACK) !== ROLLBACK && (await read(own)) === null;
   }
 
   #mayHaveExpired(branch: Branch): boolean {

@@ -10,6 +10,7 @@
 //        redelivered as a whole.
 //   BS2. A pivot's refusal is stored before the handler sees it, so no other attempt takes effect.
 //   BS3. A call that misses a record which it was told to expect fails, and records nothing.
+//   BS4. So does a compensation that would undo something under a reused gid.
 
 import type { Branch } from '../branch.ts';
 import { FailureError, messageOf, UsageError } from '../errors.ts';
@@ -105,11 +106,17 @@ function transactPivot<T>(branch: Branch, call: BarrierCall<T>, rows: BarrierRow
   }
 }
 
-/** Throws if the call had to insert a row that was on record, which rolls the insert back (BS3). */
-export function checkNotLost(branch: Branch, rows: BarrierRows, inserted: InsertResult): void {
+/** Throws if the rows that the call has found cannot be trusted, which rolls it back (BS3, BS4). */
+export function checkAgainstHints(branch: Branch, rows: BarrierRows, inserted: InsertResult): void {
   const isMissing = inserted.own && (rows.origin === undefined || inserted.origin);
   if (isMissing && branch.hints.ids.includes(rows.own.barrierId))
     throw lostRecordError(branch, rows);
+  if (branch.hints.isReused && inserted.own && !isMissing) throw reusedGidError(branch);
+}
+
+export function reusedGidError(branch: Branch): Error {
+  const message = `the gid ${branch.gid} was used before, so the action on record may belong to the earlier workflow. This ${branch.op} was not run. Settle the step by hand, and use "assent txn resolve"`;
+  return failRequest(branch, new Error(message));
 }
 
 /** Fails the request even if the handler catches the error. */

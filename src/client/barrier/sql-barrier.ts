@@ -16,7 +16,7 @@ import {
   refusalRows,
   skipReason,
 } from './rules.ts';
-import { checkFoundRow, checkNotLost } from './sequence.ts';
+import { checkAgainstHints, checkFoundRow } from './sequence.ts';
 
 /** One connection, for one transaction at a time. */
 export interface SqlSession<Connection> extends ResultRows<Connection> {
@@ -58,7 +58,7 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
     return await inTransaction(await this.#connect(), async (session) => {
       const originInserted = origin !== undefined && (await session.insert(origin));
       const inserted = { origin: originInserted, own: await session.insert(own) };
-      checkNotLost(branch, { origin, own }, inserted);
+      checkAgainstHints(branch, { origin, own }, inserted);
       if (origin !== undefined && !inserted.origin) await session.checkDuplicate?.(origin);
       if (!inserted.own) {
         await session.checkDuplicate?.(own);

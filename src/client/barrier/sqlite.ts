@@ -26,7 +26,7 @@ import {
   type SkipReason,
   skipReason,
 } from './rules.ts';
-import { checkFoundRow, checkNotLost, runInSequence } from './sequence.ts';
+import { checkAgainstHints, checkFoundRow, runInSequence } from './sequence.ts';
 import {
   type BarrierStatements,
   barrierStatements,
@@ -138,7 +138,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       this.#database.exec(`SAVEPOINT ${SAVEPOINT}`);
       const originInserted = origin !== undefined && this.#insert(origin);
       const inserted = { origin: originInserted, own: this.#insert(own) };
-      checkNotLost(branch, { origin, own }, inserted);
+      checkAgainstHints(branch, { origin, own }, inserted);
       if (!inserted.own) checkFoundRow(branch, own, this.#readReason(own));
       const result = work(skipReason(branch.op, inserted), { origin, own });
       if (!this.#isStillOpen()) throw endedEarlyError();

@@ -72,6 +72,9 @@ export interface Step {
 
 type CompensationOptions = NonNullable<CallStep['compensate']>;
 
+/** As in the cluster, which does not see the payload of a call without a key. */
+const PLACEHOLDER_AS_KEY =
+  /(?:key|id|token|nonce|ref|reference|number|no)"\s*:\s*"[^"]*\{idempotency_key\}/i;
 const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
   url: true,
   payload: true,
@@ -209,6 +212,10 @@ function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFie
   if (idempotency === undefined) {
     if (encoding !== undefined) throw new UsageError("encoding needs idempotency: 'key'");
     if (outcome !== undefined) throw new UsageError("outcome needs idempotency: 'key'");
+    if (keyInBody(payload) && PLACEHOLDER_AS_KEY.test(payload))
+      throw new UsageError(
+        'the payload has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text',
+      );
     return undefined;
   }
   if (options.trustAnyPage === true)

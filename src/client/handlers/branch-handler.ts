@@ -54,7 +54,7 @@ export function branchHandler(first: unknown, second?: unknown): BranchHandler {
       });
       return invalid.length === 0
         ? response
-        : badRequest(400, `invalid payload: ${invalid.join()}`);
+        : { ...badRequest(400, `invalid payload: ${invalid.join()}`), headers: response.headers };
     },
   };
 }

@@ -9,6 +9,8 @@
 //        Its gid can be used again, but the new family then records no step with a key.
 //   GR3. The response for a remembered gid is an error without a code, which no client takes for a
 //        result or for "nothing happened". The request's content can no longer be compared.
+//   GR4. Compensations under a reused gid say so, and a barrier then undoes nothing: it may have
+//        skipped the step, whose effect belongs to the first workflow.
 
 import { isDurable, outcomeOf, stepsOf } from '../patterns/index.ts';
 import {
@@ -70,8 +72,10 @@ const REUSED_WITH_KEY = error(
 /** A new transaction whose gid has a `reusable` tombstone, or why it is refused (GR2). */
 export function withReusedGid(created: Transaction): Transaction | OperationResult {
   const { definition, state } = created;
-  if (definition.type === 'workflow')
-    return { definition, state: { ...state, lineage: { hasReusedGid: true } } };
+  if (definition.type === 'workflow') {
+    const lineage = { hasReusedGid: true, sharesBarrierRows: true } as const;
+    return { definition, state: { ...state, lineage } };
+  }
   const steps = definition.options.extensions?.steps ?? [];
   return steps.some(({ provider }) => isNewToService(provider)) ? REUSED_WITH_KEY : created;
 }
@@ -94,6 +98,14 @@ export function familyFlagsOf(workflow: Transaction): Lineage | undefined {
   const { hasReusedGid } = workflow.state.lineage ?? {};
   const reuse = hasReusedGid && { hasReusedGid };
   return usesKeys(workflow) ? { hasUsedKeys: true, ...reuse } : reuse;
+}
+
+/** What a workflow passes on to the child or the next run with that gid. */
+export function inheritedFlagsOf(workflow: Transaction, gid: string): Lineage | undefined {
+  const { gid: own, lineage } = workflow.state;
+  const flags = familyFlagsOf(workflow);
+  const isDerived = gid === own || gid.startsWith(own + GENERATION_SEPARATOR);
+  return isDerived && lineage?.sharesBarrierRows ? { ...flags, sharesBarrierRows: true } : flags;
 }
 
 /** Writes the tombstone of a finished transaction, if it needs one (GR1, GR2). */

@@ -5,6 +5,8 @@
 //   BH1. A barrier is told to expect only records that a receipt has listed. So a compensation stays
 //        empty where the action used no barrier, or fewer calls of it.
 //   BH2. Where a record may exist that no receipt lists, the barrier is told how old it may be.
+//   BH3. A service that knows no receipts, and rejects a hint as an unknown parameter, is called
+//        without it. A header would not do, because many handlers give a barrier only the URL.
 
 import {
   type Attempt,
@@ -20,6 +22,10 @@ import { isCompensation } from './row-kinds.ts';
 
 /** A lesser age is not sent, so that ordinary retries have exactly dtm's parameters. */
 const AGE_MS_MIN = 3_600_000;
+
+/** How validators reject a parameter, and how a barrier fails on a hint. */
+const REJECTIONS: readonly unknown[] = ['http_400', 'http_422'];
+const BARRIER_ERROR = 'http_500';
 
 interface Records {
   readonly ids?: string;
@@ -38,13 +44,43 @@ export function barrierHintsOf(
   const isPivot = call?.isPivot === true && call.deduplication !== undefined;
   if (records === undefined && !isPivot) return undefined;
   const { ids = '', sinceMs = nowMs } = records ?? {};
-  const isOld = nowMs - sinceMs >= AGE_MS_MIN;
-  if (!isOld && ids === '' && !isPivot) return undefined;
+  const oldMs = sinceMs + AGE_MS_MIN;
+  const isOld = nowMs >= oldMs && !rejectsHints(transaction, row, oldMs);
+  const isReused = mayUndoEarlierWorkflow(transaction, row) && !rejectsHints(transaction, row, 0);
+  if (!isOld && ids === '' && !isPivot && !isReused) return undefined;
   return {
     ...(isOld && { barrier_age: String(Math.ceil((nowMs - sinceMs) / 1_000)) }),
     ...(ids !== '' && { barrier_ids: ids }),
     ...(isPivot && { barrier_pivot: '1' }),
+    ...(isReused && { barrier_reused: '1' }),
   };
+}
+
+/** See execution/gid-reuse.ts GR4. */
+function mayUndoEarlierWorkflow({ definition, state }: Transaction, row: number): boolean {
+  return state.lineage?.sharesBarrierRows === true && isCompensation(definition.branches[row]?.op);
+}
+
+/**
+ * BH3, for a hint that is sent from `fromMs` on. The first response decides, so that a gateway's
+ * later 400 does not overrule a barrier's error.
+ */
+function rejectsHints(transaction: Transaction, row: number, fromMs: number): boolean {
+  const { branches } = transaction.state;
+  const [own, action] = [branches[row], branches[actionRowOf(transaction, row)]];
+  if (hasReceipt(own) || hasReceipt(action)) return false;
+  const first = attemptsOf(own)
+    .map(({ atMs, error }) => (atMs >= fromMs ? error?.kind : undefined))
+    .find((kind) => kind === BARRIER_ERROR || REJECTIONS.includes(kind));
+  return REJECTIONS.includes(first);
+}
+
+function attemptsOf(progress: BranchProgress | undefined): readonly Attempt[] {
+  return progress?.firstAttempts.concat(progress.lastAttempts) ?? [];
+}
+
+function hasReceipt(progress: BranchProgress | undefined): boolean {
+  return [progress?.details, ...attemptsOf(progress)].some((one) => one?.receipt !== undefined);
 }
 
 /** A compensation depends on the records of its action, and a repeat on its own. */
@@ -64,7 +100,7 @@ function recordsFor(transaction: Transaction, row: number): Records | undefined 
 function recordsOf(transaction: Transaction, row: number, isUndone: boolean): Records | undefined {
   const progress = transaction.state.branches[row];
   if (progress === undefined || transaction.definition.branches[row]?.url === '') return undefined;
-  const attempts = progress.firstAttempts.concat(progress.lastAttempts);
+  const attempts = attemptsOf(progress);
   const final = finalReceiptOf(progress);
   const listed = [final, ...attempts.map(({ receipt }) => receipt)].flatMap(idsIn);
   const ids = [...new Set(listed)].sort().join('.');

@@ -27,6 +27,8 @@ export interface Lineage {
   readonly hasUsedKeys?: true | undefined;
   /** Barriers may know the gid of this workflow, or of a relative, from an earlier workflow. */
   readonly hasReusedGid?: true | undefined;
+  /** That holds for its own gid, so a barrier's record of its step may be the earlier workflow's. */
+  readonly sharesBarrierRows?: true | undefined;
   /** This is the record of an earlier run of the workflow with that gid. */
   readonly runOf?: string | undefined;
   /**

@@ -7,41 +7,51 @@ import { isReadableJson, isRefusedByBody, parsedValueAt, verdictByField } from '
 import type { Attempt, LookupRule, ProviderRefusal } from './types.ts';
 
 const NOT_FOUND = [404];
-/** Where APIs put an error's code. Gateways send a sentence, or repeat the status. */
+/** Where APIs put an error's code. */
 const CODE_POINTERS = [
   '/error/code',
   '/errors/0/code',
+  '/details/0/issue',
   '/code',
   '/errorCode',
   '/error_code',
   '/name',
   '/error',
 ];
-const CODE = /^[a-z][\w.-]*$/i;
-const GATEWAY_CODE =
-  /^(?:not.?found|bad.?request|forbidden|gone)?.?(?:error|exception)?$|rout(?:e|ing)|path|url|endpoint|deployment|upstream|gateway|host|service/i;
+const SUBJECT =
+  '(?:charge|payment(?:intent)?|payout|transfer|refund|transaction|order|invoice|booking|reservation|shipment|subscription|idempotencykey)';
+/**
+ * The codes which say that the operation does not stand, without their separators. Gateways and
+ * frameworks have too many codes to exclude, and some call a missing route `ResourceNotFound`.
+ */
+const ABSENCE_CODES = [
+  /^(?:resourcemissing|invalidresourceid|nosuchrequest)$/i,
+  new RegExp(`^(?:(?:no|nosuch|unknown)${SUBJECT}|${SUBJECT}(?:notfound|doesnotexist))$`, 'i'),
+  new RegExp(`^${SUBJECT}?already(?:refunded|reversed|voided|cancell?ed|deleted)$`, 'i'),
+];
+const ERROR_STATUS = /^(?:[45]\d\d|error|unknown|.*not.?found)$/i;
 /** The members in which searches have their matches, or the number of them. */
 const MATCHES = /^(?:data|results?|found|exists|count|total.?(?:count|items|results|size))$/i;
 const ID = /^id$/i;
 const ENVELOPE_DEPTH_MAX = 3;
 
-/** A plain error status matches only with an error code of the provider's own. */
+/** A plain error status matches only with an error code that no gateway sends. */
 export function isListedResponse(
   listed: readonly ProviderRefusal[],
   status: number,
   body: string,
 ): boolean {
   return listed.some((one) => {
-    if (typeof one === 'number') return one === status && (status < 300 || hasErrorCode(body));
+    if (typeof one === 'number') return one === status && (status < 300 || hasAbsenceCode(body));
     return one.status === status && (!('path' in one) || isRefusedByBody(one, body));
   });
 }
 
-function hasErrorCode(body: string): boolean {
+function hasAbsenceCode(body: string): boolean {
   if (!isReadableJson(body)) return false;
   const codes = CODE_POINTERS.map((pointer) => parsedValueAt(body, pointer));
-  const code = codes.find((one) => typeof one === 'string');
-  return code !== undefined && CODE.test(code) && !GATEWAY_CODE.test(code);
+  const code = codes.find((one) => typeof one === 'string')?.replaceAll(/[_.-]/g, '') ?? '';
+  return ABSENCE_CODES.some((pattern) => pattern.test(code));
 }
 
 /** `failure`: the provider does not have the action, or has declined it. */
@@ -70,7 +80,22 @@ export function lookupResult({ result }: LookupRule, body: string): string {
 function hasResult({ found, result }: LookupRule, body: string): boolean {
   const value = parsedValueAt(body, result ?? '');
   if (result !== undefined) return !isEmpty(value);
-  return found !== undefined || (typeof value === 'object' && !mayBeEmptySearch(value, 0));
+  if (found !== undefined) return true;
+  return typeof value === 'object' && !mayBeEmptySearch(value, 0) && !reportsError(value ?? {});
+}
+
+/** Some APIs send their errors with the status 200. */
+function reportsError(body: object): boolean {
+  return Object.entries(body).some(([name, one]: [string, unknown]) => {
+    if (/^(?:errors?|fault)$/i.test(name)) return !isEmpty(one);
+    if (one === false) return /^(?:ok|success|status)$/i.test(name);
+    const isScalar = typeof one === 'string' || typeof one === 'number';
+    return (
+      isScalar &&
+      /^(?:status|(?:status|error)?_?code)$/i.test(name) &&
+      ERROR_STATUS.test(String(one))
+    );
+  });
 }
 
 function isEmpty(value: unknown): boolean {

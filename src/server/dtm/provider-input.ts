@@ -35,6 +35,10 @@ const LOOKUP_FIELDS = ['url', 'settle_ms', 'found', 'not_found', 'result', 'outc
 const DURATION_MS_MIN = 1_000;
 const DURATION_MS_MAX = 3_650 * 86_400_000;
 const CALL_BYTES_MAX = 8 * 1024;
+const PLACEHOLDER_BYTES = Buffer.from(`{${KEY_PLACEHOLDER}}`);
+/** Only members that name a key count, so that no customer's free text can block a step. */
+const PLACEHOLDER_AS_KEY =
+  /(?:key|id|token|nonce|ref|reference|number|no)"\s*:\s*"[^"]*\{idempotency_key\}/i;
 const HEADER_NAME = /^[A-Za-z][\w-]{0,63}$/;
 const RESERVED_HEADER =
   /^(?:assent-.*|accept.*|content-.*|proxy-.*|authorization|connection|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade|user-agent)$/i;
@@ -118,6 +122,15 @@ export function withKeyInBody(
 ): ProviderCall {
   if (call.deduplication !== undefined) return call;
   return payloads.some(hasKeyPlaceholder) ? { ...call, isKeyInBody: true } : call;
+}
+
+/** For the payload of a step without a key. Workers check their own calls. @throws InvalidRequestError */
+export function checkNeedsNoKey(payload: Uint8Array, field: string): void {
+  const bytes = Buffer.isBuffer(payload) ? payload : Buffer.from(payload);
+  if (bytes.includes(PLACEHOLDER_BYTES) && PLACEHOLDER_AS_KEY.test(bytes.toString()))
+    throw new InvalidRequestError(
+      `${field} has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text`,
+    );
 }
 
 function isKeyHeader(name: unknown): name is string {

@@ -18,7 +18,7 @@ import { InvalidRequestError } from '../listener/errors.ts';
 import { extensionsOf, isOptionsHeader } from './extension-input.ts';
 import { checkBytes, checkEmbeddedJson, type InputLimits } from './input-limits.ts';
 import type { JsonObject, RawStep } from './json-body.ts';
-import { checkPivotRules, withPayloadsChecked } from './provider-input.ts';
+import { checkNeedsNoKey, checkPivotRules, withPayloadsChecked } from './provider-input.ts';
 import {
   checkBranchHeaders,
   checkBranchUrl,
@@ -128,6 +128,9 @@ export class TransactionInputs {
       checkPivotRules(extensions);
       options.extensions = withPayloadsChecked(extensions, payloads);
     }
+    payloads.forEach((payload, at) => {
+      if (extensions?.steps?.[at]?.provider === undefined) checkNeedsNoKey(payload, 'a payload');
+    });
     const input: TransactionInput = {
       gid,
       type,

@@ -23,6 +23,7 @@ import { childGidOf, type ParentRun } from './child-gid.ts';
 import { checkBytes, type InputLimits } from './input-limits.ts';
 import { parseJson, wrongType } from './json-body.ts';
 import {
+  checkNeedsNoKey,
   checkObjectPayload,
   unkeyedPivotOf,
   withKeyInBody,
@@ -448,7 +449,10 @@ function childOf(
 function compensationOf(event: JsonFields, limits: InputLimits): Compensation {
   const undo = event.nested('compensation');
   const [url, payload] = [urlOf(undo), undo.text('payload', limits.transactionBytesMax)];
-  if (!undo.has('idempotency')) return { url, payload };
+  if (!undo.has('idempotency')) {
+    checkNeedsNoKey(Buffer.from(payload), undo.pathOf('payload'));
+    return { url, payload };
+  }
   const provider = undo.read((raw, path) => workflowCompensationOf(raw, path, url));
   if (provider.encoding === 'form' || provider.inputs !== undefined)
     checkObjectPayload(payload, undo.pathOf('payload'));

@@ -121,6 +121,17 @@ export const BARRIERS: Cases = {
     expect(await effects()).toEqual(['action']);
   },
 
+  async 'a compensation under a reused gid undoes nothing'(s) {
+    const { send, effects } = await bank(s);
+    await send('call', 'action');
+    expect(await send('call', 'compensate', { barrier_reused: '1' })).toMatchObject({
+      status: 500,
+    });
+    const empty = { branch_id: '02', barrier_reused: '1' } as const;
+    expect(await send('call', 'compensate', empty)).toMatchObject({ status: 200 });
+    expect(await effects()).toEqual(['action']);
+  },
+
   async "a pivot's refusal also refuses a delayed attempt"(s) {
     const { app, send, effects } = await bank(s);
     s.services.on('handler', instruct({ fail: 'no funds' }), OK);

@@ -54,6 +54,14 @@ export const KEYS: Cases = {
     expect(s.services.payloads('refund')).toEqual([{ key: keys[2], charge: 'c1' }]);
   },
 
+  async 'a call without a key does not send the placeholder as its key'(s) {
+    const payload = { requestId: '{idempotency_key}' };
+    const run = await s.run([s.call('ship'), s.bareCall('charge', { payload })]);
+    const error = await s.until(async () => (await run.status()).error || undefined);
+    expect(error).toContain('has no idempotency');
+    expect(s.services.payloads('charge')).toEqual([]);
+  },
+
   async 'a repeat has the same key and request, and no branch in its query'(s) {
     const provider = providerOf(s);
     s.services.on('charge', provider.losing(), provider.losing(UNAVAILABLE), provider.serve);

@@ -10,6 +10,7 @@ export interface BranchIds {
   readonly op?: string;
   readonly barrier_ids?: string;
   readonly barrier_pivot?: '1';
+  readonly barrier_reused?: '1';
 }
 
 export function branchRequest(app: App, route: Route, ids: BranchIds, text = '{}'): Request {

@@ -5,6 +5,7 @@ import { VERSION_GATES } from '../../../src/engine/operations/version-gates.ts';
 import { providerRequestOf } from '../../../src/engine/patterns/index.ts';
 import {
   EVIDENCE_VERSION,
+  isListedResponse,
   type LookupRule,
   lookupVerdict,
   type ProviderCall,
@@ -26,6 +27,19 @@ it.each([
   '{"error":{"code":"DEPLOYMENT_NOT_FOUND"}}',
   '{"code":"not_found"}',
   '{"error":"no_such_route"}',
+  '{"message":"Not Found"}',
+  '{"code":5,"message":"Not Found","details":[]}',
+  '{"fault":{"detail":{"errorcode":"messaging.adaptors.http.flow.ApplicationNotFound"}}}',
+  '{"message":"Route GET:/charges/1 not found","error":"Not Found","statusCode":404}',
+  '{"statusCode":404,"code":"FST_ERR_NOT_FOUND","error":"Not Found"}',
+  '{"code":"ResourceNotFound","message":"/charges/1 does not exist"}',
+  '{"error":{"code":"OperationNotFound"}}',
+  '{"error":"NoResourceFoundException"}',
+  '{"name":"RESOURCE_NOT_FOUND"}',
+  '{"error_code":"APIG.0101"}',
+  '{"code":"unimplemented"}',
+  '{"code":"payment_service_not_found"}',
+  '{"code":"merchant_not_found"}',
 ])('a 404 with %j proves nothing, unless the rule vouches for it', (body) => {
   expect(lookupVerdict({}, 404, body)).toBe('unknown');
   expect(lookupVerdict({ notFound: [404] }, 404, body)).toBe('unknown');
@@ -43,6 +57,11 @@ it.each([
   '{"total":0}',
   '{"hits":{"hits":[]}}',
   '{"found":false}',
+  '{"error":{"code":"resource_missing"}}',
+  '{"id":1,"errors":[{"message":"timeout"}]}',
+  '{"success":false,"message":"no such payout"}',
+  '{"status":"NOT_FOUND"}',
+  '{"statusCode":404,"body":"none"}',
 ])('a 200 with %j is no success', (body) => {
   expect(lookupVerdict({}, 200, body)).toBe('unknown');
 });
@@ -52,7 +71,9 @@ const MISSING = '{"error":{"code":"resource_missing"}}';
 
 it.each<[LookupRule, number, string, string]>([
   [{}, 404, MISSING, 'failure'],
-  [{}, 404, '{"name":"RESOURCE_NOT_FOUND"}', 'failure'],
+  [{}, 404, '{"name":"RESOURCE_NOT_FOUND","details":[{"issue":"INVALID_RESOURCE_ID"}]}', 'failure'],
+  [{}, 404, '{"errorCode":"PaymentNotFound"}', 'failure'],
+  [{}, 200, '{"id":"ch_1","error":null,"errors":[],"success":true}', 'success'],
   [{}, 200, '{"id":"ch_1","refunds":[]}', 'success'],
   [{}, 200, '{"payment":{"id":"p1","fees":[]}}', 'success'],
   [{ notFound: [] }, 404, MISSING, 'unknown'],
@@ -99,4 +120,12 @@ it.each<[ProviderCall, boolean]>([
     { kind: 'changeWorkflow', gid: 'g', change: { checkpoint }, rowsMax: 100 },
   ] as const)
     expect(gates.some(({ isUsedBy }) => isUsedBy(request))).toBe(isGated);
+});
+
+it.each([
+  ['charge_already_refunded', true],
+  ['balance_insufficient', false],
+  ['charge_already_captured', false],
+])('a plain 400 with the code %s means "already undone": %s', (code, isUndone) => {
+  expect(isListedResponse([400], 400, JSON.stringify({ error: { code } }))).toBe(isUndone);
 });

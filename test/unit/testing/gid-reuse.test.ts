@@ -194,3 +194,25 @@ it('remembers a saga with a gidRetention, and rejects one of zero', async () => 
   await skipDays(2);
   await expect(submit('9d')).rejects.toMatchObject({ ending: 'succeeded' });
 });
+
+it.each<[string, (flow: Flow) => Promise<unknown>]>([
+  ['g', credit],
+  ['g~c', (flow) => flow.executeChild('c', crediting, undefined)],
+])('GR4: the rollback of %s tells the barrier that its gid is reused', async (_, first) => {
+  let isTrial = true;
+  const { cluster, start, calls } = await shop(async (flow) => {
+    await first(flow);
+    if (!isTrial) await charge(flow);
+  });
+  const marks: (string | null)[] = [];
+  cluster.serve('http://wallet/debit', ({ url }: Request) => {
+    marks.push(new URL(url).searchParams.get('barrier_reused'));
+    return Response.json({});
+  });
+  isTrial = false;
+  const handle = await start();
+  await cluster.skip('1m');
+  await cluster.run(handle.cancel());
+  await cluster.skip('1h');
+  expect([calls('/charges'), marks]).toEqual([0, ['1']]);
+});

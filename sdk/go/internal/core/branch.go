@@ -14,6 +14,7 @@ type Branch struct {
 	// These are set by [WithHints].
 	recordedIDs string
 	isPivot     bool
+	isReused    bool
 }
 
 // Incoming returns the branch of one request.

@@ -21,6 +21,7 @@ const (
 // WithHints adds the cluster's hints, which parameter returns by name.
 func WithHints(branch Branch, parameter func(name string) string) Branch {
 	branch.recordedIDs, branch.isPivot = parameter("barrier_ids"), parameter("barrier_pivot") == "1"
+	branch.isReused = parameter("barrier_reused") == "1"
 	return branch
 }
 
@@ -31,6 +32,9 @@ func WasRecorded(branch *Branch, barrierID string) bool {
 
 // IsPivot reports whether a refusal must block delayed attempts, because no compensation will.
 func IsPivot(branch *Branch) bool { return branch.isPivot }
+
+// IsReused reports whether the record of the action may be that of an earlier workflow with this gid.
+func IsReused(branch *Branch) bool { return branch.isReused }
 
 // Receipt is final after [Scope.End].
 func (s *Scope) Receipt() string {

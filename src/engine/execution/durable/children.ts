@@ -26,7 +26,7 @@ import {
 } from '../../transaction/index.ts';
 import { buildTransaction, load, type OperationContext } from '../creation.ts';
 import { forceStopped } from '../force-stop.ts';
-import { familyFlagsOf } from '../gid-reuse.ts';
+import { inheritedFlagsOf } from '../gid-reuse.ts';
 import { restoredStartOf } from '../keys.ts';
 import { isParked } from '../parking.ts';
 import { isHeld, mayBeUncommitted, withHold } from '../uncertain.ts';
@@ -128,7 +128,7 @@ function newChild(
   draft.planCallback(timeMs);
   draft.state.lineage = {
     ...created.state.lineage,
-    ...familyFlagsOf(parent),
+    ...inheritedFlagsOf(parent, start.gid),
     parent: { gid, branchId: branches[row]?.branchId ?? '', depth: depthOf(parent) + 1 },
     startMs: timeMs - aheadOfWallMs,
     restored: restoredStartOf(context.state, parent, row),

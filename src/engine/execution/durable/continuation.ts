@@ -31,7 +31,7 @@ import {
   withRows,
 } from '../../transaction/index.ts';
 import type { OperationContext } from '../creation.ts';
-import { familyFlagsOf } from '../gid-reuse.ts';
+import { inheritedFlagsOf } from '../gid-reuse.ts';
 import { restoredStartOf } from '../keys.ts';
 import { consumedSignalsOf, repeatableNameOf } from './signal-slots.ts';
 
@@ -92,7 +92,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
       repairs: undefined,
       lease: state.lease && { ...state.lease, untilMs: 0 },
       lineage: {
-        ...familyFlagsOf(ended),
+        ...inheritedFlagsOf(ended, state.gid),
         parent: state.lineage?.parent,
         isOrphan: state.lineage?.isOrphan,
         isPastPivot: pivotStateOf(state) === 'passed' || undefined,

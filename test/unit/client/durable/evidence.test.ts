@@ -88,6 +88,19 @@ describe.each([
     expect(paid).toEqual(['', hints]);
   });
 
+  it.each<[string, ResponseInit[], string[]]>([
+    ['rejects the parameter', [{ status: 400 }, { status: 503 }], ['old', '', '']],
+    ['has failed on it', [{ status: 500 }, { status: 400 }], ['old', 'old', 'old']],
+    ['sends receipts', [{ status: 400, ...receipt('none') }], ['old', 'old']],
+  ])('BH3: the ages for a service that %s', async (_, replies, hints) => {
+    const at = await world();
+    hintsAt(at, SHIP, { status: 425 }, { status: 409 });
+    const undone = hintsAt(at, UNDO, ...replies);
+    await start(at);
+    await at.cluster.skip('12h');
+    expect(undone).toEqual(hints);
+  });
+
   it('no record is expected of an action that an operator has marked as done', async () => {
     const at = await world();
     at.answers.set('/pay', status(502)).set('/ship', status(409));
@@ -126,4 +139,37 @@ it('code reports its barrier calls, and gets the hints in its branch', async () 
   });
   await at.cluster.ended('g');
   expect(seen).toMatchObject([{ isPivot: true }, { isPivot: false, ids: ['01'] }]);
+});
+
+describe('a step without a key', () => {
+  const payload = { idempotency_key: '{idempotency_key}' };
+
+  it('is rejected in a saga if the placeholder would be its key, but not in free text', async () => {
+    const { cluster } = await world();
+    const submit = (body: object) =>
+      cluster.run(
+        cluster.client
+          .saga({ gid: 'g' })
+          .add({ action: PAY, compensate: '', payload: { ...body } })
+          .submit(),
+      );
+    await expect(submit(payload)).rejects.toThrow('has no idempotency');
+    await submit({ note: '{idempotency_key}' });
+    expect(await cluster.ended('g')).toMatchObject({ status: 'succeed' });
+  });
+
+  it.each([{ payload }, { compensate: { url: UNDO, payload } }])(
+    'is not sent by a workflow with %j',
+    async (options) => {
+      const at = await world();
+      const paid = hintsAt(at, PAY);
+      await begun(at, async (flow) => {
+        await flow.call('ship', { url: SHIP });
+        await flow.call('pay', { url: PAY, ...options });
+      });
+      await at.cluster.skip('1m');
+      expect(paid).toEqual([]);
+      expect((await at.cluster.client.query('g'))?.lastError).toContain('has no idempotency');
+    },
+  );
 });
