@@ -58,6 +58,10 @@ interface Attempted extends Started {
   readonly retry?: { readonly maxAttempts?: number; readonly initialMs?: number };
   readonly optional?: boolean;
   readonly timeoutMs?: number;
+  readonly pivot?: true;
+  /** The pivot's service or code uses a barrier. */
+  readonly barrier?: true;
+  readonly readOnly?: true;
   readonly idempotency?: {
     readonly header?: string;
     readonly lifetimeMs?: number;
@@ -81,7 +85,6 @@ export interface CallStatement extends Attempted {
   /** Whether the response is recorded and returned. */
   readonly result?: boolean;
   readonly method?: 'PUT';
-  readonly pivot?: true;
   readonly headers?: Texts;
   readonly encoding?: 'form';
   readonly refusedBy?: readonly Refusal[];
@@ -131,6 +134,8 @@ export type Step =
       readonly key?: string;
       readonly timeoutMs?: number;
     })
+  /** The result lists the data of the queued signals. */
+  | (Awaited & { readonly do: 'closeSignal'; readonly signal: string })
   | (Awaited & {
       readonly do: 'fanOut';
       readonly workflow: string;
@@ -240,6 +245,7 @@ export interface Commands {
     id?: string;
     viaWorker?: boolean;
   };
+  /** Its value is `accepted`, `pending` or `too_late`. */
   readonly cancel: Addressed & { reason: string; viaWorker?: boolean };
   /** Its value is a `Status`. */
   readonly status: Addressed;
@@ -276,6 +282,7 @@ export interface Status {
   readonly committed: readonly string[];
   /** Counts from 1. */
   readonly generation: number;
+  readonly untakenSignals: readonly { name: string; count: number; rejected: number }[];
 }
 
 export interface SagaEnd {
@@ -307,6 +314,7 @@ export interface Problem {
   readonly cause?: 'failed' | 'refused' | 'exhausted' | 'cancelled' | 'timeout' | 'stopped';
   readonly reason?: string;
   readonly committed?: readonly string[];
+  readonly effects?: readonly { gid: string; step: string; state: 'done' | 'in_doubt' }[];
 }
 
 export interface CommandResponse {

@@ -6,6 +6,7 @@ import { DEPLOYS } from './deploys.ts';
 import { FAILOVER } from './failover.ts';
 import { KEYS } from './keys.ts';
 import { PATTERNS } from './patterns.ts';
+import { PIVOTS } from './pivots.ts';
 import { REPLAY } from './replay.ts';
 import { RESPONSES } from './responses.ts';
 import { ROLLBACKS } from './rollbacks.ts';
@@ -25,6 +26,7 @@ const GROUPS = {
   children: CHILDREN,
   deploys: DEPLOYS,
   keys: KEYS,
+  pivots: PIVOTS,
   signatures: SIGNATURES,
   barriers: BARRIERS,
   responses: RESPONSES,

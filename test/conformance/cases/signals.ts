@@ -7,6 +7,7 @@ import { type Case, type Cases, GO, returns, variable, workflow } from '../lib/s
 
 const HOUR_MS = 3_600_000;
 const PLAN = { plan: { repeatable: true, isText: true } };
+const CLOSE: Statement = { do: 'closeSignal', name: 'rest', signal: 'plan' };
 
 function plan(name: string): Statement {
   return { do: 'wait', name, signal: 'plan' };
@@ -156,6 +157,60 @@ export const SIGNALS: Cases = {
     await run.signal('plan', 'free');
     await run.signal();
     expect(await run.result()).toEqual(['basic', 'pro', 'pro', 'free']);
+  },
+
+  async 'closing returns the valid ones of the queue, also in a replay, and refuses later senders'(
+    s,
+  ) {
+    const end: Statement = { do: 'wait', name: 'end', signal: 'end' };
+    const run = await s.run(
+      workflow([plan('a'), GO, CLOSE, end, returns('a', 'rest')], {
+        signals: { ...PLAN, end: {} },
+      }),
+    );
+    for (const name of ['basic', 'pro']) await run.signal('plan', name, { id: name });
+    expect(await s.node.repair(s.gid, 'signal', { name: 'plan', data: '5' })).toBe(true);
+    await run.signal('plan', 'free');
+    await run.signal();
+    await run.evict('end');
+    expect(await run.trySignal('plan', 'late')).toMatchObject({ problem: { kind: 'refused' } });
+    await run.signal('plan', 'pro', { id: 'pro' });
+    await run.signal('end');
+    expect(await run.result()).toEqual(['basic', ['pro', 'free']]);
+    expect((await run.status()).untakenSignals).toEqual([{ name: 'plan', count: 1, rejected: 1 }]);
+  },
+
+  async 'closing an empty queue lasts until the next run'(s) {
+    const first: Statement[] = [CLOSE, GO, { do: 'continueAsNew', value: variable('rest') }];
+    const run = await s.run(
+      workflow(
+        [
+          { do: 'if', value: variable('input'), equals: 1, yes: first },
+          plan('a'),
+          returns('input', 'a'),
+        ],
+        { signals: PLAN },
+      ),
+    );
+    await run.waiting();
+    expect(await run.trySignal('plan', 'early')).toMatchObject({ problem: { kind: 'refused' } });
+    await run.signal();
+    await run.until('continues', ({ generation }) => generation === 2);
+    await run.signal('plan', 'pro');
+    expect(await run.result()).toEqual([[], 'pro']);
+  },
+
+  async 'closing waits for code that can read a queued signal'(s) {
+    const body = [GO, CLOSE, returns('rest')];
+    const newer = workflow(body, { signals: { plan: { repeatable: true } } });
+    const run = await s.run(newer);
+    for (const data of ['basic', 5, 'pro']) await run.signal('plan', data);
+    await run.waiting();
+    await run.app.deploy([workflow(body, { signals: PLAN })]);
+    await run.signal();
+    await run.stuck(/plan/);
+    await run.app.deploy([newer]);
+    expect(await s.hurrying(run.result())).toEqual(['basic', 5, 'pro']);
   },
 
   async 'signals that no wait has taken go to the next run, in their order'(s) {

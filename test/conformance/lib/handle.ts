@@ -26,8 +26,8 @@ export class Handle {
     return this.app.try('signal', { ...this.address, signal, data });
   }
 
-  async cancel(reason = 'no longer wanted'): Promise<void> {
-    await this.app.do('cancel', { ...this.address, reason });
+  cancel(reason = 'no longer wanted'): Promise<unknown> {
+    return this.app.do('cancel', { ...this.address, reason });
   }
 
   async status(): Promise<Status> {

@@ -59,7 +59,7 @@ export class App {
         given.data,
         defined({ key: given.key, id: given.id }),
       ),
-    cancel: (given) => this.#handle(given).cancel(given.reason),
+    cancel: async (given) => (await this.#handle(given).cancel(given.reason)).state,
     status: async (given): Promise<Status> => {
       const {
         status,
@@ -67,8 +67,9 @@ export class App {
         error = '',
         committed = [],
         generation = 1,
+        untakenSignals = [],
       } = await this.#handle(given).status();
-      return { status, waitingFor, error, committed, generation };
+      return { status, waitingFor, error, committed, generation, untakenSignals };
     },
     result: (given) => this.#handle(given).result(),
     replay: async ({ workflows, gids }) => {

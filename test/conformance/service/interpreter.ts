@@ -63,10 +63,16 @@ function attemptOptionsOf({
   optional,
   timeoutMs,
   idempotency,
+  pivot,
+  barrier,
+  readOnly,
 }: CallStatement | CodeStatement) {
   return defined({
     retry: retry && defined({ maxAttempts: retry.maxAttempts, initialInterval: retry.initialMs }),
     optional,
+    pivot,
+    barrier,
+    readOnly,
     timeout: timeoutMs,
     idempotency:
       idempotency &&
@@ -161,6 +167,8 @@ class Interpreter {
           .waitFor(it.signal, options)
           .then((data) => (data === undefined ? 'timed out' : data));
       }
+      case 'closeSignal':
+        return flow.closeSignal(it.signal);
       case 'child': {
         const options = defined({ gid: it.gid, callback: it.callback, optional: it.optional });
         const child = workflowNamed(it.workflow, this.#workflows);
@@ -186,7 +194,6 @@ class Interpreter {
         trustAnyPage,
         outcome: field && { field },
       }),
-      ...defined({ pivot: it.pivot, barrier: it.pivot }),
       ...(compensate && {
         compensate: {
           ...this.#requestOf(compensate),

@@ -31,8 +31,8 @@ export function problemOf(error: unknown): Problem {
     isOutcomeUnknown: error instanceof DtmError && error.outcome === 'unknown',
   };
   if (error instanceof WorkflowFailedError) {
-    const { kind: cause, step, reason, committed } = error;
-    return { ...common, kind: 'workflowFailed', cause, step, reason, committed };
+    const { kind: cause, step, reason, committed, effects } = error;
+    return { ...common, kind: 'workflowFailed', cause, step, reason, committed, effects };
   }
   if (error instanceof StepRefusedError)
     return {

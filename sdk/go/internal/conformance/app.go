@@ -118,10 +118,10 @@ func (a *app) execute(ctx context.Context, name string, c command) (any, error) 
 		signal := signalOf[any](a.program.definitions[c.Workflow], c.Signal, c.Key)
 		return nil, signal.Send(ctx, handle, c.Data, when(c.ID != "", workflow.SignalID(c.ID)))
 	case "cancel":
-		return nil, handle.Cancel(ctx, c.Reason)
+		return handle.RequestCancel(ctx, c.Reason)
 	case "status":
 		s, err := handle.Status(ctx)
-		return object{"status": s.State, "waitingFor": s.WaitingFor, "error": s.Error, "committed": list(s.Committed), "generation": s.Generation}, err
+		return object{"status": s.State, "waitingFor": s.WaitingFor, "error": s.Error, "committed": list(s.Committed), "generation": s.Generation, "untakenSignals": list(s.UntakenSignals)}, err
 	case "result":
 		return handle.Result(ctx)
 	case "replay":

@@ -134,6 +134,8 @@ func (in *interpreter) execute(s statement) (result any, hasReturned bool, err e
 		err = in.await(s, func() (any, error) {
 			return workflow.FanOut(flow, s.Name, in.program.named(s.Workflow), s.Items, s.Concurrency)
 		})
+	case "closeSignal":
+		err = in.await(s, func() (any, error) { return in.closeSignal(s.Signal) })
 	case "await":
 		err = in.await(s, in.futures[s.Name].get)
 	default:
@@ -195,6 +197,15 @@ func (in *interpreter) start(s statement) future {
 	panic("unknown statement " + s.Do)
 }
 
+func (in *interpreter) closeSignal(name string) (any, error) {
+	if in.definition.Signals[name].IsText {
+		queued, err := signalOf[string](in.definition, name, "").Close(in.flow)
+		return list(queued), err
+	}
+	queued, err := signalOf[any](in.definition, name, "").Close(in.flow)
+	return list(queued), err
+}
+
 func (in *interpreter) stepOptions(s statement) []workflow.Option {
 	options := append(headerOptions(s.Headers),
 		workflow.Retry{MaxAttempts: s.Retry.MaxAttempts, InitialInterval: s.Retry.InitialMs.duration()},
@@ -203,7 +214,8 @@ func (in *interpreter) stepOptions(s statement) []workflow.Option {
 		when(s.Method != "", workflow.Method(s.Method)),
 		when(s.Encoding == "form", workflow.Form()),
 		when(s.Pivot, workflow.Pivot()),
-		when(s.Pivot, workflow.UsesBarrier()),
+		when(s.Barrier, workflow.UsesBarrier()),
+		when(s.ReadOnly, workflow.ReadOnly()),
 		when(s.TrustAnyPage, workflow.TrustAnyPage()))
 	if key := s.Idempotency; key != nil {
 		options = append(options, workflow.Idempotency{Header: key.Header, Lifetime: key.LifetimeMs.duration(), LookupURL: key.Lookup.URL, LookupRule: key.Lookup.LookupRule})

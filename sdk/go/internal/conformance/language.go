@@ -35,6 +35,8 @@ type statement struct {
 	}
 	Optional    bool
 	Pivot       bool
+	Barrier     bool
+	ReadOnly    bool
 	TimeoutMs   millis
 	Idempotency *idempotency
 	Compensate  *target

@@ -35,6 +35,7 @@ func problemOf(err error) object {
 	case errors.As(err, &failed):
 		problem["kind"], problem["cause"], problem["step"] = "workflowFailed", failed.Kind, failed.Step
 		problem["reason"], problem["committed"] = failed.Reason, list(failed.Committed)
+		problem["effects"] = list(failed.Effects)
 	case errors.As(err, &refused):
 		problem["kind"], problem["step"], problem["status"], problem["body"] = "stepRefused", refused.Step, refused.Status, refused.Body
 	case errors.As(err, &exhausted):
@@ -44,4 +45,4 @@ func problemOf(err error) object {
 }
 
 // list is [] in JSON, and never null.
-func list(names []string) []string { return append([]string{}, names...) }
+func list[T any](items []T) []T { return append([]T{}, items...) }
