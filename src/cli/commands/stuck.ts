@@ -70,13 +70,15 @@ export const STUCK_COMMAND = command({
       groupCount > groups.length && `and ${pluralize(groupCount - groups.length, 'smaller group')}`,
       view.next({
         'Explain one': gid && `txn explain ${operand(gid)}`,
+        'Resolve each one': errorKind === 'outcome_unknown' && 'txn resolve --help',
         'Pause the target': target !== null && hold === null && `target pause ${operand(target)}`,
         'Resume the target':
           target !== null &&
           hold === 'paused' &&
           `target resume ${operand(target)}${pathOption(pausedPath)}`,
         'If it was restored': errorKind === 'parked' && gid && `txn release ${operand(gid)}`,
-        'Once it is fixed': hold !== 'quarantine' && `txn retry ${filter}`,
+        'Once it is fixed':
+          hold !== 'quarantine' && errorKind !== 'outcome_unknown' && `txn retry ${filter}`,
       }),
     ];
   },

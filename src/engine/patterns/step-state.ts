@@ -17,6 +17,7 @@ import {
 } from '../transaction/index.ts';
 import { isCompensation, isDurable, isStep } from './row-kinds.ts';
 import { compensationsOfAnyLeader } from './saga-compensation.ts';
+import { graphOf, reachableFrom, stepOfRow } from './saga-view.ts';
 import { twoPhaseOf } from './two-phase-rows.ts';
 
 export type StepState =
@@ -151,9 +152,20 @@ function startRuleOf(transaction: Transaction): (row: number) => boolean {
   // A client or a worker runs the others' steps, as soon as they are recorded.
   if (type !== 'saga' && type !== 'msg') return () => true;
   if (type === 'msg') return () => status === 'submitted' || forced !== undefined;
-  if (status !== 'submitted') return (row) => branches[row - 1]?.isUndoRequired === true;
-  const reached = new Set(compensationsOfAnyLeader(transaction));
-  return (row) => reached.has(row - 1);
+  const reached =
+    status === 'submitted' ? new Set(compensationsOfAnyLeader(transaction)) : undefined;
+  const blocked = stepsBlockedByPivot(transaction);
+  return (row) =>
+    blocked?.has(stepOfRow(row)) !== true &&
+    (reached?.has(row - 1) ?? branches[row - 1]?.isUndoRequired === true);
+}
+
+/** No leader has started a step after a pivot that had no effect. */
+function stepsBlockedByPivot({ definition, state }: Transaction): ReadonlySet<number> | undefined {
+  const row = state.branches.findIndex(({ key }) => key?.call.isPivot === true);
+  const pivot = state.branches[row];
+  if (pivot === undefined || mayHaveEffect(keyedStateOf(pivot))) return undefined;
+  return reachableFrom(stepOfRow(row), graphOf(definition).successors);
 }
 
 function undoOf(transaction: Transaction, action: number, row: number): Undo {

@@ -262,6 +262,8 @@ function failingWait(transaction: Transaction, call: string, blocker: Blocker): 
     };
   }
   const { what, fix } = errorTexts(errorKind, blocker.target);
+  if (errorKind === 'outcome_unknown')
+    return { cause: 'failing', waitsFor: `${call}, which ${what}`, unblock: fix };
   return {
     cause: 'failing',
     waitsFor: `${call}, which ${what} at attempt ${attemptCount}`,

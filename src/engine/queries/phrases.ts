@@ -65,7 +65,7 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   outcome_unknown: [
     'has an unknown outcome, and cannot be repeated safely',
-    'an operator asks the provider, and records the outcome',
+    'an operator asks the provider, and records the outcome as succeeded, refused or not-done',
   ],
   nondeterminism: [
     'found that the code does not match the recorded steps',
@@ -106,7 +106,7 @@ const ROLLBACKS: readonly (readonly [RegExp, string])[] = [
   [/^cancelled/, 'it was cancelled'],
   [/^refused: /, 'a service refused it'],
   [/^exhausted: /, 'a step reached its retry limit'],
-  [/^failed: /, 'its program said so'],
+  [/^failed: /, 'its program or a child has failed'],
   [/^Not submitted within/, 'it was never submitted'],
 ];
 

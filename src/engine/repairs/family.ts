@@ -29,7 +29,7 @@ const RECORD_BYTES_MIN = 1_024;
 
 const EFFECT_TEXTS: Readonly<Record<FamilyMember['effect'], string>> = {
   'rolled-back': 'rolled back',
-  'may-roll-back': 'rolled back unless the failure is caught or a pivot succeeds',
+  'may-roll-back': 'liable to fail and be rolled back, apart from what pivots have committed',
   stopped: 'stopped',
   succeeds: 'kept',
   continues: 'left to finish',
@@ -53,7 +53,7 @@ export function withFamily(
   const [parent] = ancestors;
   const risk =
     parent &&
-    `can roll back its parent ${parent.state.gid}, with all other children. To let the parent continue, record the step's success with "assent txn resolve" instead`;
+    `can roll back its parent ${parent.state.gid}, with the other children that are not committed. To let the parent continue, record the step's success with "assent txn resolve" instead`;
   if (risk !== undefined && request.rollBackParent !== true)
     return impossible(`this ${risk}. To go ahead, add --roll-back-parent (rollBackParent)`);
   family.addAncestors(ancestors);

@@ -28,6 +28,7 @@ import {
   hasOpenJoins,
   ignoresLimits,
   isDurable,
+  isPastPivot,
   notUndone,
   returnedText,
   sagaPivotOf,
@@ -82,7 +83,9 @@ function abortPlan(after: Transaction, risk: string | undefined): Plan {
   const undoRows = requiredUndoRows(after);
   const compensated = undoRows.map(({ branchId }) => branchId);
   const undone = new Set(compensated);
-  const pivots = stepsOf(after).filter(({ undo }) => undo.kind === 'pivot');
+  const pivots = stepsOf(after).filter(
+    ({ undo, row }) => undo.kind === 'pivot' || isPastPivot(after, row),
+  );
   for (const { branchId } of pivots) undone.add(branchId);
   const uncompensated = notUndone(after).filter((branchId) => !undone.has(branchId));
   const undoneByWorker = isDurable(after)
@@ -100,7 +103,9 @@ function abortPlan(after: Transaction, risk: string | undefined): Plan {
   const warnings = [
     ...(risk === undefined ? [] : [`Find out first whether this is right: ${risk}.`]),
     ...(isPending
-      ? ['A pivot may have been sent. Learning its outcome can repeat it, and it cannot be undone.']
+      ? [
+          'A pivot may have been sent. With a key or a barrier, learning its outcome can repeat it, and it cannot be undone.',
+        ]
       : []),
     ...(uncompensated.length === 0
       ? []

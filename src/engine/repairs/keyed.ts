@@ -177,14 +177,17 @@ function mayBeInFlight(
   // (suspended) transaction makes no calls, nor does a cluster in post-restore quarantine.
   if (isRunByWorker(stored, row) || stored.state.parked !== undefined) return false;
   if (restorePointOf(state)?.isQuarantined === true) return false;
-  // With a retry limit, a retry can be sent before `retryAtMs`.
-  const retriesEarly =
-    stored.state.status === 'submitted' && stored.definition.options.retryLimit > 0;
-  if (retryAtMs > timeMs && !retriesEarly) return false;
+  if (retryAtMs > timeMs && !retriesEarly(stored, key)) return false;
   const record = TARGETS.get(state, targetOfRow(stored, row));
   const pause = record && pauseOf(targetAsOf(record, timeMs), pathOfRow(stored, row));
   const lastSentMs = Math.min(keyExpiresMs(key), pause?.sinceMs ?? timeMs);
   return timeMs < lastSentMs + callTimeoutMs(stored.definition, row);
+}
+
+/** With a retry limit, a retry can be sent before `retryAtMs`. */
+function retriesEarly({ definition, state }: Transaction, key: IdempotencyKey): boolean {
+  if (key.call.deduplication === 'none' && keyStateOf(key).kind === 'sent') return false;
+  return state.status === 'submitted' && definition.options.retryLimit > 0;
 }
 
 /** Replaces the key, because the provider may have stored an error under it, or forgotten it. */

@@ -134,7 +134,10 @@ export function keyedResult(
   result: BranchResult,
 ): BranchResult {
   if (request.plainMethod === 'GET') return withSettleTime(transaction, call, result);
-  return call.mayBeSent ? result : { ...result, isUnsent: true };
+  // A transport asks for permission before it connects, so only it knows whether anything left.
+  return call.mayBeSent && result.error?.delivery !== 'unsent'
+    ? result
+    : { ...result, isUnsent: true };
 }
 
 /**

@@ -218,7 +218,11 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
   if (!has('idempotency')) {
     const misplaced = PROVIDER_FIELDS.find(has);
     if (misplaced === undefined) return {};
-    throw new InvalidRequestError(`${path}.${misplaced} is only for a step with idempotency`);
+    const hint =
+      misplaced === 'refused_by' ? '; any other lists its refusals in outcome.failure' : '';
+    throw new InvalidRequestError(
+      `${path}.${misplaced} is only for a step with idempotency${hint}`,
+    );
   }
   const hasCompensation = isSagaStep && compensate !== '';
   const ineffectiveField = PROVIDER_FIELDS.filter(has).find((name) =>

@@ -135,7 +135,9 @@ export const BARRIERS: Cases = {
   async "a pivot's refusal also refuses a delayed attempt"(s) {
     const { app, send, effects } = await bank(s);
     s.services.on('handler', instruct({ fail: 'no funds' }), OK);
-    await app.deploy([workflow([s.bareCall('pay', { url: app.url('call'), pivot: true })])]);
+    await app.deploy([
+      workflow([s.bareCall('pay', { url: app.url('call'), pivot: true, barrier: true })]),
+    ]);
     await (await s.start(app)).failure();
     expect(await send('call', 'action', { branch_id: 'pay', barrier_pivot: '1' })).toMatchObject({
       status: 409,

@@ -59,3 +59,19 @@ it.each([
   expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome });
   expect([at.count('/payout'), at.count('/undo-debit')]).toEqual([1, credits]);
 });
+
+it('beyond its retry limit and a failover, a pivot that was not done leaves nothing', async () => {
+  const { cluster, operator, count } = await bank();
+  const steps = cluster.client
+    .saga({ gid: 'g', retryLimit: 2 })
+    .add({ action: `${S}/debit`, compensate: `${S}/undo-debit` })
+    .add({ action: `${S}/payout`, compensate: '', pivot: true })
+    .add({ action: `${S}/mail`, compensate: '' });
+  await cluster.run(steps.submit());
+  await cluster.skip('1m');
+  await cluster.crashLeader();
+  await cluster.skip('1m');
+  await operator.resolve('02', { outcome: 'not-done' });
+  expect(await cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
+  expect([count('/payout'), count('/undo-debit')]).toEqual([1, 1]);
+});
