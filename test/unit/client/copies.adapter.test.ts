@@ -42,6 +42,7 @@ const other = await copyOf<Client>('src/client/index.ts');
 function errorsOf(copy: Client): Readonly<Record<string, Error>> {
   const invalid = new copy.InvalidRequestError('text', 'none');
   return {
+    AlreadyEndedError: new copy.AlreadyEndedError('text', 500, 'succeeded'),
     BranchError: new copy.BranchError('text'),
     CancelledError: new copy.CancelledError('text', 'none'),
     CommitUnknownError: new copy.CommitUnknownError('text'),
