@@ -218,14 +218,17 @@ describe.each([
     },
   );
 
-  it('does not pass on a sender’s refusal if a helper has committed', async () => {
+  it('rolls back a sender that refuses after the COMMIT of a helper', async () => {
     const run = bench.barrier.call(branch('msg', gid, 'msg'), async (teller) => {
       await add(-30)(teller);
       await teller.query('COMMIT');
       throw new FailureError('no');
     });
-    await expect(run).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' });
-    await bench.barrier.queryPrepared(branch('msg', gid, 'msg'));
+    await expect(run).rejects.toBeInstanceOf(FailureError);
+    await expect(bench.barrier.queryPrepared(branch('msg', gid, 'msg'))).rejects.toThrow(
+      FailureError,
+    );
+    expect(await balance()).toBe(100);
   });
 
   it('passes on a sender’s refusal that follows a failed statement', async () => {

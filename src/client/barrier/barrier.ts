@@ -45,6 +45,8 @@ export interface Barrier<Connection> {
 /** Access to the results in the barrier table, within one database transaction. */
 export interface ResultRows<Connection> {
   readonly connection: Connection;
+  /** Runs a handler on a proxy of the connection, which confines it to this transaction. */
+  runGuarded?<T>(handler: (connection: Connection) => Promise<T>): Promise<T>;
   readStored(row: BarrierRow): Promise<StoredRow | null | undefined>;
   storeResult(row: BarrierRow, text: string): Promise<void>;
 }
@@ -54,6 +56,13 @@ export interface OpenCall<Connection> extends BarrierRows {
   /** Why the handler is skipped, or undefined if it must run. */
   readonly why: SkipReason | undefined;
   readonly rows: ResultRows<Connection>;
+}
+
+function runHandler<Connection, T>(
+  rows: ResultRows<Connection>,
+  handler: (connection: Connection) => Promise<T>,
+): Promise<T> {
+  return rows.runGuarded?.(handler) ?? handler(rows.connection);
 }
 
 export abstract class TransactionalBarrier<Connection> implements Barrier<Connection> {
@@ -78,7 +87,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
   ): Promise<BarrierResult<T>> {
     return this.#start(branch, async ({ why, rows }) =>
       why === undefined
-        ? { kind: 'done', value: await business(rows.connection) }
+        ? { kind: 'done', value: await runHandler(rows, business) }
         : { kind: 'skipped', why },
     );
   }
@@ -86,7 +95,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
   remember<T>(branch: Branch, business: (connection: Connection) => Promise<T>): Promise<T> {
     return this.#start(branch, async ({ own, why, rows }) => {
       if (why !== undefined) return storedResult(own, await rows.readStored(own)) as T;
-      const text = resultText(await business(rows.connection));
+      const text = resultText(await runHandler(rows, business));
       await rows.storeResult(own, text);
       return parseResult(text) as T;
     });
@@ -101,7 +110,10 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
       const action = rowToUndo(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
       const result = storedResult(action, await rows.readStored(action)) as Result;
-      return { kind: 'done', value: await business(rows.connection, result) };
+      return {
+        kind: 'done',
+        value: await runHandler(rows, (guarded) => business(guarded, result)),
+      };
     });
   }
 

@@ -3,6 +3,8 @@
 import { UsageError } from '../errors.ts';
 import { isError } from '../realms.ts';
 import type { Barrier } from './barrier.ts';
+import { guardMysql } from './guard/drivers.ts';
+import { Guard } from './guard/guard.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
 import { type BarrierRow, endedEarlyError, SAVEPOINT } from './rules.ts';
 import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
@@ -25,9 +27,12 @@ export interface MysqlPool<Connection> {
   getConnection(): Promise<Connection>;
 }
 
-/** A server status flag, sent with each response. */
+/** Server status flags, sent with each response. */
 const IN_TRANSACTION = 1;
+const AUTOCOMMIT = 2;
+
 const NO_SUCH_SAVEPOINT = 1305;
+const READ_ONLY = [1290, 1792, 1836];
 
 export function hasErrno(error: unknown, errno: number): boolean {
   return isError(error) && 'errno' in error && error.errno === errno;
@@ -68,7 +73,9 @@ function checkTrailingSpaces({ gid, branchId }: BarrierRow): void {
 export class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Connection> {
   readonly connection: Connection;
   readonly #table: string;
+  #lastInsert: { readonly row: BarrierRow; readonly id: number | undefined } | undefined;
   #hasSavepoint = false;
+  #isAutocommitSuspended = false;
 
   constructor(connection: Connection, table: string) {
     this.connection = connection;
@@ -81,17 +88,38 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   }
 
   /**
-   * Sets a savepoint, by which `isStillOpen` recognizes this transaction. Without autocommit, a new
-   * one begins implicitly when this one ends.
+   * Sets a savepoint, by which `isStillOpen` recognizes this transaction, and turns autocommit
+   * off. If the server ends the transaction, as in a deadlock, the statements that are already
+   * queued then begin another, which is rolled back.
    */
   async mark(): Promise<void> {
-    await this.connection.query(`SAVEPOINT ${SAVEPOINT}`);
+    const [header] = await this.connection.query(`SAVEPOINT ${SAVEPOINT}`);
     this.#hasSavepoint = true;
+    if (((numberOf(header, 'serverStatus') ?? AUTOCOMMIT) & AUTOCOMMIT) === 0) return;
+    this.#isAutocommitSuspended = true;
+    await this.connection.query('SET autocommit = 0');
+  }
+
+  /** Call it only after the transaction has ended, because it commits. */
+  async #restoreAutocommit(): Promise<void> {
+    if (!this.#isAutocommitSuspended) return;
+    try {
+      await this.connection.query('SET autocommit = 1');
+      this.#isAutocommitSuspended = false;
+    } catch {
+      // The transaction's outcome stands, and `release` discards the connection.
+    }
+  }
+
+  runGuarded<T>(handler: (connection: Connection) => Promise<T>): Promise<T> {
+    const guard = new Guard('mysql');
+    return guard.run(() => handler(guardMysql(this.connection, guard)));
   }
 
   async insert(row: BarrierRow): Promise<boolean> {
     checkTrailingSpaces(row);
     const [header] = await this.connection.query(this.#statements(row).insert);
+    this.#lastInsert = { row, id: numberOf(header, 'insertId') };
     return numberOf(header, 'affectedRows') === 1;
   }
 
@@ -144,19 +172,34 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
 
   /**
    * Detects a transaction that ended early, by a swallowed deadlock or an implicit commit. The
-   * barrier row may then be lost while later statements are kept.
+   * later statements share the fate of the barrier row: if a stored procedure has committed it, no
+   * repeat would run them.
    */
   async commit(): Promise<void> {
-    if (!(await this.isStillOpen())) throw endedEarlyError();
-    await this.connection.query('COMMIT');
+    const isOpen = await this.isStillOpen();
+    if (isOpen || (await this.#hasOwnRow())) await this.connection.query('COMMIT');
+    if (!isOpen) throw endedEarlyError();
+    await this.#restoreAutocommit();
+  }
+
+  /** Compares ids, because a duplicate request may have inserted the row after a rollback. */
+  async #hasOwnRow(): Promise<boolean> {
+    if (this.#lastInsert === undefined) return false;
+    const { row, id = 0 } = this.#lastInsert;
+    return id > 0 && (await this.readLocking(row, 'id')) === String(id);
   }
 
   async rollback(): Promise<void> {
     await this.connection.query('ROLLBACK');
+    await this.#restoreAutocommit();
+  }
+
+  isReadOnlyError(error: unknown): boolean {
+    return READ_ONLY.some((errno) => hasErrno(error, errno));
   }
 
   release(broken: boolean): void {
-    if (broken) this.connection.destroy();
+    if (broken || this.#isAutocommitSuspended) this.connection.destroy();
     else this.connection.release();
   }
 

@@ -3,6 +3,8 @@
 import { CommitUnknownError } from '../errors.ts';
 import { isError } from '../realms.ts';
 import type { Barrier } from './barrier.ts';
+import { guardPostgres } from './guard/drivers.ts';
+import { Guard } from './guard/guard.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
 import { type BarrierRow, endedEarlyError } from './rules.ts';
 import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
@@ -32,6 +34,7 @@ export interface PgPool<Connection> extends ErrorSource {
  */
 const OPEN_FLAG_SETTING = 'assent.barrier';
 const IN_FAILED_TRANSACTION = '25P02';
+const READ_ONLY_TRANSACTION = '25006';
 
 const watched = new WeakSet<ErrorSource>();
 
@@ -69,6 +72,11 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
 
   async begin(): Promise<void> {
     await this.connection.query(`BEGIN; SET LOCAL ${OPEN_FLAG_SETTING} = 'open'`);
+  }
+
+  runGuarded<T>(handler: (connection: Connection) => Promise<T>): Promise<T> {
+    const guard = new Guard('postgres');
+    return guard.run(() => handler(guardPostgres(this.connection, guard)));
   }
 
   async insert(row: BarrierRow): Promise<boolean> {
@@ -130,6 +138,10 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
 
   async rollback(): Promise<void> {
     await this.connection.query('ROLLBACK');
+  }
+
+  isReadOnlyError(error: unknown): boolean {
+    return isError(error) && 'code' in error && error.code === READ_ONLY_TRANSACTION;
   }
 
   release(broken: boolean): void {

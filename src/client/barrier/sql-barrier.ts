@@ -38,6 +38,7 @@ export interface SqlSession<Connection> extends ResultRows<Connection> {
   /** Throws unless the transaction has certainly committed. */
   commit(): Promise<void>;
   rollback(): Promise<void>;
+  isReadOnlyError?(error: unknown): boolean;
   /** Returns the connection to its pool, or closes it if it is `broken`. */
   release(broken: boolean): void;
 }
@@ -124,6 +125,20 @@ export async function committedReason<Connection>(
   return reason;
 }
 
+/**
+ * Rolls back, and returns whether the connection can be reused. One that cannot roll back must be
+ * closed, which rolls back as well. A read-only one may lead to a primary that was demoted.
+ */
+export async function rollBackAfter<Connection>(
+  session: SqlSession<Connection>,
+  error: unknown,
+): Promise<boolean> {
+  return await session.rollback().then(
+    () => session.isReadOnlyError?.(error) !== true,
+    () => false,
+  );
+}
+
 /** Commits `work`, or rolls back and rethrows its error. */
 async function inTransaction<Connection, T>(
   session: SqlSession<Connection>,
@@ -136,11 +151,7 @@ async function inTransaction<Connection, T>(
     try {
       value = await work(session);
     } catch (error) {
-      // A connection that cannot roll back is closed, which rolls back as well.
-      broken = await session.rollback().then(
-        () => false,
-        () => true,
-      );
+      broken = !(await rollBackAfter(session, error));
       throw error;
     }
     try {

@@ -21,6 +21,7 @@ import { insertIfAbsent } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
 import { FailureError, UsageError } from '../errors.ts';
 import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
+import { copyMysqlPool, withSecondPhaseSession } from './spare-pool.ts';
 
 const XID_BYTES_MAX = 64;
 const UNKNOWN_XID = 1397;
@@ -52,10 +53,16 @@ function xidLiteral(branch: XaBranchId): string {
 
 export class MysqlXaResource<Connection extends MysqlConnection> implements XaResource<Connection> {
   readonly #pool: MysqlPool<Connection>;
+  readonly #secondPhasePool: MysqlPool<Connection>;
   readonly #table: string;
 
-  constructor(pool: MysqlPool<Connection>, table: string) {
+  constructor(
+    pool: MysqlPool<Connection>,
+    table: string,
+    secondPhasePool: MysqlPool<Connection> = pool,
+  ) {
     this.#pool = pool;
+    this.#secondPhasePool = secondPhasePool;
     this.#table = table;
   }
 
@@ -67,11 +74,13 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
     const session = await openMysqlSession(this.#pool, this.#table);
     const { connection } = session;
     try {
+      // A statement that is queued behind a deadlock's victim must not commit by itself.
+      await connection.query('SET autocommit = 0');
       await connection.query(`XA START ${xid}`);
       if (!(await session.insert(xaRow(branch, 'action')))) {
         throw new FailureError(`the branch ${xidOf(branch)} was executed or rolled back before`);
       }
-      const value = await business(connection);
+      const value = await session.runGuarded(business);
       await connection.query(DETACH_ON_PREPARE);
       await connection.query(`XA END ${xid}`);
       await connection.query(`XA PREPARE ${xid}`);
@@ -83,28 +92,34 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
   }
 
   async finish(branch: XaBranchId, decision: 'commit' | 'rollback'): Promise<void> {
-    const session = await openMysqlSession(this.#pool, this.#table);
+    await withSecondPhaseSession(
+      this.#secondPhasePool,
+      copyMysqlPool,
+      (pool) => openMysqlSession(pool, this.#table),
+      (session) => this.#finish(session, branch, decision),
+    );
+  }
+
+  async #finish(
+    session: MysqlSession<Connection>,
+    branch: XaBranchId,
+    decision: 'commit' | 'rollback',
+  ): Promise<void> {
     const { connection } = session;
-    let broken = true;
-    try {
-      await connection.query(SAVE_SETTINGS);
-      // Without autocommit, a connection cannot end the XA transaction of another.
-      await connection.query(`SET autocommit = 1, innodb_lock_wait_timeout = ${LOCK_WAIT_SECONDS}`);
-      const wasPrepared = await this.#end(connection, branch, decision);
-      // The rollback's barrier row blocks an action that arrives late.
-      const reason = await (decision === 'rollback'
-        ? insertIfAbsent(session, xaRow(branch, 'rollback'))
-        : reasonAfterCommit(session, branch, wasPrepared)
-      ).catch((error: unknown) => {
-        throw hasErrno(error, LOCK_WAIT_TIMEOUT) ? stillLocked(branch, decision, error) : error;
-      });
-      // Another client may have prepared the branch without a row in this table.
-      if (!wasPrepared || reason !== undefined) checkOutcome(branch, decision, reason);
-      await connection.query(RESTORE_SETTINGS);
-      broken = false;
-    } finally {
-      session.release(broken);
-    }
+    await connection.query(SAVE_SETTINGS);
+    // Without autocommit, a connection cannot end the XA transaction of another.
+    await connection.query(`SET autocommit = 1, innodb_lock_wait_timeout = ${LOCK_WAIT_SECONDS}`);
+    const wasPrepared = await this.#end(connection, branch, decision);
+    // The rollback's barrier row blocks an action that arrives late.
+    const reason = await (decision === 'rollback'
+      ? insertIfAbsent(session, xaRow(branch, 'rollback'))
+      : reasonAfterCommit(session, branch, wasPrepared)
+    ).catch((error: unknown) => {
+      throw hasErrno(error, LOCK_WAIT_TIMEOUT) ? stillLocked(branch, decision, error) : error;
+    });
+    // Another client may have prepared the branch without a row in this table.
+    if (!wasPrepared || reason !== undefined) checkOutcome(branch, decision, reason);
+    await connection.query(RESTORE_SETTINGS);
   }
 
   /** Returns false if the database has no such prepared transaction. */
@@ -176,7 +191,14 @@ async function detachesOnPrepare(connection: MysqlConnection): Promise<boolean> 
 
 export function mysqlXa<Connection extends MysqlConnection = MysqlConnection>(
   pool: MysqlPool<NoInfer<Connection>>,
-  { table = DEFAULT_TABLE }: { readonly table?: string } = {},
+  {
+    table = DEFAULT_TABLE,
+    secondPhasePool = pool,
+  }: {
+    readonly table?: string;
+    /** For commits and rollbacks, if `pool` is a wrapper or leads to a pooler. */
+    readonly secondPhasePool?: MysqlPool<NoInfer<Connection>>;
+  } = {},
 ): XaResource<Connection> {
-  return new MysqlXaResource(pool, table);
+  return new MysqlXaResource(pool, table, secondPhasePool);
 }

@@ -8,11 +8,12 @@ import {
   type PostgresSession,
 } from '../barrier/postgres.ts';
 import { type BarrierRow, endedEarlyError, xaRow } from '../barrier/rules.ts';
-import { committedReason } from '../barrier/sql-barrier.ts';
+import { committedReason, rollBackAfter } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
 import { CommitUnknownError, FailureError, UsageError } from '../errors.ts';
 import { isError } from '../realms.ts';
 import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
+import { copyPostgresPool, withSecondPhaseSession } from './spare-pool.ts';
 
 const XID_BYTES_MAX = 199;
 const UNDEFINED_OBJECT = '42704';
@@ -37,11 +38,14 @@ function isUnknownXid(error: unknown): boolean {
 
 export class PostgresXaResource<Connection extends PgConnection> implements XaResource<Connection> {
   readonly #pool: PgPool<Connection>;
+  readonly #secondPhasePool: PgPool<Connection>;
   readonly #table: string;
 
-  constructor(pool: PgPool<Connection>, table: string) {
+  constructor(pool: PgPool<Connection>, table: string, secondPhasePool: PgPool<Connection> = pool) {
     ignoreErrorEvents(pool);
+    ignoreErrorEvents(secondPhasePool);
     this.#pool = pool;
+    this.#secondPhasePool = secondPhasePool;
     this.#table = table;
   }
 
@@ -59,7 +63,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
         if (!(await insertWithLockTimeout(session, xaRow(branch, 'action')))) {
           throw new FailureError(`the branch ${xidOf(branch)} was executed or rolled back before`);
         }
-        const value = await handler(connection);
+        const value = await session.runGuarded(handler);
         if (!(await session.isStillOpen())) throw endedEarlyError();
         const { command } = await connection.query(`PREPARE TRANSACTION ${xid}`);
         // As with COMMIT, a swallowed statement error turns this into a rollback.
@@ -67,10 +71,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
         broken = false;
         return value;
       } catch (error) {
-        broken = await session.rollback().then(
-          () => false,
-          () => true,
-        );
+        broken = !(await rollBackAfter(session, error));
         throw error;
       }
     } finally {
@@ -79,25 +80,31 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
   }
 
   async finish(branch: XaBranchId, decision: 'commit' | 'rollback'): Promise<void> {
-    const session = await openPostgresSession(this.#pool, this.#table);
+    await withSecondPhaseSession(
+      this.#secondPhasePool,
+      copyPostgresPool,
+      (pool) => openPostgresSession(pool, this.#table),
+      (session) => this.#finish(session, branch, decision),
+    );
+  }
+
+  async #finish(
+    session: PostgresSession<Connection>,
+    branch: XaBranchId,
+    decision: 'commit' | 'rollback',
+  ): Promise<void> {
     const { connection } = session;
     const verb = decision === 'commit' ? 'COMMIT' : 'ROLLBACK';
-    let broken = true;
-    try {
-      const wasPrepared = await connection.query(`${verb} PREPARED ${xidLiteral(branch)}`).then(
-        () => true,
-        (error: unknown) => {
-          if (!isUnknownXid(error)) throw error;
-          return false;
-        },
-      );
-      if (decision === 'rollback') await blockLateAction(session, branch);
-      if (!wasPrepared) {
-        checkOutcome(branch, decision, await committedReason(session, xaRow(branch, 'action')));
-      }
-      broken = false;
-    } finally {
-      session.release(broken);
+    const wasPrepared = await connection.query(`${verb} PREPARED ${xidLiteral(branch)}`).then(
+      () => true,
+      (error: unknown) => {
+        if (!isUnknownXid(error)) throw error;
+        return false;
+      },
+    );
+    if (decision === 'rollback') await blockLateAction(session, branch);
+    if (!wasPrepared) {
+      checkOutcome(branch, decision, await committedReason(session, xaRow(branch, 'action')));
     }
   }
 }
@@ -130,7 +137,14 @@ async function blockLateAction<Connection extends PgConnection>(
 
 export function postgresXa<Connection extends PgConnection = PgConnection>(
   pool: PgPool<NoInfer<Connection>>,
-  { table = DEFAULT_TABLE }: { readonly table?: string } = {},
+  {
+    table = DEFAULT_TABLE,
+    secondPhasePool = pool,
+  }: {
+    readonly table?: string;
+    /** For commits and rollbacks, if `pool` is a wrapper or leads to a pooler. */
+    readonly secondPhasePool?: PgPool<NoInfer<Connection>>;
+  } = {},
 ): XaResource<Connection> {
-  return new PostgresXaResource(pool, table);
+  return new PostgresXaResource(pool, table, secondPhasePool);
 }

@@ -1,0 +1,112 @@
+// Decides what becomes of each statement that a handler sends on the connection of a barrier or an
+// XA branch. Drivers run statements in the order of their calls, so whatever is admitted here runs
+// before the final COMMIT or ROLLBACK.
+//
+// Invariants
+//   CG1. No statement is admitted after the call has ended, or its handler has rolled it back.
+//   CG2. A handler cannot commit: its own transaction is a savepoint.
+//   CG3. A call of which a statement was rejected does not commit, even if it catches the error.
+
+import { UsageError } from '../../errors.ts';
+import { endedEarlyError } from '../rules.ts';
+import { classify, type Dialect } from './statements.ts';
+
+const INNER = 'SAVEPOINT assent_inner';
+const NO_OP = { postgres: 'SELECT WHERE false', mysql: 'DO 0' };
+
+export class Guard {
+  readonly #dialect: Dialect;
+  readonly #running = new Set<Promise<unknown>>();
+  #isClosed = false;
+  #failure: Error | undefined;
+  /** The open inner transactions. They share one savepoint. */
+  #depth = 0;
+  #hasOverlap = false;
+
+  constructor(dialect: Dialect) {
+    this.#dialect = dialect;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Throws unless the handler's work may be committed. */
+  async run<T>(handler: () => Promise<T>): Promise<T> {
+    try {
+      const value = await handler();
+      // Cutting off work that was not awaited, as in `forEach(async …)`, would commit half of it.
+      while (this.#running.size > 0) {
+        await Promise.allSettled(this.#running);
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+      if (this.#depth > 0) this.forbid('the function returned with an inner transaction open');
+      if (this.#failure !== undefined) throw this.#failure;
+      return value;
+    } finally {
+      this.#isClosed = true;
+    }
+  }
+
+  /** Returns a new promise, so that a rejection which the handler ignores is still reported. */
+  track(statement: Promise<unknown>): Promise<unknown> {
+    this.#running.add(statement);
+    return statement.finally(() => this.#running.delete(statement));
+  }
+
+  /** Returns the text to send, or the error with which the statement fails. */
+  admit(sql: string): string | Error {
+    if (this.#isClosed) {
+      return new UsageError(
+        'the statement was not run: the barrier call or XA branch of this connection has ended. Await every statement within its function',
+      );
+    }
+    const statement = classify(this.#dialect, sql);
+    // Also after a failure, so that cleaning up does not hide the handler's own error.
+    if (statement.kind === 'rollback') return this.#rollback();
+    if (this.#failure !== undefined) return this.#failure;
+    switch (statement.kind) {
+      case 'plain':
+        return sql;
+      case 'begin':
+        return this.#begin(statement.modes);
+      case 'commit':
+        return this.#commit();
+      case 'forbidden':
+        return this.forbid(statement.problem);
+    }
+  }
+
+  /** Keeps the call from committing (CG3). */
+  forbid(problem: string, cause?: unknown): Error {
+    this.#failure ??= new UsageError(`in a barrier call or XA branch, ${problem}`, cause);
+    return this.#failure;
+  }
+
+  #begin(modes: string): string {
+    this.#depth += 1;
+    this.#hasOverlap = this.#depth > 1;
+    const begin = this.#hasOverlap ? NO_OP[this.#dialect] : INNER;
+    // The server rejects an isolation level that the transaction does not have.
+    return modes === '' ? begin : `${begin}; SET TRANSACTION ${modes}`;
+  }
+
+  #commit(): string {
+    const isLast = this.#depth === 1;
+    this.#depth = Math.max(0, this.#depth - 1);
+    return isLast ? `RELEASE ${INNER}` : NO_OP[this.#dialect];
+  }
+
+  #rollback(): string {
+    if (this.#depth === 0) {
+      this.#failure ??= endedEarlyError();
+      return 'ROLLBACK';
+    }
+    this.#depth -= 1;
+    // Their statements may be interleaved, so this also undoes work that counts as committed.
+    if (this.#hasOverlap) {
+      this.forbid('one of several open inner transactions rolled back. Run them one at a time');
+    }
+    return `ROLLBACK TO ${INNER}`;
+  }
+}
