@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { promisify } from 'node:util';
 import type { Connection as CoreConnection } from 'mysql2';
 import { createPool, type PoolConnection } from 'mysql2/promise';
 import pg from 'pg';
@@ -40,6 +41,14 @@ async function debit(teller: Teller, id: number, end: 'commit' | 'rollback'): Pr
   await teller.query('begin');
   await add(teller, id, -30);
   await teller.query(end);
+}
+
+/** Through the driver's callbacks, as Knex sends a statement. */
+function withCallbacks(teller: Teller): Teller {
+  const core = (teller instanceof pg.Client ? teller : Reflect.get(teller, 'connection')) as {
+    query(sql: string, callback: (error: Error | null) => void): unknown;
+  };
+  return { query: promisify(core.query.bind(core)) };
 }
 
 function postgresOfOne({ host, port, user, password, database }: SqlServer) {
@@ -149,6 +158,24 @@ describe.each([
       expect(await balances()).toEqual([70, 130, 100]);
     });
 
+    it('commits all of such a transfer through callbacks', async () => {
+      await run(async (teller) => {
+        const orm = withCallbacks(teller);
+        void take(orm)
+          .then(() => add(orm, 2, 20))
+          .then(() => add(orm, 3, 10));
+      });
+      expect(await balances()).toEqual([70, 120, 110]);
+    });
+
+    it('commits a statement that an ORM sends just after the return', async () => {
+      await run(async (teller) => {
+        await take(teller);
+        process.nextTick(() => void add(teller, 2, 30));
+      });
+      expect(await balances()).toEqual([70, 130, 100]);
+    });
+
     it('discards a read-only connection', async () => {
       const one = poolOfOne();
       await one.pool.query(
@@ -168,6 +195,37 @@ describe.each([
     await barrier.call(branch(), () => Promise.reject(new Error('no'))).catch(ignore);
     await add(pool, 2, 1);
     expect(await balances()).toEqual([70, 102, 100]);
+  });
+
+  it('lets a later call use what was cached for its connection (CG2)', async () => {
+    const { barrier } = poolOfOne();
+    let cached: Teller | undefined;
+    const pay: Handler = (teller) => {
+      cached ??= teller;
+      return debit(cached, 1, 'commit');
+    };
+    await barrier.call(branch(), pay);
+    await barrier.call(branch(), pay);
+    const refuse: Handler = (teller) =>
+      pay(teller).then(() => Promise.reject(new FailureError('no')));
+    await expect(barrier.call(branch(), refuse)).rejects.toThrow(FailureError);
+    await expect(ledger.barrier.call(branch(), pay)).rejects.toMatchObject(USAGE);
+    expect(await balances()).toEqual([40, 100, 100]);
+  });
+
+  it('keeps a late statement out of the connection’s next call (CG1)', async () => {
+    const { barrier } = poolOfOne();
+    const next = new EventTarget();
+    let late: Promise<void> | undefined;
+    await barrier.call(branch(), async (teller) => {
+      late = once(next, 'began').then(() => take(teller));
+    });
+    await barrier.call(branch(), async (teller) => {
+      next.dispatchEvent(new Event('began'));
+      await expect(late).rejects.toMatchObject(USAGE);
+      await add(teller, 2, 1);
+    });
+    expect(await balances()).toEqual([100, 101, 100]);
   });
 
   it('ends XA branches while the pool is full of waiters for their lock', async () => {
@@ -230,7 +288,7 @@ describe.each([
       forms.push(
         () => connection.execute({ sql: text }),
         () => prepared.execute([]),
-        async () => await core.query(text).stream().toArray(),
+        async () => (await core.query(text).stream().toArray()).length,
         () =>
           new Promise((resolve, reject) =>
             core.query(text, (error) => (error ? reject(error) : resolve(0))),
@@ -251,6 +309,32 @@ describe.each([
   });
 
   if (isPostgres) return;
+
+  it('ignores a handler that turns autocommit on', async () => {
+    const call = ledger.barrier.call(branch(), async (teller) => {
+      await take(teller);
+      await teller.query('SET autocommit = 1');
+      throw new FailureError('no');
+    });
+    await expect(call).rejects.toThrow(FailureError);
+    expect(await balanceOf(ledger, 1)).toBe(100);
+  });
+
+  it('answers no check-back from a row that is equal only by the collation', async () => {
+    const table = 'dtm_barrier.caseless';
+    const collate = (collation: string) =>
+      ledger.query(`ALTER TABLE ${table} CONVERT TO CHARACTER SET utf8mb4 COLLATE ${collation}`);
+    const message = (gid: string) =>
+      new Branch({ gid, transactionType: 'msg', branchId: '00', op: 'msg' });
+    await ledger.query(`CREATE TABLE ${table} LIKE dtm_barrier.barrier`);
+    await collate('utf8mb4_general_ci');
+    const barrier = mysqlBarrier<PoolConnection>(mysqlOfOne(server as SqlServer).pool, { table });
+    await barrier.call(message('pay-3a'), take);
+    await barrier.queryPrepared(message('pay-3a'));
+    await expect(barrier.queryPrepared(message('pay-3A'))).rejects.toThrow('collation');
+    await collate('utf8mb4_bin');
+    await expect(barrier.queryPrepared(message('pay-3A'))).rejects.toThrow(FailureError);
+  });
 
   it.each(['COMMIT', 'ROLLBACK'])('transfers once around a procedure’s %s', async (verb) => {
     await ledger.query(`CREATE PROCEDURE does_${verb}() ${verb}`);

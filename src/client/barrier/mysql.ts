@@ -112,7 +112,9 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   }
 
   runGuarded<T>(handler: (connection: Connection) => Promise<T>): Promise<T> {
-    const guard = new Guard('mysql');
+    // mysql2 wraps the pooled connection anew for each checkout.
+    const { connection: pooled = this.connection } = this.connection as { connection?: object };
+    const guard = new Guard('mysql', pooled);
     return guard.run(() => handler(guardMysql(this.connection, guard)));
   }
 

@@ -75,7 +75,7 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
   }
 
   runGuarded<T>(handler: (connection: Connection) => Promise<T>): Promise<T> {
-    const guard = new Guard('postgres');
+    const guard = new Guard('postgres', this.connection);
     return guard.run(() => handler(guardPostgres(this.connection, guard)));
   }
 

@@ -110,6 +110,7 @@ export async function insertIfAbsent<Connection>(
   // Explicit, because a server may have autocommit off.
   await session.begin();
   const inserted = await session.insert(row);
+  if (!inserted) await session.checkDuplicate?.(row);
   await session.commit();
   return inserted ? row.reason : await committedReason(session, row);
 }

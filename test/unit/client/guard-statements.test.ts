@@ -18,7 +18,12 @@ it.each([
   ['mysql', 'BEGIN NOT ATOMIC DO 1; END', 'plain'],
   ['mysql', 'CREATE TEMPORARY TABLE a (b INT)', 'plain'],
   ['mysql', 'SET autocommit = 0', 'plain'],
-  ['mysql', 'SET @@session.autocommit=1', 'forbidden'],
+  ['mysql', 'SET @@session.autocommit=1', 'autocommit'],
+  ['mysql', 'SET @a = 1, autocommit = 1', 'forbidden'],
+  ['mysql', 'DO 1; SET autocommit = 1', 'forbidden'],
+  ['mysql', 'DROP TEMPORARY TABLE IF EXISTS a', 'plain'],
+  ['postgres', 'DO $$ BEGIN PERFORM 1; END $$;', 'plain'],
+  ['postgres', "SELECT CASE WHEN $1 THEN $2 END; -- it's; commit", 'plain'],
   ['mysql', 'truncate a', 'forbidden'],
   ['mysql', 'START TRANSACTION READ ONLY', 'forbidden'],
 ] as const)('on %s, %j is %s', (dialect, sql, kind) => {

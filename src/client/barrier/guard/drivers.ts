@@ -1,5 +1,5 @@
 // Proxies of pg's and mysql2's connections, which pass every statement through a Guard. Each call
-// gets its own, so a stale reference cannot reach the connection's next transaction.
+// gets its own, so its late statements cannot reach the connection's next transaction.
 
 import type { Guard } from './guard.ts';
 
@@ -54,17 +54,37 @@ function overlay<T extends object>(target: T, overrides: Members): T {
   return proxy;
 }
 
-function guarded(guard: Guard, { textKey, send, sendReplaced, fail }: Route): Method {
-  const track = (result: unknown): unknown =>
-    isQueryPromise(result) ? guard.track(result) : result;
+/** A cursor, a stream or another object that reports its own progress. */
+const isCommand = (query: unknown): boolean =>
+  isMethod(member(query, 'emit') ?? member(query, 'submit'));
+
+/** Sends a statement, and makes the call wait for its promise or callback. */
+function sendTracked(guard: Guard, send: Method, args: unknown[]): unknown {
+  const callback = isCommand(args[0]) ? undefined : args.find(isMethod);
+  let settle: () => void = ignore;
+  const calledBack = new Promise<void>((resolve) => {
+    settle = resolve;
+  });
+  function tracked(this: unknown, ...results: unknown[]): unknown {
+    settle();
+    return guard.within(() => callback?.apply(this, results));
+  }
+  const result = send(...args.map((arg) => (isMethod(arg) && arg === callback ? tracked : arg)));
+  if (isQueryPromise(result)) return guard.track(result);
+  if (callback !== undefined) void guard.track(calledBack);
+  return result;
+}
+
+function guarded(owner: Guard, { textKey, send, sendReplaced, fail }: Route): Method {
   return (...args) => {
+    const guard = owner.forCaller();
     const [query, ...rest] = args;
     const text = isObject(query) ? (query[textKey] ?? member(query['cursor'], textKey)) : query;
     const sql = typeof text === 'string' ? text : '';
     const admitted = guard.admit(sql);
     if (typeof admitted !== 'string') return fail(admitted, args);
-    if (admitted === sql) return track(send(...args));
-    if (sendReplaced === undefined || isMethod(member(query, 'emit') ?? member(query, 'submit'))) {
+    if (admitted === sql) return sendTracked(guard, send, args);
+    if (sendReplaced === undefined || isCommand(query)) {
       return fail(guard.forbid(`send "${sql}" as a plain query`), args);
     }
     const check = (error: unknown): void => {
@@ -81,9 +101,9 @@ function guarded(guard: Guard, { textKey, send, sendReplaced, fail }: Route): Me
     const replaced = isObject(query)
       ? { ...query, [textKey]: admitted, name: undefined, callback: watch(query['callback']) }
       : admitted;
-    const result = sendReplaced(replaced, ...rest.map(watch));
+    const result = sendTracked(guard, sendReplaced, [replaced, ...rest.map(watch)]);
     if (isQueryPromise(result)) result.catch(check);
-    return track(result);
+    return result;
   };
 }
 
@@ -130,7 +150,7 @@ function mysqlMethods(target: object, guard: Guard, fail: Route['fail']): Member
   const forbidden =
     (name: string): Method =>
     (...args) =>
-      fail(guard.forbid(`${name}() would end the transaction`), args);
+      fail(guard.forCaller().forbid(`${name}() would end the transaction`), args);
   const guardPrepared = (statement: unknown): unknown => {
     if (!isObject(statement)) return statement;
     const send: Method = (_text, ...args) => method(statement, 'execute')(...args);

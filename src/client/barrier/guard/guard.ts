@@ -7,6 +7,7 @@
 //   CG2. A handler cannot commit: its own transaction is a savepoint.
 //   CG3. A call of which a statement was rejected does not commit, even if it catches the error.
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { UsageError } from '../../errors.ts';
 import { endedEarlyError } from '../rules.ts';
 import { classify, type Dialect } from './statements.ts';
@@ -14,7 +15,12 @@ import { classify, type Dialect } from './statements.ts';
 const INNER = 'SAVEPOINT assent_inner';
 const NO_OP = { postgres: 'SELECT WHERE false', mysql: 'DO 0' };
 
+/** Taken now, so that the fake timers of a user's test do not stall a call. */
+const { setImmediate: nextTurn } = globalThis;
+const callers = new AsyncLocalStorage<Guard>();
+
 export class Guard {
+  readonly #connection: object;
   readonly #dialect: Dialect;
   readonly #running = new Set<Promise<unknown>>();
   #isClosed = false;
@@ -23,8 +29,23 @@ export class Guard {
   #depth = 0;
   #hasOverlap = false;
 
-  constructor(dialect: Dialect) {
+  constructor(dialect: Dialect, connection: object) {
     this.#dialect = dialect;
+    this.#connection = connection;
+  }
+
+  /**
+   * The guard for a statement on this one's proxy. A later call on the same connection may use the
+   * proxy, through a cached ORM or prepared statement. Late work has its own call's context (CG1).
+   */
+  forCaller(): Guard {
+    const caller = this.#isClosed ? callers.getStore() : undefined;
+    return caller !== undefined && caller.#connection === this.#connection ? caller : this;
+  }
+
+  /** Runs code of the handler. Drivers call back in the context of their socket. */
+  within<T>(code: () => T): T {
+    return callers.run(this, code);
   }
 
   get isClosed(): boolean {
@@ -34,12 +55,13 @@ export class Guard {
   /** Throws unless the handler's work may be committed. */
   async run<T>(handler: () => Promise<T>): Promise<T> {
     try {
-      const value = await handler();
+      const value = await this.within(handler);
       // Cutting off work that was not awaited, as in `forEach(async …)`, would commit half of it.
-      while (this.#running.size > 0) {
+      // An ORM takes some ticks to send a statement, so there may be such work while none runs.
+      do {
         await Promise.allSettled(this.#running);
-        await new Promise((resolve) => setImmediate(resolve));
-      }
+        await new Promise((resolve) => nextTurn(resolve));
+      } while (this.#running.size > 0);
       if (this.#depth > 0) this.forbid('the function returned with an inner transaction open');
       if (this.#failure !== undefined) throw this.#failure;
       return value;
@@ -68,6 +90,8 @@ export class Guard {
     switch (statement.kind) {
       case 'plain':
         return sql;
+      case 'autocommit':
+        return NO_OP[this.#dialect];
       case 'begin':
         return this.#begin(statement.modes);
       case 'commit':

@@ -3,7 +3,7 @@
 export type Dialect = 'postgres' | 'mysql';
 
 export type Statement =
-  | { readonly kind: 'plain' | 'commit' | 'rollback' }
+  | { readonly kind: 'plain' | 'commit' | 'rollback' | 'autocommit' }
   | { readonly kind: 'begin'; readonly modes: string }
   | { readonly kind: 'forbidden'; readonly problem: string };
 
@@ -22,6 +22,7 @@ const BEGIN =
 const END =
   /^(COMMIT|END|ROLLBACK|ABORT)(?: WORK| TRANSACTION)?(?: AND NO CHAIN)?(?: NO RELEASE)?$/;
 const ROLLBACK_TO = /^ROLLBACK(?: WORK| TRANSACTION)? TO\b/;
+const AUTOCOMMIT_ON = /^SET (?:@@)?(?:(?:SESSION|LOCAL)[ .])?AUTOCOMMIT ?:?= ?(?:1|ON|TRUE)$/;
 /** The other ways to end a transaction, which no savepoint can stand for. */
 const FORBIDDEN = {
   postgres: [/^(?:COMMIT|END|ROLLBACK|ABORT|PREPARE TRANSACTION)\b/],
@@ -54,6 +55,7 @@ export function classify(dialect: Dialect, sql: string): Statement {
 
 function classifyOne(dialect: Dialect, code: string): Statement {
   if (ROLLBACK_TO.test(code) || (dialect === 'mysql' && code === 'END')) return PLAIN;
+  if (dialect === 'mysql' && AUTOCOMMIT_ON.test(code)) return { kind: 'autocommit' };
   const begin = BEGIN.exec(code);
   if (begin !== null) {
     const modes = begin[1] === 'READ WRITE' ? '' : (begin[1] ?? '');
