@@ -7,7 +7,7 @@ import {
   type Patterns,
   type RequestOutcome,
 } from '../patterns/index.ts';
-import { gidProblem, type MutableState, rememberedIn, tombstoneKey } from '../state/index.ts';
+import { gidProblem, type MutableState, rememberedIn, tombstoneIn } from '../state/index.ts';
 import {
   calledTargetOf,
   error,
@@ -183,7 +183,7 @@ export function buildTransaction(
   defaults: TransactionDefaults,
   submitted: boolean,
 ): Transaction | OperationResult {
-  const tombstone = context.state.get(tombstoneKey(input.gid));
+  const tombstone = tombstoneIn(context.state, input.gid);
   const remembered = rememberedIn(tombstone);
   if (remembered !== undefined) return rememberedResult(remembered);
   const { topics } = context;

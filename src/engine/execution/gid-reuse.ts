@@ -22,6 +22,7 @@ import {
   type RememberedGid,
   rememberedIn,
   TOMBSTONE_SWEEP,
+  tombstoneIn,
   tombstoneKey,
 } from '../state/index.ts';
 import {
@@ -61,7 +62,7 @@ export function refusalIfRemembered(
   gid: string,
 ): OperationResult | undefined {
   if (gidProblem(gid) !== undefined) return undefined;
-  const remembered = rememberedIn(state.get(tombstoneKey(gid)));
+  const remembered = rememberedIn(tombstoneIn(state, gid));
   return remembered && rememberedResult(remembered);
 }
 

@@ -197,6 +197,7 @@ export {
   rememberedIn,
   TOMBSTONE_SWEEP,
   TOMBSTONES,
+  tombstoneIn,
   tombstoneKey,
 } from './tombstones.ts';
 export { decodeTopic, encodeTopic, type Topic } from './topic-codec.ts';

@@ -7,9 +7,9 @@
 // (replica/tombstone-task.ts).
 
 import { TRANSACTION_TYPES, type TransactionType } from '../transaction/index.ts';
-import { Catalog } from './collections.ts';
+import { Catalog, type ReadableState } from './collections.ts';
 import { codeOf, enumValueOf, packVersioned, unpackVersioned } from './format.ts';
-import { gidBytes, type KeyRange } from './keyspace.ts';
+import { catalogKey, gidBytes, type KeyRange } from './keyspace.ts';
 import type { Key, StateReader } from './types.ts';
 
 const VERSION = 1;
@@ -47,9 +47,15 @@ interface Sweep {
 
 /** Has the document `sweep`, unless the cluster never needed tombstones. */
 export const TOMBSTONE_SWEEP = new Catalog<Sweep>('tombstones', 1);
+const SWEEP_KEY = catalogKey(TOMBSTONE_SWEEP.name, 'sweep');
 
 export function tombstoneKey(gid: string): Key {
   return TOMBSTONES.gte + gidBytes(gid);
+}
+
+/** Spares a cluster without tombstones the lookup, and the store its filter. */
+export function tombstoneIn(state: ReadableState, gid: string): Uint8Array | undefined {
+  return state.get(SWEEP_KEY) && state.get(tombstoneKey(gid));
 }
 
 export function isTombstoneKey(key: Key): boolean {
@@ -87,5 +93,8 @@ export function readRemembered(
   reader: Pick<StateReader, 'get'>,
   gid: string,
 ): Promise<RememberedGid | undefined> {
-  return reader.get(tombstoneKey(gid)).then(rememberedIn);
+  return reader
+    .get(SWEEP_KEY)
+    .then((sweep) => sweep && reader.get(tombstoneKey(gid)))
+    .then(rememberedIn);
 }

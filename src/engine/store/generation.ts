@@ -166,15 +166,22 @@ export class Generation {
       config,
     );
     this.#records.fill();
-    this.#tombstones.fill();
     this.#scrub.start();
     this.#watchDamage(deps.logger);
     this.#wakeHistory();
   }
 
   #filtersByKey(): Pick<RecordFilter, 'add' | 'delete' | 'mayHave'> {
-    const filterOf = (key: Key): RecordFilter =>
-      isTombstoneKey(key) ? this.#tombstones : this.#records;
+    // Many clusters have no tombstones, so their filter is filled on its first use.
+    let usesTombstones = false;
+    const filterOf = (key: Key): RecordFilter => {
+      if (!isTombstoneKey(key)) return this.#records;
+      if (!usesTombstones) {
+        usesTombstones = true;
+        this.#tombstones.fill();
+      }
+      return this.#tombstones;
+    };
     return {
       add: (key) => filterOf(key).add(key),
       delete: (key) => filterOf(key).delete(key),

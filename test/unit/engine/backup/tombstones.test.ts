@@ -9,6 +9,8 @@ import {
   encodeTombstone,
   readRemembered,
   rememberedIn,
+  TOMBSTONE_SWEEP,
+  tombstoneIn,
   tombstoneKey,
 } from '../../../../src/engine/state/index.ts';
 import type { Store } from '../../../../src/engine/store/index.ts';
@@ -21,14 +23,17 @@ const ENDED = { type: 'saga', ending: 'succeeded', endedMs: 1_000, retentionMs: 
 async function snapshot() {
   const store = await new StoreFixture(1).open();
   store.apply.put(tombstoneKey(GID), encodeTombstone(ENDED), true);
+  TOMBSTONE_SWEEP.put(store.apply, 'sweep', { endedMs: 1_000, hasSeenKeys: true });
   store.apply.commitBatch({ index: 1, term: 1, timeMs: 1_000 });
   await store.flush();
   return store.snapshot();
 }
 
 async function seenIn({ apply, reader }: Store) {
+  // The first lookup fills the filter.
+  tombstoneIn(apply, 'other');
   await settle();
-  return [rememberedIn(apply.get(tombstoneKey(GID))), await readRemembered(reader, GID)];
+  return [rememberedIn(tombstoneIn(apply, GID)), await readRemembered(reader, GID)];
 }
 
 it('a follower gets the tombstones with a snapshot', async () => {

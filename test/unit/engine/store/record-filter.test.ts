@@ -126,12 +126,14 @@ describe('the records of a store', () => {
     const keys = ['before', 'after'].map(tombstoneKey);
     for (const [at, key] of keys.entries()) {
       const store = await fixture.open();
+      store.apply.get(tombstoneKey('fills the filter'));
+      const { diskReadCount } = store.metrics();
       await settle();
       await fixture.clock.advance(1_000);
       await applyEntry(store, at + 1, [[key, 'ended']]);
       await store.flush();
       expect(store.apply.get(tombstoneKey('new'))).toBeUndefined();
-      expect(store.metrics().diskReadCount).toBe(0);
+      expect(store.metrics().diskReadCount).toBe(diskReadCount);
       for (const known of keys.slice(0, at + 1)) expect(text(store.apply.get(known))).toBe('ended');
       await store.close();
     }
