@@ -181,13 +181,17 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 22))(
       response: '{}',
       reason: 'the bank has paid',
     });
-    await expect(handle.result()).rejects.toMatchObject({
-      outcome: 'unknown',
-      effects: [
-        { gid: 'pivot', step: 'debit', state: 'done' },
-        { gid: 'pivot~send', step: 'payout', state: 'done' },
-      ],
-    });
+    // Its end needs a replay, but nobody listens at its recorded callback URL.
+    await expect
+      .poll(() => handle.status(), { timeout: 30_000 })
+      .toMatchObject({
+        cancellation: 'too_late',
+        committed: ['debit', 'send'],
+        effects: [
+          { gid: 'pivot', step: 'debit', state: 'done' },
+          { gid: 'pivot~send', step: 'payout', state: 'done' },
+        ],
+      });
     expect((await handle.status()).untakenSignals).toMatchObject([{ name: 'note', count: 1 }]);
   },
 );

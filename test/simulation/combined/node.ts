@@ -1,6 +1,6 @@
 // One process of a node: the real replica, caller and routes, on storage in memory.
 
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import type { Branch } from '../../../src/client/index.ts';
 import { ENDPOINTS, type EndpointName } from '../../../src/contract/index.ts';
 import { type DataDeps, Recovery } from '../../../src/engine/backup/index.ts';
@@ -168,7 +168,7 @@ export class Node {
       segment: decodeURIComponent(segment),
       text: () => body?.toString() ?? '',
       actor: { method: 'local', name: 'operator', roles: ['admin'], address: '' },
-      head: { socket: {} as Socket, headers: {} },
+      head: { socket: new Socket(), headers: {} },
       ticket: UNLIMITED,
       isOverloaded: false,
       isGone: () => false,

@@ -92,8 +92,11 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   operator.start();
   application.start();
   world.spawn(async () => {
-    for (await world.sleep(POLL_MS); world.isFaulty; await world.sleep(POLL_MS))
+    await world.sleep(POLL_MS);
+    while (world.isFaulty) {
       await operator.unfinished();
+      await world.sleep(POLL_MS);
+    }
   });
   await new Disasters({ ...deps, cluster, application, operator, check }).run();
 
