@@ -85,7 +85,11 @@ function wakeFirst(context: AdminContext, limiter: StepLimiter, queue: Queue): v
  * Ends the wait of the compensations that the queue will not wake, because a rollback has changed
  * what runs next. They queue again in their turn. Returns whether there were any.
  */
-function dequeueCompensations(draft: WorkflowDraft, queue: string, kept: readonly number[]): boolean {
+function dequeueCompensations(
+  draft: WorkflowDraft,
+  queue: string,
+  kept: readonly number[],
+): boolean {
   const rows = draft.rows.flatMap(({ op }, row) =>
     op === 'rollback' && throttleOf(draft, row)?.queue === queue && !kept.includes(row) ? row : [],
   );
