@@ -111,7 +111,7 @@ it.each([
     'can roll back its parent g~all:0',
   );
   expect(await at.operator.repair(gid, action, { ...more, rollBackParent: true })).toContain(
-    'Of its relatives, 4 are rolled back unless',
+    'Of its relatives, 4 are liable to fail and be rolled back',
   );
   await at.failure(handle);
   expect(at.count('/undo-pay')).toBe(2);
@@ -138,5 +138,5 @@ it('an abort promises no rollback of a child that a pivot in doubt may commit', 
     await flow.call('payout', { ...PAYOUT, pivot: true });
   });
   await at.start(parent, debit);
-  expect(await at.operator.repair('g', 'abort')).toContain('1 is rolled back unless');
+  expect(await at.operator.repair('g', 'abort')).toContain('1 is liable to fail and be rolled back');
 });
