@@ -20,6 +20,7 @@ export interface SeenCall {
   readonly metadata: Metadata;
   readonly deadlineMs: number;
   readonly cancelled: () => boolean;
+  readonly sendMetadata: (metadata: Metadata) => void;
 }
 
 export type GrpcAnswer = (call: SeenCall, answer: sendUnaryData<Buffer>) => void;
@@ -74,6 +75,7 @@ export async function startGrpcService(
       metadata: call.metadata,
       deadlineMs: Number(call.getDeadline()) - Date.now(),
       cancelled: () => call.cancelled,
+      sendMetadata: (metadata: Metadata) => call.sendMetadata(metadata),
     };
     seen.push(one);
     answer(one, done);

@@ -69,7 +69,10 @@ it('the refusals of a signal', async () => {
   expect(await signal('twice', { data: '2' })).toEqual([409, null, 'SIGNAL_CONFLICT']);
   const events = [{ type: 'reject', name: 'approval', detail: 'too small' }, SUSPEND];
   await post('checkpointWorkflow', { gid: 'twice', run: 'first', seq: 2, known: 3, events });
-  expect(await signal('twice')).toEqual([409, null, 'SIGNAL_REJECTED']);
+  const { body } = await ask('/api/dtmsvr/queryWorkflow?gid=twice');
+  expect(body['untaken_signals']).toEqual([{ name: 'approval', count: 1, rejected: 1 }]);
+  // A deploy may have fixed the worker.
+  expect(await signal('twice')).toEqual(OK);
 
   await create('ended', [{ type: 'complete' }]);
   await create('waited', [WAIT, SUSPEND]);

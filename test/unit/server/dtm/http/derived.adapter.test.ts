@@ -100,7 +100,8 @@ describe('a node', () => {
       gid: 'g~pay',
       reason: `refused: ${text}`,
       committed: ['charge'],
-      failure,
+      catchable: false,
+      failure: { ...failure, effects: [{ gid: 'g~pay', step: 'charge', state: 'done' }] },
     });
   });
 
