@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"runtime/pprof"
 	"slices"
 	"strconv"
@@ -167,10 +168,19 @@ func TestSignals(t *testing.T) {
 			return nil
 		})
 		p.node.Skip(3*day + time.Hour)
-		untyped := workflow.NewRepeatableSignal[any]("change")
-		for i, data := range []any{plan{1}, "text", plan{-5}, plan{1}, plan{2}} {
-			must(t, untyped.Send(t.Context(), h, data, workflow.SignalID(strconv.Itoa([]int{0, 1, 2, 0, 3}[i]))))
+		must(t, change.Send(t.Context(), h, plan{1}, workflow.SignalID("first")))
+		// From an SDK, these would wait for code that can read them.
+		for i, data := range []string{`"text"`, `{"cents":-5}`} {
+			body := fmt.Sprintf(`{"gid":%q,"name":"change#","id":%q,"data":%q}`, p.gid(), strconv.Itoa(i), data)
+			response, err := http.Post(p.node.URL+"/api/dtmsvr/signalWorkflow", "application/json", strings.NewReader(body))
+			must(t, err)
+			must(t, response.Body.Close())
+			if response.StatusCode != http.StatusOK {
+				t.Fatalf("the signal %s got %s", data, response.Status)
+			}
 		}
+		must(t, change.Send(t.Context(), h, plan{1}, workflow.SignalID("first")))
+		must(t, change.Send(t.Context(), h, plan{2}))
 		expectSuccess(t, h)
 		p.expectLedger("plan-1", "plan-2")
 	})
