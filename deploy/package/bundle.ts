@@ -125,6 +125,7 @@ async function bundleProgram(source: string, entry: string): Promise<readonly st
     plugins: [ownPlaces(bundle), levelBinding, lazyUndici, englishZod, unmappedLibraries],
     // Names stay as they are, so that stack traces can be read without the map.
     minifyWhitespace: true,
+    minifySyntax: true,
     lineLimit: 200,
     sourcemap: 'linked',
     sourcesContent: false,
@@ -244,6 +245,7 @@ async function bundleTestKit(): Promise<readonly string[]> {
       undiciErrors,
     ],
     minifyWhitespace: true,
+    minifySyntax: true,
     lineLimit: 200,
     metafile: true,
   });
