@@ -10,26 +10,21 @@ const mutant = (
 ): Mutant => ({ name, level: 'combined', what, knownSeed, edits });
 
 export const COMBINED_MUTANTS: readonly Mutant[] = [
-  mutant('doubtCountsAsNothing', 'a step in doubt is not reported (SD2)', 5, {
+  mutant('doubtCountsAsNothing', 'a step in doubt is not reported (SD2)', 8, {
     file: 'engine/patterns/effects.ts',
     replace: '!mayHaveEffect(state) ||',
     by: "state.kind !== 'done' ||",
   }),
-  mutant('previewOmitsAncestors', "a child's repair rolls back its parent unannounced (GU4)", 36, {
+  mutant('previewOmitsAncestors', "a child's repair rolls back its parent unannounced (GU4)", 68, {
     file: 'engine/repairs/family.ts',
     replace: 'affectedAncestors(family, stored)',
     by: 'affectedAncestors(family, stored).slice(0, 0)',
   }),
-  mutant(
-    'lastRestorePointWins',
-    'a second restore point makes an expired key look new (OC1)',
-    132,
-    {
-      file: 'engine/execution/restored-progress.ts',
-      replace: 'restoreTimesOf(restorePoint)',
-      by: 'restoreTimesOf(restorePoint).slice(-1)',
-    },
-  ),
+  mutant('lastRestorePointWins', 'a second restore point makes an expired key look new (OC1)', 10, {
+    file: 'engine/execution/restored-progress.ts',
+    replace: 'restoreTimesOf(restorePoint)',
+    by: 'restoreTimesOf(restorePoint).slice(-1)',
+  }),
   mutant('hidesUntakenSignals', 'an accepted signal is dropped silently', 16, {
     file: 'engine/patterns/untaken-signals.ts',
     replace: '!isRejected && !pending.has(row)',
@@ -40,7 +35,7 @@ export const COMBINED_MUTANTS: readonly Mutant[] = [
     replace: 'const pivot = awaitedPivotRow(state);',
     by: 'const pivot = undefined;',
   }),
-  mutant('parentIgnoresPivot', "a parent's debit is undone although its child has paid (PV2)", 11, {
+  mutant('parentIgnoresPivot', "a parent's debit is undone although its child has paid (PV2)", 68, {
     file: 'engine/execution/durable/child-reports.ts',
     replace: 'if (hasPivotChanged) draft.addDetails(join, { pivot });',
     by: '',
