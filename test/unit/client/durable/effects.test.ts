@@ -138,5 +138,7 @@ it('an abort promises no rollback of a child that a pivot in doubt may commit', 
     await flow.call('payout', { ...PAYOUT, pivot: true });
   });
   await at.start(parent, debit);
-  expect(await at.operator.repair('g', 'abort')).toContain('1 is liable to fail and be rolled back');
+  expect(await at.operator.repair('g', 'abort')).toContain(
+    '1 is liable to fail and be rolled back',
+  );
 });
