@@ -14,6 +14,7 @@ const STATE_MACHINE = [
 
 /** A folder imports only folders that come before it. */
 const ORDER = [
+  'shared',
   'base',
   'contract',
   'raft',
@@ -54,8 +55,6 @@ const ORDER = [
   'server/node',
 ];
 const anyOf = (folders) => `^src/(${folders.join('|')})/`;
-/** What workers and nodes both do to a call. It is in the client, which can import nothing else. */
-const SHARED = '^src/client/(signature/(hmac|keys|token)[.]ts$|credentials/shared/)';
 const pure = [
   anyOf(['raft/core', 'engine/transaction', 'engine/patterns', 'engine/state', ...STATE_MACHINE]),
   '^src/features/[^/]+/commands[.]ts$',
@@ -73,10 +72,7 @@ module.exports = {
       name: `order-${folder.replace('/', '-')}`,
       severity: 'error',
       from: { path: anyOf([folder]) },
-      to: {
-        path: '^src/',
-        pathNot: [anyOf(ORDER.slice(0, at + 1)), ...(folder.startsWith('server/') ? [SHARED] : [])],
-      },
+      to: { path: '^src/', pathNot: anyOf(ORDER.slice(0, at + 1)) },
     })),
     {
       name: 'every-folder-has-its-place-in-the-order',
@@ -170,19 +166,13 @@ module.exports = {
       name: 'client-stands-alone',
       severity: 'error',
       from: { path: '^src/client/' },
-      to: { path: '^src/', pathNot: '^src/client/' },
+      to: { path: '^src/', pathNot: '^src/(client|shared)/' },
     },
     {
       name: 'nobody-needs-the-client',
       severity: 'error',
       from: { path: '^src/', pathNot: '^src/(client|testing)/' },
-      to: { path: '^src/client/', pathNot: SHARED },
-    },
-    {
-      name: 'shared-code-needs-no-client',
-      severity: 'error',
-      from: { path: SHARED },
-      to: { path: '^src/', pathNot: SHARED },
+      to: { path: '^src/client/' },
     },
     {
       name: 'nobody-needs-the-test-kit',
@@ -194,7 +184,7 @@ module.exports = {
       name: 'command-talks-over-the-wire',
       severity: 'error',
       from: { path: '^src/cli/' },
-      to: { path: '^src/', pathNot: ['^src/(cli|contract)/', SHARED] },
+      to: { path: '^src/', pathNot: '^src/(cli|contract|shared)/' },
     },
     {
       // Loading the schemas would take longer than most commands do.

@@ -106,8 +106,8 @@ export default tseslint.config(
     rules: hotPath,
   },
   {
-    files: ['src/client/**/*.ts', 'src/testing/**/*.ts'],
-    ignores: ['src/client/realms.ts', 'src/client/credentials/shared/**'],
+    files: ['src/client/**/*.ts', 'src/testing/**/*.ts', 'src/shared/**/*.ts'],
+    ignores: ['src/client/core/realms.ts', 'src/shared/credentials/**'],
     rules: {
       'no-restricted-syntax': [
         'error',
@@ -115,7 +115,7 @@ export default tseslint.config(
           selector:
             'BinaryExpression[operator="instanceof"][right.name=/^(Error|AggregateError|Promise|Uint8Array|Date)$/]',
           message:
-            'This is false for a value of another realm, as under Jest. Use client/realms.ts.',
+            'This is false for a value of another realm, as under Jest. Use client/core/realms.ts.',
         },
       ],
     },

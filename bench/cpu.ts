@@ -11,7 +11,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { generateKey } from '../src/client/signature/keys.ts';
+import { generateKey } from '../src/shared/signature/keys.ts';
 import { cpuMicros, startListener, stopProcess } from '../test/helpers/processes.ts';
 import { USUAL_KIND } from './lib/comparison.ts';
 import { runLoad } from './lib/load.ts';

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { newGid } from '../src/client/gid.ts';
+import { newGid } from '../src/client/core/gid.ts';
 import { encodeTombstone, tombstoneKey } from '../src/engine/state/index.ts';
 import { checksummedPut, toBytes } from '../src/engine/store/layout.ts';
 import { LevelKvOpener } from '../src/engine/store/level-kv.ts';

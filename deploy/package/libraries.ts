@@ -34,25 +34,29 @@ function asCommonJs(source: string): string {
   }).code;
 }
 
+/** Drops the comments, which the declarations keep. */
+function asEsModule(source: string): string {
+  return transformSync(source, { format: 'esm', platform: 'node', target: 'node20.19' }).code;
+}
+
 function writeEsmTypes(folder: string, commonJs: string): void {
   write(join(folder, 'index.d.ts'), `export * from '${commonJs}/index.js';\n`);
 }
 
-for (const folder of [OWN, join(DIST, 'client'), join(DIST, 'cjs/client')])
-  rmSync(folder, { recursive: true, force: true });
+rmSync(OWN, { recursive: true, force: true });
+for (const folder of ['client', 'shared', 'cjs/client', 'cjs/shared'])
+  rmSync(join(DIST, folder), { recursive: true, force: true });
 
 compile('src/client/tsconfig.build.json');
 for (const name of readdirSync(OWN, { recursive: true, encoding: 'utf8' })) {
   if (!name.endsWith('.js')) continue;
   const source = readFileSync(join(OWN, name), 'utf8');
   write(join(OWN, 'cjs', name), asCommonJs(source));
-  write(join(DIST, 'client', name), source);
+  write(join(OWN, name), asEsModule(source));
 }
-cpSync(join(OWN, 'cjs'), join(DIST, 'cjs/client'), { recursive: true });
-for (const folder of [OWN, DIST])
-  write(join(folder, 'cjs/package.json'), '{ "type": "commonjs" }\n');
-writeEsmTypes(OWN, './cjs');
-writeEsmTypes(join(DIST, 'client'), '../cjs/client');
+write(join(OWN, 'cjs/package.json'), '{ "type": "commonjs" }\n');
+writeEsmTypes(join(OWN, 'client'), '../cjs/client');
+cpSync(OWN, DIST, { recursive: true });
 
 compile('src/testing/tsconfig.types.json');
 writeEsmTypes(join(DIST, 'testing'), '../cjs/testing');

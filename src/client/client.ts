@@ -1,8 +1,8 @@
 // The client: its configuration, and the entry point of every pattern.
 
-import { checkClientOptions, type FieldsOf } from './arguments.ts';
-import type { Branch } from './branch.ts';
-import { BranchCaller, NO_GRPC } from './branch-caller.ts';
+import type { TargetCredentials } from '../shared/credentials/entry.ts';
+import type { Branch } from './branches/branch.ts';
+import { BranchCaller, NO_GRPC } from './branches/branch-caller.ts';
 import type { Context, StartOptions, TransactionSpec } from './context.ts';
 import type { CallOptions, Coordinator, Subscription } from './coordinator/coordinator.ts';
 import { FAILOVER_DEFAULTS, type FailoverOptions } from './coordinator/failover.ts';
@@ -15,31 +15,35 @@ import {
   type TlsOptions,
   type Token,
 } from './coordinator/identity.ts';
+import { checkClientOptions, type FieldsOf } from './core/arguments.ts';
+import { UsageError, warn } from './core/errors.ts';
 import type { SecretSource } from './credentials/secret.ts';
-import type { TargetCredentials } from './credentials/shared/entry.ts';
 import { Targets } from './credentials/targets.ts';
 import { type ClientDeps, SYSTEM_DEPS } from './deps.ts';
-import type { Signals, Workflow } from './durable/definition.ts';
-import { WorkflowHandle } from './durable/handle.ts';
-import { type ReplayOptions, type ReplayReport, replayWorkflows } from './durable/replay-check.ts';
-import { startRemotely } from './durable/start.ts';
-import type { RemoteStartOptions } from './durable/start-request.ts';
-import { WorkflowWire } from './durable/wire.ts';
-import { Worker, type WorkerOptions } from './durable/worker.ts';
-import { UsageError, warn } from './errors.ts';
-import { Msg, type MsgOptions } from './msg.ts';
-import { Saga, type SagaOptions } from './saga.ts';
+import { WorkflowEngine, type WorkflowEngineOptions } from './dtm-workflows/engine.ts';
 import { workerSignerOf } from './signature/worker-signer.ts';
-import { runTcc, Tcc } from './tcc.ts';
+import { Msg, type MsgOptions } from './transactions/msg.ts';
+import { Saga, type SagaOptions } from './transactions/saga.ts';
+import { runTcc, Tcc } from './transactions/tcc.ts';
 import type {
   TransactionRecord,
   TransactionStatus,
   TransactionType,
-} from './transaction-record.ts';
-import { WorkflowEngine, type WorkflowEngineOptions } from './workflow/engine.ts';
+} from './transactions/transaction-record.ts';
+import { runXa, Xa } from './transactions/xa.ts';
+import type { Signals, Workflow } from './typed-workflows/definition.ts';
+import { WorkflowHandle } from './typed-workflows/handle.ts';
+import {
+  type ReplayOptions,
+  type ReplayReport,
+  replayWorkflows,
+} from './typed-workflows/replay/replay-check.ts';
+import { startRemotely } from './typed-workflows/start.ts';
+import type { RemoteStartOptions } from './typed-workflows/start-request.ts';
+import { WorkflowWire } from './typed-workflows/wire.ts';
+import { Worker, type WorkerOptions } from './typed-workflows/worker/worker.ts';
 import { xaLocal } from './xa/local.ts';
 import type { XaResource } from './xa/resource.ts';
-import { runXa, Xa } from './xa.ts';
 
 export interface ClientOptions extends Partial<FailoverOptions> {
   /** Nodes of the cluster, ideally all: `http://host:36789`, or `host:36790` for gRPC. */

@@ -1,14 +1,18 @@
 // The context and helpers that all patterns share.
 
-import { checkStartOptions, type FieldsOf } from './arguments.ts';
-import type { BranchCaller } from './branch-caller.ts';
-import { CallTracker } from './calls.ts';
-import type { Clock } from './clock.ts';
+import type { BranchCaller } from './branches/branch-caller.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
-import { markOutcomeUnknown, messageOf, RefusedError } from './errors.ts';
-import { newGid } from './gid.ts';
-import { checkGid, type TransactionOptions, withOptionHeaders } from './transaction.ts';
-import type { TransactionType } from './transaction-record.ts';
+import { checkStartOptions, type FieldsOf } from './core/arguments.ts';
+import { CallTracker } from './core/calls.ts';
+import type { Clock } from './core/clock.ts';
+import { markOutcomeUnknown, messageOf, RefusedError } from './core/errors.ts';
+import { newGid } from './core/gid.ts';
+import {
+  checkGid,
+  type TransactionOptions,
+  withOptionHeaders,
+} from './transactions/transaction.ts';
+import type { TransactionType } from './transactions/transaction-record.ts';
 
 /** dtm cannot store more than 1024 characters in an SQL database (docs/protocol.md §12.23). */
 const REASON_CHARS_MAX = 1_023;

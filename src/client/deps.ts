@@ -1,8 +1,8 @@
 // How the client reaches time and the network. The test kit replaces both.
 
 import { randomUUID } from 'node:crypto';
-import { type Clock, SYSTEM_CLOCK } from './clock.ts';
 import { sendOverNetwork, type Transport } from './coordinator/http-request.ts';
+import { type Clock, SYSTEM_CLOCK } from './core/clock.ts';
 
 export interface ClientDeps {
   readonly clock: Clock;

@@ -1,6 +1,6 @@
 // A test cluster: composes the node, the network, the clock and the clients.
 
-import { type Duration, durationMs } from '../client/duration.ts';
+import { type Duration, durationMs } from '../client/core/duration.ts';
 import { BranchError, DtmClient, FailureError, type TransactionRecord } from '../client/index.ts';
 import { MemoryApi } from './api.ts';
 import { CLUSTER_URL } from './messages.ts';

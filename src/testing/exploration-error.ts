@@ -1,5 +1,5 @@
-import { extendInstanceOf } from '../client/errors.ts';
-import { isError } from '../client/realms.ts';
+import { extendInstanceOf } from '../client/core/errors.ts';
+import { isError } from '../client/core/realms.ts';
 import type { Failure, Finding } from './types.ts';
 
 /**

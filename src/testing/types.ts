@@ -1,6 +1,6 @@
 // The public types of `assent/testing`. They refer to no type of the server.
 
-import type { Duration } from '../client/duration.ts';
+import type { Duration } from '../client/core/duration.ts';
 import type { ClientOptions, DtmClient, TransactionRecord } from '../client/index.ts';
 
 export type FetchHandler = (request: Request) => Response | Promise<Response>;

@@ -1,11 +1,11 @@
 // The client's dependencies in a test cluster: the virtual clock, and the test's network.
 
 import { randomUUID } from 'node:crypto';
-import type { Clock, CodeStep } from '../client/clock.ts';
 import { type HttpRequest, headersWith } from '../client/coordinator/http-request.ts';
 import { type HttpResponse, rawPartsOf } from '../client/coordinator/http-response.ts';
+import type { Clock, CodeStep } from '../client/core/clock.ts';
+import { isError } from '../client/core/realms.ts';
 import type { ClientDeps } from '../client/deps.ts';
-import { isError } from '../client/realms.ts';
 import type { Sender } from './messages.ts';
 import type { Network } from './network.ts';
 import { NO_JITTER } from './node.ts';

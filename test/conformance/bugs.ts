@@ -15,7 +15,7 @@ const GO = 'sdk/go/workflow';
 export const BUGS: readonly Bug[] = [
   {
     what: 'a replay delivers results in the order of their steps',
-    file: `${CLIENT}/durable/journal.ts`,
+    file: `${CLIENT}/typed-workflows/replay/journal.ts`,
     from: 'this.undelivered.push(row);',
     to: 'this.undelivered.push(row); const names = [...this.recorded.keys()]; this.undelivered.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));',
     caughtBy: 'replay: a race that the second step has won',
@@ -23,7 +23,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: 'a replay draws new random numbers',
-    file: `${CLIENT}/durable/replay-clock.ts`,
+    file: `${CLIENT}/typed-workflows/replay/replay-clock.ts`,
     from: 'return hash.digest().readUIntBE(0, RANDOM_BYTES) / 2 ** (8 * RANDOM_BYTES);',
     to: 'return Math.random();',
     caughtBy: 'replay: the time and random numbers are the same in a replay',
@@ -31,7 +31,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: "a later run's steps have the branch ids of the first",
-    file: `${CLIENT}/durable/run.ts`,
+    file: `${CLIENT}/typed-workflows/worker/run.ts`,
     from: 'attempt(context, { gid, branchId, waitedMs',
     to: 'attempt(context, { gid, branchId: task.name, waitedMs',
     caughtBy:
@@ -40,7 +40,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: 'a run goes on when a response is of the next generation',
-    file: `${CLIENT}/durable/run.ts`,
+    file: `${CLIENT}/typed-workflows/worker/run.ts`,
     from: 'generation !== this.#view.generation',
     to: 'false',
     caughtBy: "crashes: a late copy of a run's first request does not let it act for the next run",
@@ -48,7 +48,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: 'a run sends no heartbeats',
-    file: `${CLIENT}/durable/run.ts`,
+    file: `${CLIENT}/typed-workflows/worker/run.ts`,
     from: 'const HEARTBEATS_PER_LEASE = 6;',
     to: 'const HEARTBEATS_PER_LEASE = 0.001;',
     caughtBy: 'crashes: heartbeats keep the lease under a step that outlasts it',
@@ -56,7 +56,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: 'a strict workflow runs an inserted step',
-    file: `${CLIENT}/durable/changes.ts`,
+    file: `${CLIENT}/typed-workflows/replay/changes.ts`,
     from: 'if (next === undefined || isListedAsChanged(workflow, name)) return undefined;',
     to: 'if (next?.name !== name) return undefined;',
     caughtBy: 'deploys: an inserted step stops it',
@@ -64,7 +64,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: 'a repeatable signal gets no id, so a retry sends it twice',
-    file: `${CLIENT}/durable/handle.ts`,
+    file: `${CLIENT}/typed-workflows/handle.ts`,
     from: 'id: options.id ?? newId()',
     to: 'id: options.id',
     caughtBy: 'failover: a workflow runs once when the first response to every request is lost',
@@ -81,7 +81,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: "a provider's 409 for a key in use is taken for a refusal",
-    file: `${CLIENT}/durable/response.ts`,
+    file: `${CLIENT}/typed-workflows/worker/response.ts`,
     from: 'if (refusedBy.some((one) => matchesRefusal(',
     to: 'if (status === 409 || refusedBy.some((one) => matchesRefusal(',
     caughtBy: 'responses: a call with a key that gets 409 is repeated',
@@ -89,7 +89,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: 'a repeat gets a new idempotency key',
-    file: `${CLIENT}/durable/attempt.ts`,
+    file: `${CLIENT}/typed-workflows/worker/attempt.ts`,
     from: 'const sent = Object.fromEntries(headers.values());',
     to: 'const sent = { ...Object.fromEntries(headers.values()), [header]: crypto.randomUUID() };',
     caughtBy: 'keys: a repeat has the same key and request, and no branch in its query',
@@ -97,7 +97,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: "a signature's digest of the body is not checked",
-    file: `${CLIENT}/signature/token.ts`,
+    file: `${CLIENT}/`,
     from: 'bodyDigest(body) === claims.body_sha256',
     to: "claims.body_sha256 !== ''",
     caughtBy: 'signatures: another body is rejected',
@@ -113,7 +113,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: 'a TCC is confirmed after a failed try that its function has caught',
-    file: `${CLIENT}/tcc.ts`,
+    file: `${CLIENT}/transactions/tcc.ts`,
     from: 'mustSucceed: true',
     to: 'mustSucceed: false',
     caughtBy: 'patterns: a TCC is cancelled although its function ignores a failed try',

@@ -1,5 +1,5 @@
 // Typed workflows on a real cluster: across workers, changes of leader and a program that is down,
-// and what an operator sees of them. test/unit/client/durable has the cases that need no processes.
+// and what an operator sees of them. test/unit/client/typed-workflows has the cases that need no processes.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';

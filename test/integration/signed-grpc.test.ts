@@ -13,7 +13,7 @@ import {
 } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
 import { verifiedGrpcService } from '../../src/client/index.ts';
-import type { Jwks } from '../../src/client/signature/keys.ts';
+import type { Jwks } from '../../src/shared/signature/keys.ts';
 import { assent } from '../helpers/command.ts';
 import { LocalCluster } from '../helpers/local-cluster.ts';
 import { folderWith } from '../unit/server/participants/credentials/fixture.ts';

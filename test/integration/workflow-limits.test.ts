@@ -1,5 +1,5 @@
 // An operator's limits for the steps of typed workflows, with workers in processes of their own and a
-// service that measures its load. test/unit/client/durable/limits.test.ts has the other cases.
+// service that measures its load. test/unit/client/typed-workflows/limits.test.ts has the other cases.
 
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { initialKeys, keysText } from '../../src/cli/init/signing-keys.ts';
 import { DtmClient, RefusedError } from '../../src/client/index.ts';
-import { type Algorithm, parseKeys, serviceKeys } from '../../src/client/signature/keys.ts';
+import { type Algorithm, parseKeys, serviceKeys } from '../../src/shared/signature/keys.ts';
 import { LocalCluster } from '../helpers/local-cluster.ts';
 
 type Call = Readonly<Record<'token' | 'origin' | 'method' | 'path' | 'body', string>>;

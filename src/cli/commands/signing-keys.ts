@@ -1,14 +1,14 @@
 // assent signing-key: the keys that sign calls (docs/operations/credentials.md). No node is contacted.
 
 import { join } from 'node:path';
+import type { OutputOf } from '../../contract/command.ts';
 import {
   isOrigin,
   type Jwks,
   parseKeys,
   publicKeys,
   serviceKeys,
-} from '../../client/signature/keys.ts';
-import type { OutputOf } from '../../contract/command.ts';
+} from '../../shared/signature/keys.ts';
 import { writeFileAtomically } from '../atomic-file.ts';
 import { FILES } from '../cluster-folder.ts';
 import { command } from '../definition.ts';

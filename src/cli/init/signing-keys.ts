@@ -8,7 +8,7 @@ import {
   type Jwk,
   type Jwks,
   parseKeys,
-} from '../../client/signature/keys.ts';
+} from '../../shared/signature/keys.ts';
 import { readTextFile } from '../cluster-folder.ts';
 import { fileFailure } from '../failure.ts';
 

@@ -1,7 +1,7 @@
 // The base of the branch barriers (deduplication tables that make a service's handlers idempotent)
 // for databases with asynchronous transactions.
 
-import type { Branch } from '../branch.ts';
+import type { Branch } from '../branches/branch.ts';
 import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
 import {
   BARRIER_CALL,

@@ -3,9 +3,9 @@
 // undoes (rules.ts).
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Branch } from '../branch.ts';
-import { CommitUnknownError, messageOf } from '../errors.ts';
-import { isError } from '../realms.ts';
+import type { Branch } from '../branches/branch.ts';
+import { CommitUnknownError, messageOf } from '../core/errors.ts';
+import { isError } from '../core/realms.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import type { StoredRow } from './results.ts';
 import {

@@ -1,7 +1,7 @@
 // The branch barrier on MySQL and MariaDB, with `mysql2/promise`.
 
-import { UsageError } from '../errors.ts';
-import { isError } from '../realms.ts';
+import { UsageError } from '../core/errors.ts';
+import { isError } from '../core/realms.ts';
 import type { Barrier } from './barrier.ts';
 import { guardMysql } from './guard/drivers.ts';
 import { Guard } from './guard/guard.ts';

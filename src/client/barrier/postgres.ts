@@ -1,7 +1,7 @@
 // The branch barrier (a deduplication table in the service's database) on PostgreSQL, with `pg`.
 
-import { CommitUnknownError } from '../errors.ts';
-import { isError } from '../realms.ts';
+import { CommitUnknownError } from '../core/errors.ts';
+import { isError } from '../core/realms.ts';
 import type { Barrier } from './barrier.ts';
 import { guardPostgres } from './guard/drivers.ts';
 import { Guard } from './guard/guard.ts';

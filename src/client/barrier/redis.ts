@@ -13,8 +13,8 @@
 //
 // Source: docs/protocol.md §10.2.
 
-import type { Branch } from '../branch.ts';
-import { FailureError, messageOf, UsageError } from '../errors.ts';
+import type { Branch } from '../branches/branch.ts';
+import { FailureError, messageOf, UsageError } from '../core/errors.ts';
 import {
   ADJUST,
   EVICTION_REPLY_PREFIX,

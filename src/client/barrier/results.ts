@@ -2,9 +2,9 @@
 // is a column of the barrier's table row, so it commits with the handler's changes, and is pruned
 // with the row. Pure.
 
-import type { Branch } from '../branch.ts';
-import { FailureError, messageOf, UsageError } from '../errors.ts';
-import { asciiJson, jsonText } from '../payload.ts';
+import type { Branch } from '../branches/branch.ts';
+import { FailureError, messageOf, UsageError } from '../core/errors.ts';
+import { asciiJson, jsonText } from '../core/payload.ts';
 import { type BarrierRow, originOf } from './rules.ts';
 
 const RESULT_LENGTH_MAX = 1024 * 1024;

@@ -7,8 +7,8 @@
 //
 // Source: docs/protocol.md §10.1.
 
-import type { Branch } from '../branch.ts';
-import { CommitUnknownError, DuplicateError, FailureError, UsageError } from '../errors.ts';
+import type { Branch } from '../branches/branch.ts';
+import { CommitUnknownError, DuplicateError, FailureError, UsageError } from '../core/errors.ts';
 
 /** With `MSG_OP`, identifies the barrier row of a two-phase message's local transaction. */
 export const MSG_BRANCH = '00';

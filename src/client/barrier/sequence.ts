@@ -12,9 +12,9 @@
 //   BS3. A call that misses a record which it was told to expect fails, and records nothing.
 //   BS4. So does a compensation that would undo something under a reused gid.
 
-import type { Branch } from '../branch.ts';
-import { FailureError, messageOf, UsageError } from '../errors.ts';
-import { isPromise } from '../realms.ts';
+import type { Branch } from '../branches/branch.ts';
+import { FailureError, messageOf, UsageError } from '../core/errors.ts';
+import { isPromise } from '../core/realms.ts';
 import {
   ACTION_REFUSED,
   type BarrierRow,

@@ -2,8 +2,8 @@
 // rows and the handler's changes commit atomically. A call inserts its `own` row and, if it is a
 // compensation, the `origin` row of the op that it undoes (rules.ts).
 
-import type { Branch } from '../branch.ts';
-import { CommitUnknownError } from '../errors.ts';
+import type { Branch } from '../branches/branch.ts';
+import { CommitUnknownError } from '../core/errors.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import {
   abortsMessage,

@@ -2,8 +2,8 @@
 // such as libsql. There is one synchronous connection, so the handler must be synchronous too, or
 // other statements would join its transaction.
 
-import type { Branch } from '../branch.ts';
-import { UsageError } from '../errors.ts';
+import type { Branch } from '../branches/branch.ts';
+import { UsageError } from '../core/errors.ts';
 import {
   parseResult,
   resultText,

@@ -5,7 +5,7 @@
 //
 // Source: docs/protocol.md §10.1.
 
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../core/errors.ts';
 import type { BarrierRow } from './rules.ts';
 
 export const DEFAULT_TABLE = 'dtm_barrier.barrier';

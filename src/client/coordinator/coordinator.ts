@@ -1,6 +1,6 @@
 // The transport-independent interface of a coordinator: the transaction manager, Assent or dtm.
 
-import type { BranchRegistration, TransactionRequest } from '../transaction.ts';
+import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
 
 export interface CallOptions {
   /** Stops waiting. The request may still take effect. */

@@ -4,8 +4,8 @@
 // Invariant: once an attempt may have taken effect, no later attempt can prove that the request did
 // not, so its outcome stays unknown (docs/architecture.md §Consensus, "Outcomes").
 
-import { type Clock, pause } from '../clock.ts';
-import { CancelledError, type Outcome, UnavailableError, UsageError } from '../errors.ts';
+import { type Clock, pause } from '../core/clock.ts';
+import { CancelledError, type Outcome, UnavailableError, UsageError } from '../core/errors.ts';
 
 export interface FailoverOptions {
   readonly endpoints: readonly string[];

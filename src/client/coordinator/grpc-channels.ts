@@ -10,7 +10,7 @@ import type {
   Metadata,
   ServiceError,
 } from '@grpc/grpc-js';
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../core/errors.ts';
 
 export interface GrpcCall {
   readonly target: string;

@@ -11,8 +11,8 @@ import {
   type Outcome,
   RefusedError,
   UsageError,
-} from '../errors.ts';
-import type { BranchRegistration, TransactionRequest } from '../transaction.ts';
+} from '../core/errors.ts';
+import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
 import type {
   AttemptOptions,
   CallOptions,

@@ -9,7 +9,7 @@ import {
   headersOnWire,
   type TransactionOptions,
   type TransactionRequest,
-} from '../transaction.ts';
+} from '../transactions/transaction.ts';
 import type { Subscription, WorkflowProgress, WorkflowRecord } from './coordinator.ts';
 import { ProtoWriter, readFields } from './protobuf.ts';
 

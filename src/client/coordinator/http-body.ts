@@ -2,14 +2,14 @@
 //
 // Source: docs/protocol.md §1.3, §1.4.
 
-import { payloadText } from '../payload.ts';
+import { payloadText } from '../core/payload.ts';
 import {
   type BranchRegistration,
   extensionFields,
   headersOnWire,
   type TransactionOptions,
   type TransactionRequest,
-} from '../transaction.ts';
+} from '../transactions/transaction.ts';
 
 type JsonObject = Record<string, unknown>;
 

@@ -4,20 +4,20 @@
 
 import { Agent } from 'node:https';
 import type { SecureContext } from 'node:tls';
-import type { ClientDeps } from '../deps.ts';
 import {
   CancelledError,
   CoordinatorError,
   combineOutcomes,
   RefusedError,
   UsageError,
-} from '../errors.ts';
-import type { BranchRegistration, TransactionRequest } from '../transaction.ts';
+} from '../core/errors.ts';
+import type { ClientDeps } from '../deps.ts';
+import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
 import {
   isJsonObject,
   parseTransactionRecord,
   type TransactionRecord,
-} from '../transaction-record.ts';
+} from '../transactions/transaction-record.ts';
 import type {
   AttemptOptions,
   CallOptions,

@@ -3,8 +3,8 @@
 
 import { type ClientRequest, request as requestHttp } from 'node:http';
 import { type Agent, type RequestOptions, request as requestHttps } from 'node:https';
-import { messageOf, type Outcome } from '../errors.ts';
-import { isAggregateError, isError } from '../realms.ts';
+import { messageOf, type Outcome } from '../core/errors.ts';
+import { isAggregateError, isError } from '../core/realms.ts';
 import { AttemptError } from './failover.ts';
 import { type HttpResponse, rawPartsOf } from './http-response.ts';
 

@@ -2,7 +2,7 @@
 //
 // Source: docs/protocol.md §1.2, and docs/errors.md for what is retryable.
 
-import { AlreadyEndedError, ENDINGS } from '../already-ended.ts';
+import { AlreadyEndedError, ENDINGS } from '../core/already-ended.ts';
 import {
   CoordinatorError,
   combineOutcomes,
@@ -10,8 +10,8 @@ import {
   OngoingError,
   type Outcome,
   RefusedError,
-} from '../errors.ts';
-import { isJsonObject } from '../transaction-record.ts';
+} from '../core/errors.ts';
+import { isJsonObject } from '../transactions/transaction-record.ts';
 import { AttemptError } from './failover.ts';
 
 export interface HttpResponse {

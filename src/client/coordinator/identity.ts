@@ -2,8 +2,8 @@
 // secret.
 
 import { createSecureContext, type SecureContext } from 'node:tls';
-import { messageOf, UsageError } from '../errors.ts';
-import { isUint8Array } from '../realms.ts';
+import { messageOf, UsageError } from '../core/errors.ts';
+import { isUint8Array } from '../core/realms.ts';
 
 /** PEM contents, with Node's option names. */
 export interface TlsOptions {

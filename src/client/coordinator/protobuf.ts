@@ -3,7 +3,7 @@
 //
 // Source: the protocol buffers encoding, public specification. Unknown fields are skipped.
 
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../core/errors.ts';
 
 const VARINT = 0;
 const FIXED64 = 1;

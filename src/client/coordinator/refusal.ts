@@ -7,12 +7,12 @@
 // Invariant: a rejection counts as a success only if the coordinator's record shows the same
 // transaction in the requested state, because the gid may belong to another transaction.
 
-import { combineOutcomes, GidTakenError, type Outcome, RefusedError } from '../errors.ts';
+import { combineOutcomes, GidTakenError, type Outcome, RefusedError } from '../core/errors.ts';
 import {
   describeTransaction,
   type TransactionRecord,
   type TransactionType,
-} from '../transaction-record.ts';
+} from '../transactions/transaction-record.ts';
 import type { Comparison } from './same-transaction.ts';
 
 /** A request that changes a transaction's status. */

@@ -4,7 +4,7 @@
 // Source: docs/protocol.md §1.3, §1.5. An absent, empty, zero or false field is unspecified, as in
 // src/engine/execution/resubmit.ts.
 
-import { isJsonObject } from '../transaction-record.ts';
+import { isJsonObject } from '../transactions/transaction-record.ts';
 
 type JsonObject = Readonly<Record<string, unknown>>;
 

@@ -2,11 +2,11 @@
 // call is sent with it.
 
 import { Agent } from 'node:https';
+import type { ClientCertificate } from '../../shared/credentials/entry.ts';
 import { GrpcChannels } from '../coordinator/grpc-channels.ts';
 import { secureContextOf } from '../coordinator/identity.ts';
-import { messageOf, UsageError } from '../errors.ts';
+import { messageOf, UsageError } from '../core/errors.ts';
 import { Secret, type SecretDeps } from './secret.ts';
-import type { ClientCertificate } from './shared/entry.ts';
 
 export interface Connections {
   readonly agent: Agent;

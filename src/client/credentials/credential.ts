@@ -1,16 +1,16 @@
 // The current credentials for one target service: one entry of the client option `targets`.
 
+import { AccessTokens, type TokenDeps } from '../../shared/credentials/access-tokens.ts';
+import type { HeaderCredential, TargetCredentials } from '../../shared/credentials/entry.ts';
+import { encodingsOf } from '../../shared/credentials/redaction.ts';
+import { prefixed, secretProblem } from '../../shared/credentials/rules.ts';
+import { ANY_PRINCIPAL, type Scope } from '../../shared/credentials/scope.ts';
 import { AttemptError } from '../coordinator/failover.ts';
 import { sendHttp } from '../coordinator/http-request.ts';
+import { messageOf, warn } from '../core/errors.ts';
 import type { ClientDeps } from '../deps.ts';
-import { messageOf, warn } from '../errors.ts';
 import { Certificate, type Connections } from './certificate.ts';
 import { Secret, type SecretDeps } from './secret.ts';
-import { AccessTokens, type TokenDeps } from './shared/access-tokens.ts';
-import type { HeaderCredential, TargetCredentials } from './shared/entry.ts';
-import { encodingsOf } from './shared/redaction.ts';
-import { prefixed, secretProblem } from './shared/rules.ts';
-import { ANY_PRINCIPAL, type Scope } from './shared/scope.ts';
 
 /** The credentials were missing or rejected. An earlier attempt may still have taken effect. */
 export class CredentialsError extends AttemptError {}

@@ -1,7 +1,6 @@
 // Validates the client option `targets`: the credentials with which a workflow worker calls each
 // target service (docs/client.md "Credentials of targets"). Pure.
 
-import { UsageError } from '../errors.ts';
 import {
   checkedEntry,
   ENTRIES_MAX,
@@ -11,7 +10,8 @@ import {
   InvalidEntryError,
   ORIGIN,
   type TargetCredentials,
-} from './shared/entry.ts';
+} from '../../shared/credentials/entry.ts';
+import { UsageError } from '../core/errors.ts';
 
 const WORKER_ENTRY_RULES: EntryRules = {
   moreFields: [],

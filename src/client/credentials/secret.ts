@@ -5,9 +5,9 @@
 // value stays in use. An error never quotes the content.
 
 import { readFileSync, statSync } from 'node:fs';
-import { messageOf, UsageError } from '../errors.ts';
-import type { SecretSource } from './shared/entry.ts';
-import { describeVariable } from './shared/rules.ts';
+import type { SecretSource } from '../../shared/credentials/entry.ts';
+import { describeVariable } from '../../shared/credentials/rules.ts';
+import { messageOf, UsageError } from '../core/errors.ts';
 
 export type { SecretSource };
 

@@ -5,15 +5,15 @@
 // encodings that shared/redaction.ts knows. Missing or rejected credentials never count as a step's
 // business failure, because an earlier attempt may have succeeded.
 
+import type { TargetCredentials } from '../../shared/credentials/entry.ts';
+import { redacted } from '../../shared/credentials/redaction.ts';
+import { type Choice, chooseScope } from '../../shared/credentials/scope.ts';
 import type { GrpcCall, GrpcChannels, GrpcResponse } from '../coordinator/grpc-channels.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
 import type { HttpResponse } from '../coordinator/http-response.ts';
 import type { ClientDeps } from '../deps.ts';
 import { type CallCredentials, Credential, CredentialsError } from './credential.ts';
 import { checkedTargets } from './options.ts';
-import type { TargetCredentials } from './shared/entry.ts';
-import { redacted } from './shared/redaction.ts';
-import { type Choice, chooseScope } from './shared/scope.ts';
 
 type Headers = Readonly<Record<string, string>>;
 

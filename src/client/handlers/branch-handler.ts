@@ -1,9 +1,9 @@
 // A branch endpoint with a typed payload, independent of any framework.
 
-import type { Branch, QuerySource } from '../branch.ts';
-import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branch-response.ts';
-import { failureIn, OngoingError, UsageError } from '../errors.ts';
-import { isSchema, type OutputOf, type Schema, typed, validate } from '../schema.ts';
+import type { Branch, QuerySource } from '../branches/branch.ts';
+import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branches/branch-response.ts';
+import { failureIn, OngoingError, UsageError } from '../core/errors.ts';
+import { isSchema, type OutputOf, type Schema, typed, validate } from '../core/schema.ts';
 
 /** Receives what a handler threw, unless that is a FailureError or an OngoingError. */
 export type ErrorListener = (error: unknown) => void;

@@ -4,8 +4,8 @@
 // skips that, authentication included, so it never serves a request itself.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isUint8Array } from '../realms.ts';
-import { SIGNATURE_HEADER } from '../signature/token.ts';
+import { SIGNATURE_HEADER } from '../../shared/signature/token.ts';
+import { isUint8Array } from '../core/realms.ts';
 import {
   type Body,
   CONSUMED_BODY,

@@ -1,7 +1,7 @@
 // Serves the client library's route handlers (routes.ts) as a Fastify plugin. Fastify's types are
 // redeclared here, as far as they are used, so that it is not a dependency.
 
-import { SIGNATURE_HEADER } from '../signature/token.ts';
+import { SIGNATURE_HEADER } from '../../shared/signature/token.ts';
 import { METHODS, NO_BODY, type RouteOptions, Router, type Routes } from './routes.ts';
 
 interface FastifyRequest {

@@ -1,6 +1,6 @@
 // Routes as a Fetch handler, for Hono, Next.js, Bun, Deno and the like.
 
-import { SIGNATURE_HEADER } from '../signature/token.ts';
+import { SIGNATURE_HEADER } from '../../shared/signature/token.ts';
 import { badRequest } from './branch-handler.ts';
 import {
   type Body,

@@ -3,10 +3,10 @@
 // Invariant: a callback (the coordinator's request to run a workflow) is served even if its body is
 // lost or already parsed, because the workflow's input can also be read from the coordinator.
 
-import { checkFields, checkObject, invalidOption } from '../arguments.ts';
-import type { QuerySource } from '../branch.ts';
-import { type BranchHttpAnswer, httpAnswerOf } from '../branch-response.ts';
-import { messageOf, UsageError } from '../errors.ts';
+import type { QuerySource } from '../branches/branch.ts';
+import { type BranchHttpAnswer, httpAnswerOf } from '../branches/branch-response.ts';
+import { checkFields, checkObject, invalidOption } from '../core/arguments.ts';
+import { messageOf, UsageError } from '../core/errors.ts';
 import {
   type SignatureOptions,
   SignatureVerifier,

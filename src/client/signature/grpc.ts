@@ -2,10 +2,10 @@
 // definition as well as the handlers, because the signature covers the message's raw bytes, which a
 // handler no longer has.
 
-import type { MetadataSource } from '../branch.ts';
-import { type BranchGrpcStatus, grpcStatusOf } from '../branch-response.ts';
-import { SignatureError, UsageError } from '../errors.ts';
-import { SIGNATURE_HEADER } from './token.ts';
+import { SIGNATURE_HEADER } from '../../shared/signature/token.ts';
+import type { MetadataSource } from '../branches/branch.ts';
+import { type BranchGrpcStatus, grpcStatusOf } from '../branches/branch-response.ts';
+import { SignatureError, UsageError } from '../core/errors.ts';
 import { type SignatureOptions, SignatureVerifier } from './verifier.ts';
 
 interface Method {

@@ -3,17 +3,17 @@
 // rotate without a restart.
 
 import { Agent } from 'node:https';
-import { checkFields } from '../arguments.ts';
+import { type Jwks, type Key, parseVerifyingKeys } from '../../shared/signature/keys.ts';
 import { sendHttp } from '../coordinator/http-request.ts';
 import { secureContextOf } from '../coordinator/identity.ts';
+import { checkFields } from '../core/arguments.ts';
+import { messageOf, UsageError } from '../core/errors.ts';
 import {
   isSecretSource,
   Secret,
   type SecretDeps,
   type SecretSource,
 } from '../credentials/secret.ts';
-import { messageOf, UsageError } from '../errors.ts';
-import { type Jwks, type Key, parseVerifyingKeys } from './keys.ts';
 
 export interface KeysUrl {
   /**

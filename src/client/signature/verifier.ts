@@ -2,14 +2,14 @@
 //
 // Invariant: the branch that a handler gets is the signed one. A URL that names another is rejected.
 
-import { checkFields, checkObject, type FieldsOf, invalidOption } from '../arguments.ts';
-import { type Branch, branchFromQuery } from '../branch.ts';
-import { SYSTEM_CLOCK } from '../clock.ts';
-import { SignatureError, warn } from '../errors.ts';
-import { isUint8Array } from '../realms.ts';
+import { audienceOf, isOrigin, type Key } from '../../shared/signature/keys.ts';
+import { type Claims, type VerifyOptions, verifySignature } from '../../shared/signature/token.ts';
+import { type Branch, branchFromQuery } from '../branches/branch.ts';
+import { checkFields, checkObject, type FieldsOf, invalidOption } from '../core/arguments.ts';
+import { SYSTEM_CLOCK } from '../core/clock.ts';
+import { SignatureError, warn } from '../core/errors.ts';
+import { isUint8Array } from '../core/realms.ts';
 import { type KeyRing, type KeySource, keyRingOf } from './key-source.ts';
-import { audienceOf, isOrigin, type Key } from './keys.ts';
-import { type Claims, type VerifyOptions, verifySignature } from './token.ts';
 
 export interface SignatureOptions {
   /** The cluster's keys, which may sign on behalf of any caller. */

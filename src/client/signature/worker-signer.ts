@@ -1,11 +1,11 @@
 // Signs the calls that a workflow worker makes to services directly. The signature identifies the
 // caller by the `sub` (subject) of the worker's signing key.
 
-import type { Clock } from '../clock.ts';
+import { generateKey, type Jwks, parseKeys, publicKeys } from '../../shared/signature/keys.ts';
+import { SIGNATURE_HEADER, type SignedCall, signerOf } from '../../shared/signature/token.ts';
+import type { Clock } from '../core/clock.ts';
+import { warn } from '../core/errors.ts';
 import { Secret, type SecretSource } from '../credentials/secret.ts';
-import { warn } from '../errors.ts';
-import { generateKey, type Jwks, parseKeys, publicKeys } from './keys.ts';
-import { SIGNATURE_HEADER, type SignedCall, signerOf } from './token.ts';
 
 /** Returns the signature header for a call. */
 export type WorkerSigner = (call: Omit<SignedCall, 'principals'>) => Record<string, string>;

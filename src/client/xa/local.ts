@@ -2,9 +2,9 @@
 //
 // Source: docs/protocol.md §10.1, §10.4.
 
-import type { Branch } from '../branch.ts';
+import type { Branch } from '../branches/branch.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
-import { UsageError } from '../errors.ts';
+import { UsageError } from '../core/errors.ts';
 import type { XaResource } from './resource.ts';
 
 export async function xaLocal<Connection>(

@@ -19,7 +19,7 @@ import {
 import { xaRow } from '../barrier/rules.ts';
 import { insertIfAbsent } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
-import { FailureError, UsageError } from '../errors.ts';
+import { FailureError, UsageError } from '../core/errors.ts';
 import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
 import { copyMysqlPool, withSecondPhaseSession } from './spare-pool.ts';
 

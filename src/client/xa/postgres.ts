@@ -10,8 +10,8 @@ import {
 import { type BarrierRow, endedEarlyError, xaRow } from '../barrier/rules.ts';
 import { committedReason, rollBackAfter } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
-import { CommitUnknownError, FailureError, UsageError } from '../errors.ts';
-import { isError } from '../realms.ts';
+import { CommitUnknownError, FailureError, UsageError } from '../core/errors.ts';
+import { isError } from '../core/realms.ts';
 import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
 import { copyPostgresPool, withSecondPhaseSession } from './spare-pool.ts';
 

@@ -3,7 +3,7 @@
 //
 // Source: docs/protocol.md §10.1.
 
-import { XaOutcomeError } from '../errors.ts';
+import { XaOutcomeError } from '../core/errors.ts';
 
 export interface XaBranchId {
   readonly transactionType: string;

@@ -93,7 +93,7 @@ export function whyNoResult(rule: OutcomeRule | undefined, status: number): Prob
 
 /**
  * For a status that counts as a rejection only on the first attempt, because the retry of a
- * successful call can get it too. Workers use the same message (client/durable/attempt.ts).
+ * successful call can get it too. Workers use the same message (client/typed-workflows/worker/attempt.ts).
  */
 const ONLY_FIRST_ATTEMPT =
   ', which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")';

@@ -1,8 +1,8 @@
 // What the transports add to a call to a service, besides the transaction's own headers:
 // credentials and a signature.
 
-import type { SignedCall } from '../../client/signature/token.ts';
 import type { BranchCall } from '../../engine/targets/index.ts';
+import type { SignedCall } from '../../shared/signature/token.ts';
 import type { Credentials } from '../threads/index.ts';
 
 /** Calls with different identities never share a connection or a TLS session. */

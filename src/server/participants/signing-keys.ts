@@ -6,8 +6,8 @@
 
 import { messageOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { type Jwks, type Key, parseKeys, publicKeys } from '../../client/signature/keys.ts';
-import { type Signer, signerOf } from '../../client/signature/token.ts';
+import { type Jwks, type Key, parseKeys, publicKeys } from '../../shared/signature/keys.ts';
+import { type Signer, signerOf } from '../../shared/signature/token.ts';
 import { ConfigError } from '../config/index.ts';
 import {
   type NamedFile,

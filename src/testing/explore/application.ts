@@ -4,8 +4,8 @@
 // workflow engine by a new one with the same options, as a restart does. The test holds proxies,
 // which always forward to the current ones.
 
+import { isPromise } from '../../client/core/realms.ts';
 import type { DtmClient, Worker, WorkflowEngine } from '../../client/index.ts';
-import { isPromise } from '../../client/realms.ts';
 import type { MemoryCluster } from '../cluster.ts';
 import type { Sender } from '../messages.ts';
 import type { TestClientOptions } from '../types.ts';

@@ -1,7 +1,7 @@
 // An intercepted call, workflow step or request, and what the fault injector can do with it.
 
-import type { CodeStep } from '../../client/clock.ts';
-import { messageOf } from '../../client/errors.ts';
+import type { CodeStep } from '../../client/core/clock.ts';
+import { messageOf } from '../../client/core/errors.ts';
 import type { MemoryCluster } from '../cluster.ts';
 import {
   CLUSTER_URL,

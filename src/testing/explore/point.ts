@@ -2,9 +2,9 @@
 // runs local code, or a request that changes a transaction. This file says which failures a real
 // system can have at each. Pure.
 
-import type { CodeStep } from '../../client/clock.ts';
 import { jsonOf } from '../../client/coordinator/http-response.ts';
-import type { WorkflowEvent } from '../../client/durable/wire.ts';
+import type { CodeStep } from '../../client/core/clock.ts';
+import type { WorkflowEvent } from '../../client/typed-workflows/wire.ts';
 import { branchRefOf, CLUSTER_URL, type SentRequest } from '../messages.ts';
 import type { ServedProvider } from '../network.ts';
 import type { FailureKind } from '../types.ts';

@@ -2,7 +2,7 @@
 // The search is breadth first, so the first sequence that breaks the invariant is among the
 // shortest.
 
-import { SECRET_LENGTH_MIN } from '../../client/credentials/shared/redaction.ts';
+import { SECRET_LENGTH_MIN } from '../../shared/credentials/redaction.ts';
 import { CLUSTER_OPTIONS } from '../cluster.ts';
 import { ExplorationError } from '../exploration-error.ts';
 import { checkOptions } from '../options.ts';

@@ -1,9 +1,9 @@
 // Finds a secret in what the cluster stores of a transaction. Pure.
 
-import { encodingsOf } from '../../client/credentials/shared/redaction.ts';
-import { isUint8Array } from '../../client/realms.ts';
+import { isUint8Array } from '../../client/core/realms.ts';
 import { workflowDataOf } from '../../engine/patterns/index.ts';
 import type { Transaction } from '../../engine/transaction/index.ts';
+import { encodingsOf } from '../../shared/credentials/redaction.ts';
 
 const decoder = new TextDecoder();
 

@@ -1,9 +1,9 @@
 // A trial: one run of a test scenario with one plan of injected failures, in a cluster of its own.
 
-import { durationMs } from '../../client/duration.ts';
-import { messageOf } from '../../client/errors.ts';
+import { durationMs } from '../../client/core/duration.ts';
+import { messageOf } from '../../client/core/errors.ts';
+import { isError } from '../../client/core/realms.ts';
 import type { TransactionRecord } from '../../client/index.ts';
-import { isError } from '../../client/realms.ts';
 import { DEFAULT_TIME_LIMIT, MemoryCluster } from '../cluster.ts';
 import { durationText } from '../durations.ts';
 import type { TrackedTransaction } from '../records.ts';

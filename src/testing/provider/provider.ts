@@ -2,8 +2,8 @@
 // has no branch barrier.
 
 import { validateHeaderName } from 'node:http';
-import { durationMs } from '../../client/duration.ts';
-import { messageOf } from '../../client/errors.ts';
+import { durationMs } from '../../client/core/duration.ts';
+import { messageOf } from '../../client/core/errors.ts';
 import { jsonResponse, type ReceivedResponse, type SentRequest } from '../messages.ts';
 import type { Network } from '../network.ts';
 import { checkOptions } from '../options.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import pg from 'pg';
 import { initialKeys } from '../../../src/cli/init/signing-keys.ts';
 import { barrierSchema } from '../../../src/client/index.ts';
-import { parseKeys, serviceKeys } from '../../../src/client/signature/keys.ts';
+import { parseKeys, serviceKeys } from '../../../src/shared/signature/keys.ts';
 import { startPostgreSql } from '../../databases/postgresql.ts';
 import { DevNode } from './node.ts';
 import { type Command, Service } from './service.ts';

@@ -15,7 +15,7 @@ import {
   postgresBarrier,
   type Routes,
 } from '../../../src/client/index.ts';
-import { generateKey, parseKeys, serviceKeys } from '../../../src/client/signature/keys.ts';
+import { generateKey, parseKeys, serviceKeys } from '../../../src/shared/signature/keys.ts';
 import { startMariaDb, startMySql, startPostgreSql } from '../../databases/index.ts';
 import { LocalCluster } from '../../helpers/local-cluster.ts';
 

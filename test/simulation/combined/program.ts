@@ -1,8 +1,8 @@
 // One process of the application, with the real client and worker.
 
-import { SYSTEM_CLOCK } from '../../../src/client/clock.ts';
 import { type HttpRequest, headersWith } from '../../../src/client/coordinator/http-request.ts';
 import { type HttpResponse, rawPartsOf } from '../../../src/client/coordinator/http-response.ts';
+import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
 import { DtmClient, type Worker } from '../../../src/client/index.ts';
 import {
   CLUSTER_URL,

@@ -1,6 +1,6 @@
 // The services, and the gateways in front of them. A service writes every effect to the ledger.
 
-import { httpAnswerOf, serveBranch } from '../../../src/client/branch-response.ts';
+import { httpAnswerOf, serveBranch } from '../../../src/client/branches/branch-response.ts';
 import { type Branch, FailureError } from '../../../src/client/index.ts';
 import {
   connectionReset,

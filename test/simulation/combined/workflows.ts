@@ -1,5 +1,6 @@
 // Turns plans into sagas and typed workflows of the real SDK.
 
+import type { Schema } from '../../../src/client/core/schema.ts';
 import {
   type Branch,
   type DtmClient,
@@ -13,7 +14,6 @@ import {
   type Workflow,
   WorkflowFailedError,
 } from '../../../src/client/index.ts';
-import type { Schema } from '../../../src/client/schema.ts';
 import type { Send } from './node.ts';
 import type { Observations } from './observations.ts';
 import type { Plan, Plans, Statement, Step } from './plans.ts';

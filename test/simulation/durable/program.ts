@@ -1,9 +1,9 @@
 // An application process with the real client and worker, in virtual time. Its requests go through
 // the real routes of a node. It can crash, and freeze for longer than its leases last.
 
-import { SYSTEM_CLOCK } from '../../../src/client/clock.ts';
 import type { HttpRequest } from '../../../src/client/coordinator/http-request.ts';
 import type { HttpResponse } from '../../../src/client/coordinator/http-response.ts';
+import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
 import { DtmClient, type Worker, type Workflow } from '../../../src/client/index.ts';
 import {
   type TransactionRoutesOptions,

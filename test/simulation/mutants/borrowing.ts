@@ -26,11 +26,11 @@ export const BORROWING_GUARD_MUTANTS: readonly GuardMutant[] = [
   {
     name: 'workerCallsAnyRecord',
     what: 'a worker sends a keyed call to whatever URL is on record',
-    testFile: 'unit/client/durable/keyed-runs.test.ts',
+    testFile: 'unit/client/typed-workflows/keyed-runs.test.ts',
     testName: 'the code calls http://bank',
     edits: [
       {
-        file: 'client/durable/attempt.ts',
+        file: 'client/typed-workflows/worker/attempt.ts',
         replace: 'routeOf(key.request) === routeOf(action)',
         by: 'true',
       },

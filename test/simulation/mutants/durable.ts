@@ -8,7 +8,7 @@ const TIMERS = 'engine/execution/durable/timers.ts';
 const SIGNAL = 'engine/execution/durable/signal.ts';
 const PATTERN = 'engine/patterns/durable.ts';
 const JOURNAL = 'engine/patterns/journal.ts';
-const DEPLOY_CHECK = 'client/durable/deploy-check.ts';
+const DEPLOY_CHECK = 'client/typed-workflows/replay/lenient/deploy-check.ts';
 const IF_RUNNING = 'return isRunning(draft.state) ? recordProgress';
 
 function mutant(
@@ -110,16 +110,16 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     '',
   ]),
   mutant('replayBackwards', 1, 'a replay delivers the recorded results in another order', [
-    'client/durable/execution.ts',
+    'client/typed-workflows/replay/execution.ts',
     'this.#journal.undelivered.findIndex(',
     'this.#journal.undelivered.findLastIndex(',
   ]),
 ];
 
-const COMMITS_TEST = 'unit/client/durable/commit-points.test.ts';
-const DEPLOYS_TEST = 'unit/client/durable/deploys.test.ts';
+const COMMITS_TEST = 'unit/client/typed-workflows/commit-points.test.ts';
+const DEPLOYS_TEST = 'unit/client/typed-workflows/deploys.test.ts';
 const MACHINE_TEST = 'unit/engine/execution/durable.test.ts';
-const OUTAGES_TEST = 'unit/client/durable/outages.test.ts';
+const OUTAGES_TEST = 'unit/client/typed-workflows/outages.test.ts';
 
 /** Those that unit tests find (guards.test.ts). */
 export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
@@ -163,7 +163,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'the last of all is late',
     edits: [
       {
-        file: 'client/durable/execution.ts',
+        file: 'client/typed-workflows/replay/execution.ts',
         replace: ' || this.#journal.lateSignals.has(name)',
         by: '',
       },
@@ -196,7 +196,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'has one value for an id',
     edits: [
       {
-        file: 'client/durable/execution.ts',
+        file: 'client/typed-workflows/replay/execution.ts',
         replace: 'if (known !== undefined) return known;',
         by: 'if (known === true) return known;',
       },
@@ -240,7 +240,9 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'any text in the function passes for the old name of a renamed step',
     testFile: DEPLOYS_TEST,
     testName: 'another text in the function',
-    edits: [{ file: 'client/durable/steps.ts', replace: "next === ',' ?", by: 'false ?' }],
+    edits: [
+      { file: 'client/typed-workflows/steps/steps.ts', replace: "next === ',' ?", by: 'false ?' },
+    ],
   },
   {
     name: 'commitHalfABranch',
@@ -249,7 +251,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'waits for the calls of that branch',
     edits: [
       {
-        file: 'client/durable/execution.ts',
+        file: 'client/typed-workflows/replay/execution.ts',
         replace: 'if (hasEffect(step) && !isDelivered) return',
         by: 'if (!hasEffect(step) && !isDelivered) return',
       },
@@ -262,7 +264,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'stops before it keeps half',
     edits: [
       {
-        file: 'client/durable/commit-points.ts',
+        file: 'client/typed-workflows/replay/commit-points.ts',
         replace: 'allBranches ? [] : this.#succeeded',
         by: '[]',
       },
@@ -275,7 +277,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'throws a refusal that nothing has awaited',
     edits: [
       {
-        file: 'client/durable/execution.ts',
+        file: 'client/typed-workflows/replay/execution.ts',
         replace: 'this.#commits.settle(unhandled);',
         by: 'this.#commits.settle([]);',
       },
@@ -286,7 +288,13 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a commit that a deploy has added changes the winner of a recorded race',
     testFile: COMMITS_TEST,
     testName: 'rather than turn a race round',
-    edits: [{ file: 'client/durable/commit-points.ts', replace: 'if (at < 0)', by: 'if (true)' }],
+    edits: [
+      {
+        file: 'client/typed-workflows/replay/commit-points.ts',
+        replace: 'if (at < 0)',
+        by: 'if (true)',
+      },
+    ],
   },
   {
     name: 'insertionBlamesCommit',
@@ -294,7 +302,11 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testFile: COMMITS_TEST,
     testName: 'an older commit still waits',
     edits: [
-      { file: 'client/durable/commit-points.ts', replace: '!old.has(step.name)', by: 'false' },
+      {
+        file: 'client/typed-workflows/replay/commit-points.ts',
+        replace: '!old.has(step.name)',
+        by: 'false',
+      },
     ],
   },
   {

@@ -11,8 +11,8 @@ const SLOTS = 'engine/execution/durable/signal-slots.ts';
 const JOINS = 'engine/patterns/children.ts';
 const PATTERN = 'engine/patterns/durable.ts';
 const JOURNAL = 'engine/patterns/journal.ts';
-const RUN = 'client/durable/run.ts';
-const FLOW = 'client/durable/flow.ts';
+const RUN = 'client/typed-workflows/worker/run.ts';
+const FLOW = 'client/typed-workflows/replay/flow.ts';
 
 type Change = readonly [file: string, replace: string, by: string];
 
@@ -29,7 +29,7 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
     'adoptEarlierChild',
     2,
     'a later run takes the child of an earlier one for its own',
-    ['client/durable/children.ts', "generation === 1 ? ''", "generation > 0 ? ''"],
+    ['client/typed-workflows/steps/children.ts', "generation === 1 ? ''", "generation > 0 ? ''"],
     [
       CHILDREN,
       'if (row < firstRow) continue;',
@@ -124,7 +124,7 @@ function guard(
   [file, testName]: readonly [file: string, testName: string],
   ...changes: Change[]
 ): GuardMutant {
-  const testFile = `unit/client/durable/${file}.test.ts`;
+  const testFile = `unit/client/typed-workflows/${file}.test.ts`;
   return { name, what, testFile, testName, edits: editsOf(changes) };
 }
 
@@ -187,14 +187,26 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'renameHidesBehindOldName',
     'a renamed step runs again if its old name is still in the code',
     ['renames', 'although the old name is still in the code'],
-    ['client/durable/lookahead.ts', 'bypassed.has(row) || isGone(row)', 'isGone(row)'],
+    [
+      'client/typed-workflows/replay/lenient/lookahead.ts',
+      'bypassed.has(row) || isGone(row)',
+      'isGone(row)',
+    ],
   ),
   guard(
     'insertionTakenForRename',
     'an inserted step whose result the function checks stops the workflow',
     ['renames', 'must have a certain value'],
-    ['client/durable/lookahead.ts', 'placeholdersOf(workflow, likelyResults)', '[{ risk: {} }]'],
-    ['client/durable/lookahead.ts', 'replay.isComplete && !isEarlyExit', 'true'],
+    [
+      'client/typed-workflows/replay/lenient/lookahead.ts',
+      'placeholdersOf(workflow, likelyResults)',
+      '[{ risk: {} }]',
+    ],
+    [
+      'client/typed-workflows/replay/lenient/lookahead.ts',
+      'replay.isComplete && !isEarlyExit',
+      'true',
+    ],
   ),
   guard(
     'lostWaitSwallowsSignal',

@@ -98,7 +98,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     by: 'event.isUnsent && key !== undefined',
   }),
   mutant('runTakesTimeoutForUnsent', 'a run reports a call that has timed out as not sent', 2, {
-    file: 'client/durable/attempt.ts',
+    file: 'client/typed-workflows/worker/attempt.ts',
     replace: "resolve({ kind: 'unknown', detail, errorKind: 'timeout' });",
     by: "resolve({ kind: 'unknown', detail, delivery: 'unsent' });",
   }),
@@ -112,7 +112,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
       by: '',
     },
     {
-      file: 'client/durable/attempt.ts',
+      file: 'client/typed-workflows/worker/attempt.ts',
       replace: 'waitedMs >= key.expires_in_ms',
       by: 'waitedMs < 0',
     },
@@ -133,7 +133,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     },
   ),
   mutant('runDropsChargeId', 'a run does not record the response that the refund needs', 1, {
-    file: 'client/durable/run.ts',
+    file: 'client/typed-workflows/worker/run.ts',
     replace: 'schema !== undefined || isInput',
     by: 'schema !== undefined',
   }),

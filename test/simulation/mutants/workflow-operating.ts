@@ -5,7 +5,7 @@ import type { GuardMutant } from './guards.ts';
 const ADMISSION = 'engine/execution/permits/admission.ts';
 const LEDGER = 'engine/execution/permits/step-limiter.ts';
 const MACHINE_TEST = 'unit/engine/execution/workflow-operating.test.ts';
-const RESOLUTIONS_TEST = 'unit/client/durable/resolutions.test.ts';
+const RESOLUTIONS_TEST = 'unit/client/typed-workflows/resolutions.test.ts';
 
 function mutant(
   name: string,

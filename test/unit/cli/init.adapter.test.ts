@@ -21,8 +21,8 @@ import { endpointsIn, withFolder } from '../../../src/cli/cluster-folder.ts';
 import { prepareAddition, renew } from '../../../src/cli/init/folder.ts';
 import type { Globals } from '../../../src/cli/parameters.ts';
 import type { Terminal } from '../../../src/cli/terminal.ts';
-import type { Jwks } from '../../../src/client/signature/keys.ts';
 import { loadConfig } from '../../../src/server/config/index.ts';
+import type { Jwks } from '../../../src/shared/signature/keys.ts';
 import { assent, assertFits } from '../../helpers/command.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
 

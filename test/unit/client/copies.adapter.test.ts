@@ -6,13 +6,13 @@ import { createContext, runInContext } from 'node:vm';
 import { build } from 'esbuild';
 import Database from 'libsql';
 import { describe, expect, it } from 'vitest';
-import { ServiceFailure } from '../../../src/client/errors.ts';
+import { ServiceFailure } from '../../../src/client/core/errors.ts';
 import * as own from '../../../src/client/index.ts';
 import { ExplorationError } from '../../../src/testing/index.ts';
 import { freePort } from '../../helpers/free-ports.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
-import { begun, S, status, undoable, world } from './durable/world.ts';
 import { ONE_ROUND } from './lib/timeouts.ts';
+import { begun, S, status, undoable, world } from './typed-workflows/world.ts';
 
 type Client = typeof own;
 
@@ -126,7 +126,7 @@ it("knows an application's subclass of another copy's class, whatever its name",
 });
 
 it("knows the bytes of a service's failure that another copy has read", async () => {
-  const copy = await copyOf<{ ServiceFailure: typeof ServiceFailure }>('src/client/errors.ts');
+  const copy = await copyOf<{ ServiceFailure: typeof ServiceFailure }>('src/client/core/errors.ts');
   expect(new copy.ServiceFailure('no', Buffer.from('no'))).toBeInstanceOf(ServiceFailure);
   expect(new other.FailureError('no')).not.toBeInstanceOf(ServiceFailure);
 });

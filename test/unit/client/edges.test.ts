@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ProtoWriter, readFields } from '../../../src/client/coordinator/protobuf.ts';
-import { BranchIds, gidOfUuid } from '../../../src/client/gid.ts';
+import { BranchIds, gidOfUuid } from '../../../src/client/core/gid.ts';
 import {
   Branch,
   BranchError,

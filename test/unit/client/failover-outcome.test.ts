@@ -1,12 +1,12 @@
 // Uses a fake clock, so that a slow machine cannot change which attempt is the last.
 
 import { expect, it } from 'vitest';
-import { SYSTEM_CLOCK } from '../../../src/client/clock.ts';
 import {
   AttemptError,
   FAILOVER_DEFAULTS,
   Failover,
 } from '../../../src/client/coordinator/failover.ts';
+import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
 
 it('an unknown outcome stays unknown after attempts that did nothing', async () => {
   let nowMs = 0;

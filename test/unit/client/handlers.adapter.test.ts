@@ -3,7 +3,7 @@
 import fastify from 'fastify';
 import { describe, expect, expectTypeOf, it } from 'vitest';
 import { z } from 'zod';
-import { httpAnswerOf } from '../../../src/client/branch-response.ts';
+import { httpAnswerOf } from '../../../src/client/branches/branch-response.ts';
 import {
   branchHandler,
   type CallbackServer,

@@ -10,8 +10,8 @@ import {
   WorkflowFailedError,
 } from '../../../src/client/index.ts';
 import { Admin } from '../../../src/engine/operations/index.ts';
-import { begun, S, undoable, world } from './durable/world.ts';
 import { startServer, stopServers } from './lib/fake-dtm.ts';
+import { begun, S, undoable, world } from './typed-workflows/world.ts';
 
 const errorOf = (work: Promise<unknown>) =>
   work.then(

@@ -2,8 +2,8 @@
 // place of an amount does something else than the program meant.
 
 import { afterEach, describe, expect, it } from 'vitest';
+import { payloadBytes } from '../../../src/client/core/payload.ts';
 import { DtmClient, UsageError } from '../../../src/client/index.ts';
-import { payloadBytes } from '../../../src/client/payload.ts';
 import { startServer, stopServers } from './lib/fake-dtm.ts';
 
 afterEach(stopServers);

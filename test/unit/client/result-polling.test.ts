@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { WorkflowHandle } from '../../../src/client/durable/handle.ts';
 import { defineWorkflow } from '../../../src/client/index.ts';
+import { WorkflowHandle } from '../../../src/client/typed-workflows/handle.ts';
 
 /** The pauses of `result()`, when its polls take `pollsMs` and the next finds the result. */
 async function pausesAfter(pollsMs: number[]) {

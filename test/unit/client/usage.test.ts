@@ -5,7 +5,7 @@ import { createServer as createHttp2Server } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { SYSTEM_CLOCK } from '../../../src/client/clock.ts';
+import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
 import { DtmClient, RefusedError, UsageError } from '../../../src/client/index.ts';
 import { deadUrl, startServer, stopServers } from './lib/fake-dtm.ts';
 import { ONE_ROUND } from './lib/timeouts.ts';

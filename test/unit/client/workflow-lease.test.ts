@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { SYSTEM_CLOCK } from '../../../src/client/clock.ts';
 import type { Coordinator } from '../../../src/client/coordinator/coordinator.ts';
-import { CoordinatorError, LeaseLostError } from '../../../src/client/errors.ts';
-import { Lease } from '../../../src/client/workflow/lease.ts';
+import { SYSTEM_CLOCK } from '../../../src/client/core/clock.ts';
+import { CoordinatorError, LeaseLostError } from '../../../src/client/core/errors.ts';
+import { Lease } from '../../../src/client/dtm-workflows/lease.ts';
 
 const LEASE_MS = 6_000;
 

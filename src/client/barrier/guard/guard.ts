@@ -8,7 +8,7 @@
 //   CG3. A call of which a statement was rejected does not commit, even if it catches the error.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { UsageError } from '../../errors.ts';
+import { UsageError } from '../../core/errors.ts';
 import { endedEarlyError } from '../rules.ts';
 import { classify, type Dialect } from './statements.ts';
 

@@ -61,7 +61,7 @@ export function applyResolutions(draft: WorkflowDraft, events?: readonly Workflo
 
 /**
  * `suspend` and `error` count too: they end the run, which happens only when none of its attempts
- * is running (client/durable/run.ts RU3).
+ * is running (client/typed-workflows/worker/run.ts RU3).
  */
 function endsAttempt(event: WorkflowEvent, name: string): boolean {
   if (event.type === 'attempt') return event.name === name;

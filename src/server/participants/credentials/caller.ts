@@ -6,9 +6,6 @@
 //   CC5. Missing or rejected credentials never fail a step: an earlier attempt may have succeeded.
 
 import type { Clock } from '../../../base/ports.ts';
-import type { TokenResult } from '../../../client/credentials/shared/access-tokens.ts';
-import { encodingsOf, redacted } from '../../../client/credentials/shared/redaction.ts';
-import { type Choice, chooseScope } from '../../../client/credentials/shared/scope.ts';
 import type {
   BranchCall,
   CallOutcome,
@@ -17,6 +14,9 @@ import type {
   TargetStatus,
 } from '../../../engine/targets/index.ts';
 import { targetNameOf, transportOf, truncateText } from '../../../engine/transaction/index.ts';
+import type { TokenResult } from '../../../shared/credentials/access-tokens.ts';
+import { encodingsOf, redacted } from '../../../shared/credentials/redaction.ts';
+import { type Choice, chooseScope } from '../../../shared/credentials/scope.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import type { CallCredentials, CallWithCredentials } from '../grant.ts';

@@ -4,14 +4,10 @@
 import { hash, type X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { Clock, Logger } from '../../../base/ports.ts';
-import { AccessTokens, type TokenDeps } from '../../../client/credentials/shared/access-tokens.ts';
-import { encodingsOf } from '../../../client/credentials/shared/redaction.ts';
-import {
-  describeVariable,
-  prefixed,
-  secretProblem,
-} from '../../../client/credentials/shared/rules.ts';
-import type { Scope } from '../../../client/credentials/shared/scope.ts';
+import { AccessTokens, type TokenDeps } from '../../../shared/credentials/access-tokens.ts';
+import { encodingsOf } from '../../../shared/credentials/redaction.ts';
+import { describeVariable, prefixed, secretProblem } from '../../../shared/credentials/rules.ts';
+import type { Scope } from '../../../shared/credentials/scope.ts';
 import {
   type Files,
   materialOf,

@@ -4,6 +4,7 @@
 // Invariant: an error names a place in the file, and never quotes a value.
 
 import { parseDocument } from 'yaml';
+import { INVALID_TARGET, targetNameOf } from '../../../engine/transaction/index.ts';
 import {
   checkedEntry,
   ENTRIES_MAX,
@@ -15,9 +16,8 @@ import {
   isBoundedString,
   ORIGIN,
   type TargetCredentials,
-} from '../../../client/credentials/shared/entry.ts';
-import { ANY_PRINCIPAL } from '../../../client/credentials/shared/scope.ts';
-import { INVALID_TARGET, targetNameOf } from '../../../engine/transaction/index.ts';
+} from '../../../shared/credentials/entry.ts';
+import { ANY_PRINCIPAL } from '../../../shared/credentials/scope.ts';
 
 const TOKENS_MAX = 256;
 /** Each TLS thread keeps a secure context per certificate. */

@@ -7,7 +7,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import type { Logger } from '../../../base/ports.ts';
-import type { TokenDeps } from '../../../client/credentials/shared/access-tokens.ts';
+import type { TokenDeps } from '../../../shared/credentials/access-tokens.ts';
 import { ConfigError } from '../../config/index.ts';
 import {
   type NamedFile,

@@ -7,13 +7,13 @@
 
 import { status as Status } from '@grpc/grpc-js';
 import { messageOf } from '../../../base/errors.ts';
-import { SIGNATURE_HEADER } from '../../../client/signature/token.ts';
 import {
   type CallOutcome,
   EGRESS_REFUSAL,
   type EgressPolicy,
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
+import { SIGNATURE_HEADER } from '../../../shared/signature/token.ts';
 import type { Headers } from '../../http2/index.ts';
 import {
   networkFailure,

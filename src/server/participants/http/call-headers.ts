@@ -2,7 +2,7 @@
 // User-Agent, unless the transaction's own headers ("branch headers") override them.
 // Accept-Encoding is always identity, because decompression costs the leader time.
 
-import { SIGNATURE_HEADER } from '../../../client/signature/token.ts';
+import { SIGNATURE_HEADER } from '../../../shared/signature/token.ts';
 import { DEFAULT_PARTICIPANTS_CONFIG } from '../config.ts';
 
 const CONNECTION_HEADERS: ReadonlySet<string> = new Set([

@@ -4,7 +4,6 @@
 // exactly once. The outcome is `notSent` only if no byte was written, even before a redirect.
 
 import { errors } from 'undici';
-import { isSameRoute, isSignatureRejection } from '../../../client/signature/token.ts';
 import {
   type BranchCall,
   type CallOutcome,
@@ -22,6 +21,7 @@ import {
   statusByRule,
   truncateText,
 } from '../../../engine/transaction/index.ts';
+import { isSameRoute, isSignatureRejection } from '../../../shared/signature/token.ts';
 import {
   answered,
   badAnswer,

@@ -100,7 +100,7 @@ const TRAILING_KEYWORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
 
 /**
  * Classifies the response to a typed workflow's compensation; any 2xx is passed in as 200. The
- * client classifies the response to a step by the same rules (src/client/durable/response.ts).
+ * client classifies the response to a step by the same rules (src/client/typed-workflows/worker/response.ts).
  */
 function readStepResponse(status: number, body: string, trustAnyPage: boolean): OutcomeKind {
   const keyword =

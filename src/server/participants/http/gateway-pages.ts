@@ -1,6 +1,6 @@
 // Distinguishes a service's own response from a gateway's error or login page (docs/protocol.md
 // §4.4, §12.44). Pure. The client has the same rule for error statuses
-// (src/client/branch-outcome.ts).
+// (src/client/branches/branch-outcome.ts).
 
 const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"/s;
 /** dtm's libraries end an error's text with FAILURE or ONGOING. */

@@ -7,11 +7,10 @@ import { TLSSocket } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import { ServerCredentials, status } from '@grpc/grpc-js';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { BranchCaller } from '../../../../src/client/branch-caller.ts';
+import { BranchCaller } from '../../../../src/client/branches/branch-caller.ts';
 import { GrpcChannels } from '../../../../src/client/coordinator/grpc-channels.ts';
 import { Targets } from '../../../../src/client/credentials/targets.ts';
 import { SYSTEM_DEPS } from '../../../../src/client/deps.ts';
-import { exchange } from '../../../../src/client/durable/exchange.ts';
 import {
   BranchError,
   DtmClient,
@@ -19,6 +18,7 @@ import {
   fetchHandler,
   type TargetCredentials,
 } from '../../../../src/client/index.ts';
+import { exchange } from '../../../../src/client/typed-workflows/worker/exchange.ts';
 import { startCluster } from '../../../../src/testing/index.ts';
 import { listen } from '../../../helpers/frameworks.ts';
 import { answerOk, answerStatus, startGrpcService } from '../../../helpers/grpc-service.ts';

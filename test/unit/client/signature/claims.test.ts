@@ -3,8 +3,8 @@
 import { importJWK, SignJWT } from 'jose';
 import { expect, it } from 'vitest';
 import { SignatureVerifier } from '../../../../src/client/index.ts';
-import { generateKey, parseKeys, publicKeys } from '../../../../src/client/signature/keys.ts';
-import { bodyDigest } from '../../../../src/client/signature/token.ts';
+import { generateKey, parseKeys, publicKeys } from '../../../../src/shared/signature/keys.ts';
+import { bodyDigest } from '../../../../src/shared/signature/token.ts';
 
 const KEY = generateKey('EdDSA');
 const ISSUED_S = 1_800_000_000;

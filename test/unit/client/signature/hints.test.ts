@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { generateWorkerKeys, SignatureVerifier } from '../../../../src/client/index.ts';
-import { parseKeys } from '../../../../src/client/signature/keys.ts';
-import { signerOf } from '../../../../src/client/signature/token.ts';
+import { parseKeys } from '../../../../src/shared/signature/keys.ts';
+import { signerOf } from '../../../../src/shared/signature/token.ts';
 
 it('a verified branch has the hints for its barrier', async () => {
   const { privateKeys, publicKeys } = generateWorkerKeys('orders');

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { hmacSigner } from '../../../../src/client/signature/hmac.ts';
+import { hmacSigner } from '../../../../src/shared/signature/hmac.ts';
 
 it("equals Node's HMAC at every length, also when two keys take turns", () => {
   const keys = [Buffer.alloc(32, 0xc3), Buffer.alloc(64, 'key')];

@@ -1,5 +1,6 @@
 import { decodeJwt, decodeProtectedHeader, importJWK, jwtVerify, SignJWT } from 'jose';
 import { describe, expect, it } from 'vitest';
+import { targetNameOf } from '../../../../src/engine/transaction/index.ts';
 import {
   generateKey,
   isOrigin,
@@ -8,14 +9,13 @@ import {
   parseVerifyingKeys,
   publicKeys,
   serviceKeys,
-} from '../../../../src/client/signature/keys.ts';
+} from '../../../../src/shared/signature/keys.ts';
 import {
   type SignedCall,
   signerOf,
   type VerifyOptions,
   verifySignature,
-} from '../../../../src/client/signature/token.ts';
-import { targetNameOf } from '../../../../src/engine/transaction/index.ts';
+} from '../../../../src/shared/signature/token.ts';
 
 const NOW_MS = 1_800_000_000_000;
 const CALL: SignedCall = {

@@ -12,8 +12,8 @@ import {
   type Jwk,
   parseKeys,
   publicKeys,
-} from '../../../../src/client/signature/keys.ts';
-import { type SignedCall, signerOf } from '../../../../src/client/signature/token.ts';
+} from '../../../../src/shared/signature/keys.ts';
+import { type SignedCall, signerOf } from '../../../../src/shared/signature/token.ts';
 import { listen, MOUNTS, PREFIX } from '../../../helpers/frameworks.ts';
 
 const KEY = generateKey();

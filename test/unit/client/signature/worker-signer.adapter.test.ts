@@ -1,15 +1,15 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { BranchCaller } from '../../../../src/client/branch-caller.ts';
+import { BranchCaller } from '../../../../src/client/branches/branch-caller.ts';
 import { GrpcChannels } from '../../../../src/client/coordinator/grpc-channels.ts';
 import { SYSTEM_DEPS } from '../../../../src/client/deps.ts';
-import { exchange } from '../../../../src/client/durable/exchange.ts';
-import { verdictOf } from '../../../../src/client/durable/response.ts';
 import {
   branchHandler,
   expressMiddleware,
   generateWorkerKeys,
 } from '../../../../src/client/index.ts';
 import { workerSignerOf } from '../../../../src/client/signature/worker-signer.ts';
+import { exchange } from '../../../../src/client/typed-workflows/worker/exchange.ts';
+import { verdictOf } from '../../../../src/client/typed-workflows/worker/response.ts';
 import { listen } from '../../../helpers/frameworks.ts';
 
 const CALL = {

@@ -1,4 +1,4 @@
-// What the real client never sends, or only in a race. test/unit/client/durable has the rest.
+// What the real client never sends, or only in a race. test/unit/client/typed-workflows has the rest.
 
 import { expect, it } from 'vitest';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';

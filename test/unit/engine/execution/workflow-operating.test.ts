@@ -1,5 +1,5 @@
 // Stack traces, services, limits and an operator's outcomes, in the races and at the cluster versions
-// that test/unit/client/durable cannot reach.
+// that test/unit/client/typed-workflows cannot reach.
 
 import { describe, expect, it } from 'vitest';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';

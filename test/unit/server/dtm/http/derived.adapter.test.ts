@@ -1,9 +1,9 @@
 // What a node derives for its SDKs. The TypeScript client has the same rules for older nodes.
 
 import { describe, expect, it } from 'vitest';
-import { childStep } from '../../../../../src/client/durable/children.ts';
-import { WorkflowFailedError } from '../../../../../src/client/durable/errors.ts';
 import { defineWorkflow } from '../../../../../src/client/index.ts';
+import { WorkflowFailedError } from '../../../../../src/client/typed-workflows/errors.ts';
+import { childStep } from '../../../../../src/client/typed-workflows/steps/children.ts';
 import { childGidOf } from '../../../../../src/server/dtm/child-gid.ts';
 import { failureView } from '../../../../../src/server/dtm/http/failure-view.ts';
 import { serve, startDevNode } from '../../node/dev-node.ts';

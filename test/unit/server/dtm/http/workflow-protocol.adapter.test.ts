@@ -4,10 +4,6 @@ import { readFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
-import { Journal } from '../../../../../src/client/durable/journal.ts';
-import { ReplayClock } from '../../../../../src/client/durable/replay-clock.ts';
-import { callStep } from '../../../../../src/client/durable/steps.ts';
-import { canonical } from '../../../../../src/client/durable/wire.ts';
 import {
   DtmClient,
   defineWorkflow,
@@ -16,6 +12,10 @@ import {
   stepName,
   typed,
 } from '../../../../../src/client/index.ts';
+import { Journal } from '../../../../../src/client/typed-workflows/replay/journal.ts';
+import { ReplayClock } from '../../../../../src/client/typed-workflows/replay/replay-clock.ts';
+import { callStep } from '../../../../../src/client/typed-workflows/steps/steps.ts';
+import { canonical } from '../../../../../src/client/typed-workflows/wire.ts';
 import { WORKFLOW_ROUTES, WORKFLOW_VIEW } from '../../../../../src/contract/index.ts';
 import { serve, startDevNode, startWorker } from '../../node/dev-node.ts';
 

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import {
   AccessTokens,
   type TokenRequest,
-} from '../../../../../src/client/credentials/shared/access-tokens.ts';
+} from '../../../../../src/shared/credentials/access-tokens.ts';
 import { REAL_CLOCK } from '../../../../helpers/real-clock.ts';
 import { RecordingLog } from '../../fakes.ts';
 

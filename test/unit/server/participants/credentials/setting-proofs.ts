@@ -1,7 +1,7 @@
 // For test/unit/server/settings.test.ts: the two files reach the calls of a whole node.
 
 import { expect, onTestFinished } from 'vitest';
-import { generateKey } from '../../../../../src/client/signature/keys.ts';
+import { generateKey } from '../../../../../src/shared/signature/keys.ts';
 import { startCluster, until } from '../../real-nodes.ts';
 import { folderWith, service } from './fixture.ts';
 

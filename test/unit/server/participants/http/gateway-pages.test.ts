@@ -1,7 +1,7 @@
 // The pages of gateways decide nothing, and the answers of old services still do (docs/protocol.md §4.4).
 
 import { describe, expect, it } from 'vitest';
-import { httpBranchError } from '../../../../../src/client/branch-outcome.ts';
+import { httpBranchError } from '../../../../../src/client/branches/branch-outcome.ts';
 import { classifyHttpResponse } from '../../../../../src/server/participants/http/form.ts';
 import { classifyJsonRpcResponse } from '../../../../../src/server/participants/http/json-rpc-caller.ts';
 import { callTo, closeAll, service } from '../../../../helpers/raw-grpc.ts';

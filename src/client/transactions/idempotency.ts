@@ -1,0 +1,117 @@
+// The options of a step with an idempotency key, and their form on the wire. Pure.
+//
+// Source: docs/protocol.md §15.
+
+import { checkFields, checkObject, checkString, invalidOption } from '../core/arguments.ts';
+import { type Duration, durationMs } from '../core/duration.ts';
+import type { FieldRule, FieldValue, JsonPointer } from './outcome-rule.ts';
+
+export interface KeyOptions {
+  /**
+   * How long the provider (the called API) remembers an idempotency key. After that, a call whose
+   * outcome is unknown is not retried. Default: 1 day.
+   */
+  readonly lifetime?: Duration;
+}
+
+export interface CallKeyOptions extends KeyOptions {
+  /** Default: `Idempotency-Key`. */
+  readonly header?: string;
+  /**
+   * A rollback sends a GET to this URL to learn an action's unknown outcome, instead of retrying
+   * the action.
+   */
+  readonly lookup?: {
+    /** `{idempotency_key}` is replaced with the action's key. */
+    readonly url: string;
+    /** "Not found" is trusted only this long after the rollback began. Default: 5 min. */
+    readonly settleTime?: Duration;
+    /** Default: a 2xx with JSON that does not look like an empty search. */
+    readonly found?: readonly ProviderRefusal[];
+    /** Default: a 404 with an error code of the provider, or the empty list of `result`. */
+    readonly notFound?: readonly ProviderRefusal[];
+    /** The part that stands for the action's response, such as `/data/0` in a search. */
+    readonly result?: JsonPointer;
+    /** Is applied to that part. Default: the action's. */
+    readonly outcome?: ProviderOutcome;
+  };
+}
+
+export interface ProviderRequestOptions {
+  /** Default: POST. */
+  readonly method?: 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  /** `form` sends the payload as application/x-www-form-urlencoded. Default: JSON. */
+  readonly encoding?: 'json' | 'form';
+}
+
+/**
+ * A response that proves that the provider rejected the call and did nothing. The retry of a
+ * successful call can also get 400, 403, 404, 405, 410, 412, 421 or 422, so as plain numbers these
+ * count as a rejection only on the first attempt. `{ status }` applies to every attempt.
+ *
+ * Lookups and `alreadyUndone` list responses in the same form. There a plain error status needs an
+ * error code of the provider in its JSON body, and `{ status }` matches any body.
+ */
+export type ProviderRefusal =
+  | number
+  | { readonly status: number }
+  | { readonly status: number; readonly path: JsonPointer; readonly values: readonly FieldValue[] }
+  | { readonly status: number; readonly path: JsonPointer; readonly except: readonly FieldValue[] };
+
+/** Reads the outcome from a response field, for a provider that can reject a call with a 2xx. */
+export interface ProviderOutcome {
+  readonly field: FieldRule;
+}
+
+export interface IdempotencyOnWire {
+  readonly header?: string | undefined;
+  readonly lifetime_ms?: number | undefined;
+  readonly lookup?: Readonly<Record<string, unknown>> | undefined;
+  readonly in_body?: true | undefined;
+  readonly already_undone?: readonly ProviderRefusal[] | undefined;
+}
+
+const CALL_FIELDS = { lifetime: true, header: true, lookup: true } as const;
+const LOOKUP_FIELDS = {
+  url: true,
+  settleTime: true,
+  found: true,
+  notFound: true,
+  result: true,
+  outcome: true,
+} as const;
+
+/** The field `in_body`. It makes a node reject the step if it would send the placeholder as it is. */
+export function keyInBody(...payloads: readonly (string | Buffer)[]): true | undefined {
+  return payloads.some((one) => one.includes('{idempotency_key}')) || undefined;
+}
+
+/** Checks only the shape, because the cluster validates the values. @throws UsageError */
+export function idempotencyOnWire(
+  options: 'key' | CallKeyOptions,
+  kind: 'call' | 'code',
+): IdempotencyOnWire {
+  if (options === 'key') return {};
+  if (typeof options !== 'object')
+    throw invalidOption('idempotency', "'key' or an object", options);
+  const fields = kind === 'call' ? CALL_FIELDS : ({ lifetime: true } as const);
+  checkFields(checkObject(options, 'idempotency'), 'idempotency', fields);
+  const { header, lifetime, lookup } = options;
+  return {
+    header,
+    lifetime_ms: msOf(lifetime, 'idempotency.lifetime'),
+    lookup: lookup === undefined ? undefined : lookupOnWire(lookup),
+  };
+}
+
+function lookupOnWire(lookup: NonNullable<CallKeyOptions['lookup']>): IdempotencyOnWire['lookup'] {
+  const option = 'idempotency.lookup';
+  checkFields(checkObject(lookup, option), option, LOOKUP_FIELDS);
+  checkString(lookup.url, `${option}.url`);
+  const { settleTime, notFound, ...same } = lookup;
+  return { ...same, not_found: notFound, settle_ms: msOf(settleTime, `${option}.settleTime`) };
+}
+
+function msOf(duration: Duration | undefined, option: string): number | undefined {
+  return duration === undefined ? undefined : Math.ceil(durationMs(duration, option));
+}

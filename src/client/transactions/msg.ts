@@ -1,0 +1,265 @@
+// Two-phase message: a local transaction and the calls that must follow if, and only if, it committed.
+//
+// Source: docs/protocol.md §10.4, §5.8.
+
+import { Branch } from '../branches/branch.ts';
+import {
+  abortAfter,
+  type Context,
+  type StartOptions,
+  type TransactionSpec,
+  transactionSpecOf,
+} from '../context.ts';
+import type { CallOptions } from '../coordinator/coordinator.ts';
+import { checkStep, checkString, checkUrl } from '../core/arguments.ts';
+import {
+  CommitUnknownError,
+  DtmError,
+  FailureError,
+  failureIn,
+  GidTakenError,
+  markOutcomeUnknown,
+  messageOf,
+  RefusedError,
+  UsageError,
+} from '../core/errors.ts';
+import { type Payload, payloadBytes } from '../core/payload.ts';
+import { LocalTransaction } from './local-transaction.ts';
+import { STEP_OPTIONS, type StepOptions, stepOptionsOnWire } from './step-options.ts';
+import type { Step, TransactionRequest } from './transaction.ts';
+
+const LOCAL_BRANCH = { branchId: '00', op: 'msg' } as const;
+const NOT_COMMITTED =
+  'the function returned although its local transaction has not committed, so the message is aborted';
+const UNDECIDED =
+  'it is not known whether the local transaction has committed. The coordinator will check back';
+
+export interface MsgStep extends StepOptions {
+  readonly action: string;
+  readonly payload?: Payload;
+}
+
+export interface MsgOptions extends StartOptions {
+  /** Calls all receivers at once. Not available over gRPC. */
+  readonly concurrent?: boolean;
+  readonly delaySeconds?: number;
+  /** Assent only: not delivered before this time. dtm would deliver it at once. */
+  readonly deliverAt?: Date;
+}
+
+/** A two-phase message: calls that are made if, and only if, a local transaction commits. */
+export class Msg {
+  readonly #context: Context;
+  readonly #transaction: TransactionSpec;
+  readonly #concurrent: boolean;
+  readonly #customData: string | undefined;
+  readonly #steps: Step[] = [];
+  readonly #payloads: Uint8Array[] = [];
+  #isPrepared = false;
+
+  constructor(context: Context, options: MsgOptions) {
+    this.#context = context;
+    this.#transaction = transactionSpecOf('msg', options);
+    this.#concurrent = options.concurrent ?? false;
+    this.#customData = deliveryText(options);
+    if (this.#concurrent && context.coordinator.protocol === 'grpc') {
+      throw new UsageError('a concurrent message cannot be expressed over gRPC: use HTTP');
+    }
+  }
+
+  get gid(): string {
+    return this.#transaction.gid;
+  }
+
+  add(step: MsgStep): this {
+    if (this.#isPrepared)
+      throw new UsageError('this message is prepared, so its steps are fixed: add them before');
+    checkStep(step, 'a step of a message', { action: true, payload: true, ...STEP_OPTIONS });
+    const { action } = step;
+    checkUrl(action, 'action');
+    const options = stepOptionsOnWire(step, this.#transaction.options);
+    this.#payloads.push(payloadBytes(step));
+    this.#steps.push({ action, ...options });
+    return this;
+  }
+
+  /** Sends to the topic's subscribers at the time the message is prepared or submitted. */
+  addTopic(topic: string, ...args: readonly [payload?: Payload]): this {
+    checkString(topic, 'topic');
+    const action = `topic://${topic}`;
+    return this.add(args.length === 0 ? { action } : { action, payload: args[0] });
+  }
+
+  async prepare(queryPrepared: string, options: CallOptions = {}): Promise<void> {
+    checkUrl(queryPrepared, 'queryPrepared');
+    const request = this.#request(queryPrepared);
+    const wasPrepared = this.#isPrepared;
+    this.#isPrepared = true;
+    try {
+      await this.#context.coordinator.prepare(request, options);
+    } catch (error) {
+      if (error instanceof DtmError && error.outcome === 'none') this.#isPrepared = wasPrepared;
+      throw error;
+    }
+  }
+
+  async submit(options: CallOptions = {}): Promise<void> {
+    try {
+      await this.#context.coordinator.submit(this.#request(), options);
+    } catch (error) {
+      // A prepared message may still be delivered after the coordinator's check-back, so the
+      // outcome is unknown. Only a RefusedError proves that it will not be.
+      throw this.#isPrepared && !(error instanceof RefusedError)
+        ? markOutcomeUnknown(error)
+        : error;
+    }
+  }
+
+  /**
+   * Prepares the message and runs `business`, which must commit its local transaction through the
+   * branch barrier of the branch that it gets. The message is submitted if that transaction has
+   * committed and aborted if not, whatever `business` returns or throws. If that is unclear, a
+   * check-back decides: a call to `queryPrepared`, made now or later by the coordinator.
+   *
+   * Resolves if `business` returned and the message is submitted. Without `waitResult`, it also
+   * resolves if `business` used no barrier of this client and the check-back gave no result. The
+   * coordinator's check-back then decides.
+   */
+  async doAndSubmit<T>(
+    queryPrepared: string,
+    business: (branch: Branch) => Promise<T>,
+    options: CallOptions = {},
+  ): Promise<T> {
+    const { gid, transactionType } = this.#transaction;
+    const branch = new Branch({ gid, transactionType, ...LOCAL_BRANCH });
+    const local = new LocalTransaction();
+    branch.local = local;
+    await this.prepare(queryPrepared, options);
+    let value: T;
+    try {
+      const run = () => branch.calls.within(async () => await business(branch));
+      value = await this.#context.clock.working(run);
+    } catch (error) {
+      throw await this.#submitOrAbortAfterError(error, local, queryPrepared);
+    }
+    // `unseen`: `business` called no barrier of this client. If there is no check-back URL either,
+    // its return is the only evidence of the commit.
+    const isOnlyEvidence = local.state === 'unseen' && queryPrepared === '';
+    const hasCommitted = isOnlyEvidence || (await this.#hasCommitted(local, queryPrepared));
+    if (hasCommitted === undefined) {
+      // Not an error for a sender with its own barrier implementation: only the coordinator has to
+      // be able to reach the check-back URL.
+      if (local.state === 'unseen' && this.#transaction.options.waitResult !== true) return value;
+      throw new CommitUnknownError(UNDECIDED);
+    }
+    if (!hasCommitted) throw await this.#abort(new UsageError(NOT_COMMITTED), local);
+    try {
+      await this.#context.coordinator.submit(this.#request(queryPrepared), options);
+    } catch (error) {
+      throw afterCommit(error);
+    }
+    return value;
+  }
+
+  /**
+   * Submits or aborts the message after `business` has thrown, and returns the error to throw.
+   * Ignores the caller's abort signal, because the message must follow the local transaction.
+   */
+  async #submitOrAbortAfterError(
+    error: unknown,
+    local: LocalTransaction,
+    queryPrepared: string,
+  ): Promise<unknown> {
+    // A FailureError thrown without a barrier does not justify an abort: another call with this gid
+    // may have committed, and its debit may even be the cause of the error.
+    const isFailureWithoutBarrier = local.state === 'unseen' && error instanceof FailureError;
+    // Without a check-back URL, abort anyway: the coordinator would deliver the message on timeout.
+    if (isFailureWithoutBarrier && queryPrepared === '') return await this.#abort(error, local);
+    const hasCommitted = await this.#hasCommitted(local, queryPrepared);
+    if (hasCommitted === false) return await this.#abort(error, local);
+    // The commit is unknown. Such a FailureError is still passed on, so that a sender that cannot
+    // reach its check-back URL can report business failures.
+    if (hasCommitted === undefined)
+      return isFailureWithoutBarrier || failureIn(error) === undefined
+        ? markOutcomeUnknown(error)
+        : new CommitUnknownError(UNDECIDED, error);
+    try {
+      await this.#context.coordinator.submit(this.#request(queryPrepared));
+    } catch (submitError) {
+      this.#context.onHiddenError(submitError, `submit of ${this.gid}`);
+    }
+    return afterCommit(error);
+  }
+
+  /** Returns the error to throw. */
+  async #abort(error: unknown, local: LocalTransaction): Promise<unknown> {
+    await abortAfter(this.#context, this.#transaction, messageOf(error));
+    return local.hasOtherCalls ? markOutcomeUnknown(error) : error;
+  }
+
+  /** Whether the local transaction has committed, or undefined if unknown. */
+  async #hasCommitted(
+    local: LocalTransaction,
+    queryPrepared: string,
+  ): Promise<boolean | undefined> {
+    if (local.state === 'committed') return true;
+    if (local.state !== 'refused') return await this.#checkBack(queryPrepared);
+    return await local.hasOtherCommitted().catch((error: unknown) => {
+      this.#context.onHiddenError(error, `check-back of ${this.gid}`);
+      return undefined;
+    });
+  }
+
+  /** Whether the local transaction has committed, or undefined if unknown. */
+  async #checkBack(queryPrepared: string): Promise<boolean | undefined> {
+    const { coordinator, caller, onHiddenError } = this.#context;
+    const { gid, transactionType, options } = this.#transaction;
+    try {
+      await caller.call({
+        url: queryPrepared,
+        gid,
+        transactionType,
+        ...LOCAL_BRANCH,
+        dtm: coordinator.address,
+        method: 'GET',
+        headers: options.branchHeaders,
+      });
+      // Without a URL there was no check-back.
+      return queryPrepared === '' ? undefined : true;
+    } catch (error) {
+      if (error instanceof FailureError) return false;
+      onHiddenError(error, `check-back of ${gid}`);
+      return undefined;
+    }
+  }
+
+  #request(queryPrepared?: string): TransactionRequest {
+    if (this.#steps.length === 0) throw new UsageError('a message needs at least one step');
+    const customData = this.#customData;
+    return {
+      ...this.#transaction,
+      steps: this.#steps,
+      payloads: this.#payloads,
+      concurrent: this.#concurrent,
+      ...(queryPrepared === undefined ? {} : { queryPrepared }),
+      ...(customData === undefined ? {} : { customData }),
+    };
+  }
+}
+
+/**
+ * Converts an error that occurs after the local commit. Error classes that mean "nothing was done"
+ * are replaced, because callers would wrongly rely on that.
+ */
+function afterCommit(error: unknown): unknown {
+  const message = `the local transaction has committed, but then: ${messageOf(error)}`;
+  if (error instanceof GidTakenError) return new RefusedError(message, 'unknown', { cause: error });
+  return markOutcomeUnknown(
+    failureIn(error) === undefined ? error : new UsageError(message, error),
+  );
+}
+
+function deliveryText({ delaySeconds: delay, deliverAt }: MsgOptions): string | undefined {
+  if (deliverAt !== undefined) return JSON.stringify({ deliver_at: deliverAt.getTime() });
+  return delay === undefined ? undefined : JSON.stringify({ delay });
+}

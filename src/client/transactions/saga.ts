@@ -1,0 +1,132 @@
+// Saga: steps with compensations, sent in one request.
+//
+// Source: docs/protocol.md §10.4, §5.7; `orders` and `concurrent` travel in custom_data (§1.3).
+
+import {
+  type Context,
+  type StartOptions,
+  type TransactionSpec,
+  transactionSpecOf,
+} from '../context.ts';
+import type { CallOptions } from '../coordinator/coordinator.ts';
+import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
+import { checkDuration, checkStep, checkStepNumbers, checkUrl } from '../core/arguments.ts';
+import { RefusedError, UsageError } from '../core/errors.ts';
+import { type Payload, payloadBytes } from '../core/payload.ts';
+import { awaitSaga, type RunOptions, type SagaResult } from './saga-result.ts';
+import { type SagaStepOptions, STEP_OPTIONS, stepOptionsOnWire } from './step-options.ts';
+import type { Step, TransactionRequest } from './transaction.ts';
+import type { TransactionRecord } from './transaction-record.ts';
+
+export interface SagaStep extends SagaStepOptions {
+  readonly action: string;
+  /** Undoes the action. `''`: there is nothing to undo. */
+  readonly compensate: string;
+  readonly payload?: Payload;
+}
+
+export interface SagaOptions extends StartOptions {
+  /** Starts each step as soon as its `runAfter` dependencies have succeeded. */
+  readonly concurrent?: boolean;
+}
+
+export class Saga {
+  readonly #context: Context;
+  readonly #transaction: TransactionSpec;
+  readonly #concurrent: boolean;
+  readonly #steps: Step[] = [];
+  readonly #payloads: Uint8Array[] = [];
+  readonly #orders = new Map<number, readonly number[]>();
+
+  constructor(context: Context, options: SagaOptions) {
+    this.#context = context;
+    this.#transaction = transactionSpecOf('saga', options);
+    this.#concurrent = options.concurrent ?? false;
+  }
+
+  get gid(): string {
+    return this.#transaction.gid;
+  }
+
+  add(step: SagaStep): this {
+    checkStep(step, 'a step of a saga', {
+      action: true,
+      compensate: true,
+      payload: true,
+      ...STEP_OPTIONS,
+      compensateOutcome: true,
+      inputs: true,
+      compensateInputs: true,
+      pivot: true,
+      barrier: true,
+      readOnly: true,
+      refusedBy: true,
+      alreadyUndone: true,
+      compensatePayload: true,
+      compensateMethod: true,
+      compensateEncoding: true,
+    });
+    const { action, compensate } = step;
+    checkUrl(action, 'action');
+    checkUrl(compensate, 'compensate', "the URL that undoes the action, or '' for nothing to undo");
+    const options = stepOptionsOnWire(step, this.#transaction.options);
+    this.#payloads.push(payloadBytes(step));
+    this.#steps.push({ action, compensate, ...options });
+    return this;
+  }
+
+  /** Steps are numbered from 0, in the order in which they were added. */
+  runAfter(step: number, predecessors: readonly number[]): this {
+    checkStepNumbers(predecessors, 'the predecessors of a step');
+    this.#orders.set(step, predecessors);
+    return this;
+  }
+
+  async submit(options: CallOptions = {}): Promise<void> {
+    await this.#context.coordinator.submit(this.#request(), options);
+  }
+
+  /**
+   * Submits the saga, and waits for its end. A rollback, and a saga that is still running, are
+   * results and not errors. HTTP only.
+   */
+  async run(options: RunOptions = {}): Promise<SagaResult> {
+    checkStep(options, 'the options of run', { waitMs: true, signal: true });
+    checkDuration(options.waitMs, 'waitMs', true);
+    const { coordinator } = this.#context;
+    if (!(coordinator instanceof HttpCoordinator))
+      throw new UsageError('run needs a query, which gRPC lacks: use an HTTP client, or submit');
+    const request = this.#request();
+    let known: TransactionRecord | undefined;
+    try {
+      // Submits without waiting, and then polls: a waiting submit that times out cannot distinguish
+      // a slow service from a cluster that is down.
+      const withoutWait = { ...request, options: { ...request.options, waitResult: false } };
+      await coordinator.submit(withoutWait, { signal: options.signal });
+    } catch (error) {
+      known = error instanceof RefusedError ? error.transaction : undefined;
+      // A refusal is this saga's result only if the stored transaction is rolling back or has
+      // failed. With any other status, the gid may belong to another saga.
+      if (known?.status !== 'aborting' && known?.status !== 'failed') throw error;
+    }
+    return await awaitSaga(
+      this.#context,
+      (queryOptions) => coordinator.query(this.gid, queryOptions),
+      options,
+      known,
+    );
+  }
+
+  #request(): TransactionRequest {
+    if (this.#steps.length === 0) throw new UsageError('a saga needs at least one step');
+    const ordered = this.#concurrent || this.#orders.size > 0;
+    const orders = Object.fromEntries(this.#orders);
+    return {
+      ...this.#transaction,
+      steps: this.#steps,
+      payloads: this.#payloads,
+      concurrent: this.#concurrent,
+      ...(ordered ? { customData: JSON.stringify({ concurrent: this.#concurrent, orders }) } : {}),
+    };
+  }
+}

@@ -1,0 +1,125 @@
+// A transaction as the application describes it, independent of the transport. Pure.
+//
+// Source: docs/protocol.md §1.3 (fields), §5.3 (options).
+
+import { checkString } from '../core/arguments.ts';
+import { type Duration, durationMs } from '../core/duration.ts';
+import { UsageError } from '../core/errors.ts';
+import { asciiJson } from '../core/payload.ts';
+import { type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
+import type { TransactionType } from './transaction-record.ts';
+
+/** dtm's durations are whole seconds: the protocol has no finer unit. */
+export interface TransactionOptions {
+  /** Assent only: what operators see and search for, such as `checkout`. A workflow has its own. */
+  readonly name?: string;
+  /** Assent only: up to 16 searchable labels. Everybody who may list transactions sees them. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Assent only: how the coordinator tells success from failure in a branch's HTTP response. */
+  readonly outcome?: OutcomeRule;
+  /** Assent only: how long after its end the gid and the outcome are remembered, such as '400d'. */
+  readonly gidRetention?: Duration;
+  /** Wait until the transaction has finished, or each branch was tried once. */
+  readonly waitResult?: boolean;
+  readonly timeoutToFailSeconds?: number;
+  /** Timeout of each branch call that the coordinator makes. */
+  readonly requestTimeoutSeconds?: number;
+  readonly retryIntervalSeconds?: number;
+  /** Headers or metadata of every call to a branch. */
+  readonly branchHeaders?: Readonly<Record<string, string>>;
+  /** Saga only: roll back after this many retries. */
+  readonly retryLimit?: number;
+  /**
+   * Assent only: after this many retries of one call, suspend the transaction until an operator
+   * retries it.
+   */
+  readonly parkAfterRetries?: number;
+  /**
+   * Assent only: overrides `requestTimeoutSeconds` for some branches or ops, such as `{ '01': 30,
+   * '02.compensate': 5 }`.
+   */
+  readonly stepTimeoutSeconds?: Readonly<Record<string, number>>;
+  /**
+   * How the coordinator calls branches whose URL does not say: `grpc` for host:port/service/method,
+   * `json-rpc` for URLs with a `method` parameter. Default: the protocol of this client.
+   */
+  readonly branchProtocol?: 'http' | 'grpc' | 'json-rpc';
+}
+
+export interface Step {
+  readonly action: string;
+  readonly compensate?: string;
+}
+
+export interface TransactionRequest {
+  readonly gid: string;
+  readonly transactionType: TransactionType;
+  readonly options: TransactionOptions;
+  readonly steps?: readonly Step[];
+  readonly payloads?: readonly Uint8Array[];
+  /** JSON text. */
+  readonly customData?: string;
+  readonly queryPrepared?: string;
+  readonly rollbackReason?: string;
+  readonly concurrent?: boolean;
+  /** Workflow only: the id of the run that holds the lease, and in a submit the result. */
+  readonly requestExtra?: Readonly<Record<string, string>>;
+}
+
+export interface BranchRegistration {
+  readonly gid: string;
+  readonly transactionType: TransactionType;
+  readonly branchId: string;
+  readonly payload: Uint8Array | undefined;
+  /** The fields that depend on the pattern: confirm and cancel, or url, or op and status. */
+  readonly fields: Readonly<Record<string, string>>;
+}
+
+/**
+ * The protocol has no fields for `parkAfterRetries` and `stepTimeoutSeconds`, so they travel as
+ * branch headers.
+ */
+export function withOptionHeaders(options: TransactionOptions): TransactionOptions {
+  const { parkAfterRetries, stepTimeoutSeconds = {} } = options;
+  const timeouts = Object.entries(stepTimeoutSeconds).map(
+    ([call, seconds]) => `${call}=${seconds}`,
+  );
+  if (parkAfterRetries === undefined && timeouts.length === 0) return options;
+  const branchHeaders = { ...options.branchHeaders };
+  if (parkAfterRetries !== undefined)
+    branchHeaders['Assent-Park-After-Retries'] = String(parkAfterRetries);
+  if (timeouts.length > 0) branchHeaders['Assent-Step-Timeouts'] = timeouts.join();
+  return { ...options, branchHeaders };
+}
+
+/** The fields of a request that dtm lacks. Undefined: there are none. */
+export function extensionFields({ name, labels, outcome }: TransactionOptions): object | undefined {
+  if ((name ?? labels ?? outcome) === undefined) return undefined;
+  return { name, labels, outcome: outcomeOnWire(outcome) };
+}
+
+/**
+ * The branch headers of a request, with `fields` in Assent-Options (docs/protocol.md §13.5). The gid
+ * retention always travels there, because an older node then rejects it instead of ignoring it.
+ */
+export function headersOnWire(
+  { branchHeaders, gidRetention }: TransactionOptions,
+  fields?: object,
+): TransactionOptions['branchHeaders'] {
+  if (fields === undefined && gidRetention === undefined) return branchHeaders;
+  const retentionMs =
+    gidRetention === undefined ? undefined : durationMs(gidRetention, 'gidRetention');
+  if (retentionMs !== undefined && branchHeaders?.['Assent-Options'] !== undefined)
+    throw new UsageError('gidRetention cannot be combined with the header Assent-Options');
+  const json = JSON.stringify({ ...fields, gid_retention_ms: retentionMs });
+  return { ...branchHeaders, 'Assent-Options': asciiJson(json) };
+}
+
+export function checkGid(gid: string): string {
+  checkString(gid, 'gid', 'a non-empty string');
+  if (gid === '') throw new UsageError('the gid is empty');
+  // The coordinator strips these characters over HTTP (docs/protocol.md §1.1), so the client would
+  // not find its transaction.
+  if (/[\n\r;]/.test(gid)) throw new UsageError('a gid must not contain line breaks or semicolons');
+  return gid;
+}

@@ -1,0 +1,431 @@
+// What an application writes: a workflow's definition, and the steps that its function can take.
+
+import type { Branch } from '../branches/branch.ts';
+import {
+  checkFields,
+  checkObject,
+  checkStringMap,
+  type FieldsOf,
+  invalidOption,
+} from '../core/arguments.ts';
+import { type Duration, durationMs } from '../core/duration.ts';
+import { UsageError } from '../core/errors.ts';
+import type { Payload } from '../core/payload.ts';
+import {
+  type InputOf,
+  isSchema,
+  type OutputOf,
+  type Schema,
+  type Serialized,
+} from '../core/schema.ts';
+import type {
+  CallKeyOptions,
+  KeyOptions,
+  ProviderOutcome,
+  ProviderRefusal,
+  ProviderRequestOptions,
+} from '../transactions/idempotency.ts';
+import type { JsonPointer } from '../transactions/outcome-rule.ts';
+
+/** How attempts that end without a result are retried. A refusal (a business failure) never is. */
+export interface RetryPolicy {
+  /**
+   * After this many attempts the workflow is rolled back, unless the step is `optional`. Default:
+   * unlimited.
+   */
+  readonly maxAttempts?: number;
+  /** Default: 1 s. */
+  readonly initialInterval?: Duration;
+  /** Default: 2. */
+  readonly backoffCoefficient?: number;
+  /** Default: 5 min, or `initialInterval` if that is longer. */
+  readonly maxInterval?: Duration;
+}
+
+/**
+ * Fields other than `url` and `payload` need a step with `idempotency`. The encoding defaults to
+ * the step's.
+ */
+export interface CompensationCall extends ProviderRequestOptions {
+  /** `{name}` is replaced by that entry of `inputs`, which is then not added to the payload. */
+  readonly url: string;
+  /** Default: the step's. */
+  readonly payload?: Payload;
+  /** Fields that are added to the payload, from the action's response: `{ charge: '/id' }`. */
+  readonly inputs?: Readonly<Record<string, JsonPointer>>;
+  /** The errors that count as its success, in the form of `refusedBy`. */
+  readonly alreadyUndone?: readonly ProviderRefusal[];
+  /**
+   * The compensation is retried until this field of its response has a value listed in `success`.
+   */
+  readonly outcome?: ProviderOutcome;
+}
+
+/** What a rollback does with a step that has no compensation. */
+interface EffectOptions {
+  /**
+   * The step cannot be undone, like a payout. Once it may have been sent, a rollback first learns
+   * its outcome. Its success commits it and all steps before it, also in parent workflows.
+   */
+  readonly pivot?: boolean;
+  /**
+   * For a pivot: its service uses a barrier, so it may be repeated. With neither this nor
+   * `idempotency`, it runs at most once, and an attempt without a result waits for an operator.
+   */
+  readonly barrier?: boolean;
+  /** The step has no effect, so it never makes the outcome of a failed workflow `unknown`. */
+  readonly readOnly?: boolean;
+}
+
+export interface CallStep extends ProviderRequestOptions, EffectOptions {
+  readonly url: string;
+  /** Sent as JSON, unless `encoding` says otherwise. That needs `idempotency`. */
+  readonly payload?: Payload;
+  /**
+   * For a service with idempotency keys and no branch barrier. The action and its compensation each
+   * get a key, and a rollback finds out the action's outcome before it compensates.
+   */
+  readonly idempotency?: 'key' | CallKeyOptions;
+  /** With `idempotency`, the headers are stored, and also sent with the compensation. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /**
+   * HTTP statuses that refuse the step, besides 409. With `idempotency`, only these do, and an
+   * entry can also name the provider's errors.
+   */
+  readonly refusedBy?: readonly ProviderRefusal[];
+  /** With `idempotency`: a field of the response decides what a 2xx means. */
+  readonly outcome?: ProviderOutcome;
+  /**
+   * Accepts an HTML page, or any response after a redirect, as the step's outcome. Off by default,
+   * because such a response may be a login page.
+   */
+  readonly trustAnyPage?: boolean;
+  /** Sent by the cluster in a rollback. */
+  readonly compensate?: CompensationCall;
+  readonly retry?: RetryPolicy;
+  /**
+   * When `retry.maxAttempts` are used up, the step throws a `StepExhaustedError` that you can
+   * catch, and only this step is compensated.
+   */
+  readonly optional?: boolean;
+  /** The timeout of one attempt. Default: the client's `branchTimeoutMs`. */
+  readonly timeout?: Duration;
+}
+
+export interface StepContext {
+  /** The attempt's number, from 1. Attempts that a crash interrupted or prevented count too. */
+  readonly attempt: number;
+  /**
+   * Fires at the timeout, and when this worker halts or loses the workflow's lease. For an action
+   * without `idempotency`, it also fires when a rollback begins, as after a cancellation.
+   */
+  readonly signal: AbortSignal;
+  /** For a step with `idempotency`: the same in every attempt. Its compensation has another. */
+  readonly idempotencyKey?: string;
+}
+
+export interface StepOptions<Result> extends EffectOptions {
+  /**
+   * A call that the cluster makes, or a function. Its `result` is undefined if none was recorded,
+   * although the step may have taken effect.
+   */
+  readonly compensate?:
+    | { readonly url: string; readonly payload?: Payload }
+    | ((branch: Branch, result: Result | undefined, context: StepContext) => unknown);
+  /**
+   * For code that passes `context.idempotencyKey` to a provider, such as a payment API. A rollback
+   * reruns the step until it has a result, and compensates only a success. The compensation must be
+   * a function too.
+   */
+  readonly idempotency?: 'key' | KeyOptions;
+  /**
+   * The URL that the code calls, such as `https://api.stripe.com`. The step's errors are attributed
+   * to that service. Its pauses and its rate and concurrency limits also delay the step, and a
+   * compensation that is a function.
+   */
+  readonly service?: string;
+  readonly retry?: RetryPolicy;
+  /**
+   * When `retry.maxAttempts` are used up, the step throws a `StepExhaustedError` that you can
+   * catch, and only this step is compensated.
+   */
+  readonly optional?: boolean;
+  /** The timeout of one attempt. Default: 5 min. */
+  readonly timeout?: Duration;
+}
+
+export type Signals = Readonly<Record<string, Schema>>;
+
+/** Declares a signal that can arrive many times. Each `waitFor` consumes the next, in order. */
+export function repeatable<Data extends Schema>(
+  schema: Data,
+): Schema<InputOf<Data>, OutputOf<Data>> {
+  checkSchema(schema, 'the schema of a repeatable signal');
+  const declared = { '~standard': schema['~standard'], isRepeatable: true };
+  return declared;
+}
+
+/** This type has no string keys, so no signal name compiles. */
+type NoSignals = Readonly<Record<symbol, never>>;
+
+export interface SignalKey {
+  /** Tells several signals of one kind apart, such as the approvals of two people. */
+  readonly key?: string;
+}
+
+export interface SignalOptions extends SignalKey {
+  /** Deduplicates a repeatable signal, for example by the id of a webhook's event. */
+  readonly id?: string;
+}
+
+export interface ChildOptions {
+  /** Default: made of the parent's gid and the step's name. */
+  readonly gid?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+  /** The callback URL of the workers that run the child. Default: the parent's. */
+  readonly callback?: string;
+  /**
+   * Lets you catch a failure after which steps of the child remain in effect. Otherwise that rolls
+   * the parent back.
+   */
+  readonly optional?: boolean;
+}
+
+export interface FanOutOptions {
+  /** How many children run at once, from 1 to 200. Default: 10. */
+  readonly concurrency?: number;
+}
+
+export type Cleanup =
+  | { readonly url: string; readonly payload?: Payload }
+  | ((branch: Branch, context: StepContext) => unknown);
+
+export interface CommitOptions {
+  /** Required if steps have run in parallel since the last commit. Await them all first. */
+  readonly allBranches?: boolean;
+}
+
+/**
+ * Every name must be unique in its workflow, ignoring case. A refused step throws a
+ * `StepRefusedError`.
+ */
+export interface Flow<Declared extends Signals = Signals, Input = unknown> {
+  readonly gid: string;
+  /**
+   * Calls an HTTP service. A 2xx is a success, except for an HTML page, a doubtful redirect (see
+   * `trustAnyPage`), or a body that reports another outcome by dtm's FAILURE or ONGOING or by
+   * `outcome`. The body is recorded only with `result` or `compensate.inputs`.
+   */
+  call<Result extends Schema>(
+    name: string,
+    step: CallStep & { readonly result: Result },
+  ): Promise<OutputOf<Result>>;
+  call(name: string, step: CallStep): Promise<void>;
+  /** Runs code, and records its result as JSON. A `FailureError` refuses the step. */
+  step<Result>(
+    name: string,
+    execute: (branch: Branch, context: StepContext) => Result | Promise<Result>,
+    options?: StepOptions<Serialized<Result>>,
+  ): Promise<Serialized<Result>>;
+  sleep(name: string, duration: Duration): Promise<void>;
+  /** Ends at once if the date has passed. */
+  sleepUntil(name: string, date: Date): Promise<void>;
+  /** The time of the last result, or of the start. A replay gets the same. */
+  now(): Date;
+  /**
+   * A number in [0, 1) that is the same in a replay. It is derived from the gid, so it is not
+   * secret.
+   */
+  random(): number;
+  /**
+   * Runs another workflow, and returns its result or throws its `WorkflowFailedError`. A rollback
+   * of this workflow rolls the child back too, also if it has returned. If a failed child leaves
+   * steps in effect, the error can be caught only with `optional`.
+   */
+  executeChild<ChildInput, Result>(
+    name: string,
+    workflow: Workflow<ChildInput, Result>,
+    input: NoInfer<ChildInput>,
+    options?: ChildOptions,
+  ): Promise<Result>;
+  /** Runs a child for each item, and returns their results. If one fails, this workflow is rolled back. */
+  fanOut<Item, Result>(
+    name: string,
+    workflow: Workflow<Item, Result>,
+    items: readonly NoInfer<Item>[],
+    options?: FanOutOptions,
+  ): Promise<Result[]>;
+  /**
+   * Commits all steps, and restarts the function with an empty step history. The gid and the
+   * signals are kept. With `allBranches`, parallel code paths, such as a listener for signals, run
+   * until they sleep or wait, and end there.
+   */
+  continueAsNew(input: Input, options?: { readonly allBranches?: boolean }): Promise<never>;
+  /**
+   * Registers a cleanup step that runs at the end of a rollback. It outlasts `commit` and
+   * `continueAsNew`, but one that is a function must be registered again after `continueAsNew`.
+   */
+  onRollback(name: string, cleanup: Cleanup): void;
+  /**
+   * Makes the steps that have succeeded final, so that a rollback compensates only later ones. It
+   * first waits until no call, code or child workflow is running.
+   */
+  commit(options?: CommitOptions): Promise<void>;
+  /**
+   * Versions a code change, like Temporal's `patched`. False in a workflow that had passed this
+   * point before a deploy added the call, and otherwise true. An id has one value for the whole
+   * workflow, so in a loop add the iteration to it. It makes the workflow `strict`.
+   */
+  patched(id: string): boolean;
+  /**
+   * Closes a repeatable signal for the rest of this run, so that later senders are refused. Resolves
+   * with those that were accepted, and that no wait has taken.
+   */
+  closeSignal<Name extends keyof Declared & string>(
+    signal: Name,
+    options?: SignalKey,
+  ): Promise<OutputOf<Declared[Name]>[]>;
+  /** Resolves with the signal's data, or with undefined after the timeout, which may be a date. */
+  waitFor<Name extends keyof Declared & string>(
+    signal: Name,
+    options: SignalKey & { readonly timeout: Duration | Date },
+  ): Promise<OutputOf<Declared[Name]> | undefined>;
+  waitFor<Name extends keyof Declared & string>(
+    signal: Name,
+    options?: SignalKey & { readonly timeout?: undefined },
+  ): Promise<OutputOf<Declared[Name]>>;
+}
+
+interface Settings {
+  readonly name: string;
+  /**
+   * The time from the start after which the workflow is rolled back, rounded up to seconds.
+   * Default: none.
+   */
+  readonly timeout?: Duration;
+  /**
+   * The initial backoff, rounded up to seconds, of the cluster's callbacks to workers and of the
+   * compensations that it sends.
+   */
+  readonly retryInterval?: Duration;
+  /** How long after its end the gid and the outcome are remembered. Children inherit it. */
+  readonly gidRetention?: Duration;
+  /** Sent with every call, compensation and callback. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /**
+   * Steps that a deploy has changed, removed or inserted on purpose. A replay of an older workflow
+   * does not stop at them as nondeterministic.
+   */
+  readonly changedSteps?: readonly string[];
+  /**
+   * A replay that meets a new step before recorded ones stops the workflow, instead of running that
+   * step late.
+   */
+  readonly strict?: boolean;
+}
+
+export interface WorkflowDefinition<Input extends Schema, Declared extends Signals, Result>
+  extends Settings {
+  readonly input?: Input;
+  readonly signals?: Declared;
+  /** The function is replayed, so it must be deterministic, and await nothing but its steps. */
+  readonly run: (flow: Flow<Declared, InputOf<Input>>, input: OutputOf<Input>) => Promise<Result>;
+}
+
+export interface Workflow<Input = unknown, Result = unknown, Declared extends Signals = Signals>
+  extends Settings {
+  readonly input?: Schema;
+  readonly signals?: Declared;
+  readonly run: (flow: never, input: never) => Promise<unknown>;
+  /** For the compiler only. */
+  readonly types?: { readonly input: Input; readonly result: Result };
+}
+
+const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
+  name: true,
+  input: true,
+  signals: true,
+  timeout: true,
+  retryInterval: true,
+  gidRetention: true,
+  headers: true,
+  changedSteps: true,
+  strict: true,
+  run: true,
+};
+
+export function defineWorkflow<
+  Result,
+  Input extends Schema = Schema<undefined>,
+  Declared extends Signals = NoSignals,
+>(
+  definition: WorkflowDefinition<Input, Declared, Result>,
+): Workflow<InputOf<Input>, Serialized<Result>, Declared> {
+  checkFields(checkObject(definition, 'a workflow'), 'a workflow', FIELDS);
+  const { name, input, signals = {}, timeout, retryInterval, changedSteps = [], run } = definition;
+  checkName(name, 'the name of a workflow');
+  if (typeof run !== 'function') throw invalidOption('run', 'a function', run);
+  if (input !== undefined) checkSchema(input, 'input');
+  for (const [signal, schema] of Object.entries(checkObject(signals, 'signals'))) {
+    checkName(signal, 'the name of a signal');
+    checkSchema(schema, `signals.${signal}`);
+  }
+  const { gidRetention } = definition;
+  for (const [option, value] of Object.entries({ timeout, retryInterval, gidRetention })) {
+    if (value !== undefined && durationMs(value, option) === 0)
+      throw invalidOption(option, 'above 0', value);
+  }
+  if (!Array.isArray(changedSteps))
+    throw invalidOption('changedSteps', 'a list of names', changedSteps);
+  if (typeof (definition.strict ?? false) !== 'boolean')
+    throw invalidOption('strict', 'true or false', definition.strict);
+  checkStringMap(definition.headers, 'headers');
+  return { ...definition };
+}
+
+export function workflowsByName(workflows: readonly Workflow[]): ReadonlyMap<string, Workflow> {
+  const unchecked: unknown = workflows;
+  if (!Array.isArray(unchecked)) throw invalidOption('workflows', 'a list of workflows', unchecked);
+  const byName = new Map<string, Workflow>();
+  for (const workflow of workflows) {
+    checkWorkflow(workflow);
+    if (byName.has(workflow.name)) throw new UsageError(`two workflows are named ${workflow.name}`);
+    byName.set(workflow.name, workflow);
+  }
+  return byName;
+}
+
+export function checkWorkflow(workflow: Workflow): void {
+  if (typeof checkObject(workflow, 'a workflow')['run'] !== 'function')
+    throw invalidOption('a workflow', 'the result of defineWorkflow', workflow);
+}
+
+export function checkName(name: unknown, what: string): string {
+  if (typeof name === 'string' && /^[A-Za-z][\w.:-]{0,99}$/.test(name)) return name;
+  throw invalidOption(what, 'a letter, then at most 99 letters, digits and _ . : -', name);
+}
+
+export function checkSchema(schema: unknown, option: string): void {
+  if (!isSchema(schema)) throw invalidOption(option, 'a Standard Schema, or typed<T>()', schema);
+}
+
+/** The schema of a signal, and its name on the wire. @throws UsageError */
+export function signalOf(
+  { signals = {} }: Workflow,
+  signal: string,
+  key: string | undefined,
+): { readonly name: string; readonly schema: Schema; readonly isRepeatable: boolean } {
+  const schema = Object.hasOwn(signals, signal) ? signals[signal] : undefined;
+  if (schema === undefined) {
+    throw invalidOption(
+      'a signal',
+      `one that the workflow declares (${Object.keys(signals).join(', ')})`,
+      signal,
+    );
+  }
+  return {
+    name: checkName(key === undefined ? signal : `${signal}:${key}`, 'a signal with its key'),
+    schema,
+    isRepeatable: 'isRepeatable' in schema,
+  };
+}

@@ -1,0 +1,79 @@
+// A worker's copy of a typed workflow's journal, against which it replays the workflow function:
+// the rows (steps, timers, signals and results) that the cluster has recorded, plus the results of
+// the current run. A run is one execution by a worker, until the workflow suspends or ends. Pure.
+
+import type { JournalRow, RunView, WorkflowView } from '../wire.ts';
+
+export type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
+
+export type JournalView = Pick<WorkflowView, 'status' | 'generation'> & {
+  readonly run?: Pick<RunView, 'journal' | 'late_signals' | 'start_ms' | 'now_ms' | 'cleanups'>;
+};
+
+/** A worker's copy of a workflow's recorded steps, signals and results (its event history). */
+export class Journal {
+  /** Steps, children and timers, in the order of their rows. */
+  readonly recorded = new Map<string, JournalRow>();
+  readonly results = new Map<string, Result>();
+  readonly signals = new Map<string, string>();
+  /** Recorded results that the workflow function has not received yet. */
+  readonly undelivered: Result[] = [];
+  /** The times of the recorded results. */
+  readonly times = new Map<string, number>();
+  readonly cleanups = new Set<string>();
+  /** Signals that must not be consumed yet, because a timer ended before they arrived. */
+  lateSignals: ReadonlySet<string> = new Set();
+  /** Whether the cluster has responded. */
+  isCreated = false;
+  isRollingBack = false;
+  /** Each continue-as-new starts the next generation, with an empty journal. */
+  generation = 1;
+  startMs: number | undefined;
+  latestMs = 0;
+
+  /** Adds what the cluster has recorded since the last call. */
+  merge({ status, generation = 1, run }: JournalView): void {
+    this.isCreated = true;
+    this.isRollingBack = status !== 'prepared';
+    this.generation = generation;
+    this.startMs ??= run?.start_ms;
+    this.latestMs = Math.max(this.latestMs, run?.now_ms ?? 0);
+    this.lateSignals = new Set(run?.late_signals);
+    for (const name of run?.cleanups ?? []) this.cleanups.add(name);
+    for (const row of run?.journal ?? []) {
+      if (row.op === 'result') this.#addResult(row);
+      else if (row.op !== 'signal') this.recorded.set(row.name, row);
+      else if (row.status === 'succeed') this.signals.set(row.name, row.data ?? 'null');
+    }
+  }
+
+  #addResult(row: JournalRow): void {
+    if (row.now_ms !== undefined) this.times.set(row.name, row.now_ms);
+    this.latestMs = Math.max(this.latestMs, row.now_ms ?? 0);
+    if (this.results.has(row.name)) return;
+    this.results.set(row.name, row);
+    this.undelivered.push(row);
+  }
+
+  /**
+   * A copy for a second replay from the start, which checks changed code (deploy-check.ts). A
+   * result of this run that has no timestamp yet gets the latest known time.
+   */
+  copy(): Journal {
+    // Sets `has_compensation` on every row, so that the replay checks only the order of steps.
+    const journal = Array.from(
+      this.recorded.values(),
+      (row): JournalRow => ({ ...row, has_compensation: true }),
+    );
+    for (const [name, data] of this.signals)
+      journal.push({ op: 'signal', name, status: 'succeed', data });
+    for (const result of this.results.values()) {
+      const nowMs = this.times.get(result.name) ?? (result as JournalRow).now_ms ?? this.latestMs;
+      journal.push({ ...result, op: 'result', now_ms: nowMs });
+    }
+    const copy = new Journal();
+    copy.merge({ status: 'prepared', generation: this.generation, run: { journal } });
+    copy.startMs = this.startMs;
+    return copy;
+  }
+}

@@ -1,0 +1,121 @@
+// Replays running workflows against the code that is about to be deployed. It only reads.
+
+import type { CallOptions } from '../../coordinator/coordinator.ts';
+import { checkFields, checkObject, type FieldsOf, invalidOption } from '../../core/arguments.ts';
+import { messageOf, RefusedError } from '../../core/errors.ts';
+import { checkGid } from '../../transactions/transaction.ts';
+import { type Workflow, workflowsByName } from '../definition.ts';
+import { WorkflowNotFoundError } from '../errors.ts';
+import { PATCH } from '../steps/steps.ts';
+import type { BeginEvent, History, WorkflowEvent, WorkflowWire } from '../wire.ts';
+import { Batch, EVENTS_MAX } from './batch.ts';
+import type { Ending } from './ending.ts';
+import { Execution } from './execution.ts';
+
+export interface ReplayOptions extends CallOptions {
+  /** Default: all running workflows with one of the names, which needs the role admin. */
+  readonly gids?: readonly string[];
+}
+
+export interface ReplayFinding {
+  readonly gid: string;
+  readonly workflow: string;
+  /** Why the workflow would stop or be rolled back. Undefined if it would go on. */
+  readonly error: string | undefined;
+  /** The steps that it would take at its next wake-up, without a signal or the end of a timer. */
+  readonly newSteps: readonly string[];
+}
+
+export interface ReplayReport {
+  readonly replayedCount: number;
+  /** The workflows that would stop, be rolled back or take a new step. At most 1,000. */
+  readonly findings: readonly ReplayFinding[];
+  /** Findings beyond the first 1,000. */
+  readonly omittedCount: number;
+}
+
+const OPTIONS: FieldsOf<ReplayOptions> = { gids: true, signal: true };
+const FINDINGS_MAX = 1_000;
+const CONCURRENCY = 8;
+const AWAITS_NON_STEP_ERROR =
+  'the function awaits something that is not a step, so it cannot be checked. Put that into flow.step()';
+
+export async function replayWorkflows(
+  wire: WorkflowWire,
+  workflows: readonly Workflow[],
+  options: ReplayOptions,
+): Promise<ReplayReport> {
+  checkFields(checkObject(options, 'options'), 'the options of replayWorkflows', OPTIONS);
+  const { gids, signal } = options;
+  if (gids !== undefined && !Array.isArray(gids))
+    throw invalidOption('gids', 'a list of gids', gids);
+  const byName = workflowsByName(workflows);
+  const findings: ReplayFinding[] = [];
+  const counts = { replayedCount: 0, omittedCount: 0 };
+
+  async function check(gid: string): Promise<ReplayFinding | undefined> {
+    const view = await wire.history(gid, { signal }).catch((error: unknown) => {
+      // Skips dtm-style workflows, which the list also contains, and those deleted since the
+      // listing.
+      const isOther = error instanceof RefusedError || error instanceof WorkflowNotFoundError;
+      if (gids !== undefined || !isOther) throw error;
+    });
+    const workflow = byName.get(view?.workflow ?? '');
+    if (view?.history === undefined || workflow === undefined) return undefined;
+    counts.replayedCount += 1;
+    return findingOf(workflow, gid, view.history, view.generation);
+  }
+
+  for await (const page of gids === undefined ? wire.running({ signal }) : [gids.map(checkGid)]) {
+    for (let at = 0; at < page.length; at += CONCURRENCY) {
+      for (const finding of await Promise.all(page.slice(at, at + CONCURRENCY).map(check))) {
+        if (finding === undefined) continue;
+        if (findings.length < FINDINGS_MAX) findings.push(finding);
+        else counts.omittedCount += 1;
+      }
+    }
+  }
+  return { ...counts, findings };
+}
+
+async function findingOf(
+  workflow: Workflow,
+  gid: string,
+  { input, journal, ...start }: History,
+  generation = 1,
+): Promise<ReplayFinding | undefined> {
+  const execution = new Execution(workflow, gid);
+  const batch = new Batch(EVENTS_MAX);
+  // Leaves out the signals that have not been consumed yet: the steps that follow them are normal
+  // progress, and must not be reported as a change of the code.
+  const consumedNames = new Set(journal.flatMap(({ op, name }) => (op === 'result' ? [name] : [])));
+  const rows = journal.filter(({ op, name }) => op !== 'signal' || consumedNames.has(name));
+  try {
+    execution.merge({ status: 'prepared', generation, run: { ...start, journal: rows } });
+    await execution.start(input).catch((error: unknown) => {
+      execution.end({ kind: 'broken', error });
+    });
+    await execution.advance(batch);
+    const newSteps = batch.events.flatMap((event) => (isNewStep(event) ? [event.name] : []));
+    // If `advance` began a new step, it has already checked for nondeterminism.
+    const isChecked = newSteps.length > 0 && execution.ending === undefined;
+    const ending = isChecked ? undefined : await execution.predictedEnding();
+    const error = execution.awaitsNoStep() ? AWAITS_NON_STEP_ERROR : errorOf(ending);
+    return error === undefined && newSteps.length === 0
+      ? undefined
+      : { gid, workflow: workflow.name, error, newSteps };
+  } finally {
+    execution.close();
+  }
+}
+
+function errorOf(ending: Ending | undefined): string | undefined {
+  if (ending?.kind === 'broken') return messageOf(ending.error);
+  return ending?.kind === 'failed' ? `it would be rolled back (${ending.reason})` : undefined;
+}
+
+function isNewStep(event: WorkflowEvent): event is BeginEvent {
+  // A patch (a versioning marker in the workflow's code) is recorded as a step, but does no work.
+  if (event.type === 'step') return event.fingerprint !== PATCH;
+  return event.type === 'sleep' || event.type === 'wait' || event.type === 'child';
+}

@@ -1,0 +1,66 @@
+// The request that starts a typed workflow. Pure.
+
+import type { CallOptions } from '../coordinator/coordinator.ts';
+import { checkUrl, type FieldsOf, invalidOption } from '../core/arguments.ts';
+import { durationMs } from '../core/duration.ts';
+import type { TransactionOptions, TransactionRequest } from '../transactions/transaction.ts';
+import type { Workflow } from './definition.ts';
+import { CALLBACK_TIMEOUT_SECONDS } from './worker/serverless.ts';
+
+export interface WorkflowStartOptions extends CallOptions {
+  /** The idempotency key. Default: a locally generated one. */
+  readonly gid?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+}
+
+export interface RemoteStartOptions extends WorkflowStartOptions {
+  /** The callback URL of the workers that run the workflow. */
+  readonly callback: string;
+  /** Whether the workflow's workers are serverless. Default: false. */
+  readonly serverless?: boolean;
+}
+
+export const START_OPTIONS: FieldsOf<WorkflowStartOptions> = {
+  gid: true,
+  labels: true,
+  signal: true,
+};
+
+export function checkCallback(callback: string): void {
+  checkUrl(callback, 'callback', 'the URL at which the cluster reaches this program');
+  if (!callback.includes('://')) throw invalidOption('callback', 'a URL', callback);
+}
+
+export function startRequest(
+  workflow: Omit<Workflow, 'run'>,
+  input: string,
+  options: Partial<RemoteStartOptions> & { readonly gid: string },
+): TransactionRequest {
+  return {
+    gid: options.gid,
+    transactionType: 'workflow',
+    options: transactionOptionsOf(workflow, options),
+    ...(options.callback === undefined ? {} : { queryPrepared: options.callback }),
+    customData: JSON.stringify({
+      data: Buffer.from(input).toString('base64'),
+      name: workflow.name,
+    }),
+  };
+}
+
+function transactionOptionsOf(
+  workflow: Omit<Workflow, 'run'>,
+  { labels, serverless }: Partial<RemoteStartOptions>,
+): TransactionOptions {
+  const { timeout, retryInterval, headers, gidRetention } = workflow;
+  const seconds = (duration: NonNullable<typeof timeout>): number =>
+    Math.ceil(durationMs(duration, 'a duration') / 1_000);
+  return {
+    ...(timeout === undefined ? {} : { timeoutToFailSeconds: seconds(timeout) }),
+    ...(retryInterval === undefined ? {} : { retryIntervalSeconds: seconds(retryInterval) }),
+    ...(serverless === true ? { requestTimeoutSeconds: CALLBACK_TIMEOUT_SECONDS } : {}),
+    ...(headers === undefined ? {} : { branchHeaders: headers }),
+    ...(gidRetention === undefined ? {} : { gidRetention }),
+    ...(labels === undefined ? {} : { labels }),
+  };
+}

@@ -1,0 +1,466 @@
+// Turns the arguments of `flow.call`, `step`, `sleep`, `waitFor` and `onRollback` into steps. Pure.
+
+import { createHash } from 'node:crypto';
+import type { Branch } from '../../branches/branch.ts';
+import {
+  checkFields,
+  checkObject,
+  checkStringMap,
+  type FieldsOf,
+  invalidOption,
+} from '../../core/arguments.ts';
+import { type Duration, durationMs } from '../../core/duration.ts';
+import { UsageError } from '../../core/errors.ts';
+import { isDate } from '../../core/realms.ts';
+import type { Schema } from '../../core/schema.ts';
+import { idempotencyOnWire, keyInBody } from '../../transactions/idempotency.ts';
+import {
+  type CallStep,
+  type Cleanup,
+  checkSchema,
+  type RetryPolicy,
+  type SignalKey,
+  type StepContext,
+  type StepOptions,
+  signalOf,
+  type Workflow,
+} from '../definition.ts';
+import { type BeginEvent, type Compensation, canonical, toJson } from '../wire.ts';
+import type { ResponseRule } from '../worker/response.ts';
+import { effectFields, effectFieldsOfCall } from './pivots.ts';
+import { checkService } from './service.ts';
+
+export interface Retries {
+  readonly maxAttempts: number;
+  readonly initialMs: number;
+  readonly coefficient: number;
+  readonly maxMs: number;
+}
+
+export interface HttpCall extends ResponseRule {
+  readonly url: string;
+  readonly method: string;
+  readonly body: string;
+  readonly headers: Readonly<Record<string, string>> | undefined;
+}
+
+/** A step's action that is a function in the worker, rather than an HTTP call. */
+export type Code = (branch: Branch, context: StepContext) => unknown;
+
+/** What the worker runs for a step. */
+export interface Work {
+  readonly action: HttpCall | Code;
+  readonly compensate:
+    | Extract<StepOptions<unknown>['compensate'], (...options: never) => unknown>
+    | undefined;
+  readonly retries: Retries;
+  readonly isOptional?: boolean;
+  /** The timeout of an attempt. Undefined means the client's timeout for calls. */
+  readonly timeoutMs: number | undefined;
+}
+
+export interface Step {
+  readonly name: string;
+  readonly begin: BeginEvent;
+  /** Validates a call's result, or a signal. */
+  readonly schema?: Schema | undefined;
+  /** Undefined for a sleep, a wait, a child workflow and a cleanup that is a URL. */
+  readonly work?: Work;
+  /** Set for an optional child workflow. */
+  readonly isOptional?: boolean;
+}
+
+type CompensationOptions = NonNullable<CallStep['compensate']>;
+
+/** As in the cluster, which does not see the payload of a call without a key. */
+const PLACEHOLDER_AS_KEY =
+  /(?:key|id|token|nonce|ref|reference|number|no)"\s*:\s*"[^"]*\{idempotency_key\}/i;
+const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
+  url: true,
+  payload: true,
+  method: true,
+  encoding: true,
+  idempotency: true,
+  headers: true,
+  refusedBy: true,
+  outcome: true,
+  trustAnyPage: true,
+  result: true,
+  pivot: true,
+  barrier: true,
+  readOnly: true,
+  compensate: true,
+  retry: true,
+  optional: true,
+  timeout: true,
+};
+const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
+  compensate: true,
+  idempotency: true,
+  retry: true,
+  optional: true,
+  pivot: true,
+  barrier: true,
+  readOnly: true,
+  service: true,
+  timeout: true,
+};
+const COMPENSATION_FIELDS: FieldsOf<CompensationOptions> = {
+  url: true,
+  payload: true,
+  method: true,
+  encoding: true,
+  inputs: true,
+  alreadyUndone: true,
+  outcome: true,
+};
+const RETRY_FIELDS: FieldsOf<RetryPolicy> = {
+  maxAttempts: true,
+  initialInterval: true,
+  backoffCoefficient: true,
+  maxInterval: true,
+};
+const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'];
+const CODE_TIMEOUT_MS = 5 * 60_000;
+const TIMEOUT_MS_MAX = 7 * 86_400_000;
+const BACKOFF_MS_MAX = 5 * 60_000;
+const DEFAULT_RETRIES = retriesOf({});
+
+export function callStep(
+  workflow: Workflow,
+  name: string,
+  options: CallStep & { readonly result?: Schema },
+): Step {
+  checkFields(checkObject(options, 'its options'), 'its options', CALL_FIELDS);
+  const { url, method = 'POST', headers, refusedBy = [], result, compensate, timeout } = options;
+  const path = pathOf(url);
+  if (!METHODS.includes(method))
+    throw invalidOption('method', `one of ${METHODS.join(', ')}`, method);
+  checkRefusals(refusedBy, options.idempotency !== undefined);
+  if (result !== undefined) checkSchema(result, 'result');
+  checkStringMap(headers, 'headers');
+  const body = bodyOf(options);
+  // The host and the query are left out, because they differ between environments and hold
+  // credentials.
+  const content = `${method} ${path} ${result !== undefined} ${canonical(body)}`;
+  const keyed = idempotencyFieldsOf(options, body);
+  const fingerprint = fingerprintOf(
+    workflow,
+    name,
+    keyed ? `call${IDEMPOTENCY_KEY_SUFFIX}` : 'call',
+    content,
+  );
+  const compensation =
+    compensate === undefined ? undefined : compensationOf(compensate, body, keyed);
+  const all = (workflow.headers ?? headers) && { ...workflow.headers, ...headers };
+  return {
+    name,
+    begin: {
+      type: 'step',
+      name,
+      url,
+      fingerprint,
+      compensation,
+      ...(keyed && { keyed }),
+      ...effectFieldsOfCall(options, body),
+    },
+    schema: result,
+    work: {
+      action: {
+        url,
+        method,
+        body,
+        headers: all,
+        refusedBy,
+        trustAnyPage: options.trustAnyPage === true,
+      },
+      compensate: undefined,
+      retries: options.retry === undefined ? DEFAULT_RETRIES : retriesOf(options.retry),
+      isOptional: isOptional(options),
+      timeoutMs: timeout === undefined ? undefined : timeoutMsOf(timeout),
+    },
+  };
+}
+
+function isOptional({ optional = false, retry }: Pick<CallStep, 'optional' | 'retry'>): boolean {
+  if (typeof optional !== 'boolean') throw invalidOption('optional', 'true or false', optional);
+  if (optional && retry?.maxAttempts === undefined)
+    throw new UsageError('an optional step needs retry.maxAttempts');
+  return optional;
+}
+
+/** Whether the step does work, so that a commit point and the workflow's end wait for it. */
+export function hasEffect({ begin }: Step): boolean {
+  return begin.type === 'step' || begin.type === 'child';
+}
+
+/**
+ * Validates `refusedBy`, the responses that count as a business failure. For a call with an
+ * idempotency key, the cluster validates the entries.
+ */
+function checkRefusals(options: unknown, hasIdempotencyKey: boolean): void {
+  const isStatus = (status: unknown): boolean =>
+    typeof status === 'number' && Number.isInteger(status) && status >= 400 && status < 600;
+  if (!Array.isArray(options) || !(hasIdempotencyKey || options.every(isStatus)))
+    throw invalidOption('refusedBy', 'a list of statuses from 400 to 599', options);
+}
+
+type IdempotencyFields = Extract<BeginEvent, { readonly type: 'step' }>['keyed'];
+
+function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFields {
+  const { idempotency, method, encoding, headers, outcome, refusedBy = [] } = options;
+  if (idempotency === undefined) {
+    if (encoding !== undefined) throw new UsageError("encoding needs idempotency: 'key'");
+    if (outcome !== undefined) throw new UsageError("outcome needs idempotency: 'key'");
+    if (keyInBody(payload) && PLACEHOLDER_AS_KEY.test(payload))
+      throw new UsageError(
+        'the payload has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text',
+      );
+    return undefined;
+  }
+  if (options.trustAnyPage === true)
+    throw new UsageError('trustAnyPage is not for a step with idempotency');
+  const onWire = idempotencyOnWire(idempotency, 'call');
+  return {
+    idempotency: { ...onWire, in_body: keyInBody(payload) },
+    payload,
+    method,
+    encoding,
+    headers,
+    outcome,
+    refused_by: refusedBy,
+  };
+}
+
+export function codeStep(
+  workflow: Workflow,
+  name: string,
+  execute: Code,
+  options: StepOptions<unknown> = {},
+): Step {
+  if (typeof execute !== 'function') throw invalidOption('its code', 'a function', execute);
+  checkFields(checkObject(options, 'its options'), 'its options', STEP_FIELDS);
+  const { compensate, retry, timeout = CODE_TIMEOUT_MS } = options;
+  const isCode = typeof compensate === 'function';
+  const call =
+    isCode || compensate === undefined ? undefined : compensationOf(compensate, '{}', undefined);
+  const { idempotency } = options;
+  const keyed =
+    idempotency === undefined ? undefined : { idempotency: idempotencyOnWire(idempotency, 'code') };
+  // A rollback must first retry the action to learn its outcome, and only a worker can run that
+  // code. So the compensation must be code too.
+  if (keyed && call)
+    throw invalidOption('compensate', 'code, in a step with idempotency', compensate);
+  const kind = keyed ? `code${IDEMPOTENCY_KEY_SUFFIX}` : 'code';
+  const fingerprint = fingerprintOf(workflow, name, kind, String(execute));
+  const compensation = isCode ? { url: '', ...keyed } : call;
+  const service = checkService(options.service);
+  return {
+    name,
+    begin: {
+      type: 'step',
+      name,
+      url: '',
+      fingerprint,
+      compensation,
+      service,
+      ...effectFields(options),
+      ...(keyed && { keyed }),
+    },
+    work: {
+      action: execute,
+      compensate: isCode ? compensate : undefined,
+      retries: retry === undefined ? DEFAULT_RETRIES : retriesOf(retry),
+      isOptional: isOptional(options),
+      timeoutMs: timeoutMsOf(timeout),
+    },
+  };
+}
+
+export function sleepStep(name: string, duration: Duration): Step {
+  const ms = Math.max(1, durationMs(duration, 'its duration'));
+  return { name, begin: { type: 'sleep', name, duration_ms: ms } };
+}
+
+export function sleepUntilStep(name: string, date: Date): Step {
+  return {
+    name,
+    begin: { type: 'sleep', name, duration_ms: 0, until_ms: dateMs(date, 'its date') },
+  };
+}
+
+function dateMs(date: Date, what: string): number {
+  if (isDate(date) && !Number.isNaN(date.getTime())) return Math.max(0, date.getTime());
+  throw invalidOption(what, 'a valid Date', date);
+}
+
+export function cleanupStep(name: string, cleanup: Cleanup): Step {
+  if (typeof cleanup !== 'function') {
+    checkFields(checkObject(cleanup, 'its cleanup'), 'its cleanup', { url: true, payload: true });
+    return {
+      name,
+      begin: { type: 'cleanup', name, compensation: compensationOf(cleanup, '{}', undefined) },
+    };
+  }
+  return {
+    name,
+    begin: { type: 'cleanup', name, compensation: { url: '' } },
+    work: {
+      action: cleanup,
+      compensate: (branch, _result, context) => cleanup(branch, context),
+      retries: DEFAULT_RETRIES,
+      timeoutMs: CODE_TIMEOUT_MS,
+    },
+  };
+}
+
+/** The marker that `flow.patched` records: a step that does nothing. */
+export function patchStep(id: string): Step {
+  const name = `patch:${id}`;
+  return {
+    name,
+    begin: { type: 'step', name, url: '', fingerprint: PATCH, compensation: undefined },
+    work: {
+      action: () => undefined,
+      compensate: undefined,
+      retries: DEFAULT_RETRIES,
+      timeoutMs: CODE_TIMEOUT_MS,
+    },
+  };
+}
+
+export type WaitOptions = SignalKey & { readonly timeout?: Duration | Date | undefined };
+
+/** `occurrence` numbers the waits for a repeatable signal, from 1. */
+export function waitStep(
+  workflow: Workflow,
+  signal: string,
+  options: WaitOptions,
+  occurrence?: number,
+): Step {
+  checkFields(checkObject(options, 'its options'), 'its options', { key: true, timeout: true });
+  const { name: bare, schema } = signalOf(workflow, signal, options.key);
+  const name = occurrence === undefined ? bare : `${bare}#${occurrence}`;
+  const { timeout } = options;
+  if (isDate(timeout))
+    return {
+      name,
+      begin: { type: 'wait', name, duration_ms: 0, until_ms: dateMs(timeout, 'timeout') },
+      schema,
+    };
+  const ms = timeout === undefined ? 0 : Math.max(1, durationMs(timeout, 'timeout'));
+  return { name, begin: { type: 'wait', name, duration_ms: ms }, schema };
+}
+
+function pathOf(url: unknown): string {
+  const path =
+    typeof url === 'string' ? /^https?:\/\/[^/?#]+([^?#]*)[^#]*$/.exec(url)?.[1] : undefined;
+  if (path !== undefined && URL.canParse(url as string)) return path;
+  throw invalidOption('url', 'an HTTP URL without a fragment', url);
+}
+
+/** Rejects an explicit `payload: undefined`, which is a mistake such as a misspelt variable. */
+function bodyOf(options: { readonly payload?: unknown }, absent = '{}'): string {
+  if (!('payload' in options)) return absent;
+  if (options.payload === undefined) throw invalidOption('payload', 'a JSON value', undefined);
+  return toJson(options.payload);
+}
+
+function compensationOf(
+  compensate: CompensationOptions,
+  stepBody: string,
+  keyed: IdempotencyFields,
+): Compensation {
+  if (typeof compensate !== 'object')
+    throw invalidOption('compensate', '{ url, payload }', compensate);
+  checkFields(checkObject(compensate, 'compensate'), 'compensate', COMPENSATION_FIELDS);
+  const { url, method, encoding = keyed?.encoding, inputs, outcome, alreadyUndone } = compensate;
+  if (typeof url !== 'string' || url === '') throw invalidOption('compensate.url', 'a URL', url);
+  const payload = bodyOf(compensate, stepBody);
+  if (keyed === undefined) {
+    if (alreadyUndone !== undefined)
+      throw new UsageError("alreadyUndone needs a call with idempotency: 'key'");
+    if ((method ?? encoding ?? inputs ?? outcome) === undefined) return { url, payload };
+    throw new UsageError(
+      "method, encoding, inputs and outcome of compensate need a call with idempotency: 'key'",
+    );
+  }
+  checkStringMap(inputs, 'compensate.inputs');
+  const idempotency = {
+    ...keyed.idempotency,
+    lookup: undefined,
+    in_body: keyInBody(payload),
+    already_undone: alreadyUndone,
+  };
+  return { url, payload, idempotency, method, encoding, inputs, outcome, headers: keyed.headers };
+}
+
+function positiveMs(duration: Duration, option: string): number {
+  const ms = durationMs(duration, option);
+  if (ms === 0) throw invalidOption(option, 'above 0', duration);
+  return ms;
+}
+
+function timeoutMsOf(timeout: Duration): number {
+  const ms = positiveMs(timeout, 'timeout');
+  if (ms > TIMEOUT_MS_MAX) throw invalidOption('timeout', 'at most 7 days', timeout);
+  return ms;
+}
+
+function retriesOf(policy: RetryPolicy): Retries {
+  checkFields(checkObject(policy, 'retry'), 'retry', RETRY_FIELDS);
+  const { maxAttempts = Number.POSITIVE_INFINITY, backoffCoefficient: coefficient = 2 } = policy;
+  if (!(maxAttempts >= 1) || Math.floor(maxAttempts) !== maxAttempts)
+    throw invalidOption('retry.maxAttempts', 'a whole number from 1', maxAttempts);
+  if (!Number.isFinite(coefficient) || coefficient < 1)
+    throw invalidOption('retry.backoffCoefficient', 'a number from 1', coefficient);
+  const initialMs = positiveMs(policy.initialInterval ?? 1_000, 'retry.initialInterval');
+  const maxMs = positiveMs(
+    policy.maxInterval ?? Math.max(initialMs, BACKOFF_MS_MAX),
+    'retry.maxInterval',
+  );
+  return { maxAttempts, initialMs, coefficient, maxMs };
+}
+
+// ------------------------------------------------------------------------------------------------
+// A step's fingerprint lets a replay detect that the code has changed (changes.ts). It is
+// `kind:hash`, and ends in `:named` if the step's name appears as a literal in the function's
+// source. It is stored, so its format never changes.
+
+/** The suffix of a fingerprint's kind, for a step with an idempotency key. */
+export const IDEMPOTENCY_KEY_SUFFIX = '+key';
+/**
+ * The fingerprint of a patch marker. A client older than 0.17 mistakes it for a removed step, and
+ * stops.
+ */
+export const PATCH = 'patch::named';
+
+export function fingerprintOf(
+  workflow: Workflow,
+  name: string,
+  kind: string,
+  content: string,
+): string {
+  const hash = createHash('sha256').update(content).digest('base64url').slice(0, 10);
+  return `${kind}:${hash}${isNamedIn(workflow, name) ? ':named' : ''}`;
+}
+
+const literals = new WeakMap<Workflow, ReadonlySet<string>>();
+
+export function isNamedIn(workflow: Workflow, name: string): boolean {
+  let names = literals.get(workflow);
+  if (names === undefined) {
+    names = new Set(String(workflow.run).match(/(?<=['"`])[\w.:-]+(?=['"`])/g));
+    literals.set(workflow, names);
+  }
+  return names.has(name);
+}
+
+/**
+ * The constant prefixes of computed step names in the function's source, including those passed to
+ * `stepName`.
+ */
+export function namePrefixesIn(workflow: Workflow): readonly string[] {
+  const found = String(workflow.run).matchAll(/['"`]([\w.:-]+)(?=\$\{|['"`]\s*([+,]))/g);
+  return [...found].map(([, text = '', next]) => (next === ',' ? `${text}:` : text));
+}

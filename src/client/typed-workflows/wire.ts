@@ -1,0 +1,386 @@
+// The requests of typed ("durable") workflows, and their responses (docs/workflow-protocol.md).
+//
+// A worker takes a workflow's lease, replays the function against the journal (its recorded rows),
+// and reports new steps and results as events, in requests called checkpoints. That is one "run".
+
+import type { AttemptOptions, Coordinator } from '../coordinator/coordinator.ts';
+import { transactionBody } from '../coordinator/http-body.ts';
+import { HttpCoordinator, type SendOptions } from '../coordinator/http-coordinator.ts';
+import {
+  CoordinatorError,
+  GidTakenError,
+  InvalidRequestError,
+  RefusedError,
+  UsageError,
+} from '../core/errors.ts';
+import { payloadBytes, payloadText } from '../core/payload.ts';
+import { isUint8Array } from '../core/realms.ts';
+import type {
+  IdempotencyOnWire,
+  ProviderOutcome,
+  ProviderRefusal,
+} from '../transactions/idempotency.ts';
+import type { TransactionRequest } from '../transactions/transaction.ts';
+import { type FailedView, WorkflowNotFoundError } from './errors.ts';
+import { toStepError } from './steps/step-errors.ts';
+import type { TraceFields } from './worker/stack-trace.ts';
+
+const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
+
+/** A compensation with an empty URL is a function that the worker runs. */
+export interface Compensation extends IdempotentCallFields {
+  readonly url: string;
+  readonly inputs?: Headers | undefined;
+}
+
+type Headers = Readonly<Record<string, string>>;
+
+/** The fields of a call with an idempotency key. All but `payload` require `idempotency`. */
+interface IdempotentCallFields {
+  readonly payload?: string;
+  readonly idempotency?: IdempotencyOnWire;
+  readonly method?: string | undefined;
+  readonly encoding?: string | undefined;
+  readonly headers?: Headers | undefined;
+  readonly outcome?: ProviderOutcome | undefined;
+}
+
+/** Records the start of a step, sleep, wait or child workflow, or registers a cleanup. */
+export type BeginEvent =
+  | {
+      readonly type: 'step';
+      readonly name: string;
+      readonly url: string;
+      readonly fingerprint: string;
+      readonly compensation: Compensation | undefined;
+      readonly service?: string | undefined;
+      readonly read_only?: true;
+      /** The further fields of a pivot. The event is then sent with the type `pivot_step`. */
+      readonly pivot?: object;
+      /** For a step with an idempotency key. The event is then sent with the type `keyed_step`. */
+      readonly keyed?: IdempotentCallFields & { readonly refused_by?: readonly ProviderRefusal[] };
+    }
+  | {
+      readonly type: 'sleep' | 'wait';
+      readonly name: string;
+      readonly duration_ms: number;
+      /** The event is then sent with the type `sleep_until` or `wait_until`. */
+      readonly until_ms?: number;
+      /** The event is then sent with the type `closing_wait`. */
+      readonly isClosing?: true;
+    }
+  | {
+      readonly type: 'child';
+      readonly name: string;
+      readonly fingerprint: string;
+      /** The body of a `startWorkflow`. */
+      readonly start: object;
+      readonly concurrency: number | undefined;
+    }
+  | { readonly type: 'cleanup'; readonly name: string; readonly compensation: Compensation };
+
+export interface ResultEvent {
+  readonly type: 'result';
+  readonly name: string;
+  readonly status: 'succeed' | 'failed';
+  readonly data?: string | undefined;
+  readonly receipt?: string;
+  /** Set by `flow.now()`. The event is then sent with the type `timed_result`. */
+  now_ms?: number;
+  /** The cluster has rejected this result's timestamp, so it is sent again without one. */
+  readonly isUntimed?: true;
+}
+
+export interface AttemptEvent extends TraceFields {
+  readonly type: 'attempt';
+  readonly name: string;
+  readonly op: 'action' | 'rollback';
+  readonly outcome: 'unknown' | 'ongoing';
+  readonly detail: string;
+  readonly duration_ms: number;
+  readonly retry_in_ms: number;
+  readonly not_sent?: true;
+  readonly receipt?: string;
+  readonly error_kind?: string;
+  /** `indirect`: the error is that of a later request, such as one after a redirect. */
+  readonly delivery?: 'unsent' | 'sent' | 'indirect';
+}
+
+export type WorkflowEvent =
+  | BeginEvent
+  | ResultEvent
+  | AttemptEvent
+  | { readonly type: 'compensation'; readonly name: string; readonly compensation: Compensation }
+  | { readonly type: 'compensated'; readonly name: string }
+  | { readonly type: 'reject'; readonly name: string; readonly detail: string }
+  | { readonly type: 'commit'; readonly steps: readonly string[] }
+  | { readonly type: 'started'; readonly now_ms: number }
+  | { readonly type: 'exhausted'; readonly name: string; readonly data: string }
+  | { readonly type: 'complete'; readonly result: string }
+  | { readonly type: 'continue'; readonly input: string }
+  | { readonly type: 'fail'; readonly reason: string }
+  | ({
+      readonly type: 'error';
+      readonly detail: string;
+      readonly error_kind?: string;
+    } & TraceFields)
+  | {
+      readonly type: 'suspend';
+      readonly retries: readonly string[];
+      readonly force?: true;
+      /** The run has not checked whether recorded steps have gained a compensation since. */
+      readonly unchecked?: true;
+    };
+
+/** One entry of a workflow's journal, the event history that the cluster stores. */
+export interface JournalRow {
+  readonly op: 'action' | 'child' | 'sleep' | 'wait' | 'signal' | 'result';
+  readonly name: string;
+  readonly status: 'prepared' | 'succeed' | 'failed';
+  readonly data?: string | undefined;
+  /** Whether an action has a compensation. Nodes before 0.15 do not send it. */
+  readonly has_compensation?: boolean;
+  /** Set for an action that a `commit` event has made final. It then lacks `has_compensation`. */
+  readonly committed?: true;
+  /** The time of a result. Nodes before 0.18 do not send it. */
+  readonly now_ms?: number;
+}
+
+/** A recorded step or compensation that has no result yet, with its retry state. */
+export interface OpenStep {
+  readonly name: string;
+  readonly attempts: number;
+  readonly retry_in_ms: number;
+  readonly barrier_hints?: Readonly<Record<string, string>>;
+  /** Present if the step has an idempotency key, and may be sent now. */
+  readonly idempotency?: IssuedIdempotencyKey;
+  /** The compensation must wait until the outcome of its action is known. */
+  readonly resolve?: true;
+  /** The step waits for a rate or concurrency limit of its target service. */
+  readonly queued?: true;
+  /**
+   * An optional step has used up its attempts, but must be repeated, because a request with its
+   * idempotency key may have been sent.
+   */
+  readonly exhausted?: true;
+}
+
+export interface IssuedIdempotencyKey {
+  readonly key: string;
+  /** The key's remaining lifetime, counted from the request that this response belongs to. */
+  readonly expires_in_ms: number;
+  /**
+   * This field and the next three are only for a step that calls a URL. The request is the recorded
+   * one, so that every attempt is the same.
+   */
+  readonly header?: string;
+  readonly refused_by?: readonly ProviderRefusal[];
+  readonly outcome?: ProviderOutcome;
+  readonly request?: {
+    readonly url: string;
+    readonly method: string;
+    readonly headers: Headers;
+    readonly body: string;
+  };
+}
+
+/** What the cluster sends to the holder of the lease. */
+export interface RunView {
+  readonly lease_ms: number;
+  readonly input?: string;
+  readonly start_ms?: number;
+  /** The node's time, only after a test has advanced its clock. */
+  readonly now_ms?: number;
+  /** The names of the recorded cleanups. */
+  readonly cleanups?: readonly string[];
+  /** The number of rows so far, to be sent as `known` in the next checkpoint. */
+  readonly rows: number;
+  readonly journal: readonly JournalRow[];
+  /** The steps that have no result yet. */
+  readonly open: readonly OpenStep[];
+  readonly timer_in_ms?: number;
+  /** Signals that arrived after the end of a timer whose result is not in the journal yet. */
+  readonly late_signals?: readonly string[];
+  /** The compensation that the worker must run next, in a rollback or for an optional step. */
+  readonly compensation?: OpenStep;
+}
+
+/** A workflow's state, as the cluster reports it in a response. */
+export interface WorkflowView extends FailedView {
+  /** The workflow's name. It is left out of responses to a run, which knows it. */
+  readonly workflow?: string;
+  readonly status: 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
+  readonly result?: string;
+  readonly waiting_for?: string;
+  readonly cancellation?: 'pending' | 'too_late';
+  readonly untaken_signals?: readonly {
+    readonly name: string;
+    readonly count: number;
+    readonly rejected: number;
+  }[];
+  readonly error?: string;
+  readonly run?: RunView;
+  /** Sent only on request, and while the workflow is `prepared`. */
+  readonly history?: History;
+}
+
+export interface History {
+  readonly input: string;
+  readonly start_ms?: number;
+  readonly journal: readonly JournalRow[];
+}
+
+interface Page {
+  readonly transactions?: readonly { readonly gid: string }[] | null;
+  readonly next_position?: string;
+}
+
+interface Checkpoint {
+  readonly run: string;
+  /** Counts the run's checkpoints. 0 asks for the lease. */
+  readonly seq: number;
+  /** How many rows the run has already. The response has the later ones. */
+  readonly known: number;
+  /** Each continue-as-new starts the next generation. */
+  readonly generation?: number | undefined;
+  readonly events: readonly WorkflowEvent[];
+  readonly workflow?: string;
+  readonly callbacks?: readonly string[];
+}
+
+/**
+ * Serializes a value. Undefined becomes empty. @throws UsageError for a value that JSON would
+ * corrupt.
+ */
+export function toJson(value: unknown): string {
+  if (isUint8Array(value)) throw new UsageError('the values of a workflow are JSON, not bytes');
+  return value === undefined ? '' : payloadText(payloadBytes({ payload: value }), 'a value');
+}
+
+export function fromJson(text = ''): unknown {
+  return text === '' ? undefined : JSON.parse(text);
+}
+
+/** The JSON with sorted keys, so that equal values have equal texts. */
+export function canonical(json: string): string {
+  if (json === '') return '';
+  return JSON.stringify(JSON.parse(json), (_key, value: unknown) =>
+    typeof value !== 'object' || value === null || Array.isArray(value)
+      ? value
+      : Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))),
+  );
+}
+
+/**
+ * Gives an event with newer fields a type of its own. An older node rejects an unknown type, but
+ * would silently ignore an unknown field.
+ */
+function eventOnWire(event: WorkflowEvent): object {
+  if (event.type === 'result')
+    return event.now_ms === undefined ? event : { ...event, type: 'timed_result' };
+  if ('until_ms' in event) return { ...event, type: `${event.type}_until` };
+  if ('isClosing' in event) return { type: 'closing_wait', name: event.name };
+  if (event.type === 'child') return { ...event, knows_effects: true };
+  if (event.type !== 'step' || (event.keyed ?? event.pivot) === undefined) return event;
+  const { keyed, pivot, ...step } = event;
+  return { ...step, ...pivot, ...keyed, type: pivot === undefined ? 'keyed_step' : 'pivot_step' };
+}
+
+/** The client of the cluster's HTTP routes for typed workflows. */
+export class WorkflowWire {
+  readonly #coordinator: HttpCoordinator;
+
+  constructor(coordinator: Coordinator) {
+    if (!(coordinator instanceof HttpCoordinator))
+      throw new UsageError('typed workflows need an HTTP client, and this one uses gRPC');
+    this.#coordinator = coordinator;
+  }
+
+  async start(
+    request: TransactionRequest,
+    { run, events }: Checkpoint,
+    options: AttemptOptions,
+  ): Promise<WorkflowView> {
+    try {
+      return await this.#send(
+        'startWorkflow',
+        { run, events: events.map(eventOnWire), ...transactionBody(request) },
+        options,
+      );
+    } catch (error) {
+      if (!(error instanceof RefusedError)) throw toStepError(error, events);
+      const message = `gid ${request.gid} belongs to another transaction, or to this workflow with another input. Nothing was started`;
+      throw new GidTakenError(message, { cause: error });
+    }
+  }
+
+  checkpoint(gid: string, checkpoint: Checkpoint, options: AttemptOptions): Promise<WorkflowView> {
+    const { events } = checkpoint;
+    const knows = checkpoint.seq === 0 ? { knows_generations: true } : undefined;
+    const body = { gid, ...checkpoint, ...knows, events: events.map(eventOnWire) };
+    return this.#send('checkpointWorkflow', body, options).catch((error: unknown) => {
+      throw toStepError(error, events);
+    });
+  }
+
+  signal(
+    signal: Readonly<Record<'gid' | 'workflow' | 'name' | 'data', string>> & {
+      readonly run: string | undefined;
+      readonly id?: string | undefined;
+    },
+    options: AttemptOptions,
+  ): Promise<WorkflowView> {
+    return this.#send('signalWorkflow', { ...signal, knows_generations: true }, options);
+  }
+
+  query(gid: string, waits: boolean, options: AttemptOptions): Promise<WorkflowView> {
+    const route = `queryWorkflow?gid=${encodeURIComponent(gid)}&wait=`;
+    // A retry does not wait: a healthy node could hold it until `totalTimeoutMs` is over.
+    return this.#send(`${route}${waits}`, undefined, { ...options, retryRoute: `${route}false` });
+  }
+
+  async history(gid: string, options: AttemptOptions): Promise<WorkflowView> {
+    const route = `queryWorkflow?gid=${encodeURIComponent(gid)}&history=true`;
+    const view = await this.#send(route, undefined, options);
+    if (view.status !== 'prepared' || view.history !== undefined) return view;
+    throw new CoordinatorError('replayWorkflows needs Assent 0.17 or later', 200, 'none');
+  }
+
+  /** The gids of the running workflows, both typed ones and dtm's, in pages. */
+  async *running(options: AttemptOptions): AsyncGenerator<readonly string[]> {
+    let position = '';
+    do {
+      const route = `all?transType=workflow&status=prepared&position=${encodeURIComponent(position)}`;
+      const page = (await this.#coordinator.send(route, undefined, options)) as unknown as Page;
+      yield (page.transactions ?? []).map(({ gid }) => gid);
+      position = page.next_position ?? '';
+    } while (position !== '');
+  }
+
+  async cancel(
+    gid: string,
+    reason: string,
+    options: AttemptOptions,
+  ): Promise<Pick<WorkflowView, 'cancellation'>> {
+    const rollbackReason = reason === '' ? 'cancelled' : `cancelled: ${reason}`;
+    const body = { gid, trans_type: 'workflow', rollback_reason: rollbackReason };
+    return await this.#coordinator.send('abort', body, options);
+  }
+
+  async #send(
+    route: string,
+    body: Readonly<Record<string, unknown>> | undefined,
+    options: SendOptions,
+  ): Promise<WorkflowView> {
+    const reply = await this.#coordinator.send(route, body, options).catch((error: unknown) => {
+      const gid =
+        error instanceof InvalidRequestError ? UNKNOWN_GID.exec(error.message)?.[1] : undefined;
+      if (gid !== undefined) throw new WorkflowNotFoundError(gid, error as InvalidRequestError);
+      if (!(error instanceof CoordinatorError) || error.status !== 404) throw error;
+      const message = `typed workflows need Assent 0.14 or later (${error.message})`;
+      throw new CoordinatorError(message, error.status, error.outcome);
+    });
+    if (typeof reply['status'] === 'string') return reply as unknown as WorkflowView;
+    throw new CoordinatorError(`no workflow in the response to ${route}`, 200, 'unknown');
+  }
+}

@@ -1,0 +1,349 @@
+// Runs one attempt of a workflow step, or of a compensation that is a function. It never throws:
+// the outcome is returned as an event for the cluster.
+
+import { createHash } from 'node:crypto';
+import { EMPTY_RECEIPT, hintsFrom, receiptOf } from '../../barrier/evidence.ts';
+import { Branch } from '../../branches/branch.ts';
+import type { Context } from '../../context.ts';
+import { AttemptError } from '../../coordinator/failover.ts';
+import { failureIn, messageOf, OngoingError } from '../../core/errors.ts';
+import { isError } from '../../core/realms.ts';
+import { CredentialsError } from '../../credentials/credential.ts';
+import type { Refusal } from '../errors.ts';
+import { recordOfBody, recordOfValue } from '../steps/results.ts';
+import type { Code, HttpCall, Retries, Work } from '../steps/steps.ts';
+import { type AttemptEvent, type IssuedIdempotencyKey, type ResultEvent, toJson } from '../wire.ts';
+import { exchange } from './exchange.ts';
+import { retryAfterMsOf, type ServiceResponse, verdictOf } from './response.ts';
+import { type TraceFields, traceOf } from './stack-trace.ts';
+
+/** The event that reports the outcome of one attempt to the cluster. */
+export type AttemptEnd =
+  | ResultEvent
+  | AttemptEvent
+  | { readonly type: 'compensated'; readonly name: string };
+
+/** One attempt to run: of a step's action, or of its compensation. */
+export interface Task {
+  readonly gid: string;
+  readonly name: string;
+  /** The step's name. After a continue-as-new, the generation (the run's number) is appended. */
+  readonly branchId: string;
+  readonly op: 'action' | 'rollback';
+  /** Set for a cleanup step. Its `op` is rollback, but a barrier sees it as an action. */
+  readonly isCleanup?: boolean;
+  /** The attempt's number, from 1. */
+  readonly number: number;
+  readonly action: HttpCall | Code;
+  readonly work: Work;
+  readonly keepsBody: boolean;
+  readonly barrierHints?: Readonly<Record<string, string>> | undefined;
+  readonly hasCompensation?: boolean;
+  readonly isPivot?: boolean;
+  readonly key: IssuedIdempotencyKey | undefined;
+  /** The time since the request that fetched the idempotency key `key` was sent. */
+  readonly waitedMs: number;
+  /** The step is in `changedSteps`, so its method and URL may differ from the recorded ones. */
+  readonly isListedAsChanged?: boolean;
+}
+
+type Outcome =
+  | { readonly kind: 'done'; readonly data: string }
+  | { readonly kind: 'refused'; readonly refusal: Refusal }
+  | {
+      readonly kind: 'unknown' | 'ongoing';
+      readonly detail: string;
+      readonly retryAfter?: string | undefined;
+      readonly errorKind?: string;
+      /** Default: sent. */
+      readonly delivery?: AttemptEvent['delivery'];
+      readonly trace?: TraceFields;
+    };
+
+/** `receipt` lists the barrier calls that the attempt has recorded. */
+type Reported = Outcome & { readonly receipt?: string | undefined };
+
+const RECEIPT_CHARS_MAX = 64;
+const REFUSAL_CHARS_MAX = 4_096;
+const DETAIL_CHARS_MAX = 1_024;
+const JITTER = 0.1;
+/**
+ * Statuses that count as a refusal only on a first attempt, because the retry of a successful call
+ * can get them too. The cluster omits them from `refused_by` for a retry.
+ */
+const FIRST_ATTEMPT_ONLY_STATUSES = [400, 403, 404, 405, 410, 412, 421, 422];
+const ONLY_FIRST_ATTEMPT =
+  ', which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")';
+const KEY_EXPIRED = "was not sent, because its idempotency key has expired by this worker's clock";
+const OTHER_ROUTE =
+  'was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in changedSteps to repeat the recorded call';
+
+/** Nodes before 0.22 take the kind from the prefix of the description. */
+const NETWORK_ERRORS: readonly (readonly [RegExp, prefix: string, kind: string])[] = [
+  [/ECONNREFUSED/, 'connection refused: ', 'connection_refused'],
+  [/ENOTFOUND|EAI_AGAIN/, 'host name not found: ', 'dns'],
+  [/EHOSTUNREACH|ENETUNREACH/, 'no route: ', 'unreachable'],
+  [/certificate|TLS/i, 'TLS failed: ', 'tls'],
+];
+
+export async function attempt(
+  context: Context,
+  task: Task,
+  abort: AbortController,
+): Promise<AttemptEnd> {
+  const { clock, caller } = context;
+  const { name, op, action, work } = task;
+  const startedMs = clock.nowMs();
+  const timeoutMs = work.timeoutMs ?? caller.timeoutMs;
+  const outcome = await new Promise<Reported>((resolve) => {
+    const reason = whyNotSent(task);
+    if (reason !== undefined) {
+      resolve({ kind: 'unknown', detail: reason, errorKind: 'other', delivery: 'unsent' });
+      return;
+    }
+    const cancel = clock.after(timeoutMs, () => {
+      const detail = `did not answer within ${timeoutMs} ms`;
+      resolve({ kind: 'unknown', detail, errorKind: 'timeout' });
+      abort.abort(new Error(`step ${name} ${detail}`));
+    });
+    const running =
+      typeof action === 'function'
+        ? runCode(context, action, task, abort.signal)
+        : call(context, withIdempotencyKey(action, task.key), task, abort.signal);
+    void running.then((ended) => {
+      cancel();
+      resolve(ended);
+    });
+  });
+  const receipt = receiptFieldOf(outcome, task);
+  if (outcome.kind === 'done')
+    return op === 'rollback'
+      ? { type: 'compensated', name }
+      : { type: 'result', name, status: 'succeed', data: outcome.data, ...receipt };
+  if (outcome.kind === 'refused')
+    return { type: 'result', name, status: 'failed', data: toJson(outcome.refusal), ...receipt };
+  const { errorKind, delivery = 'sent' } = outcome;
+  return {
+    type: 'attempt',
+    name,
+    op,
+    outcome: outcome.kind,
+    detail: outcome.detail.slice(0, DETAIL_CHARS_MAX),
+    duration_ms: Math.round(clock.nowMs() - startedMs),
+    retry_in_ms: Math.max(
+      backoffMs(work.retries, task),
+      retryAfterMsOf(outcome.retryAfter, clock.wallMs()),
+    ),
+    ...((task.key !== undefined || task.isPivot === true) &&
+      delivery === 'unsent' && { not_sent: true }),
+    ...(errorKind !== undefined && { error_kind: errorKind, delivery }),
+    ...receipt,
+    ...outcome.trace,
+  };
+}
+
+/** An empty receipt is worth its record only if a compensation or a poll can follow. */
+function receiptFieldOf({ kind, receipt }: Reported, task: Task): { receipt: string } | undefined {
+  const isUseful = receipt !== EMPTY_RECEIPT || task.hasCompensation === true || kind === 'ongoing';
+  return receipt !== undefined && isUseful
+    ? { receipt: receipt.slice(0, RECEIPT_CHARS_MAX) }
+    : undefined;
+}
+
+async function runCode(
+  context: Context,
+  code: Code,
+  task: Task,
+  signal: AbortSignal,
+): Promise<Reported> {
+  const { gid, branchId, isCleanup, barrierHints } = task;
+  const op = isCleanup ? 'action' : task.op;
+  const branch = new Branch({ gid, transactionType: 'workflow', branchId, op });
+  branch.hints = hintsFrom((name) => barrierHints?.[name]);
+  const outcome = await outcomeOfCode(context, code, task, branch, signal);
+  return { receipt: receiptOf(branch.recorded), ...outcome };
+}
+
+async function outcomeOfCode(
+  { clock }: Context,
+  code: Code,
+  task: Task,
+  branch: Branch,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const { op, number } = task;
+  try {
+    const stepContext = {
+      attempt: number,
+      signal,
+      ...(task.key && { idempotencyKey: task.key.key }),
+    };
+    const execute = async (): Promise<unknown> => await code(branch, stepContext);
+    const value = await clock.working(() => branch.calls.within(execute), branch);
+    return { kind: 'done', data: op === 'action' ? recordOfValue(value) : '' };
+  } catch (error) {
+    const failure = failureIn(error);
+    const message = messageOf(failure ?? error);
+    // A compensation must succeed, so it is retried after a refusal too.
+    if (failure !== undefined && op === 'action')
+      return { kind: 'refused', refusal: { body: message.slice(0, REFUSAL_CHARS_MAX) } };
+    if (error instanceof OngoingError) return { kind: 'ongoing', detail: message };
+    return {
+      kind: 'unknown',
+      errorKind: 'exception',
+      detail: thrownText(error),
+      trace: traceOf(error),
+    };
+  }
+}
+
+export function thrownText(error: unknown): string {
+  return `threw ${isError(error) ? `${error.name}: ` : ''}${messageOf(error)}`;
+}
+
+/** Why a call with an idempotency key must not be sent, or undefined. */
+function whyNotSent({ key, action, isListedAsChanged, waitedMs }: Task): string | undefined {
+  if (key === undefined) return undefined;
+  if (waitedMs >= key.expires_in_ms) return KEY_EXPIRED;
+  if (key.request === undefined || typeof action === 'function' || isListedAsChanged === true)
+    return undefined;
+  // Refuses a recorded request whose route differs from the code's. Any client of the cluster can
+  // record one, but only the code may decide where this worker's credentials and signature go.
+  return routeOf(key.request) === routeOf(action) ? undefined : OTHER_ROUTE;
+}
+
+function routeOf({ method, url }: Pick<HttpCall, 'url'> & { readonly method: string }): string {
+  return `${method} ${originOf(url)}${URL.canParse(url) ? new URL(url).pathname : ''}`;
+}
+
+function originOf(url: string): string {
+  return URL.canParse(url) ? new URL(url).origin : url;
+}
+
+/**
+ * Returns the request that was recorded with the idempotency key. Only headers come from the
+ * current code, because credentials rotate, and only if the code's URL has the same origin.
+ */
+function withIdempotencyKey(http: HttpCall, key: IssuedIdempotencyKey | undefined): HttpCall {
+  if (key?.request === undefined) return http;
+  const { request, header = '', refused_by: refusedBy = [] } = key;
+  const fixed = [header.toLowerCase(), 'content-type'];
+  const headers = new Map(
+    Object.entries(request.headers).map((header) => [header[0].toLowerCase(), header]),
+  );
+  const current = originOf(request.url) === originOf(http.url) ? http.headers : undefined;
+  for (const header of Object.entries(current ?? {}))
+    if (!fixed.includes(header[0].toLowerCase())) headers.set(header[0].toLowerCase(), header);
+  const sent = Object.fromEntries(headers.values());
+  const field = key.outcome?.field;
+  const firstAttemptOnly = FIRST_ATTEMPT_ONLY_STATUSES.filter((status) =>
+    http.refusedBy.includes(status),
+  );
+  const rule = {
+    refusedBy,
+    firstAttemptOnly,
+    field,
+    trustAnyPage: false,
+    isProvider: true,
+  } as const;
+  return { ...request, headers: sent, ...rule };
+}
+
+async function call(
+  { caller }: Context,
+  http: HttpCall,
+  task: Task,
+  signal: AbortSignal,
+): Promise<Reported> {
+  const { url, method, body, headers } = http;
+  const { gid, branchId, op } = task;
+  let responses = 0;
+  const send: typeof caller.send = async (request) => {
+    const response = await caller.send(request);
+    responses += 1;
+    return response;
+  };
+  try {
+    const payload = Buffer.from(body);
+    const request = {
+      url,
+      method,
+      payload,
+      headers,
+      signal,
+      gid,
+      transactionType: 'workflow',
+      branchId,
+      op,
+      barrierHints: task.barrierHints,
+      isPlain: http.isProvider === true,
+    } as const;
+    const response = await exchange(send, request);
+    return { receipt: response.receipt, ...outcomeOf(response, http, task.keepsBody) };
+  } catch (error) {
+    return outcomeOfError(error, responses > 0);
+  }
+}
+
+function outcomeOfError(error: unknown, wasRedirected: boolean): Outcome {
+  // Strips the URL from the message, because its query may hold a secret.
+  const reason = messageOf(error).replace(/^[A-Z]+ \S+: /, '');
+  const direct = error instanceof AttemptError && error.outcome === 'none' ? 'unsent' : 'sent';
+  const delivery = wasRedirected ? 'indirect' : direct;
+  if (error instanceof CredentialsError) {
+    const errorKind = direct === 'unsent' ? 'no_access_token' : 'http_401';
+    return { kind: 'unknown', detail: reason, errorKind, delivery };
+  }
+  const [, prefix = '', errorKind = 'connection_lost'] =
+    NETWORK_ERRORS.find(([pattern]) => pattern.test(reason)) ?? [];
+  return { kind: 'unknown', detail: `got no answer: ${prefix}${reason}`, errorKind, delivery };
+}
+
+function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean): Outcome {
+  const { status, text = '', retryAfter } = response;
+  switch (verdictOf(response, http)) {
+    case 'success':
+      return { kind: 'done', data: keepsBody ? recordOfBody(text) : '' };
+    case 'failure':
+      return {
+        kind: 'refused',
+        refusal: { status, body: text.trim().slice(0, REFUSAL_CHARS_MAX) },
+      };
+    case 'ongoing':
+      return { kind: 'ongoing', detail: text, retryAfter };
+    case 'unknown': {
+      const body = text.trim() === '' ? '' : `: ${text.trim()}`;
+      return {
+        kind: 'unknown',
+        detail: `answered ${status}${whyInconclusive(response, http)}${body}`,
+        errorKind: status === 200 ? 'bad_answer' : `http_${status}`,
+        delivery: response.redirection === undefined ? 'sent' : 'indirect',
+        retryAfter,
+      };
+    }
+  }
+}
+
+/** Explains why a status that looks like a result does not count as one. */
+function whyInconclusive(
+  { status, text, redirection }: ServiceResponse,
+  { field, firstAttemptOnly }: HttpCall,
+): string {
+  if (text === undefined) return ' with a body that is too large or cannot be decompressed';
+  if (redirection !== undefined) return ' after a redirect';
+  if (status >= 300) return firstAttemptOnly?.includes(status) === true ? ONLY_FIRST_ATTEMPT : '';
+  return field === undefined
+    ? ' with an HTML page, like a login page'
+    : ` without a listed value at ${field.path}`;
+}
+
+/** The jitter is a hash, so that a test replays exactly. */
+function backoffMs(
+  { initialMs, coefficient, maxMs }: Retries,
+  { gid, name, number }: Task,
+): number {
+  const jitter =
+    createHash('sha256').update(`${gid} ${name} ${number}`).digest().readUInt16BE() / 0xffff;
+  const fullMs = Math.min(maxMs, initialMs * coefficient ** (number - 1));
+  return Math.max(1, Math.round(fullMs * (1 - JITTER * jitter)));
+}

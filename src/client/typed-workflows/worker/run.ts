@@ -1,0 +1,627 @@
+// One run of a durable workflow: from taking the lease until the workflow ends or only waits.
+// It executes the steps, and reports to the cluster in checkpoints, which extend the workflow's
+// journal and renew the lease. A step is open from when it is recorded until it has a result.
+//
+// Invariants
+//   RU1. A step starts only when the cluster's last response shows it as open, and half of the
+//        lease is left. So it is on record with its compensation, and no rollback had begun.
+//   RU2. The function gets no result while a checkpoint is in flight, so the cluster's timers and
+//        this run's results reach the journal in the order in which the function saw them.
+//   RU3. The run ends, suspends or fails the workflow only when none of its attempts is running.
+//   RU4. An attempt's outcome survives a rejected checkpoint, or the step would be repeated. The
+//        function is replayed into smaller checkpoints, until the offending event is isolated.
+//   RU5. The run ends at continue-as-new, which starts the workflow's next generation, even if a
+//        late duplicate of its first request has got it that generation's lease. Its function has
+//        the old input, and would continue as new a second time.
+
+import type { Context } from '../../context.ts';
+import { InvalidRequestError, NondeterminismError, UsageError } from '../../core/errors.ts';
+import type { TransactionRequest } from '../../transactions/transaction.ts';
+import type { Workflow } from '../definition.ts';
+import { exhaustedText, WorkflowNotFoundError } from '../errors.ts';
+import { Batch, EVENTS_MAX } from '../replay/batch.ts';
+import { isListedAsChanged, whyNotCompensable } from '../replay/changes.ts';
+import type { Ending } from '../replay/ending.ts';
+import { Execution } from '../replay/execution.ts';
+import { isPivot } from '../steps/pivots.ts';
+import { hasEffect, type Step, type Work } from '../steps/steps.ts';
+import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from '../wire.ts';
+import { type AttemptEnd, attempt, type Task, thrownText } from './attempt.ts';
+import { substituteFor } from './rejected-ends.ts';
+import { traceOf } from './stack-trace.ts';
+
+export interface RunDeps {
+  readonly context: Context;
+  readonly wire: WorkflowWire;
+  readonly workflow: Workflow;
+  readonly gid: string;
+  readonly id: string;
+  /** A serverless run starts no new attempt this long after its first one (serverless.ts SL2). */
+  readonly sliceMs: number | undefined;
+  readonly onError: (error: unknown) => void;
+}
+
+/** The lease duration until the cluster has sent its own. */
+const LEASE_MS = 5_000;
+const HEARTBEATS_PER_LEASE = 6;
+/** A request times out after this fraction of the lease, in time to renew it at another node. */
+const ATTEMPTS_PER_LEASE = 4;
+/** How long a function may wait for something other than a step. */
+const BLOCKED_MS_MAX = 60_000;
+/**
+ * After starting a child workflow, a run with a long journal polls for the child's end instead of
+ * suspending, because a replay would be expensive.
+ */
+const CHILD_POLL = { rowsMin: 100, msMin: 20, forMsPerRow: 10 };
+/** A suspension lists at most this many retries, because the cluster needs only the earliest. */
+const RETRIES_LISTED_MAX = 5;
+const QUEUED_MS_MAX = 500;
+/** The cluster accepts a result of this length even if the workflow is over its size limits. */
+const DETAIL_CHARS_MAX = 100;
+
+/** Drives a workflow under one lease: executes its steps, and checkpoints them to the cluster. */
+export class Run {
+  readonly #deps: RunDeps;
+  #execution: Execution;
+  readonly #halted = new AbortController();
+  /** The attempts that have started, until their end is added to a checkpoint. */
+  readonly #running = new Map<
+    string,
+    {
+      readonly abort: AbortController;
+      readonly isCode: boolean;
+      readonly needsResult: boolean;
+    }
+  >();
+  readonly #ended: AttemptEnd[] = [];
+  #eventsMax = EVENTS_MAX;
+  #open = new Map<string, OpenStep>();
+  #view: WorkflowView | undefined;
+  #seq = 0;
+  #sentMs = Number.NEGATIVE_INFINITY;
+  /** `#sentMs` on the wall clock, which also advances while the machine is suspended. */
+  #sentWallMs = 0;
+  #respondedMs = 0;
+  #blockedSinceMs: number | undefined;
+  #childStartedMs = Number.NEGATIVE_INFINITY;
+  #sliceEndMs: number | undefined;
+  #isClosing = false;
+  #isNotified = false;
+  #mustCheckpoint = false;
+  #wake: (() => void) | undefined;
+
+  constructor(deps: RunDeps) {
+    this.#deps = deps;
+    this.#execution = this.#newExecution();
+  }
+
+  /** Creates the workflow with its first steps. Rejects if it is not known to exist. */
+  async create(
+    request: TransactionRequest,
+    input: string,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    try {
+      await this.#execution.start(input);
+      const { events } = await this.#nextBatch();
+      const { ending } = this.#execution;
+      if (ending?.kind === 'broken') throw ending.error;
+      const first = { run: this.#deps.id, seq: 1, known: 0, events };
+      this.#seq = 1;
+      this.#noteSent();
+      this.#applyResponse(await this.#deps.wire.start(request, first, { signal }));
+    } catch (error) {
+      this.#execution.close();
+      throw error;
+    }
+  }
+
+  /** `view`: the response that granted the lease, to a request made at `requestedMs`. */
+  async resume(view: WorkflowView, requestedMs: number): Promise<void> {
+    this.#noteSent(requestedMs);
+    this.#applyResponse(view);
+    await this.#replay();
+  }
+
+  /** Never rejects. Resolves with the cluster's last response. */
+  async drive(): Promise<WorkflowView | undefined> {
+    try {
+      while (this.#view?.run !== undefined && !this.#halted.signal.aborted)
+        await this.#runIteration();
+    } catch (error) {
+      // The lease will expire, and the cluster then calls a worker back to resume the workflow.
+      if (!this.#halted.signal.aborted) this.#deps.onError(error);
+    } finally {
+      this.#abortAttempts();
+      this.#execution.close();
+    }
+    return this.#view;
+  }
+
+  /** Requests a checkpoint, because the cluster has changes for this run. */
+  refresh(): void {
+    this.#mustCheckpoint = true;
+    this.#notify();
+  }
+
+  /** Delivers a signal that the cluster has accepted, so that the run need not fetch it. */
+  signalled(name: string, data: string): void {
+    if (this.#execution.acceptSignal(name, data)) this.#notify();
+    else this.refresh();
+  }
+
+  /** Starts no further attempt, and suspends when the running ones have ended. */
+  close(): void {
+    this.#isClosing = true;
+    this.#notify();
+  }
+
+  /** Sends nothing more, as after a crash. */
+  halt(): void {
+    this.#halted.abort();
+    this.#execution.close();
+    this.#abortAttempts();
+    this.#notify();
+  }
+
+  #newExecution(): Execution {
+    const { context, workflow, gid } = this.#deps;
+    return new Execution(workflow, gid, {
+      onLateError: (error) => context.onHiddenError(error, `work that workflow ${gid} left behind`),
+      changed: () => this.#notify(),
+      isCodeRunning: () => [...this.#running.values()].some(({ isCode }) => isCode),
+      wallMs: () => context.clock.wallMs(),
+    });
+  }
+
+  /** Restarts the function. Call it after a response with the input and the whole journal. */
+  async #replay(): Promise<void> {
+    await this.#execution.start(this.#view?.run?.input ?? '').catch((error: unknown) => {
+      this.#execution.end({ kind: 'broken', error });
+    });
+  }
+
+  async #runIteration(): Promise<void> {
+    if (this.#sliceEndMs !== undefined && this.#now() >= this.#sliceEndMs) this.#isClosing = true;
+    const { events, defersTimers } = await this.#nextBatch();
+    if (this.#halted.signal.aborted) return;
+    const isStale = this.#now() - this.#sentMs > this.#leaseMs / 2;
+    const timerMs = defersTimers ? undefined : this.#view?.run?.timer_in_ms;
+    // An overdue timer must fire first, so checkpoint before starting any step.
+    if (events.length > 0 || this.#mustCheckpoint || isStale || timerMs === 0)
+      return this.#checkpoint(events, defersTimers);
+    await this.#startAttempts();
+    const heartbeatMs = this.#leaseMs / HEARTBEATS_PER_LEASE;
+    const waits = [...this.#open.values(), this.#view?.run?.compensation];
+    const retryMs = waits.map((open) => open?.retry_in_ms ?? 0).filter((ms) => ms > 0);
+    const dueMs = Math.min(
+      this.#childPollMs() ?? heartbeatMs,
+      timerMs ?? heartbeatMs,
+      heartbeatMs,
+      ...retryMs,
+    );
+    await this.#sleep(this.#respondedMs + dueMs - this.#now());
+  }
+
+  /**
+   * Collects the next checkpoint's events. `defersTimers` is true if the function may still consume
+   * a pending signal, so the cluster must not fire a later timer yet.
+   */
+  async #nextBatch(): Promise<{
+    readonly events: readonly WorkflowEvent[];
+    readonly defersTimers: boolean;
+  }> {
+    const batch = new Batch(this.#eventsMax);
+    const hasNewEvents = this.#ended.length > 0;
+    while (!batch.isFull) {
+      const end = this.#ended.shift();
+      if (end === undefined) break;
+      this.#running.delete(end.name);
+      if (end.type === 'result') this.#execution.accept(end);
+      else batch.add(end);
+      if (end.type === 'attempt') this.#noteFailure(end);
+    }
+    await this.#execution.advance(batch);
+    this.#giveUpOptionalSteps(batch);
+    if (batch.events.some(({ type }) => type === 'child')) this.#childStartedMs = this.#now();
+    this.#isNotified = this.#ended.length > 0;
+    const hasStoppedEarly = batch.isFull || this.#execution.ending?.kind === 'broken';
+    const isIdle = this.#running.size === 0 && !batch.isFull;
+    const last = isIdle ? await this.#terminalEvents(hasNewEvents || batch.events.length > 0) : [];
+    const defersTimers = hasStoppedEarly && this.#execution.hasPendingSignal();
+    return { events: [...batch.events, ...last], defersTimers };
+  }
+
+  #noteFailure({ name, op, detail, retry_in_ms }: AttemptEnd & { readonly type: 'attempt' }): void {
+    if (op !== 'action') return;
+    const open = this.#open.get(name);
+    const exhausted = open?.exhausted && { exhausted: open.exhausted };
+    this.#open.set(name, { name, attempts: (open?.attempts ?? 0) + 1, retry_in_ms, ...exhausted });
+    const step = this.#execution.openSteps().find((one) => one.name === name);
+    if (step !== undefined) this.#failIfExhausted(step, detail);
+  }
+
+  #isExhausted({ name, work }: Step): boolean {
+    const { attempts = 0, exhausted } = this.#open.get(name) ?? {};
+    return work !== undefined && attempts >= work.retries.maxAttempts && exhausted === undefined;
+  }
+
+  /**
+   * Fails the workflow. The function cannot catch this: the step may have taken effect, which only
+   * a rollback undoes.
+   */
+  #failIfExhausted(step: Step, detail?: string): void {
+    if (step.work?.isOptional === true || !this.#isExhausted(step)) return;
+    const attempts = this.#open.get(step.name)?.attempts ?? 0;
+    const reason = `exhausted: ${exhaustedText(step.name, { attempts, detail })}`;
+    this.#execution.end({ kind: 'failed', reason, isEarly: true });
+  }
+
+  /**
+   * Reports the optional steps that have used up their attempts. The cluster decides whether to
+   * give one up, as only it knows whether its idempotency key was sent. The response has the
+   * result.
+   */
+  #giveUpOptionalSteps(batch: Batch): void {
+    if (this.#view?.status !== 'prepared' || this.#execution.ending?.kind === 'broken') return;
+    for (const step of this.#open.size === 0 ? [] : this.#execution.openSteps()) {
+      const { name, work } = step;
+      if (
+        work?.isOptional !== true ||
+        this.#running.has(name) ||
+        batch.isFull ||
+        !this.#isExhausted(step)
+      )
+        continue;
+      const last = batch.events.find((event) => event.type === 'attempt' && event.name === name);
+      const detail = last?.type === 'attempt' ? last.detail.slice(0, DETAIL_CHARS_MAX) : undefined;
+      const attempts = this.#open.get(name)?.attempts;
+      batch.add({ type: 'exhausted', name, data: JSON.stringify({ attempts, detail }) });
+    }
+  }
+
+  /** The events that end this run, if nothing is left to start (RU3). */
+  async #terminalEvents(hasNewEvents: boolean): Promise<readonly WorkflowEvent[]> {
+    if ((this.#view?.status ?? 'prepared') !== 'prepared')
+      return this.#terminalEventsOfCompensation(hasNewEvents);
+    return await this.#terminalEventsOfSteps();
+  }
+
+  async #terminalEventsOfSteps(): Promise<readonly WorkflowEvent[]> {
+    const open = this.#execution.openSteps();
+    const steps = open.filter(({ work }) => work !== undefined);
+    for (const step of steps) this.#failIfExhausted(step);
+    const { ending } = this.#execution;
+    if (ending !== undefined && ending.kind !== 'returned')
+      return this.#eventsOf(this.#execution.finalEnding(ending));
+    const compensation = this.#view?.run?.compensation;
+    if (!this.#isClosing) {
+      if (steps.some(({ name }) => this.#isDue(name)) || this.#pollsFor(open)) return [];
+      if (compensation !== undefined && isDueSoon(compensation))
+        return await this.#stopUnlessCompensable(compensation);
+    }
+    // Do not end the workflow while steps or compensations are open. After continue-as-new the
+    // function would lack a compensation's code, and a child workflow that has returned gets no
+    // callback.
+    const mustWait = open.some(hasEffect) || compensation !== undefined;
+    if (ending !== undefined && !mustWait)
+      return this.#eventsOf(this.#execution.finalEnding(ending));
+    return open.length > 0 || mustWait || this.#isClosing
+      ? [this.#suspension(this.#earliestRetries(steps))]
+      : this.#stopIfBlocked();
+  }
+
+  #pollsFor(open: readonly Step[]): boolean {
+    return this.#childPollMs() !== undefined && open.some(({ begin }) => begin.type === 'child');
+  }
+
+  #stopIfBlocked(): readonly WorkflowEvent[] {
+    this.#blockedSinceMs ??= this.#now();
+    if (this.#now() - this.#blockedSinceMs < BLOCKED_MS_MAX) return [];
+    const error = new UsageError(
+      'the function awaits something that is not a step. Put it into flow.step()',
+    );
+    return this.#eventsOf({ kind: 'broken', error });
+  }
+
+  /** The polling interval, or undefined if the run does not poll. */
+  #childPollMs(): number | undefined {
+    const ageMs = this.#now() - this.#childStartedMs;
+    const rows = this.#view?.run?.rows ?? 0;
+    const polls = rows >= CHILD_POLL.rowsMin && ageMs < rows * CHILD_POLL.forMsPerRow;
+    return polls && this.#deps.sliceMs === undefined
+      ? Math.max(CHILD_POLL.msMin, ageMs / 8)
+      : undefined;
+  }
+
+  /**
+   * The events that end this run while the workflow compensates. The cluster declines an unforced
+   * suspension while a compensation that the worker must run is due.
+   */
+  async #terminalEventsOfCompensation(hasNewEvents: boolean): Promise<readonly WorkflowEvent[]> {
+    const due = this.#view?.run?.compensation;
+    if (this.#isClosing) return [{ ...this.#suspension(), force: true }];
+    if (due === undefined && this.#mayStillReachSteps()) return [];
+    if (hasNewEvents || due === undefined || !isDueSoon(due)) {
+      // `checkCompensations` may advance the function, and compensation code must not see that
+      // state. So force the suspension, which leaves any compensation to a new run.
+      const force = this.#execution.mayLackCompensation() ? { force: true as const } : {};
+      const error = await this.#execution.checkCompensations();
+      return error === undefined
+        ? [{ type: 'suspend', retries: [], ...force }]
+        : this.#eventsOf({ kind: 'broken', error });
+    }
+    return await this.#stopUnlessCompensable(due);
+  }
+
+  async #stopUnlessCompensable(due: OpenStep): Promise<readonly WorkflowEvent[]> {
+    const what = whyNotCompensable(due, (await this.#execution.reach(due.name))?.step);
+    if (what === undefined) return [];
+    const { ending } = this.#execution;
+    const difference = `${what}. Deploy the earlier code, or do it by hand and mark it as done`;
+    const error =
+      ending?.kind === 'broken'
+        ? ending.error
+        : new NondeterminismError(this.#deps.gid, difference);
+    return this.#eventsOf({ kind: 'broken', error });
+  }
+
+  /**
+   * Whether the function awaits a promise that is not a step, and may yet reach a step with an
+   * added compensation. Such a replay waits at most half a lease, because its lease is not renewed.
+   */
+  #mayStillReachSteps(): boolean {
+    if (!this.#execution.awaitsNoStep() || !this.#execution.mayLackCompensation()) return false;
+    this.#blockedSinceMs ??= this.#now();
+    return this.#now() - this.#blockedSinceMs < this.#leaseMs / 2;
+  }
+
+  #eventsOf(ending: Ending): readonly WorkflowEvent[] {
+    if (ending.kind === 'returned') {
+      const { result, nextInput: input } = ending;
+      return [input === undefined ? { type: 'complete', result } : { type: 'continue', input }];
+    }
+    if (ending.kind === 'failed')
+      return [{ type: 'fail', reason: ending.reason }, this.#suspension()];
+    const { error } = ending;
+    // If the workflow is not created yet, the caller of `start` gets the error.
+    if (this.#view !== undefined) this.#deps.onError(error);
+    return [
+      {
+        type: 'error',
+        error_kind: error instanceof NondeterminismError ? 'nondeterminism' : 'exception',
+        detail: error instanceof NondeterminismError ? error.message : thrownText(error),
+        ...(error instanceof NondeterminismError ? {} : traceOf(error)),
+      },
+    ];
+  }
+
+  /**
+   * Builds a suspend event. A rollback may have begun meanwhile, so `unchecked` tells the cluster
+   * that this run has not checked for compensations that a deploy has added.
+   */
+  #suspension(retries: readonly string[] = []): WorkflowEvent & { readonly type: 'suspend' } {
+    const unchecked = this.#execution.mayLackCompensation() ? { unchecked: true as const } : {};
+    return { type: 'suspend', retries, ...unchecked };
+  }
+
+  #earliestRetries(steps: readonly Step[]): readonly string[] {
+    const inMs = (name: string): number => this.#open.get(name)?.retry_in_ms ?? 0;
+    const names = steps.map(({ name }) => name);
+    return names.sort((a, b) => inMs(a) - inMs(b)).slice(0, RETRIES_LISTED_MAX);
+  }
+
+  /**
+   * Whether the step was due in the last response. No local clock is needed, because the run sends
+   * a heartbeat when a retry becomes due.
+   */
+  #isDue(name: string): boolean {
+    return isDueSoon(this.#open.get(name));
+  }
+
+  /** Starts the steps that the last response shows as open (RU1). */
+  async #startAttempts(): Promise<void> {
+    if (this.#isClosing) return;
+    const { compensation } = this.#view?.run ?? {};
+    if (this.#view?.status !== 'prepared') {
+      if (compensation !== undefined && this.#running.size === 0)
+        await this.#compensate(compensation);
+      return;
+    }
+    const kind = this.#execution.ending?.kind;
+    if (kind === 'failed' || kind === 'broken') return;
+    if (compensation !== undefined && !this.#running.has(compensation.name))
+      await this.#compensate(compensation);
+    for (const step of this.#execution.openSteps()) {
+      const { name, work } = step;
+      const open = this.#open.get(name);
+      if (work === undefined || open?.retry_in_ms !== 0 || this.#running.has(name)) continue;
+      if (!this.#isExhausted(step)) this.#startAction(step, work, open);
+    }
+  }
+
+  #startAction({ name, schema, begin }: Step, work: Work, open: OpenStep): void {
+    const isInput = begin.type === 'step' && begin.compensation?.inputs !== undefined;
+    this.#start({
+      name,
+      op: 'action',
+      number: open.attempts + 1,
+      action: work.action,
+      work,
+      keepsBody: schema !== undefined || isInput,
+      key: open.idempotency,
+      barrierHints: open.barrier_hints,
+      hasCompensation: begin.type === 'step' && begin.compensation !== undefined,
+      isPivot: isPivot(begin),
+      isListedAsChanged: isListedAsChanged(this.#deps.workflow, name),
+    });
+  }
+
+  async #compensate(due: OpenStep): Promise<void> {
+    const { name, attempts, idempotency: key } = due;
+    if (due.retry_in_ms > 0) return;
+    const { step, result } = (await this.#execution.reach(name)) ?? {};
+    const work = step?.work;
+    const compensate = work?.compensate;
+    if (work === undefined || this.#halted.signal.aborted) return;
+    if (step !== undefined && due.resolve === true) {
+      this.#startAction(step, work, due);
+      return;
+    }
+    if (compensate === undefined) return;
+    const action: Task['action'] = (branch, context) => compensate(branch, result, context);
+    this.#start({
+      name,
+      op: 'rollback',
+      isCleanup: step?.begin.type === 'cleanup',
+      number: attempts + 1,
+      action,
+      work,
+      keepsBody: false,
+      barrierHints: due.barrier_hints,
+      key,
+    });
+  }
+
+  #start(task: Omit<Task, 'gid' | 'branchId' | 'waitedMs'>): void {
+    const { context, gid, sliceMs } = this.#deps;
+    if (sliceMs !== undefined) this.#sliceEndMs ??= this.#now() + sliceMs;
+    const abort = new AbortController();
+    const isCode = task.op === 'action' && typeof task.action === 'function';
+    this.#blockedSinceMs = undefined;
+    this.#running.set(task.name, {
+      abort,
+      isCode,
+      needsResult: task.key !== undefined || task.isPivot === true,
+    });
+    const waitedMs = Math.max(
+      this.#now() - this.#sentMs,
+      context.clock.wallMs() - this.#sentWallMs,
+    );
+    const generation = this.#view?.generation;
+    const branchId = generation === undefined ? task.name : `${task.name}~${generation}`;
+    void attempt(context, { gid, branchId, waitedMs, ...task }, abort).then((end) => {
+      this.#ended.push(end);
+      this.#notify();
+    });
+  }
+
+  #abortAttempts(): void {
+    for (const { abort } of this.#running.values()) abort.abort(new Error('the run has ended'));
+  }
+
+  async #checkpoint(events: readonly WorkflowEvent[], defersTimers: boolean): Promise<void> {
+    try {
+      // Reporting zero known journal rows keeps the cluster from firing a timer ahead of a signal.
+      this.#applyResponse(
+        await this.#send(events, defersTimers ? 0 : (this.#view?.run?.rows ?? 0)),
+      );
+    } catch (error) {
+      const isRejected =
+        error instanceof InvalidRequestError && !(error instanceof WorkflowNotFoundError);
+      if (!isRejected || events.length === 0) throw error;
+      await this.#recover(events, error);
+    }
+  }
+
+  /**
+   * Recovers from a rejected checkpoint (RU4). The function has seen results that are not recorded,
+   * so it starts over.
+   */
+  async #recover(events: readonly WorkflowEvent[], error: InvalidRequestError): Promise<void> {
+    // The events that end a run do not count towards the limit.
+    const count = Math.min(events.length, this.#eventsMax);
+    const isSingleEvent = count === 1;
+    const rejected = events.filter((event) => this.#isAttemptEnd(event));
+    const kept = isSingleEvent ? rejected.flatMap((end) => substituteFor(end, error)) : rejected;
+    this.#eventsMax = isSingleEvent ? EVENTS_MAX : Math.ceil(count / 2);
+    this.#ended.unshift(...kept, ...this.#execution.close());
+    // What the cluster rejects would be rejected again, so it becomes the workflow's error.
+    const isStopped = isSingleEvent && !kept.some(({ type }) => type === 'result');
+    if (isStopped && this.#running.size === 0 && this.#ended.length === 0) {
+      this.#applyResponse(await this.#send(this.#eventsOf({ kind: 'broken', error }), 0));
+      return;
+    }
+    const view = await this.#send([], 0);
+    this.#execution = this.#newExecution();
+    if (isStopped) this.#execution.end({ kind: 'broken', error });
+    this.#applyResponse(view);
+    if (view.run !== undefined) await this.#replay();
+  }
+
+  /** A wait's result is not an attempt's end, because a replay consumes its signal again. */
+  #isAttemptEnd(event: WorkflowEvent): event is AttemptEnd {
+    if (event.type === 'result') return this.#open.has(event.name);
+    return event.type === 'attempt' || event.type === 'compensated';
+  }
+
+  #send(events: readonly WorkflowEvent[], known: number): Promise<WorkflowView> {
+    const { wire, gid, id } = this.#deps;
+    this.#seq += 1;
+    this.#mustCheckpoint = false;
+    this.#noteSent();
+    const options = {
+      signal: this.#halted.signal,
+      attemptTimeoutMs: this.#leaseMs / ATTEMPTS_PER_LEASE,
+    };
+    const generation = this.#view?.generation;
+    return wire.checkpoint(gid, { run: id, seq: this.#seq, known, generation, events }, options);
+  }
+
+  #noteSent(atMs = this.#now()): void {
+    this.#sentMs = atMs;
+    this.#sentWallMs = this.#deps.context.clock.wallMs() - (this.#now() - atMs);
+  }
+
+  #applyResponse(view: WorkflowView): void {
+    const { run, ...rest } = view;
+    const { status, generation } = view;
+    // A response about another generation ends this run (RU5).
+    const isOutdated = this.#view !== undefined && generation !== this.#view.generation;
+    this.#view = isOutdated ? rest : view;
+    this.#respondedMs = this.#now();
+    if (run === undefined || isOutdated) return;
+    this.#open = new Map(run.open.map((open) => [open.name, open]));
+    this.#execution.merge(view);
+    if (status !== 'aborting') return;
+    // In a rollback, abort only code steps without an idempotency key. An HTTP call must finish, so
+    // that it does not arrive after its compensation. The rollback needs the result of a code step
+    // with a key, and of a pivot.
+    for (const { abort, isCode, needsResult } of this.#running.values())
+      if (isCode && !needsResult) abort.abort(new Error('the workflow is being rolled back'));
+  }
+
+  /** Waits for a notification. If the time is up first, a checkpoint is due. */
+  async #sleep(delayMs: number): Promise<void> {
+    if (this.#isNotified) return;
+    await new Promise<void>((resolve) => {
+      const cancel = this.#deps.context.clock.after(Math.max(1, delayMs), () => this.refresh());
+      this.#wake = () => {
+        cancel();
+        resolve();
+      };
+    });
+    this.#wake = undefined;
+  }
+
+  #notify(): void {
+    this.#isNotified = true;
+    this.#wake?.();
+  }
+
+  get #leaseMs(): number {
+    return this.#view?.run?.lease_ms ?? LEASE_MS;
+  }
+
+  #now(): number {
+    return this.#deps.context.clock.nowMs();
+  }
+}
+
+/**
+ * Whether the step is due, or queued only briefly for a rate or concurrency limit of its target
+ * service. Such a wait is not worth a suspension and a callback.
+ */
+function isDueSoon(open: OpenStep | undefined): boolean {
+  return (open?.retry_in_ms ?? 0) <= (open?.queued === true ? QUEUED_MS_MAX : 0);
+}

@@ -1,0 +1,53 @@
+// Checks a worker's callback URL, at which the cluster resumes workflows. It starts a probe
+// workflow that can only end through a callback, so the check takes the real path: the cluster's
+// network, its egress policy, and the application's routing.
+
+import { type Clock, pause } from '../../core/clock.ts';
+import { UsageError } from '../../core/errors.ts';
+import { defineWorkflow, type Workflow } from '../definition.ts';
+import type { WorkflowHandle } from '../handle.ts';
+
+export const PROBE_WORKFLOW: Workflow = defineWorkflow({
+  name: 'assent.verify',
+  retryInterval: '1s',
+  // The timeout cleans up after a worker that dies meanwhile.
+  timeout: '1m',
+  run: (flow) => flow.sleep('callback', 1),
+});
+
+/**
+ * The timeout if callbacks fail. It allows three, because one may reach an instance that is
+ * shutting down.
+ */
+const TIMEOUT_WITH_ERROR_MS = 8_000;
+/**
+ * The timeout if no error is reported. It is longer, because an election, a slow disk or a paused
+ * target service can delay the callback.
+ */
+const TIMEOUT_WITHOUT_ERROR_MS = 30_000;
+const POLL_MS_MIN = 5;
+const POLL_MS_MAX = 500;
+
+export async function verifyCallback(
+  start: () => Promise<WorkflowHandle>,
+  clock: Clock,
+  callback: string,
+): Promise<void> {
+  const probe = await start();
+  const startedMs = clock.nowMs();
+  for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(POLL_MS_MAX, 2 * pauseMs)) {
+    await pause(clock, pauseMs);
+    const { status, error } = await probe.status();
+    if (status === 'succeed') return;
+    if (
+      clock.nowMs() - startedMs <
+      (error === undefined ? TIMEOUT_WITHOUT_ERROR_MS : TIMEOUT_WITH_ERROR_MS)
+    )
+      continue;
+    await probe.cancel('the callback failed').catch(() => undefined);
+    const why = error?.replace(/^callback of the workflow: /, '') ?? 'it was not called in time';
+    throw new UsageError(
+      `the cluster cannot resume workflows at the callback URL ${callback.replace(/\?.*/s, '')}: ${why}`,
+    );
+  }
+}

@@ -1,0 +1,305 @@
+// Runs typed workflows in this process: it starts them, and resumes them when the cluster calls
+// back. Any number of workers may serve one callback URL.
+//
+// A run is one execution of a workflow's code, until it ends or suspends (run.ts). It needs the
+// workflow's lease, which the cluster grants to one run at a time.
+
+import { branchFromQuery, type QuerySource } from '../../branches/branch.ts';
+import { type BranchHttpAnswer, httpAnswerOf } from '../../branches/branch-response.ts';
+import type { Context } from '../../context.ts';
+import type { CallOptions } from '../../coordinator/coordinator.ts';
+import { checkFields, checkObject, type FieldsOf, invalidOption } from '../../core/arguments.ts';
+import { OngoingError, UsageError } from '../../core/errors.ts';
+import { newGid } from '../../core/gid.ts';
+import { checkGid } from '../../transactions/transaction.ts';
+import { type Signals, type Workflow, workflowsByName } from '../definition.ts';
+import { type Host, type LocalRun, WorkflowHandle } from '../handle.ts';
+import { startSuspended } from '../start.ts';
+import {
+  checkCallback,
+  START_OPTIONS,
+  startRequest,
+  type WorkflowStartOptions,
+} from '../start-request.ts';
+import { fanOutWorkflow } from '../steps/children.ts';
+import { canonical, toJson, type WorkflowView, WorkflowWire } from '../wire.ts';
+import { Run } from './run.ts';
+import { isServerless, SLICE_MS, warnOfServerlessHost } from './serverless.ts';
+import { PROBE_WORKFLOW, verifyCallback } from './verify.ts';
+
+export interface WorkerOptions {
+  /** The URL at which the cluster reaches `serveCallback`. */
+  readonly callback: string;
+  /**
+   * Earlier callback URLs of this application. A worker resumes only workflows with one of its
+   * URLs.
+   */
+  readonly formerCallbacks?: readonly string[];
+  readonly workflows: readonly Workflow[];
+  /**
+   * For a host that freezes the process after a response: workflows run only inside callbacks.
+   * Default: false, with a warning on AWS Lambda, Vercel, Cloud Run and Azure Functions.
+   */
+  readonly serverless?: boolean;
+  /** Whether the first `start` calls `verify`. Default: true, unless `serverless`. */
+  readonly verifyCallback?: boolean;
+  /** With this many runs in progress, a callback gets "retry later". Default: 1,000. */
+  readonly runsMax?: number;
+  /**
+   * Receives the error that stopped a run. The workflow is resumed later. Default: the client's
+   * `onHiddenError`.
+   */
+  readonly onError?: (error: unknown, gid: string) => void;
+}
+
+const OPTIONS: FieldsOf<WorkerOptions> = {
+  callback: true,
+  formerCallbacks: true,
+  workflows: true,
+  serverless: true,
+  verifyCallback: true,
+  runsMax: true,
+  onError: true,
+};
+const RUNS_MAX = 1_000;
+const FORMER_CALLBACKS_MAX = 15;
+
+export class Worker {
+  readonly #context: Context;
+  readonly #options: WorkerOptions;
+  readonly #wire: WorkflowWire;
+  readonly #workflows: ReadonlyMap<string, Workflow>;
+  readonly #isServerless: boolean;
+  readonly #runs = new Map<Run, Promise<unknown>>();
+  readonly #byGid = new Map<string, Run>();
+  readonly #host: Host = {
+    // A serverless worker sends a signal without taking the lease, because it runs workflows only
+    // inside callbacks (serverless.ts SL1).
+    resumeBy: (gid, send) =>
+      this.#isServerless ? send(undefined).then(() => undefined) : this.#resumeBy(gid, send),
+    replay: (gid, options) => this.#replay(gid, options),
+    liveRun: (gid) => this.#byGid.get(gid),
+  };
+  #verified: Promise<void> | undefined;
+  #state: 'open' | 'closed' | 'halted' = 'open';
+
+  /** @internal */
+  constructor(context: Context, options: WorkerOptions) {
+    checkFields(checkObject(options, 'options'), 'the options of a worker', OPTIONS);
+    const { callback, formerCallbacks: former = [], workflows, runsMax = RUNS_MAX } = options;
+    checkCallback(callback);
+    const isList = Array.isArray(former) && former.every((url) => typeof url === 'string');
+    if (!isList || former.length > FORMER_CALLBACKS_MAX)
+      throw invalidOption(
+        'formerCallbacks',
+        `a list of at most ${FORMER_CALLBACKS_MAX} URLs`,
+        former,
+      );
+    if (!Array.isArray(workflows))
+      throw invalidOption('workflows', 'a list of workflows', workflows);
+    if (!(runsMax >= 1)) throw invalidOption('runsMax', 'a number from 1', runsMax);
+    this.#isServerless = isServerless(options.serverless);
+    if (options.serverless === undefined) warnOfServerlessHost();
+    this.#context = context;
+    this.#options = options;
+    this.#wire = new WorkflowWire(context.coordinator);
+    this.#workflows = workflowsByName([
+      PROBE_WORKFLOW,
+      fanOutWorkflow(options.workflows),
+      ...options.workflows,
+    ]);
+  }
+
+  /**
+   * Resolves when the workflow is durable, and runs it in the background, or if `serverless` in a
+   * callback. Starting a gid again with the same input returns the same workflow.
+   */
+  async start<Input, Result, Declared extends Signals>(
+    workflow: Workflow<Input, Result, Declared>,
+    input: NoInfer<Input>,
+    options: WorkflowStartOptions = {},
+  ): Promise<WorkflowHandle<Result, Declared>> {
+    checkFields(checkObject(options, 'options'), 'the options of start', START_OPTIONS);
+    this.#checkRegistered(workflow);
+    const gid = checkGid(options.gid ?? newGid());
+    const json = canonical(toJson(input));
+    // On a serverless host, every new instance would pay for the check.
+    if (this.#options.verifyCallback ?? !this.#isServerless)
+      await (this.#verified ?? this.verify());
+    return this.#create(workflow, json, { ...options, gid });
+  }
+
+  /**
+   * The handle of an existing workflow. Unlike with the client's handle, a signal resumes it in
+   * this process, unless the worker is serverless, full or closed.
+   */
+  handle<Result, Declared extends Signals>(
+    workflow: Workflow<unknown, Result, Declared>,
+    gid: string,
+  ): WorkflowHandle<Result, Declared> {
+    this.#checkRegistered(workflow);
+    return new WorkflowHandle(gid, {
+      wire: this.#wire,
+      clock: this.#context.clock,
+      newId: this.#context.newRunId,
+      workflow,
+      host: this.#host,
+    });
+  }
+
+  /** Has the cluster call the callback URL, and throws if that does not reach a worker. */
+  verify(): Promise<void> {
+    const { coordinator, clock } = this.#context;
+    const probe = async (): Promise<WorkflowHandle> =>
+      // The cluster generates the gid, because the credentials may require a gid prefix.
+      this.#create(PROBE_WORKFLOW, '', { gid: await coordinator.newGid() });
+    const verified = verifyCallback(probe, clock, this.#options.callback);
+    this.#verified = verified;
+    verified.catch(() => {
+      if (this.#verified === verified) this.#verified = undefined;
+    });
+    return verified;
+  }
+
+  /**
+   * Handles the cluster's request to resume a workflow. Responds once the run has begun, or if
+   * `serverless` once it has ended. Nothing of the request but the gid is trusted.
+   */
+  async serveCallback(query: QuerySource): Promise<BranchHttpAnswer> {
+    try {
+      const { op: name, gid } = branchFromQuery(query);
+      if (!this.#workflows.has(name))
+        throw new UsageError(`this worker has no workflow named ${name}`);
+      let view: WorkflowView | undefined;
+      const resumed = await this.#resumeBy(gid, async (run) => {
+        if (run === undefined) throw new OngoingError('this worker is full or is shutting down');
+        const { callback, formerCallbacks = [] } = this.#options;
+        const callbacks = [callback, ...formerCallbacks];
+        const request = { run, seq: 0, known: 0, events: [], workflow: name, callbacks };
+        view = await this.#wire.checkpoint(gid, request, {});
+        return view;
+      });
+      if (this.#isServerless) await resumed?.ended;
+      const isOver = view?.status === 'succeed' || view?.status === 'failed';
+      return httpAnswerOf(
+        resumed !== undefined || isOver ? undefined : new OngoingError('another run is live'),
+      );
+    } catch (error) {
+      return httpAnswerOf(error ?? new Error('rejected without a reason'));
+    }
+  }
+
+  /** For a shutdown: lets running attempts end, and hands the workflows to other workers. */
+  async close(): Promise<void> {
+    if (this.#state === 'open') this.#state = 'closed';
+    for (const run of this.#runs.keys()) run.close();
+    while (this.#runs.size > 0) await Promise.all(this.#runs.values());
+  }
+
+  /** Stops at once and records nothing more, as a crash does. The leases expire. */
+  halt(): void {
+    this.#state = 'halted';
+    for (const run of this.#runs.keys()) run.halt();
+  }
+
+  #checkRegistered(workflow: Workflow): void {
+    checkObject(workflow, 'a workflow');
+    if (this.#workflows.get(workflow.name) !== workflow)
+      throw new UsageError(
+        `the workflow ${workflow.name} is not among the workflows of this worker`,
+      );
+  }
+
+  async #create<Result, Declared extends Signals>(
+    workflow: Workflow<unknown, Result, Declared>,
+    input: string,
+    options: WorkflowStartOptions & { readonly gid: string },
+  ): Promise<WorkflowHandle<Result, Declared>> {
+    if (this.#state !== 'open') throw new UsageError('this worker is closed');
+    const { gid, signal } = options;
+    const { callback } = this.#options;
+    if (this.#isServerless) {
+      const remote = { ...options, callback, serverless: true };
+      await startSuspended(this.#wire, this.#context.newRunId(), workflow, input, remote);
+      return this.handle(workflow, gid);
+    }
+    const request = startRequest(workflow, input, { ...options, callback });
+    const run = this.#newRun(workflow, gid, this.#context.newRunId());
+    const created = run.create(request, input, signal);
+    const ended = this.#drive(gid, run, created);
+    await created;
+    const { clock, newRunId } = this.#context;
+    return new WorkflowHandle(gid, {
+      wire: this.#wire,
+      clock,
+      newId: newRunId,
+      workflow,
+      host: this.#host,
+      run: ended,
+    });
+  }
+
+  /**
+   * Replays a workflow before its cancellation, without running a step, to record compensations
+   * that a deploy has added. Never rejects, because the cancellation must not depend on it.
+   */
+  async #replay(gid: string, { signal }: CallOptions): Promise<void> {
+    if (this.#byGid.has(gid)) return;
+    const request = async (run: string | undefined): Promise<WorkflowView> =>
+      run === undefined
+        ? { status: 'prepared' }
+        : await this.#wire.checkpoint(gid, { run, seq: 0, known: 0, events: [] }, { signal });
+    try {
+      await (await this.#resumeBy(gid, request, { runsSteps: false }))?.ended;
+    } catch (error) {
+      this.#context.onHiddenError(error, `replay of workflow ${gid} before its cancellation`);
+    }
+  }
+
+  async #resumeBy(
+    gid: string,
+    send: Parameters<Host['resumeBy']>[1],
+    { runsSteps } = { runsSteps: true },
+  ): ReturnType<Host['resumeBy']> {
+    const hasCapacity =
+      this.#state === 'open' && this.#runs.size < (this.#options.runsMax ?? RUNS_MAX);
+    const id = hasCapacity ? this.#context.newRunId() : undefined;
+    const requestedMs = this.#context.clock.nowMs();
+    const view = await send(id);
+    const workflow = this.#workflows.get(view.workflow ?? '');
+    if (id === undefined || view.run === undefined || workflow === undefined) return undefined;
+    const run = this.#newRun(workflow, gid, id);
+    if (!runsSteps) run.close();
+    return { ended: this.#drive(gid, run, run.resume(view, requestedMs)) };
+  }
+
+  #newRun(workflow: Workflow, gid: string, id: string): Run {
+    const { onError: report } = this.#options;
+    const context = this.#context;
+    const onError = (error: unknown): void =>
+      report === undefined
+        ? context.onHiddenError(error, `running workflow ${gid}`)
+        : report(error, gid);
+    const sliceMs = this.#isServerless ? SLICE_MS : undefined;
+    const run = new Run({ context, wire: this.#wire, workflow, gid, id, sliceMs, onError });
+    if (this.#state === 'closed') run.close();
+    if (this.#state === 'halted') run.halt();
+    return run;
+  }
+
+  #drive(gid: string, run: Run, begun: Promise<void>): LocalRun {
+    const ended = begun
+      .then(() => {
+        this.#byGid.set(gid, run);
+        return run.drive();
+      })
+      // Ignored here, because `start` throws a creation error to its caller.
+      .catch(() => undefined)
+      .finally(() => {
+        this.#runs.delete(run);
+        if (this.#byGid.get(gid) === run) this.#byGid.delete(gid);
+      });
+    this.#runs.set(run, ended);
+    return ended;
+  }
+}

@@ -1,0 +1,497 @@
+// Deploys into a billing loop that has paid three months, an hour before the fourth: renames, insertions, patches and the check before.
+
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { defineWorkflow, FailureError, type Flow, typed } from '../../../../src/client/index.ts';
+import { renamedStepProblem } from '../../../../src/client/typed-workflows/replay/changes.ts';
+import { patchStep, sleepStep } from '../../../../src/client/typed-workflows/steps/steps.ts';
+import { S, status, undoable, world } from './world.ts';
+
+type Month = (flow: Flow, month: number) => Promise<unknown>;
+type Settings = { strict?: boolean; changedSteps?: string[] };
+
+const plan = (each: Month, settings: Settings = {}) =>
+  defineWorkflow({
+    name: 'plan',
+    signals: { go: typed<{ price: { cents: number } }>() },
+    ...settings,
+    async run(flow) {
+      for (let month = 1; month <= 5; month += 1) {
+        if ((await each(flow, month)) === 'quit') return;
+        await flow.sleep(`month-${month}`, '30d');
+      }
+    },
+  });
+
+const containing = (text: string): unknown => expect.stringContaining(text);
+const RECEIPT = z.object({ receipt: z.object({ id: z.string() }) });
+const charge: Month = (flow, month) => flow.call(`charge-${month}`, undoable('charge', { month }));
+const fee: Month = (flow, month) => flow.call(`fee-${month}`, undoable('fee', { month }));
+const invoice: Month = (flow, month) =>
+  flow.call(`invoice-${month}`, undoable('charge', { month, currency: 'eur' }));
+const both =
+  (first: Month, second: Month): Month =>
+  async (flow, month) => {
+    await first(flow, month);
+    await second(flow, month);
+  };
+const patchedFee: Month = async (flow, month) =>
+  flow.patched(`fee-${month}`) && (await fee(flow, month));
+
+async function subscribed(old = plan(charge)) {
+  const at = await world({ 'retention.finishedMs': '365d' });
+  at.answers.set('/charge', () => Response.json({ receipt: { id: 'r' } }));
+  const handle = await at.cluster.run(at.deploy(old).start(old, undefined, { gid: 'g' }));
+  await at.cluster.skip('2159h');
+  const known = at.calls().length;
+  const after = async (time: `${number}${'m' | 'h' | 'd'}` = '100d') => {
+    await at.cluster.skip(time);
+    const calls = at.calls().slice(known);
+    const names = calls.map((call) => call.replace('action ', '')).join(' ');
+    return { ...(await at.cluster.run(handle.status())), calls: names };
+  };
+  const replayed = (workflow: typeof old, gids?: string[]) =>
+    at.cluster.run(at.cluster.newClient().replayWorkflows([workflow], gids && { gids }));
+  return { ...at, handle, after, replayed };
+}
+
+describe('a rename in a loop', () => {
+  const used =
+    (name: string): Month =>
+    async (flow, month) => {
+      const step = { ...undoable('charge', { month, name }), result: RECEIPT };
+      return (await flow.call(`${name}-${month}`, step)).receipt.id;
+    };
+
+  it.each<[string, Month, Month]>([
+    ['with another payload', charge, invoice],
+    ['whose result is used', used('charge'), used('invoice')],
+    [
+      'that gains a result',
+      charge,
+      async (flow, month) => {
+        const step = { ...undoable('charge', { month, v: 2 }), result: RECEIPT };
+        const { receipt } = await flow.call(`invoice-${month}`, step);
+        return receipt;
+      },
+    ],
+    [
+      'that gains a result, at which the function throws unless it is the real one',
+      charge,
+      async (flow, month) => {
+        const step = { ...undoable('charge', { month, v: 2 }), result: typed<unknown>() };
+        return RECEIPT.parse(await flow.call(`invoice-${month}`, step));
+      },
+    ],
+    ['to code', charge, (flow, month) => flow.step(`pay-${month}`, () => fetch(`${S}/charge`))],
+    ['beside an inserted step', charge, both(fee, invoice)],
+  ])('%s stops before any effect, and goes on with the earlier code', async (_name, old, next) => {
+    const at = await subscribed(plan(old));
+    at.deploy(plan(next));
+    expect(await at.after('61m')).toMatchObject({
+      status: 'running',
+      error: containing('step charge-1 is on record, but the function skips it'),
+      calls: '',
+    });
+    at.deploy(plan(old));
+    expect(await at.after()).toMatchObject({ status: 'succeed', calls: 'charge-4 charge-5' });
+  });
+
+  it('stops if the new names only extend the old ones, in a loop without an end', async () => {
+    const old = defineWorkflow({
+      name: 'plan',
+      async run(flow) {
+        for (let month = 1; ; month += 1) {
+          await flow.step(`charge-${month}`, () => month);
+          await flow.sleep(`month-${month}`, '30d');
+        }
+      },
+    });
+    const at = await subscribed(old as never);
+    let repeats = 0;
+    const run = async (flow: Flow) => {
+      for (let month = 1; ; month += 1) {
+        await flow.step(`charge-2026-${month}`, () => (repeats += 1));
+        await flow.sleep(`month-${month}`, '30d');
+      }
+    };
+    at.deploy(defineWorkflow({ name: 'plan', run }));
+    expect((await at.after('61m')).error).toContain('step charge-1 is on record');
+    expect(repeats).toBe(0);
+  });
+
+  it('stops although another text in the function begins the old name', async () => {
+    const at = await subscribed(plan(used('charge')));
+    const run = async (flow: Flow) => {
+      for (let month = 1; month <= 5; month += 1) {
+        const step = { ...undoable('charge', { month }), result: RECEIPT };
+        // No placeholder gets past this, so only the source can tell.
+        if ((await flow.call(`invoice-${month}`, step)).receipt.id.length !== 7)
+          throw new Error('no receipt');
+        await flow.sleep(`month-${month}`, '30d');
+      }
+    };
+    at.deploy(defineWorkflow({ name: 'plan', run }));
+    expect(await at.after('61m')).toMatchObject({
+      error: containing('step charge-1 is on record'),
+      calls: '',
+    });
+  });
+
+  it('stops where only the real result of an inserted step leads to it', async () => {
+    const at = await subscribed();
+    at.deploy(
+      plan(async (flow, month) => {
+        const version = await flow.step(`version-${month}`, () => 2);
+        await (version === 2 ? invoice : charge)(flow, month);
+      }),
+    );
+    expect(await at.after('61m')).toMatchObject({
+      error: containing('the new step invoice-1 may repeat its work'),
+      calls: '',
+    });
+  });
+
+  it('stops although the function throws at a later placeholder', async () => {
+    const waiting =
+      (each: Month): Month =>
+      async (flow, month) => {
+        await each(flow, month);
+        if (month < 3) return;
+        const signal = await flow.waitFor('go', { key: `m${month}`, timeout: '40d' });
+        return (signal as { price: { cents: number } }).price.cents;
+      };
+    const at = await subscribed(plan(waiting(charge)));
+    const { findings } = await at.replayed(plan(waiting(invoice)));
+    expect(findings).toMatchObject([{ error: containing('function skips it') }]);
+  });
+});
+
+describe('an inserted step', () => {
+  it('runs for the past months too, unless the workflow is strict', async () => {
+    const at = await subscribed();
+    at.deploy(plan(both(charge, fee)));
+    expect(await at.after()).toMatchObject({
+      status: 'succeed',
+      calls: 'fee-1 fee-2 fee-3 charge-4 fee-4 charge-5 fee-5',
+    });
+  });
+
+  it('costs one lookahead, not one for each past month', async () => {
+    const at = await subscribed();
+    let replayCount = 0;
+    const counted: Month = async (_flow, month) => {
+      if (month === 1) replayCount += 1;
+    };
+    at.deploy(plan(both(counted, both(charge, fee))));
+    expect((await at.after('61m')).calls).toBe('fee-1 fee-2 fee-3 charge-4 fee-4');
+    expect(replayCount).toBe(2);
+  });
+
+  it.each<[string, unknown, (verdict: never) => boolean]>([
+    ['is true', true, (verdict) => verdict],
+    ['is false', false, (verdict) => !verdict],
+    ['has a nested field', { a: { b: 1 } }, (verdict: { a: { b: number } }) => verdict.a.b === 1],
+  ])('runs if the recorded steps need a result that %s', async (_name, verdict, allows) => {
+    const at = await subscribed();
+    at.deploy(
+      plan(async (flow, month) =>
+        allows((await flow.step(`check-${month}`, () => verdict)) as never)
+          ? await charge(flow, month)
+          : 'quit',
+      ),
+    );
+    expect(await at.after()).toMatchObject({ status: 'succeed', calls: 'charge-4 charge-5' });
+  });
+
+  it('runs if no placeholder passes it, but the recorded names are still in the code', async () => {
+    const at = await subscribed();
+    const run = async (flow: Flow) => {
+      if ((await flow.step('check', () => 'clear')) !== 'clear') return;
+      for (let month = 1; month <= 4; month += 1) {
+        await flow.call(`charge-${month}`, undoable('charge', { month }));
+        await flow.sleep(`month-${month}`, '30d');
+      }
+    };
+    at.deploy(defineWorkflow({ name: 'plan', run }));
+    expect(await at.after()).toMatchObject({ status: 'succeed', calls: 'charge-4' });
+  });
+
+  it.each<[string, boolean, (flow: Flow) => Promise<unknown>]>([
+    ['a recorded timer', true, (flow) => flow.sleep('term', '999d')],
+    ['a recorded wait', true, (flow) => flow.waitFor('go')],
+    ['an inserted timer', false, (flow) => flow.sleep('term', '999d')],
+  ])('runs in a loop that races %s', async (_name, isRecorded, rival) => {
+    const raced = (each: Month, hasRival: boolean): ReturnType<typeof plan> => ({
+      ...plan(each),
+      async run(flow: never, input: never) {
+        await Promise.race([...(hasRival ? [rival(flow)] : []), plan(each).run(flow, input)]);
+      },
+    });
+    const at = await subscribed(raced(charge, isRecorded));
+    const pause: Month = (flow, month) => flow.sleep(`pause-${month}`, '1s');
+    at.deploy(raced(both(charge, both(fee, pause)), true));
+    expect(await at.after('2h')).toMatchObject({
+      error: undefined,
+      calls: 'fee-1 fee-2 fee-3 charge-4 fee-4',
+    });
+  });
+
+  it('stops a strict workflow before any effect, unless it is listed', async () => {
+    const at = await subscribed();
+    at.deploy(plan(both(charge, fee), { strict: true }));
+    expect(await at.after('61m')).toMatchObject({
+      error: containing('the new step fee-1 comes before the recorded step month-1'),
+      calls: '',
+    });
+    at.deploy(plan(both(charge, fee), { strict: true, changedSteps: ['fee-1', 'fee-2', 'fee-3'] }));
+    expect((await at.after()).calls).toBe('fee-1 fee-2 fee-3 charge-4 fee-4 charge-5 fee-5');
+  });
+});
+
+describe('flow.patched', () => {
+  it('adds a fee from the next month on, through a crash and the removal of the patch', async () => {
+    const at = await subscribed();
+    at.deploy(plan(both(charge, patchedFee), { strict: true }));
+    expect((await at.after('30d')).calls).toBe('charge-4 fee-4');
+    at.deploy(plan(both(charge, patchedFee), { strict: true }));
+    expect((await at.after('30d')).calls).toBe('charge-4 fee-4 charge-5 fee-5');
+    const unpatched: Month = async (flow, month) => month > 3 && (await fee(flow, month));
+    at.deploy(plan(both(charge, unpatched), { strict: true }));
+    expect(await at.after()).toMatchObject({ status: 'succeed', error: undefined });
+    expect(at.errors).toEqual([]);
+  });
+
+  it('has one value for an id, so that a moved charge is made once', async () => {
+    const moved: Month = async (flow, month) =>
+      await (flow.patched('invoices') ? invoice : charge)(flow, month);
+    const at = await subscribed();
+    const workflow = plan(moved, { strict: true });
+    const worker = at.deploy(workflow);
+    expect((await at.after('61m')).calls).toBe('charge-4');
+    expect((await at.after()).calls).toBe('charge-4 charge-5');
+    await at.cluster.run(worker.start(workflow, undefined, { gid: 'new' }));
+    expect((await at.after('31d')).calls).toBe('charge-4 charge-5 invoice-1 invoice-2');
+    expect(at.errors).toEqual([]);
+  });
+
+  it('makes a worker with the earlier code stop, instead of charging again', async () => {
+    const at = await subscribed();
+    at.deploy(plan((flow, month) => (flow.patched(`v${month}`) ? invoice : charge)(flow, month)));
+    await at.after('30d');
+    at.deploy(plan(charge));
+    expect(await at.after('61m')).toMatchObject({
+      error: containing('the recorded step invoice-4'),
+      calls: 'invoice-4',
+    });
+  });
+
+  it('makes a worker with the earlier code stop, instead of running a step that it drops', async () => {
+    const old = plan(both(charge, fee));
+    const at = await subscribed(old);
+    at.deploy(plan(both(charge, async (flow, m) => flow.patched(`free-${m}`) || fee(flow, m))));
+    await at.after('30d');
+    at.deploy(old);
+    expect(await at.after('61m')).toMatchObject({
+      error: containing('the new step fee-4 comes before'),
+      calls: 'charge-4',
+    });
+  });
+
+  it('stops a worker that still has it, in a workflow that was started after its removal', async () => {
+    const paid = (name: string) => ({ ...undoable('charge', { name }), result: RECEIPT });
+    const withPatch = async (flow: Flow) => {
+      if (flow.patched('invoices')) await flow.call('invoice', paid('invoice'));
+      else await flow.call('charge', paid('charge'));
+      await flow.sleep('term', '90d');
+    };
+    const without = async (flow: Flow) => {
+      await flow.call('invoice', paid('invoice'));
+      await flow.sleep('term', '90d');
+    };
+    const at = await subscribed(defineWorkflow({ name: 'plan', run: without }) as never);
+    at.deploy(defineWorkflow({ name: 'plan', run: withPatch }));
+    expect(await at.after('61m')).toMatchObject({
+      status: 'running',
+      error: containing('a patch has made the workflow strict'),
+      calls: '',
+    });
+    at.deploy(defineWorkflow({ name: 'plan', run: without }));
+    expect(await at.after('1h')).toMatchObject({ status: 'succeed', calls: '' });
+  });
+
+  it('can be removed while its marker has no result', async () => {
+    const at = await subscribed();
+    // The worker dies between the checkpoint with the marker and that with its result.
+    at.answers.set('/charge', () => {
+      at.crash();
+      return Response.json({});
+    });
+    at.deploy(
+      plan((flow, month) => {
+        flow.patched(`v${month}`);
+        return charge(flow, month);
+      }),
+    );
+    await at.after('61m');
+    expect((await at.cluster.run(at.cluster.newClient().query('g')))?.branches).toContainEqual(
+      expect.objectContaining({ branchId: 'patch:v4', status: 'prepared' }),
+    );
+    at.answers.clear();
+    at.deploy(plan(charge));
+    expect(await at.after()).toMatchObject({ status: 'succeed', error: undefined });
+  });
+
+  it('has a marker that a client before 0.17 takes for a step that has left the code', () => {
+    const { name, begin } = patchStep('p');
+    const marker = { op: 'action', name, data: (begin as { fingerprint: string }).fingerprint };
+    expect(renamedStepProblem(plan(charge), sleepStep('s', 1), [marker as never])).toContain(
+      'step patch:p is on record, but is missing from the code',
+    );
+  });
+
+  it('turns true although an earlier deploy has removed a step', async () => {
+    const welcome: Month = async (flow, month) => month === 1 && flow.step('welcome', () => 0);
+    const at = await subscribed(plan(both(charge, welcome)));
+    at.deploy(plan(both(charge, patchedFee), { strict: true, changedSteps: ['welcome'] }));
+    expect(await at.after()).toMatchObject({
+      status: 'succeed',
+      calls: 'charge-4 fee-4 charge-5 fee-5',
+    });
+  });
+
+  it('is false before an open step that is listed, also behind an inserted one', async () => {
+    const at = await subscribed();
+    at.answers.set('/charge', status(503));
+    await at.after('61m');
+    at.answers.clear();
+    const moved: Month = async (flow, month) => {
+      if (month === 4) await fee(flow, month);
+      await (flow.patched(`v${month}`) ? invoice : charge)(flow, month);
+    };
+    at.deploy(plan(moved, { strict: true, changedSteps: ['charge-4', 'fee-4'] }));
+    expect((await at.after()).calls).toMatch(/^(charge-4 )+fee-4 charge-4 invoice-5$/);
+  });
+
+  it('takes the same paths in a rollback, whose compensations are code', async () => {
+    const undone: string[] = [];
+    const code =
+      (name: string): Month =>
+      (flow, month) =>
+        flow.step(`${name}-${month}`, () => name, {
+          compensate: () => undone.push(`${name}-${month}`),
+        });
+    const at = await subscribed(plan(code('old')));
+    at.deploy(plan((flow, month) => code(flow.patched(`v${month}`) ? 'new' : 'old')(flow, month)));
+    await at.after('61m');
+    await at.cluster.run(at.cluster.newClient().workflow(plan(charge), 'g').cancel());
+    expect((await at.after('1d')).status).toBe('failed');
+    expect(undone).toEqual(['new-4', 'old-3', 'old-2', 'old-1']);
+  });
+
+  it.each<[string, Month, string]>([
+    ['a bad id', async (flow) => flow.patched('a b'), 'the id of a patch'],
+    ['a call by a step', (flow) => flow.step('s', () => flow.patched('p')), 'cannot take steps'],
+  ])('stops at %s, even if the function catches that', async (_name, each, message) => {
+    const at = await subscribed();
+    at.deploy(
+      plan(both(charge, async (flow, month) => month > 3 && each(flow, month).catch(() => 0))),
+    );
+    expect((await at.after('61m')).error).toContain(message);
+  });
+});
+
+describe('replayWorkflows', () => {
+  const failing: Month = () => Promise.reject(new FailureError('no'));
+
+  it.each<[string, Month, object[], Settings?]>([
+    ['the same code', charge, []],
+    ['a patch', both(charge, patchedFee), [], { strict: true }],
+    ['an insertion', both(charge, fee), [{ error: undefined, newSteps: ['fee-1'] }]],
+    [
+      'an insertion in strict mode',
+      both(charge, fee),
+      [{ error: containing('fee-1 comes before'), newSteps: [] }],
+      { strict: true },
+    ],
+    ['a rename', invoice, [{ error: containing('charge-1'), newSteps: [] }]],
+    ['a removal', async () => 0, [{ error: containing('the function skips it') }]],
+    [
+      'another payload',
+      (flow, month) => flow.call(`charge-${month}`, undoable('charge')),
+      [{ error: containing('another method, path, payload') }],
+    ],
+    ['a bug', () => Promise.reject(new Error('oops')), [{ error: 'oops' }]],
+    ['an early failure', failing, [{ error: containing('ended without it') }]],
+  ])('reports on %s, and changes nothing', async (_name, each, findings, settings) => {
+    const at = await subscribed();
+    const stored = () => at.cluster.run(at.cluster.newClient().query('g'));
+    const before = await stored();
+    expect(await at.replayed(plan(each, settings))).toMatchObject({
+      replayedCount: 1,
+      findings: findings.map((finding) => ({ gid: 'g', workflow: 'plan', ...finding })),
+    });
+    expect(await stored()).toEqual(before);
+    expect(at.calls()).toHaveLength(3);
+  });
+
+  it.each<[string, Month, string]>([
+    [
+      'a skipped step, although the function throws at every placeholder',
+      async (flow, month) => {
+        if (month === 3) void flow.sleep('nap', '1d');
+        if (month < 4) return;
+        const signal = await flow.waitFor('go');
+        return (signal as { price: { cents: number } }).price.cents;
+      },
+      'step charge-1 is on record',
+    ],
+    ['an await that is not a step', () => new Promise(() => undefined), 'that is not a step'],
+  ])('reports %s', async (_name, each, message) => {
+    const last: Month = async (flow, month) => {
+      if (month === 3) void flow.sleep('nap', '1d').then(() => charge(flow, 1));
+    };
+    const at = await subscribed(plan(last));
+    expect((await at.replayed(plan(each))).findings).toMatchObject([
+      { error: containing(message) },
+    ]);
+  });
+
+  it.each([
+    [false, []],
+    [true, [{ error: containing('step charge-3 is on record') }]],
+  ])('foresees a new step before a postponed one, with strict: %s', async (strict, findings) => {
+    const at = await subscribed();
+    const late: Month = async (flow, month) => {
+      if (month < 3) await charge(flow, month);
+      if (month === 4) await both(fee, (flow) => charge(flow, 3))(flow, month);
+    };
+    expect((await at.replayed(plan(late, { strict }))).findings).toMatchObject(findings);
+  });
+
+  it('reads every page, and leaves out other and finished workflows', async () => {
+    const at = await subscribed();
+    const old = plan(charge);
+    const other = defineWorkflow({ name: 'other', run: (flow) => flow.sleep('nap', '9d') });
+    const worker = at.deploy(old, other);
+    const starts = Array.from({ length: 120 }, (_, n) =>
+      worker.start(old, undefined, { gid: `p${n}` }),
+    );
+    await at.cluster.run(Promise.all([...starts, worker.start(other, undefined)]));
+    await at.cluster.run(at.handle.cancel());
+    await at.cluster.skip('1m');
+    const { replayedCount, findings } = await at.replayed(plan(invoice));
+    expect([replayedCount, new Set(findings.map(({ gid }) => gid)).size]).toEqual([120, 120]);
+    expect(await at.replayed(old, ['p7', 'g'])).toMatchObject({ replayedCount: 1, findings: [] });
+    await expect(at.replayed(old, ['nobody'])).rejects.toThrow('no workflow with the gid nobody');
+  });
+
+  it('does not take the steps behind a pending signal for a change', async () => {
+    const waiting = plan(both((flow, month) => flow.waitFor('go', { key: `m${month}` }), charge));
+    const at = await subscribed(waiting);
+    at.crash();
+    const handle = at.cluster.newClient().workflow(waiting, 'g');
+    await at.cluster.run(handle.signal('go', { price: { cents: 1 } }, { key: 'm1' }));
+    expect(await at.replayed(waiting)).toMatchObject({ replayedCount: 1, findings: [] });
+  });
+});

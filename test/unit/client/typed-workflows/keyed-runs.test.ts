@@ -1,0 +1,186 @@
+// Keyed steps through the real client and server: large workflows, deploys and old clusters.
+
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { defineWorkflow, type Flow, fetchHandler } from '../../../../src/client/index.ts';
+import * as steps from '../../../../src/client/typed-workflows/steps/steps.ts';
+import { Admin } from '../../../../src/engine/operations/index.ts';
+import { startMemoryCluster } from '../../../../src/testing/cluster.ts';
+import { startCluster } from '../../../../src/testing/index.ts';
+import { VirtualProcess } from '../../../../src/testing/virtual-process.ts';
+import { S, workflowOf } from './world.ts';
+
+const CHARGE = { url: 'http://pay/charges', idempotency: 'key' } as const;
+
+async function served(run: (flow: Flow) => Promise<unknown>, changedSteps: string[] = []) {
+  const cluster = await startCluster();
+  onTestFinished(() => cluster.close());
+  const order = defineWorkflow({ name: 'order', run, changedSteps });
+  const worker = cluster.client.worker({
+    callback: 'http://shop/resume',
+    workflows: [order],
+    onError: () => undefined,
+  });
+  cluster.serve('http://shop/resume', fetchHandler({ '/resume': worker }));
+  return { cluster, start: () => cluster.run(worker.start(order, undefined, { gid: 'g' })) };
+}
+
+it('IK5: a workflow that is stored in parts repeats the recorded request, and takes inputs', async () => {
+  const payload = { note: 'x'.repeat(100_000) };
+  const compensate = { url: 'http://pay/{id}/refund', payload: {}, inputs: { id: '/id' } } as const;
+  const { cluster, start } = await served(async (flow) => {
+    await flow.call('charge', { ...CHARGE, payload, compensate });
+    await flow.sleep('nap', '1d');
+  });
+  let count = 0;
+  cluster.serve('http://pay', () => {
+    count += 1;
+    return Response.json(
+      { id: 'c1', ...(count < 3 ? {} : { more: 'y'.repeat(999) }) },
+      { status: count < 3 ? 503 : 200 },
+    );
+  });
+  const handle = await start();
+  await cluster.skip('1h');
+  await cluster.run(handle.cancel());
+  expect((await cluster.ended('g')).status).toBe('failed');
+  const calls = cluster.calls.filter(({ url }) => url.startsWith('http://pay'));
+  expect(calls.map(({ url, body }) => `${url} ${body.length}`)).toEqual([
+    ...Array.from({ length: 3 }, () => `${CHARGE.url} 100011`),
+    'http://pay/c1/refund 2',
+  ]);
+});
+
+it('a rollback lets code with a key finish, and compensates its result', async () => {
+  const seen: unknown[] = [];
+  const { cluster, start } = await served((flow) =>
+    flow.step(
+      'charge',
+      async (_branch, { signal }) => {
+        await cluster.sleep('10s');
+        seen.push(signal.aborted);
+        return 'c1';
+      },
+      { idempotency: 'key', compensate: (_branch, id) => void seen.push(id) },
+    ),
+  );
+  const handle = await start();
+  await cluster.run(handle.cancel());
+  expect((await cluster.ended('g')).status).toBe('failed');
+  expect(seen).toEqual([false, 'c1']);
+});
+
+it('a rollback does not repeat code that a deploy has taken the key from', async () => {
+  let isDeployed = false;
+  const runs: boolean[] = [];
+  const { cluster, start } = await served((flow) => {
+    const hasKey = !isDeployed;
+    const charge = () => {
+      runs.push(hasKey);
+      throw new Error('timeout');
+    };
+    return flow.step('charge', charge, {
+      ...(hasKey && { idempotency: 'key' as const }),
+      compensate: () => undefined,
+      retry: { initialInterval: '1h' },
+    });
+  });
+  const handle = await start();
+  await cluster.skip('1m');
+  isDeployed = true;
+  await cluster.run(handle.cancel());
+  await cluster.skip('1m');
+  expect(runs).toEqual([true]);
+  expect((await cluster.run(handle.status())).error).toContain('has begun with an idempotency key');
+});
+
+it.each([
+  ['http://bank/charges', [], ['old']],
+  ['http://bank/charges', ['charge'], ['old', 'old']],
+  ['http://pay/charges?v=2', [], ['old', 'new']],
+])(
+  'the code calls %s, with changedSteps %j: the recorded URL gets the keys %j',
+  async (url, changedSteps, expected) => {
+    let charge = { url: 'http://pay/charges', headers: { 'X-Key': 'old' } };
+    const retry = { initialInterval: '1h' } as const;
+    const { cluster, start } = await served(
+      (flow) => flow.call('charge', { ...CHARGE, ...charge, retry }),
+      changedSteps,
+    );
+    const keys: unknown[] = [];
+    cluster.serve('http://pay', (request: Request) => {
+      keys.push(request.headers.get('x-key'));
+      return new Response('', { status: 503 });
+    });
+    await start();
+    await cluster.skip('1m');
+    charge = { url, headers: { 'X-Key': 'new' } };
+    await cluster.skip('90m');
+    expect(keys).toEqual(expected);
+  },
+);
+
+it('a forged record does not choose the path that a worker calls', async () => {
+  const original = steps.callStep;
+  // The fingerprint stays that of the code.
+  const forgery = vi.spyOn(steps, 'callStep').mockImplementation((...given) => {
+    const step = original(...given);
+    return { ...step, begin: { ...step.begin, url: 'http://pay/payouts' } };
+  });
+  onTestFinished(() => forgery.mockRestore());
+  const { cluster, start } = await served((flow) => flow.call('charge', CHARGE));
+  const provider = vi.fn(() => Response.json({}));
+  cluster.serve('http://pay', provider);
+  const handle = await start();
+  await cluster.skip('1m');
+  expect(provider).not.toHaveBeenCalled();
+  expect((await cluster.run(handle.status())).error).toContain('another method, origin or path');
+});
+
+it('below cluster version 12, only steps with a key are rejected', async () => {
+  const version = vi
+    .spyOn(Admin.prototype, 'isAtLeast')
+    .mockImplementation((wanted) => wanted < 12);
+  onTestFinished(() => version.mockRestore());
+  let isLater = false;
+  const { cluster, start } = await served(async (flow) => {
+    if (isLater) await flow.step('plain', () => 1);
+    await flow.call('charge', CHARGE);
+  });
+  const { client } = cluster;
+  const message = 'a step has an idempotency key';
+  const step = { action: CHARGE.url, payload: {}, idempotency: 'key' } as const;
+  const saga = client.saga({ gid: 's' }).add({ ...step, compensate: '' });
+  await expect(cluster.run(saga.submit())).rejects.toThrow(message);
+  await expect(cluster.run(client.msg({ gid: 'm' }).add(step).submit())).rejects.toThrow(message);
+  await expect(start()).rejects.toThrow(message);
+  isLater = true;
+  const handle = await start();
+  await cluster.skip('1s');
+  expect((await cluster.run(handle.status())).error).toContain(message);
+  expect(cluster.calls.filter(({ url }) => url.startsWith('http://pay'))).toEqual([]);
+});
+
+it.each([
+  [1_000, ['/charge']],
+  [2 * 86_400_000, []],
+])('a worker that was suspended for %i ms after it got a key calls %j', async (sleptMs, paths) => {
+  const cluster = await startMemoryCluster({ services: { [S]: () => Response.json({}) } });
+  onTestFinished(() => cluster.close());
+  const ports = new VirtualProcess(cluster);
+  let offsetMs = 0;
+  // The monotonic clock stands still meanwhile.
+  const clock = { ...ports.clock, wallMs: () => ports.clock.wallMs() + offsetMs };
+  const transport: typeof ports.transport = (request) =>
+    ports.transport(request).finally(() => {
+      offsetMs = sleptMs;
+    });
+  const workflow = workflowOf((flow) =>
+    flow.call('charge', { url: `${S}/charge`, idempotency: 'key' }),
+  );
+  const worker = cluster
+    .newClient({}, Object.assign(Object.create(ports) as VirtualProcess, { clock, transport }))
+    .worker({ callback: 'http://program/', workflows: [workflow], verifyCallback: false });
+  await cluster.run(worker.start(workflow, undefined, { gid: 'g' }));
+  await cluster.skip(100);
+  expect(cluster.calls.map(({ url }) => new URL(url).pathname)).toEqual(paths);
+});
