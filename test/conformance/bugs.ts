@@ -97,7 +97,7 @@ export const BUGS: readonly Bug[] = [
   },
   {
     what: "a signature's digest of the body is not checked",
-    file: `${CLIENT}/`,
+    file: 'src/shared/signature/token.ts',
     from: 'bodyDigest(body) === claims.body_sha256',
     to: "claims.body_sha256 !== ''",
     caughtBy: 'signatures: another body is rejected',
