@@ -39,6 +39,8 @@ type Options struct {
 	// StrippedPrefix is what a proxy removes from the start of the path, such as /bank. It is not needed
 	// for [http.StripPrefix].
 	StrippedPrefix string
+	// AddedPrefix is what a proxy puts at the start of the path, also in place of StrippedPrefix.
+	AddedPrefix string
 	// BodyLimit is the largest body, in bytes. Default: 4 MiB, the cluster's limit for a transaction.
 	BodyLimit int64
 	// Logger is told when keys cannot be read again. Default: [slog.Default].
@@ -51,6 +53,7 @@ type Verifier struct {
 	rings          map[string]ring
 	expected       jws.Expected
 	strippedPrefix string
+	addedPrefix    string
 	bodyLimit      int64
 }
 
@@ -71,6 +74,8 @@ func newVerifier(o Options) (*Verifier, error) {
 		return nil, errors.New("an Audience is needed: the origin of this service, such as https://bank:8443")
 	case !validPrefix.MatchString(o.StrippedPrefix):
 		return nil, fmt.Errorf("StrippedPrefix must be a path such as /bank, got %q", o.StrippedPrefix)
+	case !validPrefix.MatchString(o.AddedPrefix):
+		return nil, fmt.Errorf("AddedPrefix must be a path such as /bank, got %q", o.AddedPrefix)
 	case o.BodyLimit < 0:
 		return nil, errors.New("BodyLimit is negative")
 	}
@@ -78,6 +83,7 @@ func newVerifier(o Options) (*Verifier, error) {
 		rings:          map[string]ring{},
 		expected:       jws.Expected{Callers: slices.Clone(o.Callers), AnyCaller: o.AnyCaller},
 		strippedPrefix: o.StrippedPrefix,
+		addedPrefix:    o.AddedPrefix,
 		bodyLimit:      cmp.Or(o.BodyLimit, 4<<20),
 	}
 	for _, origin := range o.Audience {
@@ -161,6 +167,10 @@ func (v *Verifier) claimsOf(r *http.Request) (*jws.Claims, error) {
 		// A request line may have the whole URL, and a request that is made in the process has no line.
 		whole, _ := url.ParseRequestURI(path)
 		path = cmp.Or(whole, r.URL).RequestURI()
+	}
+	path, hasPrefix := strings.CutPrefix(path, v.addedPrefix)
+	if v.addedPrefix != "" && (!hasPrefix || path != "" && path[0] != '/' && path[0] != '?') {
+		return nil, errors.New("the path does not begin with AddedPrefix")
 	}
 	verify := func(isMissing bool) (*jws.Claims, error) {
 		keys, isStale := v.keys(isMissing)

@@ -147,3 +147,20 @@ func TestACallCannotBeMovedUnderAStrippedPrefix(t *testing.T) {
 		}
 	}
 }
+
+func TestBehindAHostThatRewritesTheURL(t *testing.T) {
+	shop, public := newKeys("k", `,"sub":"shop"`)
+	verifier := must(signature.NewVerifier(signature.Options{
+		Keys: public, Audience: []string{origin}, AnyCaller: true, StrippedPrefix: "/bank", AddedPrefix: "/api",
+	}))
+	token := must(jws.ParseSigner(shop)).Sign(assent.Branch{GID: "g~1"}, origin, "POST", "/bank/pay?gid=g~1&a=1", nil, time.Now())
+	for target, want := range map[string]int{
+		"/api/pay?a=1&gid=g%7E1": 200, "/api/pay?a=2&gid=g%7E1": 401, "/pay?gid=g~1&a=1": 401, "/bank/pay?gid=g~1&a=1": 401,
+	} {
+		r, w := httptest.NewRequest("POST", target, nil), httptest.NewRecorder()
+		r.Header.Set(jws.Header, token)
+		if verifier.Middleware(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).ServeHTTP(w, r); w.Code != want {
+			t.Errorf("%s: got %d %s", target, w.Code, w.Body)
+		}
+	}
+}

@@ -25,6 +25,8 @@ export interface SignatureOptions {
   readonly callers: readonly string[] | 'any';
   /** What a proxy removes from the start of the path, such as `/bank`. */
   readonly strippedPrefix?: string;
+  /** What a proxy puts at the start of the path, also in place of `strippedPrefix`. */
+  readonly addedPrefix?: string;
 }
 
 export interface SignedRequest {
@@ -55,6 +57,7 @@ const OPTIONS: FieldsOf<SignatureOptions> = {
   audience: true,
   callers: true,
   strippedPrefix: true,
+  addedPrefix: true,
 };
 const BRANCH_CLAIMS = ['gid', 'trans_type', 'branch_id', 'op'] as const;
 
@@ -63,6 +66,7 @@ export class SignatureVerifier {
   readonly #audience: readonly string[];
   readonly #callers: SignatureOptions['callers'];
   readonly #strippedPrefix: string;
+  readonly #addedPrefix: string;
   readonly #wallMs: () => number;
 
   /** `clock` is for tests. @throws UsageError */
@@ -71,7 +75,7 @@ export class SignatureVerifier {
     clock: Pick<typeof SYSTEM_CLOCK, 'nowMs' | 'wallMs'> = SYSTEM_CLOCK,
   ) {
     checkFields(checkObject(options, 'signature'), 'signature', OPTIONS);
-    const { keys, workerKeys = {}, audience, callers, strippedPrefix = '' } = options;
+    const { keys, workerKeys = {}, audience, callers } = options;
     if (callers !== 'any' && !isStringList(callers)) {
       throw invalidOption('signature.callers', "a list of the names of tokens, or 'any'", callers);
     }
@@ -81,9 +85,8 @@ export class SignatureVerifier {
         "the origin of this service, such as 'https://bank:8443' or 'grpc://bank:50051'";
       throw invalidOption('signature.audience', allowed, audience);
     }
-    if (!/^(?:\/[^/?#]+)*$/.test(strippedPrefix)) {
-      throw invalidOption('signature.strippedPrefix', "a path such as '/bank'", strippedPrefix);
-    }
+    this.#strippedPrefix = prefixOf(options, 'strippedPrefix');
+    this.#addedPrefix = prefixOf(options, 'addedPrefix');
     const deps = { nowMs: () => clock.nowMs(), onProblem: warn };
     const workers = Object.keys(checkObject(workerKeys, 'signature.workerKeys')).map((sub) => ({
       ring: keyRingOf(workerKeys[sub] as KeySource, `signature.workerKeys.${sub}`, deps),
@@ -95,7 +98,6 @@ export class SignatureVerifier {
         : [{ ring: keyRingOf(keys as KeySource, 'signature.keys', deps) }, ...workers];
     this.#audience = origins.map(audienceOf);
     this.#callers = callers;
-    this.#strippedPrefix = strippedPrefix;
     this.#wallMs = () => clock.wallMs();
   }
 
@@ -118,13 +120,14 @@ export class SignatureVerifier {
   /** @internal */
   async claimsOf({ method, url, signature, body }: IncomingRequest): Promise<Claims> {
     const token = signature?.toString();
+    const path = this.#sentPathOf(url);
     const check = async (isKeyMissing: boolean) =>
       verifySignature(token, {
         keys: token === undefined ? [] : await this.#keys(isKeyMissing),
         audience: this.#audience,
         callers: this.#callers,
         method,
-        path: this.#strippedPrefix + url,
+        path,
         body,
         nowMs: this.#wallMs(),
       });
@@ -134,6 +137,16 @@ export class SignatureVerifier {
     const isStale =
       verdict.isKeyUnknown && this.#rings.some(({ ring }) => ring.problem !== undefined);
     throw new SignatureError(verdict.problem + (isStale ? ', and the keys cannot be fetched' : ''));
+  }
+
+  /** The path and query before a proxy changed them. @throws SignatureError */
+  #sentPathOf(url: string): string {
+    const added = this.#addedPrefix;
+    if (added === '') return this.#strippedPrefix + url;
+    const rest = url.slice(added.length);
+    if (!url.startsWith(added) || !/^(?:[/?]|$)/.test(rest))
+      throw new SignatureError('the path does not begin with addedPrefix');
+    return this.#strippedPrefix + rest;
   }
 
   async #keys(isKeyMissing: boolean): Promise<readonly Key[]> {
@@ -146,6 +159,12 @@ export class SignatureVerifier {
     );
     return sets.flat();
   }
+}
+
+function prefixOf(options: SignatureOptions, name: 'strippedPrefix' | 'addedPrefix'): string {
+  const { [name]: prefix = '' } = options;
+  if (/^(?:\/[^/?#]+)*$/.test(prefix)) return prefix;
+  throw invalidOption(`signature.${name}`, "a path such as '/bank'", prefix);
 }
 
 function isStringList(value: unknown): boolean {

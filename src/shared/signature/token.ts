@@ -12,6 +12,7 @@
 import { createHmac, hash, type KeyObject, sign, timingSafeEqual, verify } from 'node:crypto';
 import { hmacSigner } from './hmac.ts';
 import { audienceOf, derivedKey, isOrigin, type Key } from './keys.ts';
+import { isSameTarget } from './same-target.ts';
 
 /** In lower case, as gRPC metadata needs it. */
 export const SIGNATURE_HEADER = 'assent-signature';
@@ -266,17 +267,9 @@ function requestProblem(claims: Claims, expected: VerifyOptions): string | undef
     return `the call was signed for ${claims.aud}, which is not in the audience`;
   }
   if (claims.method !== method) return 'the call was signed for another method';
-  if (claims.path !== path && fetchEscapedPath(claims.path) !== path)
-    return 'the call was signed for another path or query';
+  if (!isSameTarget(claims.path, path)) return 'the call was signed for another path or query';
   const isSame = body === undefined || bodyDigest(body) === claims.body_sha256;
   return isSame ? undefined : 'the call was signed for another body';
-}
-
-/** A Fetch handler sees a path only after some of its characters were escaped. */
-function fetchEscapedPath(path: string): string {
-  if (!path.startsWith('/')) return path;
-  const { pathname, search } = new URL(`http://host${path}`);
-  return pathname + search;
 }
 
 function audienceProblem({ aud }: Claims, key: Key): string | undefined {

@@ -166,7 +166,7 @@ func (c *Claims) check(key Key, expected Expected) error {
 		return fmt.Errorf("the call was signed for %s, which is not in the audience", c.Aud)
 	case c.Method != expected.Method:
 		return errors.New("the call was signed for another method")
-	case c.Path != expected.Path:
+	case !sameTarget(c.Path, expected.Path):
 		return errors.New("the call was signed for another path or query")
 	case key.alg == hs256 && key.aud != aud: // SG4
 		return fmt.Errorf("the key %q is not for %s", key.kid, c.Aud)
