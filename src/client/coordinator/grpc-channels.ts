@@ -1,5 +1,9 @@
 // Unary gRPC calls with raw bytes, on one channel for each target address. grpc-js is loaded
 // lazily, so HTTP users need not install it.
+//
+// A balancer or NAT can forget a connection without a reset. So a channel is replaced when a call is
+// given up, and nothing has arrived since it began. Keepalive pings would make servers such as
+// grpc-go close the connection.
 
 import { isIP } from 'node:net';
 import { checkServerIdentity, type SecureContext } from 'node:tls';
@@ -41,6 +45,15 @@ export interface Credentials {
   compose(callCredentials: never): unknown;
 }
 
+interface Channel {
+  readonly client: Client;
+  /** How many calls have ended otherwise than by being given up. */
+  endedCount: number;
+  runningCount: number;
+  /** It takes no new calls, and is closed after the last running one. */
+  isRetired: boolean;
+}
+
 /** Bounds the open channels, because incoming calls can name arbitrary addresses to connect to. */
 const CHANNELS_MAX = 256;
 const REPLY_BYTES_MAX = 64 * 1024 * 1024;
@@ -50,8 +63,8 @@ const asBuffer = (message: Uint8Array) =>
 
 export class GrpcChannels {
   readonly #security: ChannelCredentials | SecureContext | undefined;
-  /** The client of each target, in LRU order. */
-  readonly #clients = new Map<string, Client>();
+  /** The channel of each target, in LRU order. */
+  readonly #channels = new Map<string, Channel>();
   #library: Promise<GrpcLibrary> | undefined;
 
   constructor(security?: Credentials | SecureContext) {
@@ -65,20 +78,37 @@ export class GrpcChannels {
 
   /** The number of open channels. */
   get count(): number {
-    return this.#clients.size;
+    return this.#channels.size;
   }
 
   async call(call: GrpcCall): Promise<GrpcResponse> {
     const library = await this.#load();
-    const client = this.#client(library, call.target);
+    const channel = this.#channelTo(library, call.target);
     const metadata = new library.Metadata();
     for (const [key, value] of Object.entries(call.metadata ?? {})) metadata.set(key, value);
-    return await unary(client, call, metadata);
+    const { endedCount } = channel;
+    const isWanted = (): boolean => call.signal?.aborted !== true;
+    const wasWanted = isWanted();
+    channel.runningCount += 1;
+    try {
+      return await unary(channel.client, call, metadata);
+    } finally {
+      channel.runningCount -= 1;
+      if (isWanted()) channel.endedCount += 1;
+      const isSilent = wasWanted && channel.endedCount === endedCount;
+      if (isSilent || channel.isRetired) this.#retire(call.target, channel);
+    }
   }
 
   close(): void {
-    for (const client of this.#clients.values()) client.close();
-    this.#clients.clear();
+    for (const { client } of this.#channels.values()) client.close();
+    this.#channels.clear();
+  }
+
+  #retire(target: string, channel: Channel): void {
+    if (this.#channels.get(target) === channel) this.#channels.delete(target);
+    channel.isRetired = true;
+    if (channel.runningCount === 0) channel.client.close();
   }
 
   async #load(): Promise<GrpcLibrary> {
@@ -99,22 +129,21 @@ export class GrpcChannels {
     return [byAddress, { 'grpc.ssl_target_name_override': 'unnamed.invalid' }];
   }
 
-  #client(library: GrpcLibrary, target: string): Client {
-    const known = this.#clients.get(target);
+  #channelTo(library: GrpcLibrary, target: string): Channel {
+    const known = this.#channels.get(target);
     if (known !== undefined) {
-      this.#clients.delete(target);
-      this.#clients.set(target, known);
+      this.#channels.delete(target);
+      this.#channels.set(target, known);
       return known;
     }
-    const [leastRecentlyUsed] = this.#clients;
-    if (leastRecentlyUsed !== undefined && this.#clients.size >= CHANNELS_MAX) {
-      // Calls in flight still complete.
-      leastRecentlyUsed[1].close();
-      this.#clients.delete(leastRecentlyUsed[0]);
-    }
+    const [leastRecentlyUsed] = this.#channels;
+    if (leastRecentlyUsed !== undefined && this.#channels.size >= CHANNELS_MAX)
+      this.#retire(...leastRecentlyUsed);
     const [credentials, options] = this.#securityOf(library, target);
     const client = new library.Client(target, credentials, {
       ...options,
+      // Otherwise a new channel would share the connection of the one that it replaces.
+      'grpc.use_local_subchannel_pool': 1,
       // The first call after an outage should not wait for a long reconnect backoff.
       'grpc.initial_reconnect_backoff_ms': 100,
       'grpc.max_reconnect_backoff_ms': 2_000,
@@ -122,8 +151,9 @@ export class GrpcChannels {
       'grpc.max_receive_message_length': REPLY_BYTES_MAX,
       'grpc.service_config': '{"loadBalancingConfig":[{"round_robin":{}}]}',
     });
-    this.#clients.set(target, client);
-    return client;
+    const channel = { client, endedCount: 0, runningCount: 0, isRetired: false };
+    this.#channels.set(target, channel);
+    return channel;
   }
 }
 
