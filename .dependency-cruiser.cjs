@@ -55,7 +55,10 @@ const ORDER = [
   'server/node',
 ];
 const anyOf = (folders) => `^src/(${folders.join('|')})/`;
+/** What the cluster and the client must read alike. */
+const SHARED_PURE = anyOf(['shared/json', 'shared/responses']);
 const pure = [
+  SHARED_PURE,
   anyOf(['raft/core', 'engine/transaction', 'engine/patterns', 'engine/state', ...STATE_MACHINE]),
   '^src/features/[^/]+/commands[.]ts$',
 ];
@@ -154,13 +157,19 @@ module.exports = {
       name: 'patterns-know-only-transactions',
       severity: 'error',
       from: { path: '^src/engine/patterns/' },
-      to: { path: '^src/', pathNot: '^src/engine/(patterns|transaction)/' },
+      to: { path: '^src/', pathNot: ['^src/engine/(patterns|transaction)/', SHARED_PURE] },
     },
     {
       name: 'transactions-know-only-themselves',
       severity: 'error',
       from: { path: '^src/engine/transaction/' },
-      to: { path: '^src/', pathNot: '^src/engine/transaction/' },
+      to: { path: '^src/', pathNot: ['^src/engine/transaction/', SHARED_PURE] },
+    },
+    {
+      name: 'shared-pure-folders-know-only-themselves',
+      severity: 'error',
+      from: { path: SHARED_PURE },
+      to: { pathNot: SHARED_PURE },
     },
     {
       name: 'client-stands-alone',

@@ -132,12 +132,14 @@ func (c *Client) call(ctx context.Context, call core.Call, query url.Values, red
 		}
 		response, lost := exchange.Do(ctx, client, exchange.Request{Method: method, URL: to, Header: header, Body: body, BytesMax: serviceResponseBytesMax})
 		if lost != nil {
-			return nil, &exchange.Error{Reason: "got no answer: " + grant.Redact(lost.Reason), NotSent: lost.NotSent && count == 0, Kind: lost.Kind, Indirect: count > 0}
+			return nil, &exchange.Error{Reason: "got no answer: " + grant.Redact(lost.Reason, false), NotSent: lost.NotSent && count == 0, Kind: lost.Kind, Indirect: count > 0}
 		}
 		indirect := count > 0 || response.Repeated
+		if covered {
+			grant.Observe(to, response)
+		}
 		// Missing or rejected credentials say nothing about earlier attempts.
 		if response.Status == http.StatusUnauthorized && covered {
-			grant.Rejected()
 			return nil, &exchange.Error{Reason: "answered 401; the credentials were not accepted", Kind: "http_401", Indirect: indirect}
 		}
 		if response.Status == http.StatusUnauthorized && withheld != "" {
@@ -147,7 +149,7 @@ func (c *Client) call(ctx context.Context, call core.Call, query url.Values, red
 		location := response.Header.Get("Location")
 		next, ok := exchange.ParseURL(to, location)
 		if !ok || location == "" || count == redirectsMax || !slices.Contains(redirects, response.Status) {
-			answer.Status, answer.Text, answer.Unreadable = response.Status, grant.Redact(string(response.Body)), response.Unreadable
+			answer.Status, answer.Text, answer.Unreadable = response.Status, grant.Redact(string(response.Body), response.Status < http.StatusMultipleChoices), response.Unreadable
 			answer.retryAfter, answer.receipt = response.Header.Get("Retry-After"), response.Header.Get(core.ReceiptHeader)
 			return answer, nil
 		}

@@ -176,7 +176,7 @@ func TestCredentialsStayWithinTheirTarget(t *testing.T) {
 		"/v1/pay": true, "/v1/in": true, "/v1/out": false, "/v10": false, "/v1/../x": false, "/v1/%252e%252e/x": false, "/v1/．．/x": false,
 	} {
 		response := conn.Call(t.Context(), core.Call{URL: origin + path})
-		if (seen.Load() == "Bearer "+key) != isSent || isSent && response.Body != `{"key":"[redacted]"}` {
+		if (seen.Load() == "Bearer "+key) != isSent || isSent && response.Body != `{"key":"[redacted header authorization]"}` {
 			t.Errorf("%s got %q, and returned %q", path, seen.Load(), response.Body)
 		}
 	}

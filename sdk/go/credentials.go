@@ -35,10 +35,10 @@ type Target struct {
 
 // A TargetHeader has either a Secret of at least 8 characters, or a Value.
 type TargetHeader struct {
-	// Prefix is like Bearer.
+	// Prefix is like Bearer. In Authorization, a space is added after any word.
 	Prefix string
 	Secret Secret
-	// Value is for what is no secret.
+	// Value is for what is no secret, such as an account id, and stays in responses.
 	Value string
 }
 

@@ -258,7 +258,7 @@ it('a workflow is refunded after all secrets have rotated, and none has leaked',
   const all = [...texts, node.log()].join();
   // dtm's query has payloads and results in base64.
   const decoded = all.replace(/[\w+/]{24,}=*/g, (word) => Buffer.from(word, 'base64').toString());
-  expect(decoded).toContain('Bearer [redacted]');
+  expect(decoded).toContain('Bearer [redacted');
   const tokens = [...signatures.values()];
   expect([...secrets, ...tokens].filter((one) => (all + decoded).includes(one))).toEqual([]);
 }, 120_000);

@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"assent.example/assent/internal/targets"
 )
 
 // Void is the input, result or signal of something that has none.
@@ -104,7 +107,11 @@ func bodyDecoderOf[T any]() decoder {
 		if (trimmed == "" || trimmed == "null") && reflect.TypeFor[T]().Kind() == reflect.Pointer {
 			return nil, errors.New("it is empty")
 		}
-		return decode[T](trimmed)
+		value, err := decode[T](trimmed)
+		if isVoid[T]() {
+			return value, err
+		}
+		return value, cmp.Or(targets.CheckUnredacted(text, value), err)
 	}
 }
 

@@ -9,6 +9,7 @@ import type { GrpcCall, GrpcChannels, GrpcResponse } from '../coordinator/grpc-c
 import { type HttpRequest, sendHttp } from '../coordinator/http-request.ts';
 import type { HttpResponse } from '../coordinator/http-response.ts';
 import { BranchError, CancelledError, messageOf } from '../core/errors.ts';
+import { guardRedacted } from '../core/guarded-values.ts';
 import type { Targets } from '../credentials/targets.ts';
 import type { ClientDeps } from '../deps.ts';
 import type { WorkerSigner } from '../signature/worker-signer.ts';
@@ -55,7 +56,8 @@ export class BranchReply {
   }
 
   json(): unknown {
-    return JSON.parse(this.text.replace(/^\uFEFF/, ''));
+    const text = this.text.replace(/^\uFEFF/, '');
+    return guardRedacted(JSON.parse(text), text, 'the response');
   }
 }
 

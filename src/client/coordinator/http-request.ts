@@ -36,6 +36,12 @@ export interface HttpRequest {
     | undefined;
 }
 
+/**
+ * Firewalls block requests without one, and node:http sends none. It differs from that of nodes,
+ * which refuse each other's calls.
+ */
+const USER_AGENT = 'assent-client';
+
 /** Above the coordinator's largest response. */
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -187,6 +193,7 @@ function sendWithNodeHttp({
     });
     try {
       request.setHeader('content-type', 'application/json').setHeader('accept', 'application/json');
+      request.setHeader('user-agent', USER_AGENT);
       for (const name in headers) request.setHeader(name, headers[name] ?? '');
       // Node would send a DELETE without this header.
       if (body !== undefined) request.setHeader('content-length', Buffer.byteLength(body));

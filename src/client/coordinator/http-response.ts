@@ -2,6 +2,7 @@
 //
 // Source: docs/protocol.md §1.2, and docs/errors.md for what is retryable.
 
+import type { Echo } from '../../shared/credentials/redaction.ts';
 import { AlreadyEndedError, ENDINGS } from '../core/already-ended.ts';
 import {
   CoordinatorError,
@@ -30,12 +31,14 @@ export interface RawParts {
   readonly coding: string;
   readonly location: string | undefined;
   readonly retryAfter: string | undefined;
+  /** The header WWW-Authenticate. */
+  readonly challenge?: string | undefined;
   /** The header Assent-Barrier (barrier/evidence.ts). */
   readonly receipt?: string | undefined;
   /** The body exceeded `rawBytesMax`, and was dropped. */
   readonly isCut: boolean;
   /** Secrets that must be redacted from the decoded body. */
-  readonly secrets?: readonly string[];
+  readonly echoes?: readonly Echo[];
 }
 
 export function rawPartsOf(
@@ -46,7 +49,14 @@ export function rawPartsOf(
   const transfer = header('transfer-encoding')?.replace(/chunked\s*$/i, '') ?? '';
   const coding = `${header('content-encoding') ?? ''},${transfer}`;
   const [retryAfter, receipt] = [header('retry-after'), header('assent-barrier')];
-  return { coding, location: header('location'), retryAfter, receipt, isCut };
+  return {
+    coding,
+    location: header('location'),
+    retryAfter,
+    challenge: header('www-authenticate'),
+    receipt,
+    isCut,
+  };
 }
 
 /** dtm's prefix for a branch's response or error. */

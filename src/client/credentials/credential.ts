@@ -2,7 +2,7 @@
 
 import { AccessTokens, type TokenDeps } from '../../shared/credentials/access-tokens.ts';
 import type { HeaderCredential, TargetCredentials } from '../../shared/credentials/entry.ts';
-import { encodingsOf } from '../../shared/credentials/redaction.ts';
+import { type Echo, echoesOf, longestFirst } from '../../shared/credentials/redaction.ts';
 import { prefixed, secretProblem } from '../../shared/credentials/rules.ts';
 import { ANY_PRINCIPAL, type Scope } from '../../shared/credentials/scope.ts';
 import { AttemptError } from '../coordinator/failover.ts';
@@ -19,17 +19,18 @@ export class CredentialsError extends AttemptError {}
 export interface CallCredentials {
   /** The headers to add, by lowercase name. */
   readonly headers: Readonly<Record<string, string>>;
-  /** The encodings in which a response may echo the secrets in `headers`. */
-  readonly encodings: readonly string[];
+  /** The forms in which a response may echo the secrets in `headers`. */
+  readonly echoes: readonly Echo[];
   readonly connections: Connections | undefined;
-  /** Reports that the service has responded with 401 or UNAUTHENTICATED. */
-  readonly rejected: () => void;
+  /** Reports that the service wants other credentials for this URL. */
+  readonly rejected: (url: string) => void;
+  /** Reports that a call of this URL has succeeded. */
+  readonly accepted: (url: string) => void;
 }
 
 interface Header {
   readonly value: string;
-  /** The encodings in which a response may echo the secret. */
-  readonly encodings: readonly string[];
+  readonly echoes: readonly Echo[];
 }
 
 export class Credential implements Scope {
@@ -49,7 +50,7 @@ export class Credential implements Scope {
     this.pathPrefix = entry.pathPrefix;
     this.#headers = Object.entries(headers).map(([name, source]) => [
       name.toLowerCase(),
-      headerOf(source, `${option}.headers.${name}`, secretDeps),
+      headerOf(name.toLowerCase(), source, `${option}.headers.${name}`, secretDeps),
     ]);
     this.#certificate =
       clientCertificate &&
@@ -72,12 +73,14 @@ export class Credential implements Scope {
     if (access !== undefined && 'problem' in access)
       throw new CredentialsError(`no access token, so nothing was sent: ${access.problem}`, 'none');
     const all = this.#headers.map(([name, header]) => [name, header.get()] as const);
-    if (access !== undefined) all.push(['authorization', secretHeader('Bearer', access.token)]);
+    if (access !== undefined)
+      all.push(['authorization', secretHeader('authorization', 'Bearer', access.token)]);
     return {
       headers: Object.fromEntries(all.map(([name, { value }]) => [name, value])),
-      encodings: all.flatMap(([, { encodings }]) => encodings),
+      echoes: longestFirst(all.flatMap(([, { echoes }]) => echoes)),
       connections: this.#certificate?.get(),
-      rejected: () => accessTokens?.rejected(access?.token ?? ''),
+      rejected: (url) => accessTokens?.rejected(access?.token ?? '', url),
+      accepted: (url) => accessTokens?.accepted(access?.token ?? '', url),
     };
   }
 
@@ -86,31 +89,40 @@ export class Credential implements Scope {
   }
 }
 
-function checked(secret: string): string {
-  const problem = secretProblem(secret);
+function checked(secret: string, isSecret = true): string {
+  const problem = secretProblem(secret, isSecret);
   if (problem !== undefined) throw new Error(`it ${problem}`);
   return secret;
 }
 
-function secretHeader(prefix: string, secret: string): Header {
-  const value = prefixed(prefix, secret);
-  return { value, encodings: encodingsOf(/^basic /i.test(value) ? [secret, value] : [secret]) };
+function secretHeader(name: string, prefix: string, secret: string): Header {
+  const value = prefixed(name, prefix, secret);
+  return { value, echoes: echoesOf(name, secret, value) };
 }
 
 function headerOf(
+  name: string,
   source: HeaderCredential,
   option: string,
   deps: SecretDeps,
 ): Pick<Secret<Header>, 'get'> {
   const { prefix = '', value }: { prefix?: string; value?: string } = source;
-  if (value !== undefined)
-    return { get: () => ({ value: prefixed(prefix, value), encodings: [] }) };
-  return new Secret(source, option, (text) => secretHeader(prefix, checked(text)), deps);
+  const plain = (text: string): Header => ({ value: prefixed(name, prefix, text), echoes: [] });
+  if (value !== undefined) return { get: () => plain(value) };
+  const parse = (text: string): Header =>
+    source.secret === false
+      ? plain(checked(text, false))
+      : secretHeader(name, prefix, checked(text));
+  return new Secret(source, option, parse, deps);
 }
 
 function tokenDepsOf({ clock, transport }: ClientDeps, certificate?: Certificate): TokenDeps {
   return {
-    clock: { monotonicMs: () => clock.nowMs(), after: (delayMs, run) => clock.after(delayMs, run) },
+    clock: {
+      monotonicMs: () => clock.nowMs(),
+      wallMs: () => clock.wallMs(),
+      after: (delayMs, run) => clock.after(delayMs, run),
+    },
     logger: { warn: ({ reason }) => warn(reason, 'getting an OAuth 2 access token') },
     // Never aborted, because a closed client can be used again. Each request has a timeout.
     signal: new AbortController().signal,
@@ -121,8 +133,11 @@ function tokenDepsOf({ clock, transport }: ClientDeps, certificate?: Certificate
       const agent = url.protocol === 'https:' ? certificate?.get().tokenAgent : undefined;
       const request = { method, url: url.href, headers, body, agent, rawBytesMax };
       try {
-        const { status, bytes } = await sendHttp({ ...request, signal: abort.signal }, transport);
-        return { status, body: bytes };
+        const { status, bytes, raw } = await sendHttp(
+          { ...request, signal: abort.signal },
+          transport,
+        );
+        return { status, headers: { 'retry-after': raw?.retryAfter }, body: bytes };
       } catch (error) {
         // Without the URL, whose query may hold a secret.
         throw new Error(messageOf(error).replace(/^POST \S+: /, ''), { cause: error });

@@ -2,11 +2,12 @@
 // as the nodes.
 //
 // Invariants: the secrets that a call was sent with are redacted from its response, in the
-// encodings that shared/redaction.ts knows. Missing or rejected credentials never count as a step's
+// encodings that shared/credentials/redaction.ts knows. Missing or rejected credentials never count as a step's
 // business failure, because an earlier attempt may have succeeded.
 
+import { lacksScope } from '../../shared/credentials/access-tokens.ts';
 import type { TargetCredentials } from '../../shared/credentials/entry.ts';
-import { redacted } from '../../shared/credentials/redaction.ts';
+import { type Echo, redacted } from '../../shared/credentials/redaction.ts';
 import { type Choice, chooseScope } from '../../shared/credentials/scope.ts';
 import type { GrpcCall, GrpcChannels, GrpcResponse } from '../coordinator/grpc-channels.ts';
 import type { HttpRequest } from '../coordinator/http-request.ts';
@@ -18,6 +19,7 @@ import { checkedTargets } from './options.ts';
 type Headers = Readonly<Record<string, string>>;
 
 const UNAUTHORIZED = 401;
+const FORBIDDEN = 403;
 const UNAUTHENTICATED = 16;
 
 /** Adds each target service's configured credentials to the calls that the client sends to it. */
@@ -52,8 +54,9 @@ export class Targets {
         ? { ...request, headers: merged(request.headers, grant), agent: grant.connections?.agent }
         : request,
     );
+    if (isCovered && wantsOtherCredentials(response)) grant.rejected(request.url);
+    else if (isCovered && response.status < 300) grant.accepted(request.url);
     if (response.status === UNAUTHORIZED) {
-      if (isCovered) grant.rejected();
       const left = grant !== undefined && !isCovered;
       throw rejection(
         'answered 401',
@@ -61,7 +64,7 @@ export class Targets {
       );
     }
     // A redirect may have passed a secret on, so the response after it is redacted too.
-    return grant === undefined ? response : withoutSecrets(response, grant.encodings);
+    return grant === undefined ? response : withoutSecrets(response, grant.echoes);
   }
 
   /**
@@ -77,10 +80,14 @@ export class Targets {
     const grant = await credentialIn(choice)?.grant();
     const metadata = grant === undefined ? call.metadata : merged(call.metadata, grant);
     const response = await send({ ...call, metadata }, grant?.connections?.channels);
-    if (response.kind === 'ok') return withoutSecretsInMessage(response, grant?.encodings ?? []);
+    const url = call.target + call.method;
+    if (response.kind === 'ok') {
+      grant?.accepted(url);
+      return withoutSecretsInMessage(response, grant?.echoes ?? []);
+    }
     if (response.code !== UNAUTHENTICATED)
-      return { ...response, details: redacted(response.details, grant?.encodings ?? []) };
-    grant?.rejected();
+      return { ...response, details: redacted(response.details, grant?.echoes ?? []) };
+    grant?.rejected(url);
     throw rejection('answered UNAUTHENTICATED', choice);
   }
 
@@ -98,6 +105,11 @@ function credentialIn(choice: Choice<Credential> | undefined): Credential | unde
   return choice !== undefined && 'scope' in choice ? choice.scope : undefined;
 }
 
+function wantsOtherCredentials({ status, raw, bytes }: HttpResponse): boolean {
+  if (status !== FORBIDDEN) return status === UNAUTHORIZED;
+  return lacksScope(raw?.challenge) || lacksScope(Buffer.from(bytes).toString());
+}
+
 function merged(callHeaders: Headers | undefined, { headers }: CallCredentials): Headers {
   const kept = Object.entries(callHeaders ?? {}).filter(
     ([name]) => !Object.hasOwn(headers, name.toLowerCase()),
@@ -112,14 +124,17 @@ function rejection(what: string, choice: Choice<Credential>): CredentialsError {
 }
 
 /**
- * Redacts the `encodings` in which the body may echo a secret. A raw body may be compressed, so
- * they are passed on for redaction after it is decoded.
+ * Redacts the secrets that the body echoes. A raw body may be compressed, so `echoes` are
+ * passed on for redaction after it is decoded.
  */
-function withoutSecrets(response: HttpResponse, encodings: readonly string[]): HttpResponse {
-  if (response.raw !== undefined)
-    return { ...response, raw: { ...response.raw, secrets: encodings } };
+function withoutSecrets(response: HttpResponse, echoes: readonly Echo[]): HttpResponse {
+  if (response.raw !== undefined) return { ...response, raw: { ...response.raw, echoes } };
   // Latin-1 keeps every other byte as it is.
-  const text = redacted(Buffer.from(response.bytes).toString('latin1'), encodings);
+  const text = redacted(
+    Buffer.from(response.bytes).toString('latin1'),
+    echoes,
+    response.status < 300,
+  );
   const bytes = Buffer.from(text, 'latin1');
   return { ...response, bytes, text: bytes.toString() };
 }
@@ -127,9 +142,9 @@ function withoutSecrets(response: HttpResponse, encodings: readonly string[]): H
 /** Protobuf fields are length-prefixed, so a secret is overwritten in place. */
 function withoutSecretsInMessage(
   response: GrpcResponse & { kind: 'ok' },
-  encodings: readonly string[],
+  echoes: readonly Echo[],
 ): GrpcResponse {
   let text = Buffer.from(response.message).toString('latin1');
-  for (const spelling of encodings) text = text.replaceAll(spelling, '*'.repeat(spelling.length));
+  for (const { encoding } of echoes) text = text.replaceAll(encoding, '*'.repeat(encoding.length));
   return { kind: 'ok', message: Buffer.from(text, 'latin1') };
 }

@@ -6,6 +6,7 @@
 // An input is a value that a call takes from an earlier response, for its URL or its body. A
 // refusal is a response that fails the step for good.
 
+import { redactionProblem } from '../../shared/responses/redaction-mark.ts';
 import {
   actionRowOf,
   type BodyRefusal,
@@ -224,7 +225,8 @@ function valuesOf(
   const response = stepResultOf(transaction, row);
   const valueAt = (pointer: string): string | undefined => {
     const value = isReadableJson(response) ? jsonValueAt(response, pointer) : undefined;
-    return recorded?.[pointer] ?? (value === 'null' ? undefined : value);
+    const isUsable = value !== 'null' && redactionProblem(value ?? '') === undefined;
+    return recorded?.[pointer] ?? (isUsable ? value : undefined);
   };
   return new Map(named.map(([field, pointer]) => [field, valueAt(pointer)]));
 }

@@ -16,6 +16,7 @@
 //   RV5. A value is inserted as its original JSON text, and the payload is never searched for
 //        placeholders. So neither can change the structure of the other.
 
+import { redactionProblem } from '../../shared/responses/redaction-mark.ts';
 import {
   detached,
   isJsonPayload,
@@ -225,6 +226,8 @@ export function valuesAt(
     const value = jsonValueAt(response, pointer) ?? 'null';
     const what = pointer === '' ? 'the response' : pointer;
     if (value === 'null') return `${what} is missing or null`;
+    const redaction = redactionProblem(value);
+    if (redaction !== undefined) return `${what} ${redaction}`;
     const problem = textProblem(what, value, VALUE_BYTES_MAX);
     if (problem !== undefined) return problem;
     values[pointer] = detached(value);

@@ -1,7 +1,7 @@
 // Builds the call for a branch row (one op of one branch, identified by its index `row`) from the
 // transaction's definition and its pattern.
 
-import { retryAfterMsOf } from '../../base/retry-after.ts';
+import { retryAfterMsOf } from '../../shared/responses/retry-after.ts';
 import { errorKindOf } from '../descriptions/index.ts';
 import {
   backoffOf,

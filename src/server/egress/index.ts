@@ -1,4 +1,4 @@
-export { retryAfterMsOf } from '../../base/retry-after.ts';
+export { retryAfterMsOf } from '../../shared/responses/retry-after.ts';
 export { listenersOf } from './cluster-ports.ts';
 export { Egress } from './egress.ts';
 export {

@@ -6,7 +6,7 @@
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { type Dispatcher, Pool } from 'undici';
-import { retryAfterMsOf } from '../../base/retry-after.ts';
+import { retryAfterMsOf } from '../../shared/responses/retry-after.ts';
 import type { Egress } from './egress.ts';
 import { type GuardedConnections, guardedConnections, USER_AGENT } from './guarded-http.ts';
 

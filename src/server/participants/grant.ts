@@ -21,6 +21,8 @@ export interface CallCredentials {
   covers(url: URL): boolean;
   /** The service has responded with 401 or UNAUTHENTICATED. */
   rejected(): void;
+  /** The service has responded with 403, and this header WWW-Authenticate. */
+  forbidden?(challenge: string): void;
 }
 
 export interface CallWithCredentials extends BranchCall {

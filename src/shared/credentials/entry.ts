@@ -10,6 +10,8 @@ export type SecretSource = { readonly file: string } | { readonly env: string };
 /** `value` is for a header that is not secret. `prefix` precedes the value, such as `Bearer`. */
 export type HeaderCredential = (SecretSource | { readonly value: string }) & {
   readonly prefix?: string;
+  /** `false` keeps the value of a file or a variable in responses, as an account id needs. */
+  readonly secret?: boolean;
 };
 
 export interface ClientCertificate {
@@ -54,6 +56,7 @@ const OAUTH2_FIELDS = [
   ...OAUTH2_OPTIONAL_STRINGS,
   'authMethod',
 ];
+const HEADER_FIELDS = ['file', 'env', 'value', 'prefix', 'secret'];
 const CERTIFICATE_FIELDS = ['certificatesFile', 'privateKeyFile', 'authoritiesFile'];
 const SOURCE_FORM = 'must be {file: PATH} or {env: NAME}';
 const HEADER_FORM = `${SOURCE_FORM}, or {value: TEXT} for what is no secret`;
@@ -150,7 +153,11 @@ function checkHeaders(headers: unknown, path: string): ReadonlySet<string> {
 
 function checkHeader(source: unknown, path: string): void {
   ensure(isObject(source), path, HEADER_FORM);
-  const { file, env, value, prefix } = fieldsOf(source, path, ['file', 'env', 'value', 'prefix']);
+  const { file, env, value, prefix, secret } = fieldsOf(source, path, HEADER_FIELDS);
+  ensure(typeof (secret ?? false) === 'boolean', `${path}.secret`, 'must be true or false');
+  ensure(secret !== true || value === undefined, path, `is a secret, so it ${SOURCE_FORM}`);
+  for (const [name, text] of Object.entries({ value, prefix }))
+    ensure(!/^(?:number|boolean)$/.test(typeof text), `${path}.${name}`, 'must be text, in quotes');
   const isPrintable = (one: unknown = ''): boolean =>
     one === '' || (isBoundedString(one) && HEADER_VALUE.test(one));
   ensure(

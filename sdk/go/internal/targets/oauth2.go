@@ -1,7 +1,6 @@
 package targets
 
 import (
-	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -18,6 +17,7 @@ import (
 
 	"assent.example/assent/internal/exchange"
 	"assent.example/assent/internal/secret"
+	"assent.example/assent/internal/verdict"
 )
 
 const (
@@ -26,10 +26,22 @@ const (
 	tokenResponseMax   = 64 << 10
 	lifetimeSeconds    = 300
 	lifetimeSecondsMax = 86_400
+	// After a 429 without Retry-After.
+	throttledWait = 30 * time.Second
+	// The longest times between two replacements. A route that has accepted the token points to a
+	// revocation. Any other may reject every token, and must not use up the issuer's quota.
+	revokedBackoffMax       = 30 * time.Second
+	neverAcceptedBackoffMax = 15 * time.Minute
+	// A token that lasts this long before its first rejection ends the backoff.
+	settledAge = 5 * time.Minute
+	routesMax  = 64
 )
 
 // RFC 6749 §5.2 and RFC 8707.
 var errorCode = regexp.MustCompile(`^(?:invalid_(?:request|client|grant|scope|target)|unauthorized_client|unsupported_grant_type|access_denied)$`)
+
+// Apigee calls it BearerToken.
+var bearerType = regexp.MustCompile(`(?i)^(?:bearer(?:token)?)?$`)
 
 // OAuth2 is an assent.OAuth2.
 type OAuth2 struct {
@@ -42,7 +54,8 @@ type OAuth2 struct {
 
 // accessTokens follows the client credentials grant (RFC 6749 §4.4). It makes one request at a time,
 // and at most one a second. A token is renewed in the background, and is used until it expires even if
-// that fails. A problem never quotes the response, which may echo the secret.
+// that fails. A rejected token is kept until there is another, because other routes may accept it. A
+// problem never quotes the response, which may echo the secret.
 type accessTokens struct {
 	request exchange.Request
 	client  func() *http.Client
@@ -53,6 +66,13 @@ type accessTokens struct {
 	renewAt, expiresAt, nextFetchAt time.Time
 	problem                         error
 	fetching                        *fetch
+
+	// replaceAt is zero until the token is rejected. From then on, a call waits for the replacement.
+	askedAt, replaceAt time.Time
+	// routes have accepted the token.
+	routes map[string]bool
+	// rejections counts the tokens in a row that were rejected soon after they were issued.
+	rejections int
 }
 
 type fetch struct {
@@ -87,7 +107,7 @@ func loadOAuth2(given OAuth2, client func() *http.Client, logger *slog.Logger) (
 }
 
 func (a *accessTokens) get(ctx context.Context) (string, error) {
-	token, pending, err := a.current()
+	token, pending, err := a.current(time.Now())
 	if pending == nil {
 		return token, err
 	}
@@ -100,12 +120,15 @@ func (a *accessTokens) get(ctx context.Context) (string, error) {
 }
 
 // current returns a token, or a fetch to wait for, or the last problem.
-func (a *accessTokens) current() (string, *fetch, error) {
+func (a *accessTokens) current(now time.Time) (string, *fetch, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	now := time.Now()
 	mayFetch := !now.Before(a.nextFetchAt)
 	if a.token != "" && now.Before(a.expiresAt) {
+		if !a.replaceAt.IsZero() && !now.Before(a.replaceAt) && (mayFetch || a.problem == nil) {
+			a.startFetch()
+			return "", a.fetching, nil
+		}
 		if mayFetch && now.After(a.renewAt) {
 			a.startFetch()
 		}
@@ -118,12 +141,33 @@ func (a *accessTokens) current() (string, *fetch, error) {
 	return "", a.fetching, nil
 }
 
-// drop spares the present token if an earlier one is rejected late.
-func (a *accessTokens) drop(token string) {
+func (a *accessTokens) accept(token, route string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.token == token {
-		a.token = ""
+	if a.token == token && len(a.routes) < routesMax {
+		a.routes[route] = true
+	}
+}
+
+// reject schedules the token's replacement. A late rejection of an earlier token changes nothing.
+func (a *accessTokens) reject(token, route string, now time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.token != token {
+		return
+	}
+	if a.replaceAt.IsZero() {
+		if a.rejections++; now.Sub(a.askedAt) >= settledAge {
+			a.rejections = 1
+		}
+	}
+	limit := neverAcceptedBackoffMax
+	if a.routes[route] {
+		limit = revokedBackoffMax
+	}
+	backoff := tokenIntervalMin * (1<<min(a.rejections-1, 20) - 1)
+	if at := a.askedAt.Add(min(backoff, limit)); a.replaceAt.IsZero() || at.Before(a.replaceAt) {
+		a.replaceAt = at
 	}
 }
 
@@ -139,17 +183,24 @@ func (a *accessTokens) startFetch() {
 		token, lifetime, err := a.ask()
 		a.mu.Lock()
 		defer a.mu.Unlock()
+		wait := tokenIntervalMin
 		if err == nil {
 			// The last twentieth is for the way to the service.
 			a.token, a.renewAt, a.expiresAt = token, askedAt.Add(lifetime*3/4), askedAt.Add(lifetime*19/20)
+			a.askedAt, a.replaceAt, a.routes = askedAt, time.Time{}, map[string]bool{}
 		} else {
+			if refusal := (*tokenRefusal)(nil); errors.As(err, &refusal) {
+				wait = max(wait, refusal.wait)
+			}
 			err = fmt.Errorf("the token endpoint at %s %w", exchange.Origin(a.request.URL), err)
 			if a.problem == nil || a.problem.Error() != err.Error() {
 				a.logger.Warn("assent: got no OAuth 2 access token", "error", err)
 			}
 		}
-		f.token, f.err = token, err
-		a.problem, a.fetching, a.nextFetchAt = err, nil, time.Now().Add(tokenIntervalMin)
+		if f.token, f.err = token, err; err != nil && a.token != "" && time.Now().Before(a.expiresAt) {
+			f.token, f.err = a.token, nil
+		}
+		a.problem, a.fetching, a.nextFetchAt = err, nil, time.Now().Add(wait)
 	})
 }
 
@@ -168,13 +219,11 @@ func (a *accessTokens) ask() (string, time.Duration, error) {
 	}
 	err := json.Unmarshal(response.Body, &body)
 	switch {
-	case response.Status != http.StatusOK && errorCode.MatchString(body.Error):
-		return "", 0, fmt.Errorf("answered %d (%s)", response.Status, body.Error)
 	case response.Status != http.StatusOK:
-		return "", 0, fmt.Errorf("answered %d", response.Status)
+		return "", 0, refusalOf(response, body.Error)
 	case err != nil || body.Token == "" || !isPrintable(body.Token) || strings.Contains(body.Token, " "):
 		return "", 0, errors.New("sent no access_token")
-	case !strings.EqualFold(cmp.Or(body.Type, "bearer"), "bearer"):
+	case !bearerType.MatchString(body.Type):
 		return "", 0, errors.New("sent a token_type other than Bearer")
 	}
 	// Some servers send the number as a string.
@@ -183,4 +232,23 @@ func (a *accessTokens) ask() (string, time.Duration, error) {
 		seconds = lifetimeSeconds
 	}
 	return body.Token, time.Duration(min(seconds, lifetimeSecondsMax) * float64(time.Second)), nil
+}
+
+// A tokenRefusal has the time for which the endpoint wants no further request.
+type tokenRefusal struct {
+	text string
+	wait time.Duration
+}
+
+func (r *tokenRefusal) Error() string { return r.text }
+
+func refusalOf(response *exchange.Response, code string) *tokenRefusal {
+	refusal := &tokenRefusal{fmt.Sprintf("answered %d", response.Status), verdict.RetryAfter(response.Header.Get("Retry-After"), time.Now())}
+	if errorCode.MatchString(code) {
+		refusal.text += " (" + code + ")"
+	}
+	if refusal.wait == 0 && response.Status == http.StatusTooManyRequests {
+		refusal.wait = throttledWait
+	}
+	return refusal
 }

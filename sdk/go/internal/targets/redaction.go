@@ -3,7 +3,9 @@ package targets
 import (
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -46,20 +48,48 @@ func spellingsOf(secret string) []string {
 	return slices.Compact(spellings)
 }
 
-// redact also removes the beginning of a secret at the end of a text that was cut.
-func redact(text string, spellings []string) string {
-	const mark = "[redacted]"
-	spellings = slices.SortedFunc(slices.Values(spellings), func(a, b string) int { return len(b) - len(a) })
-	for _, spelling := range spellings {
-		text = strings.ReplaceAll(text, spelling, mark)
+// An echo is one form in which a service may return the secret of a header.
+type echo struct{ spelling, header string }
+
+// The cluster and the TypeScript client write and read the same mark.
+var resultMark = regexp.MustCompile(`\[redacted header ([\w.-]+)\]`)
+
+// redact also removes the beginning of a secret at the end of a text that was cut. In a result, whose
+// values may be used, the mark names the header.
+func redact(text string, echoes []echo, isResult bool) string {
+	markOf := func(e echo) string {
+		if isResult {
+			return "[redacted header " + strings.ToLower(e.header) + "]"
+		}
+		return "[redacted]"
 	}
-	for _, spelling := range spellings {
-		for n := min(len(spelling), len(text)); n >= secretBytesMin; n-- {
-			if rest, ok := strings.CutSuffix(text, spelling[:n]); ok {
-				text = rest + mark
+	echoes = slices.SortedFunc(slices.Values(echoes), func(a, b echo) int { return len(b.spelling) - len(a.spelling) })
+	for _, e := range echoes {
+		text = strings.ReplaceAll(text, e.spelling, markOf(e))
+	}
+	for _, e := range echoes {
+		for n := min(len(e.spelling), len(text)); n >= secretBytesMin; n-- {
+			if rest, ok := strings.CutSuffix(text, e.spelling[:n]); ok {
+				text = rest + markOf(e)
 				break
 			}
 		}
 	}
 	return text
+}
+
+// CheckUnredacted fails if the value that was decoded from a body has taken in something that redaction has
+// changed. A field that its type lacks does no harm.
+func CheckUnredacted(body string, value any) error {
+	if !resultMark.MatchString(body) {
+		return nil
+	}
+	// Unless the body is JSON and the value can be written again, any mark may be in use.
+	if kept, err := json.Marshal(value); err == nil && json.Valid([]byte(body)) {
+		body = string(kept)
+	}
+	if match := resultMark.FindStringSubmatch(body); match != nil {
+		return fmt.Errorf("it contains the redacted value of the header %s; if that is no secret, give it as a Value", match[1])
+	}
+	return nil
 }

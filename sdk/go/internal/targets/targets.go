@@ -3,14 +3,17 @@
 package targets
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"assent.example/assent/internal/exchange"
 	"assent.example/assent/internal/secret"
@@ -26,6 +29,7 @@ var (
 	validOrigin = regexp.MustCompile(`(?i)^https?://[^/\\?#@*\s]+/?$`)
 	validPrefix = regexp.MustCompile(`^(?:/[\w.~:@=+,-]+)*/?$`)
 	validHeader = regexp.MustCompile(`^[\w.-]{1,128}$`)
+	word        = regexp.MustCompile(`(?i)^[a-z][a-z\d]*(?:-[a-z\d]+)*$`)
 	// The caller sets these, or they say what the body is. With one key, all charges would be one.
 	reservedHeader = regexp.MustCompile(`(?i)^(?:(?:assent|dtm|grpc|proxy|content)-.*|.*-bin|user-agent|accept-encoding|http2-settings|dapr-app-id|idempotency-key|connection|expect|host|keep-alive|te|trailer|transfer-encoding|upgrade)$`)
 )
@@ -116,7 +120,7 @@ func newCredential(entry Entry, client *http.Client, logger *slog.Logger) (*Cred
 		case c.headers[name] != nil, name == "Authorization" && entry.OAuth2 != nil:
 			return nil, fmt.Errorf("the header %s is given twice", name)
 		}
-		if c.headers[name], err = loadHeader(header, "the header "+name, logger); err != nil {
+		if c.headers[name], err = loadHeader(name, header, logger); err != nil {
 			return nil, err
 		}
 	}
@@ -131,17 +135,18 @@ func newCredential(entry Entry, client *http.Client, logger *slog.Logger) (*Cred
 	return c, err
 }
 
-func loadHeader(header Header, option string, logger *slog.Logger) (func() headerValue, error) {
+func loadHeader(name string, header Header, logger *slog.Logger) (func() headerValue, error) {
+	option := "the header " + name
 	switch {
 	case header.Secret.IsZero() == (header.Value == ""):
 		return nil, fmt.Errorf("%s needs either a Secret or a Value", option)
 	case !isPrintable(header.Prefix + header.Value):
 		return nil, fmt.Errorf("%s must be printable ASCII", option)
 	case header.Value != "":
-		return func() headerValue { return headerValue{text: prefixed(header.Prefix, header.Value)} }, nil
+		return func() headerValue { return headerValue{text: prefixed(name, header.Prefix, header.Value)} }, nil
 	}
 	value, err := secret.Load(header.Secret, option, logger, func(text string) (headerValue, error) {
-		return secretHeader(header.Prefix, text), checkSecret(text)
+		return secretHeader(name, header.Prefix, text), checkSecret(text)
 	})
 	return value.Get, err
 }
@@ -153,16 +158,18 @@ func checkSecret(text string) error {
 	return nil
 }
 
-func secretHeader(prefix, text string) headerValue {
-	value := headerValue{prefixed(prefix, text), spellingsOf(text)}
+func secretHeader(name, prefix, text string) headerValue {
+	value := headerValue{prefixed(name, prefix, text), spellingsOf(text)}
 	if strings.HasPrefix(strings.ToLower(value.text), "basic ") {
 		value.spellings = append(value.spellings, spellingsOf(value.text)...)
 	}
 	return value
 }
 
-func prefixed(prefix, text string) string {
-	if strings.EqualFold(prefix, "bearer") || strings.EqualFold(prefix, "basic") {
+// prefixed adds the space after an auth scheme. In Authorization, any word is one, but not sk_.
+func prefixed(name, prefix, text string) string {
+	isWord := name == "Authorization" && word.MatchString(prefix) && !strings.HasPrefix(text, " ")
+	if isWord || strings.EqualFold(prefix, "bearer") || strings.EqualFold(prefix, "basic") {
 		return prefix + " " + text
 	}
 	return prefix + text
@@ -173,9 +180,9 @@ type Grant struct {
 	Header http.Header
 	Client *http.Client
 
-	spellings []string
-	tokens    *accessTokens
-	token     string
+	echoes []echo
+	tokens *accessTokens
+	token  string
 }
 
 // Grant fails if there is no access token.
@@ -183,7 +190,9 @@ func (c *Credential) Grant(ctx context.Context) (*Grant, error) {
 	grant := &Grant{Header: http.Header{}, Client: c.clients().target}
 	add := func(name string, value headerValue) {
 		grant.Header.Set(name, value.text)
-		grant.spellings = append(grant.spellings, value.spellings...)
+		for _, spelling := range value.spellings {
+			grant.echoes = append(grant.echoes, echo{spelling, name})
+		}
 	}
 	for name, get := range c.headers {
 		add(name, get())
@@ -194,22 +203,29 @@ func (c *Credential) Grant(ctx context.Context) (*Grant, error) {
 		if grant.token, err = grant.tokens.get(ctx); err != nil {
 			return nil, err
 		}
-		add("Authorization", secretHeader("Bearer", grant.token))
+		add("Authorization", secretHeader("Authorization", "Bearer", grant.token))
 	}
 	return grant, nil
 }
 
-// Rejected notes that the service has answered 401.
-func (g *Grant) Rejected() {
-	if g.tokens != nil {
-		g.tokens.drop(g.token)
+// Observe notes whether the service has accepted the access token for this URL.
+func (g *Grant) Observe(to *url.URL, response *exchange.Response) {
+	// RFC 6750 §3.1.
+	const code = "insufficient_scope"
+	switch status := response.Status; {
+	case g.tokens == nil:
+	case status < http.StatusMultipleChoices:
+		g.tokens.accept(g.token, to.Path)
+	case status == http.StatusUnauthorized, status == http.StatusForbidden &&
+		(strings.Contains(response.Header.Get("WWW-Authenticate"), code) || bytes.Contains(response.Body, []byte(code))):
+		g.tokens.reject(g.token, to.Path, time.Now())
 	}
 }
 
-// Redact removes the grant's secrets from a text. A nil Grant has none.
-func (g *Grant) Redact(text string) string {
+// Redact removes the grant's secrets from a text, which may be the result of a call. A nil Grant has none.
+func (g *Grant) Redact(text string, isResult bool) string {
 	if g == nil {
 		return text
 	}
-	return redact(text, g.spellings)
+	return redact(text, g.echoes, isResult)
 }

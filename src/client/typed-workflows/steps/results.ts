@@ -4,7 +4,9 @@
 // marker is recorded in its place, at which every replay stops. Markers are stored, so their format
 // must never change.
 
+import { redactionProblem } from '../../../shared/responses/redaction-mark.ts';
 import { markOutcomeUnknown, messageOf, UsageError } from '../../core/errors.ts';
+import { guardRedacted, redactionProblemOf } from '../../core/guarded-values.ts';
 import { jsonText } from '../../core/payload.ts';
 import { isUint8Array } from '../../core/realms.ts';
 import { fromJson, type ResultEvent, toJson } from '../wire.ts';
@@ -35,6 +37,9 @@ export function recordOfValue(value: unknown): string {
 }
 
 export function recordOfBody(text: string): string {
+  // A redacted member is guarded when it is read. A body that is redacted as a whole cannot be.
+  const problem = redactionProblem(text) && redactionProblemOf(parsed(text));
+  if (problem !== undefined) return unrecorded(`it ${problem}`);
   return bounded(text.startsWith(UNRECORDED_PREFIX) ? JSON.stringify(text) : text);
 }
 
@@ -56,6 +61,12 @@ export function whyUnrecorded(data = ''): string | undefined {
 
 /** Parses a recorded result. A service may have sent plain text, or a byte order mark. */
 export function recordedValue(data = ''): unknown {
+  const value = parsed(data);
+  const isGuardable = redactionProblem(data) !== undefined && !redactionProblemOf(value);
+  return isGuardable ? guardRedacted(value, data, "a step's result") : value;
+}
+
+function parsed(data: string): unknown {
   const text = data.replace(/^\uFEFF/, '');
   try {
     return fromJson(text);

@@ -55,10 +55,10 @@ export async function exchange(
   }
 }
 
-async function textOf({ bytes, raw }: HttpResponse): Promise<string | undefined> {
+async function textOf({ status, bytes, raw }: HttpResponse): Promise<string | undefined> {
   if (raw?.isCut === true) return undefined;
   const decoded = await decodedBody(bytes, raw?.coding ?? '', BODY_BYTES_MAX);
-  return decoded && redacted(decoded.toString(), raw?.secrets ?? []);
+  return decoded && redacted(decoded.toString(), raw?.echoes ?? [], status < 300);
 }
 
 function redirectOf({ status, raw }: HttpResponse, url: string): URL | undefined {

@@ -14,8 +14,13 @@ import type {
   TargetStatus,
 } from '../../../engine/targets/index.ts';
 import { targetNameOf, transportOf, truncateText } from '../../../engine/transaction/index.ts';
-import type { TokenResult } from '../../../shared/credentials/access-tokens.ts';
-import { encodingsOf, redacted } from '../../../shared/credentials/redaction.ts';
+import { lacksScope, type TokenResult } from '../../../shared/credentials/access-tokens.ts';
+import {
+  type Echo,
+  echoesOf,
+  longestFirst,
+  redacted,
+} from '../../../shared/credentials/redaction.ts';
 import { type Choice, chooseScope } from '../../../shared/credentials/scope.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
@@ -34,7 +39,7 @@ export class CredentialCaller implements ParticipantCaller {
   readonly #clock: Clock;
   readonly #httpUrls: CallUrlCache;
   readonly #grpcUrls: GrpcUrlCache;
-  readonly #tokenEncodings = new WeakMap<TokenResult, readonly string[]>();
+  readonly #tokenEchoes = new WeakMap<TokenResult, readonly Echo[]>();
   #isClosed = false;
 
   constructor(
@@ -135,6 +140,7 @@ export class CredentialCaller implements ParticipantCaller {
       return;
     }
     let isRejected = false;
+    let forbiddenChallenge: string | undefined;
     const { headers, identity, accessTokens } = credential;
     const credentials: CallCredentials = {
       headers: access ? { ...headers, authorization: `Bearer ${access.token}` } : headers,
@@ -147,24 +153,37 @@ export class CredentialCaller implements ParticipantCaller {
       },
       rejected: () => {
         isRejected = true;
-        if (access !== undefined) accessTokens?.rejected(access.token);
+        if (access !== undefined) accessTokens?.rejected(access.token, call.url);
+      },
+      forbidden: (challenge) => {
+        forbiddenChallenge = challenge;
       },
     };
-    const secretEncodings = access
-      ? this.#encodingsWith(credential, access)
-      : credential.secretEncodings;
+    const echoes = access ? this.#echoesWith(credential, access) : credential.echoes;
     this.#inner.call(withCredentials(call, credentials), mayWrite, (outcome) => {
-      if (outcome.kind === 'notSent') done(outcome);
-      else done(withoutSecrets(isRejected ? asUnknown(outcome) : outcome, secretEncodings));
+      if (outcome.kind === 'notSent') {
+        done(outcome);
+        return;
+      }
+      if (access !== undefined && !isRejected) {
+        if (outcome.kind === 'success') accessTokens?.accepted(access.token, call.url);
+        else if (
+          forbiddenChallenge !== undefined &&
+          lacksScope(forbiddenChallenge + outcome.detail)
+        )
+          accessTokens?.rejected(access.token, call.url);
+      }
+      done(withoutSecrets(isRejected ? asUnknown(outcome) : outcome, echoes));
     });
   }
 
-  #encodingsWith(credential: Credential, access: { readonly token: string }): readonly string[] {
-    const known = this.#tokenEncodings.get(access);
+  #echoesWith(credential: Credential, access: { readonly token: string }): readonly Echo[] {
+    const known = this.#tokenEchoes.get(access);
     if (known !== undefined) return known;
-    const secretEncodings = [...encodingsOf([access.token]), ...credential.secretEncodings];
-    this.#tokenEncodings.set(access, secretEncodings);
-    return secretEncodings;
+    const ofToken = echoesOf('authorization', access.token, access.token);
+    const echoes = longestFirst([...ofToken, ...credential.echoes]);
+    this.#tokenEchoes.set(access, echoes);
+    return echoes;
   }
 }
 
@@ -189,11 +208,11 @@ function withNote(outcome: SentOutcome, note: string): SentOutcome {
   return { ...outcome, reason: longer, detail: longer + detail.slice(reason.length) };
 }
 
-function withoutSecrets(outcome: SentOutcome, secretEncodings: readonly string[]): SentOutcome {
+function withoutSecrets(outcome: SentOutcome, echoes: readonly Echo[]): SentOutcome {
   const clean = { ...outcome };
   for (const field of ['detail', 'reason', 'retryAfter'] as const) {
     const text = outcome[field];
-    if (text !== undefined) clean[field] = redacted(text, secretEncodings);
+    if (text !== undefined) clean[field] = redacted(text, echoes, outcome.kind === 'success');
   }
   return clean;
 }

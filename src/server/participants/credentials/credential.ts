@@ -5,7 +5,7 @@ import { hash, type X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { Clock, Logger } from '../../../base/ports.ts';
 import { AccessTokens, type TokenDeps } from '../../../shared/credentials/access-tokens.ts';
-import { encodingsOf } from '../../../shared/credentials/redaction.ts';
+import { type Echo, echoesOf, longestFirst } from '../../../shared/credentials/redaction.ts';
 import { describeVariable, prefixed, secretProblem } from '../../../shared/credentials/rules.ts';
 import type { Scope } from '../../../shared/credentials/scope.ts';
 import {
@@ -24,14 +24,14 @@ export interface Credential extends Scope {
   readonly digest: string;
   /** Header names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
-  /** The encodings in which a response may echo the secrets in `headers`, for redaction. */
-  readonly secretEncodings: readonly string[];
+  /** The forms in which a response may echo the secrets in `headers`, for redaction. */
+  readonly echoes: readonly Echo[];
   readonly accessTokens: AccessTokens | undefined;
   readonly identity: ClientIdentity | undefined;
   readonly certificates: readonly X509Certificate[];
 }
 
-type Source = Readonly<Partial<Record<'file' | 'env', string>>>;
+type Source = Readonly<Partial<Record<'file' | 'env', string> & { secret: boolean }>>;
 
 export interface Sources extends TokenDeps {
   readonly clock: Clock;
@@ -53,15 +53,15 @@ export function readCredential(
 ): Credential {
   const { target, pathPrefix, tokens, oauth2 } = entry;
   const nameOf = (what: string): string => `${what} for ${target}${pathPrefix}`;
-  const secrets: string[] = [];
+  const echoes: Echo[] = [];
   const headers: Record<string, string> = {};
   for (const [name, header] of Object.entries(entry.headers ?? {})) {
     const { prefix = '', value, ...source }: Source & { prefix?: string; value?: string } = header;
     const text = value ?? readSecret(nameOf(`the header ${name}`), source, sources);
-    const headerValue = prefixed(prefix, text);
+    const headerValue = prefixed(name, prefix, text);
     headers[name.toLowerCase()] = headerValue;
-    if (value === undefined)
-      secrets.push(text, ...(/^basic /i.test(headerValue) ? [headerValue] : []));
+    if (value === undefined && source.secret !== false)
+      echoes.push(...echoesOf(name.toLowerCase(), text, headerValue));
   }
   const clientSecret = oauth2 && readSecret(nameOf('clientSecret'), oauth2.clientSecret, sources);
   const certificate = readCertificate(entry, nameOf, sources);
@@ -78,7 +78,7 @@ export function readCredential(
     tokens,
     digest,
     headers,
-    secretEncodings: encodingsOf(secrets),
+    echoes: longestFirst(echoes),
     accessTokens: oauth2 && new AccessTokens(oauth2, clientSecret ?? '', withoutCas(tls), sources),
     identity: tls && { id: hash('sha256', JSON.stringify(tls)), tls },
     certificates,
@@ -90,12 +90,13 @@ function withoutCas(tls: ClientIdentity['tls'] | undefined): ClientIdentity['tls
   return tls && { cert: tls.cert ?? '', key: tls.key ?? '' };
 }
 
-function readSecret(name: string, { file, env = '' }: Source, sources: Sources): string {
+function readSecret(name: string, source: Source, sources: Sources): string {
+  const { file, env = '', secret: isSecret = true } = source;
   const location = file === undefined ? describeVariable(env) : resolve(sources.directory, file);
   const raw =
-    file === undefined ? sources.environment[env] : sources.files.text([name, location], true);
+    file === undefined ? sources.environment[env] : sources.files.text([name, location], isSecret);
   const secret = raw?.trim() ?? '';
-  const problem = raw === undefined ? 'is not set' : secretProblem(secret);
+  const problem = raw === undefined ? 'is not set' : secretProblem(secret, isSecret);
   if (problem !== undefined) throw unusable([name, location], problem);
   return secret;
 }

@@ -76,8 +76,12 @@ function entriesIn(file: unknown): readonly Entry[] {
 export function parseEntries(text: string): readonly Entry[] | string {
   const document = parseDocument(text, { uniqueKeys: true, logLevel: 'silent' });
   const [error] = document.errors;
-  if (error !== undefined)
-    return `is not valid YAML at line ${error.linePos?.[0].line ?? 1} (${error.code})`;
+  if (error !== undefined) {
+    // Text that is copied from a web page often has these, and they look like spaces.
+    const pasted = text.split('\n').findIndex((line) => /^[^#]*\u00a0/.test(line)) + 1;
+    const hint = pasted === 0 ? '' : `; line ${pasted} has a no-break space`;
+    return `is not valid YAML at line ${error.linePos?.[0].line ?? 1} (${error.code})${hint}`;
+  }
   let value: unknown;
   try {
     value = document.toJS();

@@ -66,6 +66,8 @@ export class CredentialStore implements Reloadable {
     const { logger } = this.#sources;
     const before = this.#all;
     const [problem] = this.#read(when);
+    // Only an operator asks for `now`, perhaps after granting the client a permission.
+    if (when === 'now') for (const { accessTokens } of this.#all) accessTokens?.refresh();
     if (problem !== undefined && problem !== this.problem) {
       logger.error(
         { type: this.use, reason: problem },

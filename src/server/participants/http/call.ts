@@ -361,6 +361,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
   ): void {
     this.#status = status;
     if (status === 401) this.credentials?.rejected();
+    else if (status === 403)
+      this.credentials?.forbidden?.(String(headers['www-authenticate'] ?? ''));
     const location = headers['location'];
     this.#location = Array.isArray(location) ? location[0] : location;
     // A redirect is relative to the instance that sends it.

@@ -362,13 +362,14 @@ export class Http1Connection implements RequestController {
 
   /** Only the headers that callers use. */
   #headers(): Readonly<Record<string, string>> {
-    const { location, contentEncoding, retryAfter, receipt } = this.#reader;
-    if (location === undefined && contentEncoding === undefined && retryAfter === undefined)
+    const { location, contentEncoding, retryAfter, challenge, receipt } = this.#reader;
+    if ((location ?? contentEncoding ?? retryAfter ?? challenge) === undefined)
       return receipt === undefined ? NO_HEADERS : { 'assent-barrier': receipt };
     return {
       ...(receipt === undefined ? {} : { 'assent-barrier': receipt }),
       ...(location === undefined ? {} : { location }),
       ...(retryAfter === undefined ? {} : { 'retry-after': retryAfter }),
+      ...(challenge === undefined ? {} : { 'www-authenticate': challenge }),
       ...(contentEncoding === undefined ? {} : { 'content-encoding': contentEncoding }),
     };
   }

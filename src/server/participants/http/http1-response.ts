@@ -51,6 +51,7 @@ const FIELDS: ReadonlySet<string> = new Set([
   'location',
   'retry-after',
   'transfer-encoding',
+  'www-authenticate',
 ]);
 const FIELD_LENGTHS: ReadonlySet<number> = new Set([...FIELDS].map(({ length }) => length));
 const CLOSES = /,[ \t]*close[ \t]*(?:,|$)/;
@@ -73,6 +74,7 @@ interface CachedHead {
   readonly keepAliveMs: number;
   readonly location: string | undefined;
   readonly retryAfter: string | undefined;
+  readonly challenge: string | undefined;
   readonly receipt: string | undefined;
   readonly contentEncoding: string | undefined;
   readonly phase: Phase;
@@ -94,6 +96,8 @@ export class ResponseReader {
   status = 0;
   location: string | undefined;
   retryAfter: string | undefined;
+  /** The header WWW-Authenticate. */
+  challenge: string | undefined;
   receipt: string | undefined;
   /** The codings of the body that is returned, in the order in which they were applied. */
   contentEncoding: string | undefined;
@@ -185,6 +189,7 @@ export class ResponseReader {
       this.keepAliveMs = known.keepAliveMs;
       this.location = known.location;
       this.retryAfter = known.retryAfter;
+      this.challenge = known.challenge;
       this.receipt = known.receipt;
       this.contentEncoding = known.contentEncoding;
       this.#phase = known.phase;
@@ -200,6 +205,7 @@ export class ResponseReader {
       keepAliveMs: this.keepAliveMs,
       location: this.location,
       retryAfter: this.retryAfter,
+      challenge: this.challenge,
       receipt: this.receipt,
       contentEncoding: this.contentEncoding,
       phase: this.#phase,
@@ -285,6 +291,7 @@ export class ResponseReader {
     this.#phase = 'status';
     this.location = undefined;
     this.retryAfter = undefined;
+    this.challenge = undefined;
     this.receipt = undefined;
     this.contentEncoding = undefined;
     this.keepAliveMs = Infinity;
@@ -351,9 +358,10 @@ export class ResponseReader {
     if (codings.length > 0) allCodings.push(...codings);
     const hasNoBody = status === 204 || status === 304;
     this.status = status;
-    this.location = fields.find(({ name }) => name === 'location')?.value;
-    this.retryAfter = fields.find(({ name }) => name === 'retry-after')?.value;
-    this.receipt = fields.find(({ name }) => name === 'assent-barrier')?.value;
+    this.location = firstOf(fields, 'location');
+    this.retryAfter = firstOf(fields, 'retry-after');
+    this.challenge = firstOf(fields, 'www-authenticate');
+    this.receipt = firstOf(fields, 'assent-barrier');
     this.contentEncoding = allCodings.length === 0 ? undefined : allCodings.join(', ');
     this.keepAliveMs = Number(timeout ?? Infinity) * 1000;
     this.keepsAlive =
@@ -381,6 +389,10 @@ function beginsWith(bytes: Buffer, length: number, head: Uint8Array): boolean {
   if (length < head.length) return false;
   for (let at = 0; at < head.length; at += 1) if (bytes[at] !== head[at]) return false;
   return true;
+}
+
+function firstOf(fields: readonly Field[], wanted: string): string | undefined {
+  return fields.find(({ name }) => name === wanted)?.value;
 }
 
 /** The comma-separated values of all headers with this name, in lower case. */

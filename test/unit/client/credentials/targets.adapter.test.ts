@@ -106,8 +106,10 @@ it('removes an echoed secret, also from a compressed body', async () => {
     else response.setHeader('content-encoding', 'gzip').end(gzipSync(body));
   });
   const { call, step } = callerWith([{ target, headers: keyFile().headers }]);
-  expect((await call(target)).text).toBe('é Bearer [redacted]');
-  expect((await step(target, { 'x-zip': '1' })).text).toBe('é Bearer [redacted]');
+  expect((await call(target)).text).toBe('é Bearer [redacted header authorization]');
+  expect((await step(target, { 'x-zip': '1' })).text).toBe(
+    'é Bearer [redacted header authorization]',
+  );
 });
 
 it('shares an access token, renews it after a 401, and sends nothing without one', async () => {
@@ -131,10 +133,40 @@ it('shares an access token, renews it after a 401, and sends nothing without one
   await Promise.all([call(target), call(target)]);
   await rejected();
   await rejected();
-  await expect(call(target)).rejects.toThrow(/nothing was sent.*400 \(invalid_client\)/);
-  expect(keys).toEqual([1, 1, 1, 2].map((count) => `Bearer token-number-${count}`));
+  await call(target);
+  await expect(callerWith([{ target, oauth2 }]).call(target)).rejects.toThrow(
+    /nothing was sent.*400 \(invalid_client\)/,
+  );
+  expect(keys).toEqual([1, 1, 1, 2, 2].map((count) => `Bearer token-number-${count}`));
   expect(issuer.keys[0]).toBe(`Basic ${btoa(`shop:${KEY}`)}`);
-  expect(warning).toHaveBeenCalledOnce();
+  expect(warning).toHaveBeenCalledTimes(2);
+});
+
+it('sends a User-Agent, and gets another token after insufficient_scope', async () => {
+  const agents: unknown[] = [];
+  const { origin: target, keys } = await service(
+    (response, { authorization, 'user-agent': agent }) => {
+      agents.push(agent);
+      if (authorization?.startsWith('Basic'))
+        response.end(`{"access_token":"token-${keys.length}"}`);
+      else
+        response.writeHead(403, { 'www-authenticate': 'Bearer error="insufficient_scope"' }).end();
+    },
+  );
+  const oauth2 = { tokenUrl: target, clientId: 'shop', clientSecret: { file: keyFile().file } };
+  const { step, aSecondLater } = callerWith([{ target, oauth2 }]);
+  await step(target);
+  aSecondLater();
+  await step(target, { 'User-Agent': 'shop' });
+  expect([keys[1], keys[3]]).toEqual(['Bearer token-1', 'Bearer token-3']);
+  expect(agents).toEqual(['assent-client', 'assent-client', 'assent-client', 'shop']);
+});
+
+it('puts a space after any scheme of Authorization', async () => {
+  const { origin: target, keys } = await service();
+  const headers = { Authorization: { prefix: 'Token', file: keyFile().file } };
+  await callerWith([{ target, headers }]).step(target);
+  expect(keys).toEqual([`Token ${KEY}`]);
 });
 
 const [CERT, CA] = [pemOf('client.pem'), pemOf('authority.pem')];

@@ -3,12 +3,12 @@
 
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { retryAfterMsOf as ofCluster } from '../../../../src/base/retry-after.ts';
 import { FailureError, typed } from '../../../../src/client/index.ts';
 import {
   retryAfterMsOf as ofClient,
   type Verdict,
 } from '../../../../src/client/typed-workflows/worker/response.ts';
+import { retryAfterMsOf as ofCluster } from '../../../../src/shared/responses/retry-after.ts';
 import { begun, S, type World, world } from './world.ts';
 
 interface Reply {

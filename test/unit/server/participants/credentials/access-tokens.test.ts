@@ -30,7 +30,7 @@ function tokensWith(answer: (count: number) => object | Error) {
     request: (_url, request) => {
       const found = answer(requests.push(request));
       if (found instanceof Error) return Promise.reject(found);
-      return Promise.resolve({ status: 200, body: Buffer.from(JSON.stringify(found)) });
+      return Promise.resolve({ status: 200, body: Buffer.from(JSON.stringify(found)), ...found });
     },
   });
   /** Also lets a renewal in the background end. */
@@ -69,10 +69,49 @@ it('uses a token until its end if renewals fail, and asks once a second', async 
 
 it('paces the requests for a service that rejects every token, and ignores late rejections', async () => {
   const { at, tokens, time } = tokensWith(lasting);
-  tokens.rejected(await at(0));
+  tokens.rejected(await at(0), '/a');
   expect([await at(1), time.nowMs]).toEqual(['t2', 1_000]);
-  tokens.rejected('t1');
+  tokens.rejected('t1', '/a');
   expect(await at(5_000)).toBe('t2');
+});
+
+const daily = (count: number) => ({ access_token: `t${count}`, expires_in: 86_400 });
+const HOUR_MS = 3_600_000;
+
+it('spends few tokens on a route that rejects all, while another route works', async () => {
+  const { at, tokens, requests } = tokensWith(daily);
+  for (let nowMs = 0; nowMs < HOUR_MS; nowMs += 2_000) {
+    tokens.accepted(await at(nowMs), '/charges');
+    tokens.rejected(await at(nowMs), '/payouts');
+  }
+  expect(requests.length).toBeLessThan(15);
+});
+
+it('replaces a revoked token within 30 s, also while it backs off for another route', async () => {
+  const { at, tokens, requests } = tokensWith(daily);
+  for (let count = 0; count < 12; count += 1)
+    tokens.rejected(await at(count * HOUR_MS), '/payouts');
+  const revoked = `t${requests.length}`;
+  tokens.accepted(revoked, '/charges?gid=1');
+  expect(await at(11 * HOUR_MS + 30_000)).toBe(revoked);
+  tokens.rejected(revoked, '/charges?gid=2');
+  expect(await at(11 * HOUR_MS + 30_000)).not.toBe(revoked);
+});
+
+it.each([
+  [{ 'retry-after': '600' }, 600_000],
+  [{}, 30_000],
+])('keeps a rejected token, and waits, after a 429 with %j', async (headers, waitMs) => {
+  const { at, tokens, requests } = tokensWith((count) =>
+    count === 2 ? { status: 429, headers } : daily(count),
+  );
+  tokens.rejected(await at(0), '/payouts');
+  expect([await at(1_000), await at(waitMs), requests.length]).toEqual(['t1', 't1', 2]);
+  expect(await at(1_000 + waitMs)).toBe('t3');
+});
+
+it("takes Apigee's BearerToken for Bearer", async () => {
+  expect(await tokensWith(() => ({ ...daily(1), token_type: 'BearerToken' })).at(0)).toBe('t1');
 });
 
 it.each([

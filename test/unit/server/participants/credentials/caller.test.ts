@@ -39,6 +39,19 @@ describe('headers', () => {
     );
   });
 
+  it.each([
+    ['Authorization', 'Token', 'Token '],
+    ['authorization', 'Zoho-oauthtoken', 'Zoho-oauthtoken '],
+    ['Authorization', 'Token token=', 'Token token='],
+    ['Authorization', 'sk_', 'sk_'],
+    ['X-Key', 'live', 'live'],
+  ])('%s with the prefix "%s" begins with "%s"', async (name, prefix, start) => {
+    const { url, sent } = await service();
+    const headers = { [name]: { prefix, file: 'key' } };
+    await (await callerWith([{ ...WITH_KEY, target: url, headers }], FILES)).call(url);
+    expect(sent(name.toLowerCase())).toEqual([start + KEY]);
+  });
+
   it('stay under their prefix, however the URL is spelled (scope.ts CR1, scope.ts CR2)', async () => {
     const { url, seen } = await service();
     const { call } = await callerWith([{ ...WITH_KEY, target: url, pathPrefix: '/v1/' }], FILES);
@@ -140,7 +153,7 @@ describe('headers', () => {
 
 describe('an outcome', () => {
   it.each([
-    [200, KEY, '[redacted]'],
+    [200, KEY, '[redacted header x-key]'],
     [409, `{"error":"bad key ${KEY.replace('/', '\\/')}"}`, '{"error":"bad key [redacted]"}'],
     [500, `a=${encodeURIComponent(KEY)}&b=${KEY}`, ': a=[redacted]&b=[redacted]'],
     [500, `${'x'.repeat(4_096 - 12)}${KEY}`, 'xx[redacted]'],
@@ -152,6 +165,13 @@ describe('an outcome', () => {
     const outcome = await call(`${url}/a`);
     expect('detail' in outcome && outcome.detail.slice(-end.length)).toBe(end);
     expect(JSON.stringify(outcome)).not.toContain('sk_live');
+  });
+
+  it('keeps the value of a header with secret: false', async () => {
+    const { url } = await service(({ headers }, response) => response.end(headers['x-account']));
+    const headers = { 'X-Account': { env: 'API_KEY', secret: false } };
+    const { call } = await callerWith([{ ...WITH_KEY, target: url, headers }]);
+    expect(await call(url)).toMatchObject({ detail: 'key-from-variable' });
   });
 
   it('of gRPC has none either (CC4)', async () => {
@@ -193,7 +213,7 @@ describe('OAuth 2', () => {
     );
     const { call } = await callerWith([entryOf(url, issuer.url)], FILES);
     const burst = () => Promise.all([1, 2, 3].map(() => call(`${url}/a`)));
-    const success = { kind: 'success', detail: 'Bearer [redacted]' };
+    const success = { kind: 'success', detail: 'Bearer [redacted header authorization]' };
     expect(await burst()).toMatchObject([success, success, success]);
     accepted = 'Bearer access-token-2';
     expect((await burst()).map(({ kind }) => kind)).toEqual(['unknown', 'unknown', 'unknown']);
@@ -201,6 +221,33 @@ describe('OAuth 2', () => {
     const basic = `Basic ${btoa(`my+shop:${encodeURIComponent(KEY)}`)}`;
     expect(issuer.sent('authorization')).toEqual([basic, basic]);
     expect(issuer.seen[0]?.body.toString()).toBe('grant_type=client_credentials&scope=pay');
+  });
+
+  it.each([
+    ['a reload', {}, ''],
+    [
+      'insufficient_scope in a header',
+      { 'www-authenticate': 'Bearer error="insufficient_scope"' },
+      '',
+    ],
+    ['insufficient_scope in the body', {}, '{"error":"insufficient_scope"}'],
+  ])('gets a token with a new permission after %s', async (cause, refusal, body) => {
+    const issuer = await service((_seen, response) =>
+      response.end(JSON.stringify({ access_token: `access-token-${issuer.seen.length}` })),
+    );
+    const { url } = await service(({ headers }, response) =>
+      headers.authorization?.endsWith('2')
+        ? response.end()
+        : response.writeHead(403, refusal).end(body),
+    );
+    const { call, store } = await callerWith([entryOf(url, issuer.url)], FILES);
+    expect((await call(url)).kind).toBe('unknown');
+    if (cause === 'a reload') {
+      store.reload('whenSettled');
+      expect((await call(url)).kind).toBe('unknown');
+      store.reload('now');
+    }
+    expect((await call(url)).kind).toBe('success');
   });
 
   it('sends nothing and refuses nothing without a token (CC5)', async () => {

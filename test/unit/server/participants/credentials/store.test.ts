@@ -116,3 +116,18 @@ it.each([
   expect(start).toThrow(message);
   expect(start).not.toThrow('canary');
 });
+
+it.each([
+  [
+    'a no-break space',
+    'targets:\n  - target:\u00a0https://pay\n    tokens: [shop]\n',
+    'line 2 has a no-break space',
+  ],
+  [
+    'a number',
+    'targets: [{ target: "https://pay", tokens: [shop], headers: { V: { value: 2 } } }]',
+    'V.value must be text, in quotes',
+  ],
+])('names %s as the cause', (_what, text, problem) => {
+  expect(() => storeWith(text)).toThrow(problem);
+});
