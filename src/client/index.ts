@@ -47,6 +47,7 @@ export {
   UsageError,
   XaOutcomeError,
 } from './core/errors.ts';
+export type { InexactNumbers } from './core/exact-json.ts';
 export { newGid } from './core/gid.ts';
 export type { Payload } from './core/payload.ts';
 export { type Schema, type Serialized, typed } from './core/schema.ts';

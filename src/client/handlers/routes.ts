@@ -7,6 +7,7 @@ import type { QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf } from '../branches/branch-response.ts';
 import { checkFields, checkObject, invalidOption } from '../core/arguments.ts';
 import { messageOf, UsageError } from '../core/errors.ts';
+import { guardUnsafeIntegers, type InexactNumbers, parseExactJson } from '../core/exact-json.ts';
 import {
   type SignatureOptions,
   SignatureVerifier,
@@ -28,6 +29,11 @@ export type Routes = Readonly<Record<string, Route>>;
 export interface RouteOptions {
   /** The largest payload of a branch. Default: 4 MiB, the cluster's limit for a transaction. */
   readonly bodyBytesMax?: number;
+  /**
+   * What a handler gets for a number that JavaScript would round, such as a 64-bit id. Default:
+   * `throw`, so reading that field throws, and the call is retried.
+   */
+  readonly inexactNumbers?: InexactNumbers;
   /** Receives what a branch handler threw, unless that is a FailureError or an OngoingError. */
   readonly onError?: ErrorListener;
   /** Serves only signed calls. Others get a 401, which the cluster retries. */
@@ -77,6 +83,7 @@ function isRoute(value: Partial<BranchHandler & CallbackServer> | undefined): bo
 export class Router {
   readonly routes = new Map<string, Route>();
   readonly #bodyBytesMax: number;
+  readonly #inexactNumbers: InexactNumbers;
   readonly #onError: ErrorListener | undefined;
   readonly #verifier: SignatureVerifier | undefined;
 
@@ -88,16 +95,21 @@ export class Router {
   ) {
     const known = {
       bodyBytesMax: true,
+      inexactNumbers: true,
       onError: true,
       signature: true,
       ...adapterOptions,
     } as const;
     checkFields(checkObject(options, 'options'), 'the options of the routes', known);
-    const { bodyBytesMax = BODY_BYTES_MAX, onError } = options;
+    const { bodyBytesMax = BODY_BYTES_MAX, inexactNumbers = 'throw', onError } = options;
     if (!Number.isSafeInteger(bodyBytesMax) || bodyBytesMax < 1) {
       throw invalidOption('bodyBytesMax', 'a positive integer', bodyBytesMax);
     }
     this.#bodyBytesMax = bodyBytesMax;
+    if (!['throw', 'string', 'round'].includes(inexactNumbers)) {
+      throw invalidOption('inexactNumbers', "'throw', 'string' or 'round'", inexactNumbers);
+    }
+    this.#inexactNumbers = inexactNumbers;
     this.#onError = onError;
     // `signature: undefined` is probably a missing setting, so it must not leave the routes open.
     if ('signature' in options) this.#verifier = new SignatureVerifier(options.signature);
@@ -177,9 +189,9 @@ export class Router {
     if (body.kind === 'lost') return badRequest(body.status, body.why);
     let payload: unknown;
     try {
-      if (body.kind === 'parsed') payload = body.value;
-      else payload = jsonOf(body.kind === 'text' ? body.text : UTF8.decode(body.bytes));
+      payload = this.#payloadOf(body);
     } catch (error) {
+      if (error instanceof UsageError) return badRequest(400, error.message);
       // The parser's message would quote the payload, which operators may not be allowed to see.
       return badRequest(
         400,
@@ -188,8 +200,12 @@ export class Router {
     }
     return route.serve(query, payload, this.#onError ?? log);
   }
-}
 
-function jsonOf(text: string): unknown {
-  return text === '' ? undefined : JSON.parse(text);
+  #payloadOf(body: Exclude<Body, { readonly kind: 'lost' }>): unknown {
+    const inexact = this.#inexactNumbers;
+    if (body.kind === 'parsed')
+      return inexact === 'round' ? body.value : guardUnsafeIntegers(body.value, 'the payload');
+    const text = body.kind === 'text' ? body.text : UTF8.decode(body.bytes);
+    return text === '' ? undefined : parseExactJson(text, 'the payload', inexact);
+  }
 }
