@@ -2,6 +2,7 @@ package assent
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"log/slog"
@@ -47,6 +48,10 @@ type Options struct {
 	SigningKeys Secret
 	// Targets has the credentials for those calls.
 	Targets []Target
+
+	// InjectTrace writes the traceparent and tracestate of a context's span, as OpenTelemetry's propagator does.
+	// They go with requests to the cluster and with calls to services. Default: those of [WithTrace].
+	InjectTrace func(ctx context.Context, header http.Header)
 
 	// Logger gets the errors that no caller gets. Default: [slog.Default].
 	Logger *slog.Logger

@@ -35,6 +35,9 @@ var (
 	ErrOutcomeUnknown = errors.New("assent: outcome unknown")
 	// ErrUsage says that the SDK was used incorrectly.
 	ErrUsage = errors.New("assent: incorrect use")
+	// ErrInvalidInput says that a workflow's input or gid, or a signal's data, is invalid, and that nothing was
+	// sent. It is the one error to answer with 400. It comes together with [ErrUsage].
+	ErrInvalidInput = errors.New("assent: invalid input")
 )
 
 // Fail returns a business failure, formatted as by [fmt.Errorf]. It matches [ErrFailure].
@@ -50,7 +53,13 @@ func (f *failure) Unwrap() error        { return f.error }
 // IsFailure reports whether err is a certain business failure. It differs from [errors.Is] if a failure
 // was joined with another kind of error, as by [errors.Join]. That part may have taken effect, so the
 // whole is retried. To give a failure a cause, wrap the cause: Fail("declined: %w", err).
+//
+// An error that matches [ErrOutcomeUnknown] is never one, such as that of a workflow which has failed after a
+// commit point. The caller would take it for "nothing was done", and pay in another way.
 func IsFailure(err error) bool {
+	if errors.Is(err, ErrOutcomeUnknown) {
+		return false
+	}
 	switch e := err.(type) {
 	case *failure:
 		return true
@@ -58,7 +67,7 @@ func IsFailure(err error) bool {
 		// As in fmt.Errorf("%w: %w", ErrFailure, cause).
 		isDeclared := slices.Contains(e.Unwrap(), ErrFailure)
 		isOpen := func(one error) bool {
-			return !IsFailure(one) && (!isDeclared || errors.Is(one, ErrOutcomeUnknown) || errors.Is(one, ErrOngoing))
+			return !IsFailure(one) && (!isDeclared || errors.Is(one, ErrOngoing))
 		}
 		return errors.Is(err, ErrFailure) && !slices.ContainsFunc(e.Unwrap(), isOpen)
 	case interface{ Unwrap() error }:

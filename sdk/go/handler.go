@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -43,7 +44,8 @@ var escapeWords = strings.NewReplacer("FAILURE", `\u0046AILURE`, "ONGOING", `\u0
 //
 // If In has a method Validate() error, it is called first. A payload that is invalid, or missing although In
 // cannot be nil, gets 400. That is no refusal: usually the two sides are of different versions, and the
-// cluster's retry succeeds once that is fixed.
+// cluster's retry succeeds once that is fixed. A compensation or a confirmation must succeed, so it is served
+// although Validate fails, unless its payload is {} or a field seems to be renamed.
 func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), options ...HandlerOption) http.Handler {
 	o := handlerOptions{bodyBytesMax: 4 << 20}
 	for _, option := range options {
@@ -64,13 +66,13 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 		}
 		var in In
 		if err == nil {
-			err = decodePayload(body, &in)
+			err = decodePayload(body, &in, slices.Contains(secondPhase, branch.Op))
 		}
 		if err != nil {
 			respondError(w, http.StatusBadRequest, "invalid payload: "+err.Error())
 			return
 		}
-		ctx := core.WithBranch(r.Context(), branch)
+		ctx := core.WithBranch(WithTrace(r.Context(), r.Header), branch)
 		var result []byte
 		err = within(core.ScopeFrom(ctx), func() error {
 			out, err := fn(ctx, in)
@@ -101,8 +103,11 @@ func VoidHandler[In any](fn func(ctx context.Context, in In) error, options ...H
 	return Handler(func(ctx context.Context, in In) (map[string]string, error) { return success, fn(ctx, in) }, options...)
 }
 
+// The ops that follow an action or a try, which has accepted or rejected the payload already.
+var secondPhase = []string{"compensate", "rollback", "cancel", "confirm"}
+
 // decodePayload does not quote the payload, which operators may not be allowed to see.
-func decodePayload[In any](body []byte, in *In) error {
+func decodePayload[In any](body []byte, in *In, isSecondPhase bool) error {
 	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
 	if t := reflect.TypeFor[In](); len(body) == 0 || string(body) == "null" {
 		switch t.Kind() {
@@ -117,7 +122,7 @@ func decodePayload[In any](body []byte, in *In) error {
 		}
 	} else if !utf8.Valid(body) || !json.Valid(body) {
 		return errors.New("it is not JSON in UTF-8")
-	} else if err := json.Unmarshal(body, in); err != nil {
+	} else if err := core.Unmarshal(body, in); err != nil {
 		if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
 			return fmt.Errorf("%s does not fit %v", cmp.Or(wrong.Field, "it"), wrong.Type)
 		}
@@ -125,7 +130,11 @@ func decodePayload[In any](body []byte, in *In) error {
 	}
 	for _, value := range []any{*in, in} {
 		if validator, ok := value.(interface{ Validate() error }); ok {
-			return validator.Validate()
+			err := validator.Validate()
+			if err != nil && isSecondPhase && len(body) > 0 && string(body) != "null" && !core.IsMisread(body, *in) {
+				return nil
+			}
+			return err
 		}
 	}
 	return nil

@@ -83,3 +83,28 @@ func TestANilBranchHidesTheOuterOne(t *testing.T) {
 	_, ok := assent.BranchFrom(assent.WithBranch(assent.WithBranch(t.Context(), &step), nil))
 	equal(t, ok, false)
 }
+
+func TestValidateDoesNotBlockACompensation(t *testing.T) {
+	handler := assent.VoidHandler(func(context.Context, expired) error { return nil })
+	for call, want := range map[[2]string]int{
+		{"action", `{"Cents":5}`}: 400, {"rollback", `{"Cents":5}`}: 200, {"compensate", `{"Cents":5,"Memo":""}`}: 200, {"confirm", `{"Cents":5}`}: 200,
+		{"rollback", `{}`}: 400, {"rollback", `{"Amount":5}`}: 400,
+	} {
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequest("POST", "/?gid=g&trans_type=saga&branch_id=01&op="+call[0], strings.NewReader(call[1])))
+		if w.Code != want {
+			t.Errorf("%s: got %d %s", call, w.Code, w.Body)
+		}
+	}
+}
+
+type expired struct{ Cents int }
+
+func (expired) Validate() error { return errors.New("it has expired") }
+
+func TestAHandlerKeepsTheDigitsOfAnID(t *testing.T) {
+	w := httptest.NewRecorder()
+	assent.Handler(func(_ context.Context, in any) (any, error) { return in, nil }).
+		ServeHTTP(w, httptest.NewRequest("POST", "/?gid=g&trans_type=saga&branch_id=01&op=action", strings.NewReader("[1873456789012345671]")))
+	equal(t, w.Body.String(), "[1873456789012345671]")
+}

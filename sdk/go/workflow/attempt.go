@@ -32,6 +32,7 @@ const (
 
 // An attempt runs a step once, or its compensation in code.
 type attempt struct {
+	def    *definition
 	step   *step
 	op     string
 	branch core.Branch
@@ -44,7 +45,7 @@ type attempt struct {
 	// waited is the time since the run asked for the response that has the key.
 	waited   time.Duration
 	isWaived bool
-	ownStray func() error
+	strays   *strays
 }
 
 type attemptKey struct{}
@@ -58,15 +59,20 @@ func Attempt(ctx context.Context) int {
 	return 0
 }
 
-// IdempotencyKey returns the key that a step's code must pass to the provider. It is the same in every attempt,
-// and the compensation has another. It panics in a step without [Idempotency], where an empty key would let
-// the provider charge twice.
+// IdempotencyKey returns the key that the code of a step, a compensation or a cleanup passes to a provider. It is
+// the same in every attempt, and the compensation has another. With [Idempotency] it is the cluster's. Otherwise it
+// is 32 hex digits that follow from the workflow's name, its gid and the step, so it is no secret.
+//
+// It panics with any other context, where an empty key would let the provider charge twice.
 func IdempotencyKey(ctx context.Context) string {
 	a, ok := ctx.Value(attemptKey{}).(*attempt)
-	if !ok || a.key == nil {
-		panic("workflow.IdempotencyKey needs the context of a step with the option Idempotency")
+	if !ok {
+		panic("IdempotencyKey needs the context that the code of a step or a compensation gets")
 	}
-	return a.key.Key
+	if a.key != nil {
+		return a.key.Key
+	}
+	return stepKey(a.def.name, a.branch.GID, a.branch.BranchID, a.op)
 }
 
 type outcome struct {
@@ -119,7 +125,9 @@ func (a *attempt) run(ctx context.Context, conn core.Conn) *event {
 	select {
 	case own := <-ended:
 		// Code that takes its context's error for a refusal may have taken effect.
-		if own.Verdict == core.Success || time.Since(started) < timeout {
+		if own.Verdict != core.Success && context.Cause(ctx) == errLeaseEnded {
+			end.Detail = "was cancelled, because " + errLeaseEnded.Error()
+		} else if own.Verdict == core.Success || time.Since(started) < timeout {
 			end = own
 		}
 	case <-timer.C:
@@ -161,9 +169,11 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	w := a.step.work
 	source := w.source
 	var end *outcome
+	endWatch := a.strays.watch()
 	defer func() {
 		if end == nil {
 			err := panicError(recover())
+			err = cmp.Or(endWatch(), err)
 			end = &outcome{Response: core.Response{Detail: errorDetail(err), ErrorKind: errorKind(err)}, trace: traceOf(err, nil)}
 		}
 		ended <- *end
@@ -177,8 +187,8 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 		source = w.compensate.source
 		err = w.compensate.run(ctx, a.result)
 	}
-	// A replay skips code that has a result, and would go on without the step that it has tried to take.
-	if stray := a.ownStray(); stray != nil {
+	// A replay skips code that has a result, and would go on without what the SDK has kept it from doing.
+	if stray := endWatch(); stray != nil {
 		err = stray
 	}
 	err = checkedError(err)

@@ -56,6 +56,27 @@ func appendCanonical(out []byte, value any) []byte {
 	}
 }
 
+// isAsRecorded reports whether the cluster keeps this canonical text of a signal as it is. It rewrites numbers as
+// JavaScript writes them, and may order keys that are array indexes as text.
+func isAsRecorded(text string) bool {
+	tokens := json.NewDecoder(strings.NewReader(text))
+	tokens.UseNumber()
+	for token, err := tokens.Token(); err == nil; token, err = tokens.Token() {
+		switch token := token.(type) {
+		case json.Number:
+			double, _ := token.Float64()
+			if written, _ := marshal(double); written != token.String() || written == "-0" {
+				return false
+			}
+		case string:
+			if indexOf(token) != math.MaxUint32 && strings.HasPrefix(text[tokens.InputOffset():], ":") {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // appendString differs from encoding/json, which also escapes U+2028 and U+2029.
 func appendString(out []byte, text string) []byte {
 	out = append(out, '"')

@@ -19,6 +19,9 @@ const (
 // compare also notes a compensation that a deploy has added.
 func (e *execution) compare(s *step, recorded *row) error {
 	isAdded := s.op == opAction && s.begin.Compensation != nil && recorded.lacksCompensation()
+	if e.def.isSafe {
+		s.keepKind(recorded)
+	}
 	err := e.changeOf(s, recorded, isAdded)
 	if !isAdded {
 		return err
@@ -32,6 +35,22 @@ func (e *execution) compare(s *step, recorded *row) error {
 	}
 	e.additions = append(e.additions, &event{Type: "compensation", Name: s.name, Compensation: s.begin.Compensation})
 	return nil
+}
+
+// keepKind makes code that has gained or lost its provider rules what it was when it began, and so keeps its key.
+func (s *step) keepKind(recorded *row) {
+	wasKind, wasKeyed, _ := splitFingerprint(recorded.Data)
+	kind, isKeyed, _ := splitFingerprint(s.begin.Fingerprint)
+	if kind != "code" || wasKind != kind || wasKeyed == isKeyed {
+		return
+	}
+	s.begin.Fingerprint, s.begin.Idempotency = recorded.Data, nil
+	if wasKeyed {
+		s.begin.Idempotency = &idempotency{}
+	}
+	if s.work.compensate != nil {
+		s.begin.Compensation.Idempotency = s.begin.Idempotency
+	}
 }
 
 // changeOf ignores the content in a rollback, which runs nothing again. But an added compensation is made

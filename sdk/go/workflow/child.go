@@ -40,7 +40,9 @@ func ChildAsync[In, Out any](flow *Flow, name string, child *Workflow[In, Out], 
 		if err = cmp.Or(child.def.err, err, problem); err != nil {
 			return nil, err
 		}
-		return childStep(child.def, text, s, decoderOf[Out]()), nil
+		taken := childStep(child.def, text, s, decoderOf[Out]())
+		taken.hasOwnResult = child.def.run != nil && s.callback == ""
+		return taken, nil
 	})
 }
 
@@ -114,6 +116,7 @@ func FanOut[In, Out any](flow *Flow, name string, child *Workflow[In, Out], item
 	for at, part := range slicesOf(child.def.name, texts, concurrency) {
 		sliceName := fmt.Sprintf("%s:%d", name, at)
 		s := e.sliceStep(part, decoderOf[[]Out]())
+		s.hasOwnResult = true
 		if recorded := e.recordedStep(sliceName); recorded == nil && changed != "" {
 			stop(&ending{err: e.nondeterminism("step %s is on record with other items, so %s could repeat or miss some. ChangedSteps does not cover a fan-out until all its slices have started. Deploy the earlier code", changed, sliceName)})
 		} else if recorded != nil && !strings.HasPrefix(recorded.Data, s.begin.Fingerprint) {

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"reflect"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"assent.example/assent"
@@ -33,6 +36,11 @@ type definition struct {
 	gidRetention  time.Duration
 	header        map[string]string
 	changedSteps  []string
+	// isSafe says that package durable has defined it.
+	isSafe bool
+	// logger is that of the last worker with this workflow, and warned has the kinds of warnings that it has got.
+	logger atomic.Pointer[slog.Logger]
+	warned sync.Map
 	// err is reported by the first use, so that a workflow can be a package's variable.
 	err error
 }
@@ -51,6 +59,11 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 	w.def.source = run
 	w.def.run = func(flow *Flow, text string) *ending {
 		input, err := decode[In](text)
+		var isAccepted, isRollingBack bool
+		flow.e.co.inside(func() { isAccepted, isRollingBack = len(flow.e.journal.steps) > 0, flow.e.journal.isRollingBack })
+		if err = excuse(err, isAccepted, isRollingBack); err == nil && !isVoid[In]() {
+			err = w.def.checkFields("it", text, input, flow.e.isCheck)
+		}
 		if err != nil {
 			return &ending{err: usagef("the input of workflow %s is invalid: %v", name, err)}
 		}
@@ -63,7 +76,10 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 		if err != nil {
 			return endingBy(err)
 		}
-		if text, err = encode(result); err != nil {
+		if text, err = encode(result); err == nil {
+			err = w.def.checkOpaque(result)
+		}
+		if err != nil {
 			return &ending{err: usagef("the result of workflow %s is not JSON: %v", name, err)}
 		}
 		return &ending{last: &event{Type: "complete", Result: text}}
@@ -97,28 +113,33 @@ func Declare[In, Out any](name string, options ...Option) *Workflow[In, Out] {
 	if err != nil {
 		err = usagef("workflow %s: %v", name, err)
 	}
-	return &Workflow[In, Out]{&definition{
+	def := &definition{
 		name:          name,
-		encodeInput:   func(input any) (string, error) { return encodeInput[In](name, input) },
+		isSafe:        s.isSafe,
 		timeout:       s.timeout,
 		retryInterval: s.retryInterval,
 		gidRetention:  s.gidRetention,
 		header:        s.header,
 		changedSteps:  s.changedSteps,
 		err:           cmp.Or(checkName(name, "the name of a workflow"), err),
-	}}
+	}
+	def.encodeInput = func(input any) (string, error) { return encodeInput[In](def, input) }
+	return &Workflow[In, Out]{def}
 }
 
-func encodeInput[In any](name string, input any) (string, error) {
+func encodeInput[In any](def *definition, input any) (string, error) {
 	if _, ok := input.(In); !ok && input != nil {
-		return "", usagef("the input of workflow %s is a %v, and not a %T", name, reflect.TypeFor[In](), input)
+		return "", usagef("the input of workflow %s is a %v, and not a %T", def.name, reflect.TypeFor[In](), input)
 	}
 	text, err := encodeCanonical(input)
 	if err == nil {
+		if err := def.checkOpaque(input); err != nil {
+			return "", usagef("the input of workflow %s: %v", def.name, err)
+		}
 		_, err = decode[In](text)
 	}
 	if err != nil {
-		return "", usagef("the input of workflow %s is invalid: %v", name, err)
+		return "", invalidf("the input of workflow %s is invalid: %v", def.name, err)
 	}
 	return text, nil
 }
@@ -132,6 +153,9 @@ func (w *Workflow[In, Out]) definition() *definition { return w.def }
 // starting it again with the same input returns the same workflow, until its retention is over. With another
 // input the error matches [assent.ErrGIDTaken]. An empty gid stands for a new one, which is safe to retry
 // only with the handle's GID. So the handle is also returned with an [assent.ErrOutcomeUnknown].
+//
+// The error of an invalid input or gid matches [assent.ErrInvalidInput]. A worker that is shutting down still
+// starts the workflow, and the cluster calls another one to run it.
 //
 // Options: [Labels], and [Callback] unless the host is a worker that has this workflow.
 func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...Option) (*Handle[Out], error) {

@@ -18,7 +18,7 @@
 // # Errors
 //
 // An error that matches [assent.ErrFailure] rolls the workflow back. That includes every error that
-// a step or a wait returns. Any other error, a panic, and a misuse of this package stop the workflow
+// a step or a wait returns, also when it is wrapped with %w, but not with %v. Any other error, a panic, and a misuse of this package stop the workflow
 // where it is. The worker logs the cause, "assent stuck" shows it, and the workflow goes on when a
 // fix is deployed.
 //

@@ -72,7 +72,7 @@ const (
 )
 
 // A FailedError is the end of a workflow that has failed. It matches [assent.ErrFailure]. If steps
-// stand or are in doubt, it also matches [assent.ErrOutcomeUnknown].
+// stand or are in doubt, it also matches [assent.ErrOutcomeUnknown], and is no refusal by [assent.IsFailure].
 type FailedError struct {
 	GID  string
 	Kind FailureKind
@@ -180,6 +180,12 @@ func checkedError(err error) error {
 		return usagef("a nil %T is no nil error. Declare the result or the variable as error", err)
 	}
 	return err
+}
+
+var errInvalidInput = errors.Join(assent.ErrInvalidInput, assent.ErrUsage)
+
+func invalidf(format string, args ...any) error {
+	return &classified{errInvalidInput, fmt.Sprintf(format, args...)}
 }
 
 func usagef(format string, args ...any) error {

@@ -11,9 +11,9 @@ package workflow
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -62,8 +62,13 @@ type execution struct {
 	// stray is the first use of the flow by another goroutine.
 	stray   atomic.Pointer[error]
 	onStray func(error)
-	// strays has the last such use by the id of each goroutine.
-	strays sync.Map
+	strays  strays
+
+	logger *slog.Logger
+	// isSilent says that an earlier run has been where the function is, or that it is being unwound.
+	isSilent atomic.Bool
+	// isCheck says that this is the execution of Replay.
+	isCheck bool
 }
 
 // An ending has one of its three fields.
@@ -81,8 +86,10 @@ type ending struct {
 func (e *ending) hasReturned() bool { return e != nil && e.last != nil }
 func (e *ending) isBroken() bool    { return e != nil && e.err != nil }
 
+// endingBy does not ask assent.IsFailure. The function does no I/O, so whatever it has wrapped around a failure
+// hides no effect, and the cluster knows which steps stand.
 func endingBy(err error) *ending {
-	if assent.IsFailure(err) && !errors.Is(err, assent.ErrUsage) {
+	if errors.Is(err, assent.ErrFailure) && !errors.Is(err, assent.ErrUsage) {
 		return &ending{reason: rollbackReason(err)}
 	}
 	return &ending{err: err}
@@ -98,12 +105,14 @@ func newExecution(def *definition, gid string, j *journal, onStray func(error)) 
 		patches: map[string]bool{},
 		queues:  map[string]*step{},
 		onStray: onStray,
+		logger:  slog.New(slog.DiscardHandler),
 	}
 }
 
 // start runs the function until it first blocks.
 func (e *execution) start(input string) {
 	e.input = input
+	e.isSilent.Store(len(e.journal.steps) > 0 || e.journal.isRollingBack)
 	e.co = newCoroutine(func() {
 		var end *ending
 		defer func() {
@@ -124,6 +133,7 @@ func (e *execution) start(input string) {
 
 // close returns the results that the function has not got.
 func (e *execution) close() []*event {
+	e.isSilent.Store(true)
 	if e.co != nil {
 		e.co.close()
 	}
@@ -153,16 +163,6 @@ func (e *execution) checkStray() {
 	if err := e.stray.Load(); err != nil {
 		e.ending = &ending{err: *err}
 	}
-}
-
-// ownStray returns the error that the calling goroutine has got for using the flow, or nil.
-func (e *execution) ownStray() error {
-	if e.stray.Load() == nil {
-		return nil
-	}
-	value, _ := e.strays.Load(goroutineID())
-	err, _ := value.(error)
-	return err
 }
 
 // checkUnwinding stops a function whose deferred calls would take a panic for a success, or ContinueAsNew for a
@@ -197,11 +197,13 @@ func (e *execution) take(s *step) bool {
 	var err error
 	switch {
 	case e.byName[strings.ToLower(s.name)] != nil:
-		err = usagef("step %s: another step has this name. In a loop, add an index or an id", s.name)
+		err = usagef("step %s: another step has this name. In a loop, make it of the item's id with StepName. An index is safe only for a slice in a fixed order, and never for a map", s.name)
 	case e.skipped > 0 && len(e.steps) > len(e.journal.steps)+2*skippedMax:
 		err = usagef("the function takes too many new steps")
 	case recorded != nil:
 		err = e.compare(s, recorded)
+	case !e.journal.isRollingBack && !slices.Contains(e.journal.cleanups, s.name):
+		err = e.def.checkNew(s)
 	}
 	if err != nil {
 		e.end(&ending{err: err})
@@ -313,6 +315,7 @@ func (e *execution) deliver(result *row, own *event) {
 	}
 	s.isDelivered = true
 	e.clock.noteDelivered(result, own)
+	e.isSilent.Store(result.isPassed || e.journal.isRollingBack)
 	recorded := e.journal.recorded[s.name]
 	if result.Status == statusSucceed && s.hasEffect() && recorded != nil && !recorded.Committed && !recorded.isMarker() {
 		e.succeeded = append(e.succeeded, s.name)
@@ -383,7 +386,7 @@ func (e *execution) openSteps() []*step {
 // unhandled returns the error of a step that the function has not looked at.
 func (e *execution) unhandled() error {
 	for _, s := range e.steps {
-		if s.hasEffect() && s.promise.err != nil && !s.promise.isRead {
+		if s.hasEffect() && s.promise.err != nil && !s.promise.isCovered && !s.promise.isRead {
 			return s.promise.err
 		}
 	}
@@ -409,5 +412,6 @@ func (e *execution) conclusion() *ending {
 	if err := e.checkUnreadSignals(); err != nil && e.ending.last.Type == "continue" {
 		return &ending{err: err}
 	}
+	e.ending.last.Unread = e.unreadWaits()
 	return e.ending
 }

@@ -22,7 +22,7 @@ func (f *Flow) checkGoroutine(what string) error {
 		return nil
 	}
 	err := usagef("%s: the flow is used outside the goroutine of the workflow's function, as in the code of a step. For concurrency, use futures and Select", what)
-	f.e.strays.Store(goroutineID(), err)
+	f.e.strays.note(err)
 	if f.e.stray.CompareAndSwap(nil, &err) {
 		f.e.onStray(err)
 	}
@@ -63,7 +63,7 @@ func begin[T any](f *Flow, name string, build func() (*step, error)) *Future[T] 
 // Step runs code, and records its result as JSON. An error that matches [assent.ErrFailure] refuses the
 // step, which then returns a [*RefusedError]. After any other error or a panic, the code is retried.
 //
-// The code may run more than once, so it needs a barrier or an [Idempotency] key. Its context has the
+// The code may run more than once, so it needs a barrier or its [IdempotencyKey]. Its context has the
 // step's [assent.Branch], and is cancelled at the [Timeout], by a rollback, and when the lease is lost.
 //
 // Options: [Compensation], [Compensate], [CompensateResult], [Idempotency], [Retry], [Optional], [Service],
@@ -74,7 +74,7 @@ func Step[T any](flow *Flow, name string, code func(context.Context) (T, error),
 
 // StepAsync starts a [Step], and does not wait for it.
 func StepAsync[T any](flow *Flow, name string, code func(context.Context) (T, error), options ...Option) *Future[T] {
-	return begin[T](flow, name, func() (*step, error) { return codeStep(name, code, code, options) })
+	return begin[T](flow, name, func() (*step, error) { return codeStep(flow.e.def, name, code, code, options) })
 }
 
 // Step is [Step] for code without a result.
@@ -83,7 +83,7 @@ func (f *Flow) Step(name string, code func(context.Context) error, options ...Op
 		if code == nil {
 			return nil, errNoCode
 		}
-		return codeStep(name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, options)
+		return codeStep(f.e.def, name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, options)
 	}).Get()
 	return err
 }

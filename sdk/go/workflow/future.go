@@ -14,6 +14,8 @@ type promise struct {
 	// isSeen says that the function knows that it is settled, and isRead that it has got the error.
 	isSeen bool
 	isRead bool
+	// isCovered says that All has returned an error, which stands for this one's too.
+	isCovered bool
 	// hasLost says that a Select has returned another future.
 	hasLost bool
 }
@@ -109,7 +111,8 @@ func AsCompleted[T any](flow *Flow, futures ...*Future[T]) iter.Seq2[int, *Futur
 	}
 }
 
-// All returns the results in the order of the futures, or the first error as soon as there is one.
+// All returns the results in the order of the futures, or the first error as soon as there is one. That
+// error stands for all the futures: the others go on, and if they fail too, nothing is rolled back for it.
 func All[T any](flow *Flow, futures ...*Future[T]) ([]T, error) {
 	if err := flow.checkGoroutine("All"); err != nil {
 		return nil, err
@@ -118,6 +121,13 @@ func All[T any](flow *Flow, futures ...*Future[T]) ([]T, error) {
 	for i, future := range AsCompleted(flow, futures...) {
 		var err error
 		if values[i], err = future.Get(); err != nil {
+			flow.e.co.inside(func() {
+				for _, other := range futures {
+					if _, p := other.state(); p != nil {
+						p.isCovered = true
+					}
+				}
+			})
 			return nil, err
 		}
 	}

@@ -10,6 +10,8 @@ type journal struct {
 	results  map[string]*row
 	// resultOrder is the order in which the function gets the results.
 	resultOrder []*row
+	// passed counts those of them that a step follows.
+	passed int
 	// undelivered has the recorded results that the function has not got yet.
 	undelivered []*row
 	signals     map[string]string
@@ -58,6 +60,9 @@ func (j *journal) merge(v *view) {
 		default:
 			j.recorded[r.Name] = r
 			j.steps = append(j.steps, r)
+			for ; j.passed < len(j.resultOrder); j.passed++ {
+				j.resultOrder[j.passed].isPassed = true
+			}
 		}
 	}
 }

@@ -6,12 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/big"
 	"reflect"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"assent.example/assent/internal/core"
 	"assent.example/assent/internal/targets"
 )
 
@@ -22,7 +21,8 @@ type Void struct{}
 func (*Void) UnmarshalJSON([]byte) error { return nil }
 
 // A Validator checks a decoded value. If the type of an input, a signal or a result implements it, an
-// invalid input or signal is rejected, and an invalid result stops the workflow.
+// invalid input or signal is rejected, and an invalid result stops the workflow. A value that the
+// workflow has gone on with stays valid, also if it has a date that has passed since.
 type Validator interface {
 	Validate() error
 }
@@ -64,7 +64,7 @@ func decode[T any](text string) (value T, err error) {
 		}
 		return value, errors.New("it is empty")
 	}
-	if err := json.Unmarshal([]byte(text), &value); err != nil {
+	if err := core.Unmarshal([]byte(text), &value); err != nil {
 		return value, err
 	}
 	validator, ok := any(value).(Validator)
@@ -72,9 +72,11 @@ func decode[T any](text string) (value T, err error) {
 		validator, ok = any(&value).(Validator)
 	}
 	if ok {
-		err = validator.Validate()
+		if err := validator.Validate(); err != nil {
+			return value, &invalidValue{err, []byte(text), value}
+		}
 	}
-	return value, err
+	return value, nil
 }
 
 func canBeNull(t reflect.Type) bool {
@@ -120,14 +122,7 @@ func checkDoubles(text string) error {
 	tokens := json.NewDecoder(strings.NewReader(text))
 	tokens.UseNumber()
 	for token, err := tokens.Token(); err == nil; token, err = tokens.Token() {
-		number, ok := token.(json.Number)
-		if !ok {
-			continue
-		}
-		double, _ := number.Float64()
-		given, isGiven := new(big.Rat).SetString(number.String())
-		kept, isKept := new(big.Rat).SetString(strconv.FormatFloat(double, 'g', -1, 64))
-		if !isGiven || !isKept || given.Cmp(kept) != 0 {
+		if number, ok := token.(json.Number); ok && !core.FitsDouble(number) {
 			return errors.New(`it has a number that the cluster would round to a float64. Send it as a string, as with the tag json:",string"`)
 		}
 	}

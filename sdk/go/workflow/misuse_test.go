@@ -57,9 +57,9 @@ func TestMisuseStopsTheWorkflowWithoutAnEffect(t *testing.T) {
 		"a compensation for another type": {func(p *program, f flow) error {
 			return f.Step("x", p.note("x"), workflow.CompensateResult(func(context.Context, *int) error { return nil }))
 		}, "takes a pointer to a int"},
-		"a key in a step without Idempotency": {func(p *program, f flow) error {
-			return f.Step("x", func(ctx context.Context) error { return p.note(workflow.IdempotencyKey(ctx))(ctx) })
-		}, "needs the context of a step with the option Idempotency"},
+		"a key of another context": {func(p *program, f flow) error {
+			return f.Step("x", func(ctx context.Context) error { return p.note(workflow.IdempotencyKey(context.Background()))(ctx) })
+		}, "needs the context that the code of a step"},
 		"a commit before a step was awaited": {func(p *program, f flow) error {
 			workflow.StepAsync(f, "x", func(ctx context.Context) (void, error) { return void{}, p.note("x")(ctx) })
 			return f.Commit()

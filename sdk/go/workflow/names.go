@@ -59,9 +59,15 @@ func checkName(name, what string) error {
 func checkGID(gid string) error {
 	// The cluster strips these characters, so the workflow would not be found again.
 	if gid == "" || strings.ContainsAny(gid, "\n\r;") || strings.ToValidUTF8(gid, "") != gid {
-		return usagef("a gid must be UTF-8 text without line breaks or semicolons, but is %q", truncate(gid, 200))
+		return invalidf("a gid must be UTF-8 text without line breaks or semicolons, but is %q", truncate(gid, 200))
 	}
 	return nil
+}
+
+// stepKey is the idempotency key of code for which the cluster makes none.
+func stepKey(workflow, gid, branchID, op string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "assent-step-key\n%s\n%s\n%s\n%s", workflow, gid, branchID, op))
+	return fmt.Sprintf("%x", sum[:hashBytes])
 }
 
 const (

@@ -42,6 +42,7 @@ type settings struct {
 	retryInterval time.Duration
 	gidRetention  time.Duration
 	changedSteps  []string
+	isSafe        bool
 	header        map[string]string
 
 	retry        Retry
@@ -129,7 +130,7 @@ func RetryInterval(d time.Duration) Option {
 }
 
 // ChangedSteps lists the steps that a deploy has changed, removed or inserted on purpose. They do not stop
-// older workflows.
+// older workflows. Their results must still fit their types.
 func ChangedSteps(names ...string) Option {
 	return option{"ChangedSteps", forDefine, func(s *settings) error {
 		s.changedSteps = append(s.changedSteps, names...)
@@ -208,6 +209,9 @@ func (c Compensation) apply(s *settings) error {
 
 // Compensate undoes a step in code. It is retried until it succeeds. It also runs for a step that was
 // refused or never began, so it needs a barrier, unless the step has an [Idempotency] key.
+//
+// It may run after the function has returned, when named results are overwritten and deferred calls have run.
+// So take the step's result from [CompensateResult].
 func Compensate(code func(context.Context) error) Option {
 	return compensateOption(compensationOf(code), code != nil)
 }
@@ -220,8 +224,12 @@ func CompensateResult[T any](code func(ctx context.Context, result *T) error) Op
 			return code(ctx, nil)
 		}
 		result, err := decode[T](*data)
-		if err != nil {
+		if err = excuse(err, true, true); err != nil {
 			return usagef("the step's result does not fit its type: %v", err)
+		}
+		a := ctx.Value(attemptKey{}).(*attempt)
+		if err := a.def.checkResultFields(a.step.name, *data, result, false); err != nil {
+			return err
 		}
 		return code(ctx, &result)
 	}

@@ -32,7 +32,7 @@ type ReplayReport struct {
 type Finding struct {
 	GID      string
 	Workflow string
-	// Err says why it would stop or be rolled back. It is nil if it would go on.
+	// Err says why it would stop, be rolled back, or lose a field of its input or of a result. It is nil if it would go on.
 	Err error
 	// NewSteps has what it would take at its next wake-up, without a signal or the end of a timer.
 	NewSteps []string
@@ -104,6 +104,7 @@ func findingOf(def *definition, gid string, v *view) Finding {
 	// What follows a signal that has not been taken yet is progress, not a change.
 	j.pendingSignals = nil
 	e := newExecution(def, gid, j, func(error) {})
+	e.isCheck = true
 	defer e.close()
 	e.start(v.History.Input)
 	b := newBatch(eventsMax)

@@ -30,8 +30,11 @@ func bounded(data string) string {
 	return data
 }
 
-func recordOfValue(value any) string {
+func recordOfValue(def *definition, value any) string {
 	data, err := encode(value)
+	if err == nil {
+		err = def.checkOpaque(value)
+	}
 	if err != nil {
 		return unrecorded(err.Error())
 	}
@@ -87,22 +90,24 @@ func (e *execution) valueOf(s *step, result *row) (value any, end *ending, failu
 	if s.op == opWait {
 		data = e.journal.signals[s.name]
 	}
-	var problem error
-	if why, ok := strings.CutPrefix(data, unrecordedPrefix); ok {
-		problem = fmt.Errorf("could not be recorded: %s", why)
-	} else if s.decode != nil {
-		if value, problem = s.decode(data); problem != nil {
-			problem = fmt.Errorf("does not fit its type: %w", problem)
+	const succeeded = "step %s has succeeded and is not repeated, but its result "
+	isWaived := e.def.isWaived(s.name)
+	if why, ok := strings.CutPrefix(data, unrecordedPrefix); ok && !isWaived {
+		return nil, &ending{err: usagef(succeeded+"could not be recorded: %s. List the step in ChangedSteps to go on with the zero value, or cancel the workflow", s.name, why)}, nil
+	} else if ok || s.decode == nil {
+		return nil, nil, nil
+	}
+	value, problem := s.decode(data)
+	// A wait has a result only once its signal was valid. An earlier SDK went past any result of a listed step.
+	if problem = excuse(problem, s.op == opWait || (result.isPassed && !isWaived), e.journal.isRollingBack); problem != nil {
+		return nil, &ending{err: usagef(succeeded+"does not fit its type: %v. Fix the type or its Validate, or cancel the workflow", s.name, problem)}, nil
+	}
+	if s.hasOwnResult {
+		if err := e.def.checkResultFields(s.name, data, value, e.isCheck); err != nil {
+			return nil, &ending{err: err}, nil
 		}
 	}
-	switch {
-	case problem == nil:
-		return value, nil, nil
-	case e.def.isWaived(s.name):
-		return nil, nil, nil
-	default:
-		return nil, &ending{err: usagef("step %s has succeeded and is not repeated, but its result %v. Fix the type, list the step in ChangedSteps to go on with the zero value, or cancel the workflow", s.name, problem)}, nil
-	}
+	return value, nil, nil
 }
 
 func failureOf(s *step, data string) (end *ending, failure error) {

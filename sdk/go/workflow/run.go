@@ -40,8 +40,9 @@ type run struct {
 	ctx  context.Context
 	halt context.CancelFunc
 	// done is closed at the end. After that, others may read view.
-	done  chan struct{}
-	inbox inbox
+	done   chan struct{}
+	inbox  inbox
+	leased leaseWatch
 
 	execution *execution
 	view      *view
@@ -93,7 +94,7 @@ func (i *inbox) drain() {
 	}
 }
 
-func newRun(w wire, def *definition, gid string) *run {
+func newRun(ctx context.Context, w wire, def *definition, gid string) *run {
 	r := &run{
 		wire: w, def: def, gid: gid, id: w.NewID(),
 		done:       make(chan struct{}),
@@ -101,17 +102,19 @@ func newRun(w wire, def *definition, gid string) *run {
 		running:    map[string]runningAttempt{},
 		eventLimit: eventsMax,
 	}
-	r.ctx, r.halt = context.WithCancel(context.Background())
+	r.ctx, r.halt = context.WithCancel(runContext(ctx, w, def))
 	r.execution = r.newExecution()
 	return r
 }
 
 func (r *run) newExecution() *execution {
-	return newExecution(r.def, r.gid, newJournal(), func(err error) {
+	e := newExecution(r.def, r.gid, newJournal(), func(err error) {
 		// The run may have ended, and then nothing else reports it.
 		r.wire.Logger().Error("workflow is misused", "gid", r.gid, "workflow", r.def.name, "error", err)
 		r.inbox.post(func() {})
 	})
+	e.logger = r.wire.Logger()
+	return e
 }
 
 // refresh says that the cluster has something new for the run.
@@ -165,6 +168,7 @@ func (r *run) drive() {
 // finish cancels the attempts, and ends the function's goroutine.
 func (r *run) finish() {
 	r.halt()
+	r.leased.stop()
 	r.execution.close()
 	close(r.done)
 }
@@ -296,7 +300,7 @@ func (r *run) compensate(due *openStep) {
 func (r *run) start(a *attempt, open *openStep) {
 	name := a.step.name
 	a.number, a.key, a.waited, a.isWaived = open.Attempts+1, open.Key, r.sinceSent(), r.def.isWaived(name)
-	a.ownStray = r.execution.ownStray
+	a.def, a.strays = r.def, &r.execution.strays
 	a.branch = core.Branch{GID: r.gid, TransType: "workflow", BranchID: cmp.Or(open.BranchID, name), Op: a.op}
 	a.hints = open.BarrierHints
 	a.branch = core.WithHints(a.branch, func(name string) string { return a.hints[name] })
@@ -304,7 +308,12 @@ func (r *run) start(a *attempt, open *openStep) {
 	if a.step.op == opCleanup {
 		a.branch.Op = opAction
 	}
-	ctx, cancel := context.WithCancelCause(r.ctx)
+	// A call has left already, and nobody repeats a pivot that has neither a key nor a barrier.
+	parent := r.leased.ctx
+	if a.step.work.call != nil || (a.step.isPivot() && a.key == nil && !a.step.begin.Barrier) {
+		parent = r.ctx
+	}
+	ctx, cancel := context.WithCancelCause(parent)
 	r.running[name] = runningAttempt{cancel, a.op == opAction && a.step.work.call == nil && a.key == nil && !a.step.isPivot()}
 	go func() {
 		defer cancel(nil)
@@ -325,6 +334,7 @@ func (r *run) take(v *view) {
 	if v.Run == nil {
 		return
 	}
+	r.leased.renew(r.ctx, r.lease()-r.sinceSent())
 	r.open = make(map[string]openStep, len(v.Run.Open))
 	for _, open := range v.Run.Open {
 		r.open[open.Name] = open

@@ -201,10 +201,10 @@ func (e *execution) holdsBack(wait *step) bool {
 }
 
 // offerSignal takes a signal that the cluster has accepted from this process. False: only the cluster can
-// tell its place among the other signals and the timers.
+// tell its place among the other signals and the timers, or its text.
 func (e *execution) offerSignal(name, data string) bool {
 	timers := slices.DeleteFunc(e.openSteps(), func(s *step) bool { return s.work != nil })
-	if len(timers) != 1 || timers[0].name != name {
+	if len(timers) != 1 || timers[0].name != name || !isAsRecorded(data) {
 		return false
 	}
 	e.journal.addSignal(name, data)
@@ -220,9 +220,20 @@ func (e *execution) checkUnreadSignals() error {
 	return nil
 }
 
+// unreadWaits returns the waits that have taken a signal which the function has not looked at.
+func (e *execution) unreadWaits() (names []string) {
+	for _, s := range e.steps {
+		if result := e.journal.results[s.name]; s.op == opWait && result != nil && result.Status == statusSucceed && !s.promise.isSeen {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
+
 // Send returns when the signal is durable. It is safe to repeat, for a repeatable signal with a [SignalID].
 // The error matches [assent.ErrRefused] if the signal comes too late, or after one with other data.
-// Its numbers must fit a float64, so tag an id that can exceed 2⁵³ with json:",string".
+// Its numbers must fit a float64, so tag an id that can exceed 2⁵³ with json:",string". They arrive in their
+// shortest form, so send an amount as a string if 10.50 must not become 10.5.
 func (s Signal[T]) Send(ctx context.Context, to Receiver, data T, options ...Option) error {
 	h := to.receiver()
 	given, err := settingsOf(forSend, options)
@@ -234,7 +245,12 @@ func (s Signal[T]) Send(ctx context.Context, to Receiver, data T, options ...Opt
 	if given.signalID != "" && !s.isRepeatable {
 		err = errors.New("it arrives only once, so it takes no SignalID")
 	}
-	if err = cmp.Or(checkName(s.name, "its name"), err, problem); err != nil {
+	if err = cmp.Or(checkName(s.name, "its name"), err); err == nil && problem != nil {
+		return invalidf("signal %s: %v", s.name, problem)
+	} else if err == nil {
+		err = h.def.checkOpaque(data)
+	}
+	if err != nil {
 		return usagef("signal %s: %v", truncate(s.name, 100), err)
 	}
 	r := signalRequest{GID: h.gid, Workflow: h.def.name, Name: s.name, Data: text}

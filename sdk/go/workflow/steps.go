@@ -40,6 +40,12 @@ type step struct {
 	isOptional bool
 	// slot counts the waits for a repeatable signal from 1.
 	slot int
+	// values has its payloads and a zero result, which JSON must keep.
+	values []any
+	// hasOwnResult says that this program writes the result, from the type that it is read into.
+	hasOwnResult bool
+	// warning is logged when it begins.
+	warning string
 
 	promise     *promise
 	isBegun     bool
@@ -83,7 +89,7 @@ func (s *settings) checkStep() error {
 	return nil
 }
 
-func codeStep[T any](name string, code func(context.Context) (T, error), source any, options []Option) (*step, error) {
+func codeStep[T any](def *definition, name string, code func(context.Context) (T, error), source any, options []Option) (*step, error) {
 	if code == nil {
 		return nil, errNoCode
 	}
@@ -112,10 +118,15 @@ func codeStep[T any](name string, code func(context.Context) (T, error), source 
 		if err != nil {
 			return "", err
 		}
-		return recordOfValue(value), nil
+		return recordOfValue(def, value), nil
+	}
+	var warning string
+	if s.compensation != nil && s.compensation.Payload == nil {
+		warning = "is code, and its Compensation has no Payload, so the service gets {}"
 	}
 	return &step{
 		op: opAction, begin: begin, decode: decoderOf[T](), isOptional: s.isOptional,
+		values: []any{*new(T), s.compensation.payload()}, hasOwnResult: true, warning: warning,
 		work: &work{code: run, source: source, compensate: s.compensate, retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
 	}, s.markEffect(begin, "")
 }
@@ -164,7 +175,7 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 	call := &core.Call{Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage}
 	keepsBody := hasResult || (s.compensation != nil && len(s.compensation.Inputs) > 0)
 	return &step{
-		op: opAction, begin: begin, decode: bodyDecoderOf[T](), isOptional: s.isOptional,
+		op: opAction, begin: begin, decode: bodyDecoderOf[T](), isOptional: s.isOptional, values: []any{payload, s.compensation.payload()},
 		work: &work{call: call, keepsBody: keepsBody, retry: s.retry, timeout: s.timeout},
 	}, s.markEffect(begin, body)
 }
@@ -217,6 +228,13 @@ func encodingOf(isForm bool) string {
 	return ""
 }
 
+func (c *Compensation) payload() any {
+	if c == nil {
+		return nil
+	}
+	return c.Payload
+}
+
 // request returns nil for a nil compensation. keyed is the action, if that has an idempotency key.
 func (c *Compensation) request(stepBody string, keyed *request) (*request, error) {
 	if c == nil {
@@ -255,7 +273,7 @@ func codeCleanup(code func(context.Context) error) (*step, error) {
 
 func callCleanup(target string, payload any) (*step, error) {
 	call, err := (&Compensation{URL: target, Payload: payload}).request("{}", nil)
-	return &step{op: opCleanup, begin: &event{Type: opCleanup, Compensation: call}}, err
+	return &step{op: opCleanup, begin: &event{Type: opCleanup, Compensation: call}, values: []any{payload}}, err
 }
 
 // markerStep records a patch as a step that does nothing, and that the function does not wait for.

@@ -2,9 +2,11 @@ package workflow
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
+	"assent.example/assent"
 	"assent.example/assent/internal/core"
 )
 
@@ -28,11 +30,17 @@ var probe = Define(probeName, func(flow *Flow, _ Void) (Void, error) {
 // the server listens, so that a wrong URL stops the program at its start.
 func (w *Worker) Verify(ctx context.Context) error { return w.verify(ctx, true) }
 
+// verifyOnce cannot tell a wrong URL from an outage, and neither is the fault of the request that waits for it.
+// A closed worker would fail the probe itself.
 func (w *Worker) verifyOnce(ctx context.Context) error {
-	if w.skipVerify || w.isVerified.Load() {
+	if w.skipVerify || w.isVerified.Load() || w.hasClosed() {
 		return nil
 	}
-	return w.verify(ctx, false)
+	err := w.verify(ctx, false)
+	if errors.Is(err, assent.ErrUsage) {
+		return &classified{assent.ErrUnavailable, err.Error()}
+	}
+	return err
 }
 
 func (w *Worker) verify(ctx context.Context, isForced bool) error {

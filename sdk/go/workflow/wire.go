@@ -70,6 +70,7 @@ type event struct {
 	trace
 
 	Steps     []string `json:"steps,omitempty"`
+	Unread    []string `json:"unread,omitempty"`
 	Result    string   `json:"result,omitempty"`
 	Input     string   `json:"input,omitempty"`
 	Reason    string   `json:"reason,omitempty"`
@@ -118,6 +119,8 @@ type row struct {
 	HasCompensation *bool `json:"has_compensation"`
 	Committed       bool  `json:"committed"`
 	NowMs           int64 `json:"now_ms"`
+	// isPassed says that a step is on record after this result, so the function has accepted it.
+	isPassed bool
 }
 
 func (r *row) isMarker() bool          { return r.Data == patchFingerprint }

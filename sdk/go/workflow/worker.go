@@ -79,6 +79,9 @@ func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, def := range workflows {
+		def.logger.Store(core.Of(client).Logger())
+	}
 	workflows[probe.Name()] = probe.def
 	workflows[fanOutName] = fanOutWorkflow(workflows).definition()
 	return &Worker{
@@ -120,7 +123,18 @@ func (w *Worker) workerOf(def *definition) *Worker {
 
 // ServeHTTP responds once the run has begun. It trusts nothing of the request but the gid.
 func (w *Worker) ServeHTTP(response http.ResponseWriter, request *http.Request) {
-	assent.Respond(response, w.serveCallback(request))
+	err := w.serveCallback(request)
+	// A balancer would keep sending callbacks over this connection, although other workers are ready.
+	if w.hasClosed() {
+		response.Header().Set("Connection", "close")
+	}
+	assent.Respond(response, err)
+}
+
+func (w *Worker) hasClosed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.isClosed
 }
 
 func (w *Worker) serveCallback(request *http.Request) error {
@@ -132,7 +146,7 @@ func (w *Worker) serveCallback(request *http.Request) error {
 	if def == nil {
 		return usagef("this worker has no workflow named %s", truncate(branch.Op, 100))
 	}
-	v, r, err := w.resumeBy(def, branch.GID, func(r *run) (*view, error) {
+	v, r, err := w.resumeBy(assent.WithTrace(request.Context(), request.Header), def, branch.GID, func(r *run) (*view, error) {
 		if r == nil {
 			return nil, &classified{assent.ErrOngoing, "this worker is full or is shutting down"}
 		}
@@ -145,8 +159,8 @@ func (w *Worker) serveCallback(request *http.Request) error {
 }
 
 // resumeBy calls send with a new run, or with nil if there is no room. It returns the run if that got the lease.
-func (w *Worker) resumeBy(def *definition, gid string, send func(*run) (*view, error)) (*view, *run, error) {
-	r := w.admit(def, gid, w.runsMax)
+func (w *Worker) resumeBy(ctx context.Context, def *definition, gid string, send func(*run) (*view, error)) (*view, *run, error) {
+	r := w.admit(ctx, def, gid, w.runsMax)
 	askedAt := time.Now()
 	v, err := send(r)
 	if r == nil {
@@ -164,12 +178,15 @@ func (w *Worker) resumeBy(def *definition, gid string, send func(*run) (*view, e
 }
 
 func (w *Worker) create(ctx context.Context, h *handle, input string, s *settings) error {
-	r := w.admit(h.def, h.gid, math.MaxInt)
-	if r == nil {
-		return usagef("this worker is closed")
-	}
 	s.callback = w.callbacks[0]
-	if err := r.create(ctx, newStartRequest(h.def, h.gid, input, s), input); err != nil {
+	request := newStartRequest(h.def, h.gid, input, s)
+	r := w.admit(ctx, h.def, h.gid, math.MaxInt)
+	if r == nil {
+		// This worker is closed. Without a run, the cluster calls another.
+		_, err := w.wire.start(ctx, request)
+		return err
+	}
+	if err := r.create(ctx, request, input); err != nil {
 		w.release(r)
 		return err
 	}
@@ -178,13 +195,13 @@ func (w *Worker) create(ctx context.Context, h *handle, input string, s *setting
 	return nil
 }
 
-func (w *Worker) admit(def *definition, gid string, limit int) *run {
+func (w *Worker) admit(ctx context.Context, def *definition, gid string, limit int) *run {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.isClosed || len(w.runs) >= limit {
 		return nil
 	}
-	r := newRun(w.wire, def, gid)
+	r := newRun(ctx, w.wire, def, gid)
 	w.runs[r] = struct{}{}
 	return r
 }

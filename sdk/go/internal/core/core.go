@@ -25,6 +25,8 @@ type Conn interface {
 	// NewID returns a random id, for a gid or a run.
 	NewID() string
 	Logger() *slog.Logger
+	// Trace returns the trace context that a request with this context would carry.
+	Trace(ctx context.Context) Trace
 }
 
 // A Request goes to the cluster.

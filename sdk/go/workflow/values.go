@@ -1,0 +1,87 @@
+package workflow
+
+// Keeps JSON from changing a value silently, and a Validator from rejecting what it has accepted before.
+
+import (
+	"errors"
+	"fmt"
+
+	"assent.example/assent/internal/core"
+)
+
+// An invalidValue has been decoded from text, and fails its Validator.
+type invalidValue struct {
+	error
+	text  []byte
+	value any
+}
+
+// excuse drops a Validator's error about a value that the workflow has gone on with, such as a date that has passed
+// since. A rollback needs no valid value at all. The error stands if a deploy has changed the type's fields so that
+// the value may be another one.
+func excuse(err error, isAccepted, isRollingBack bool) error {
+	var invalid *invalidValue
+	switch {
+	case !errors.As(err, &invalid):
+		return err
+	case isRollingBack && !core.IsMisread(invalid.text, invalid.value):
+		return nil
+	case isAccepted && !core.LacksField(invalid.text, invalid.value):
+		return nil
+	}
+	return err
+}
+
+// checkFields is for a record that was written from the same type, so a field that the type lacks has been renamed
+// or removed by a deploy. isStrict makes that an error in any workflow.
+func (d *definition) checkFields(what, text string, value any, isStrict bool) error {
+	field := core.DroppedField([]byte(text), value)
+	if field == "" {
+		return nil
+	}
+	err := fmt.Errorf("%s is on record with the field %s, which %T would drop. Keep that name in a json tag until such workflows have ended", what, field, value)
+	if d.isSafe || isStrict {
+		return err
+	}
+	d.warnOnce("dropped field", err.Error())
+	return nil
+}
+
+// checkResultFields is checkFields for a step's result.
+func (d *definition) checkResultFields(step, text string, value any, isStrict bool) error {
+	if d.isWaived(step) {
+		return nil
+	}
+	if err := d.checkFields("the result of step "+step, text, value, isStrict); err != nil {
+		return usagef("%v, or list the step in ChangedSteps if the field is not needed", err)
+	}
+	return nil
+}
+
+// checkOpaque rejects a value that JSON would empty. If that is only a part, which an older program may never
+// read, it warns instead.
+func (d *definition) checkOpaque(value any) error {
+	found, isWhole := core.Opaque(value)
+	if found == nil {
+		return nil
+	}
+	err := fmt.Errorf(`%v has no exported fields, so JSON would lose its content. Give it MarshalJSON and UnmarshalJSON, or tag the field json:"-"`, found)
+	if isWhole || d.isSafe {
+		return err
+	}
+	d.warnOnce("opaque value", err.Error())
+	return nil
+}
+
+// checkNew is for a step that is not on record. It must not stop a replay, which may be that of a rollback.
+func (d *definition) checkNew(s *step) error {
+	for _, value := range s.values {
+		if err := d.checkOpaque(value); err != nil {
+			return usagef("step %s: %v", s.name, err)
+		}
+	}
+	if s.warning != "" {
+		d.warnOnce(s.warning, "step "+s.name+" "+s.warning)
+	}
+	return nil
+}
