@@ -6,9 +6,9 @@
 //   - [Client.RunTCC]: reserve first, then confirm or cancel all.
 //   - [Client.DoAndSubmit] and [Client.SubmitMsg]: calls that follow a local transaction.
 //
-// [Handler] serves their branches. The cluster repeats a call until it gets a result, so a handler makes its
-// effect through package barrier. Package signature verifies who calls, package workflow runs transactions
-// that are written as code, and package assenttest starts a node for a test.
+// Package durable serves their branches, and runs workflows: transactions that are written as code. The cluster
+// repeats a call until it gets a result, so a handler makes its effect through package barrier. Package signature
+// verifies who calls, and package assenttest starts a node for a test.
 //
 // # Errors
 //

@@ -7,7 +7,6 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"time"
 
 	"assent.example/assent"
@@ -82,26 +81,6 @@ func ExampleIdempotency() {
 		{Action: "http://warehouse/ship", Compensate: assent.NoCall},
 	}})
 	fmt.Println(err)
-}
-
-func ExampleHandler() {
-	debit := assent.Handler(func(ctx context.Context, in Transfer) (int, error) {
-		// A real service does this under a barrier, because a call can be repeated.
-		const balance = 300
-		if in.Cents > balance {
-			return 0, assent.Fail("%s has only %d cents", in.Account, balance)
-		}
-		return balance - in.Cents, nil
-	})
-
-	for _, payload := range []string{`{"account":"a-1","cents":100}`, `{"account":"a-1","cents":500}`} {
-		w := httptest.NewRecorder()
-		debit.ServeHTTP(w, httptest.NewRequest("POST", "/debit?gid=g&trans_type=saga&branch_id=01&op=action", strings.NewReader(payload)))
-		fmt.Println(w.Code, w.Body)
-	}
-	// Output:
-	// 200 200
-	// 409 {"dtm_result":"FAILURE","message":"a-1 has only 300 cents"}
 }
 
 func ExampleRespond() {

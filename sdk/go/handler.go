@@ -46,6 +46,8 @@ var escapeWords = strings.NewReplacer("FAILURE", `\u0046AILURE`, "ONGOING", `\u0
 // cannot be nil, gets 400. That is no refusal: usually the two sides are of different versions, and the
 // cluster's retry succeeds once that is fixed. A compensation or a confirmation must succeed, so it is served
 // although Validate fails, unless its payload is {} or a field seems to be renamed.
+//
+// Deprecated: Use durable.Handler, which verifies the signature of each call.
 func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), options ...HandlerOption) http.Handler {
 	o := handlerOptions{bodyBytesMax: 4 << 20}
 	for _, option := range options {
@@ -98,6 +100,8 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 }
 
 // VoidHandler is [Handler] for a function without a result.
+//
+// Deprecated: Use durable.VoidHandler, which verifies the signature of each call.
 func VoidHandler[In any](fn func(ctx context.Context, in In) error, options ...HandlerOption) http.Handler {
 	success := map[string]string{"dtm_result": "SUCCESS"}
 	return Handler(func(ctx context.Context, in In) (map[string]string, error) { return success, fn(ctx, in) }, options...)

@@ -179,6 +179,7 @@ func (b *Barrier[Tx]) CheckBack(ctx context.Context) error {
 
 // CheckBackHandler serves [Barrier.CheckBack], at the URL in assent.Msg.CheckBack.
 func (b *Barrier[Tx]) CheckBackHandler(options ...assent.HandlerOption) http.Handler {
+	//lint:ignore SA1019 The caller puts a signature.Verifier in front.
 	return assent.VoidHandler(func(ctx context.Context, _ any) error { return b.CheckBack(ctx) }, options...)
 }
 

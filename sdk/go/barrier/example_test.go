@@ -8,11 +8,14 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/barrier"
+	"assent.example/assent/durable"
+	"assent.example/assent/signature"
 )
 
 var (
-	db     *sql.DB
-	client *assent.Client
+	db       *sql.DB
+	client   *assent.Client
+	verifier *signature.Verifier
 )
 
 type Order struct{ Item string }
@@ -22,13 +25,13 @@ func Example() {
 	if err := b.CreateTable(context.Background()); err != nil {
 		log.Fatal(err)
 	}
-	http.Handle("/reserve", assent.Handler(func(ctx context.Context, order Order) (int64, error) {
+	http.Handle("/reserve", durable.Handler(verifier, func(ctx context.Context, order Order) (int64, error) {
 		return barrier.Remember(ctx, b, func(tx *sql.Tx) (id int64, err error) {
 			err = tx.QueryRowContext(ctx, "INSERT INTO reservations (item) VALUES ($1) RETURNING id", order.Item).Scan(&id)
 			return id, err
 		})
 	}))
-	http.Handle("/release", assent.VoidHandler(func(ctx context.Context, _ Order) error {
+	http.Handle("/release", durable.VoidHandler(verifier, func(ctx context.Context, _ Order) error {
 		return barrier.Undo(ctx, b, func(tx *sql.Tx, id int64) error {
 			_, err := tx.ExecContext(ctx, "DELETE FROM reservations WHERE id = $1", id)
 			return err
@@ -38,7 +41,7 @@ func Example() {
 
 func Example_message() {
 	b := barrier.Postgres(db)
-	http.Handle("/check-back", b.CheckBackHandler())
+	http.Handle("/check-back", verifier.Middleware(b.CheckBackHandler()))
 
 	msg := assent.Msg{
 		Steps:     []assent.MsgStep{{Action: "http://warehouse/ship", Payload: Order{"book"}}},

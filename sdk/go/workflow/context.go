@@ -25,7 +25,7 @@ func runContext(request context.Context, w wire, def *definition) context.Contex
 type inherited struct{ context.Context }
 
 func (c inherited) Value(key any) any {
-	if t := reflect.TypeOf(key); t != nil && strings.HasPrefix(t.PkgPath(), modulePath) && !strings.HasSuffix(t.PkgPath(), "_test") {
+	if t := reflect.TypeOf(key); t != nil && strings.HasPrefix(t.PkgPath(), modulePath) {
 		return nil
 	}
 	return c.Context.Value(key)

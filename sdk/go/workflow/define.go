@@ -50,13 +50,18 @@ func (d *definition) isWaived(name string) bool { return slices.Contains(d.chang
 // Define makes a workflow of a function. The name is stored with each workflow, so it must stay the same.
 //
 // Options: [Timeout], [RetryInterval], [GIDRetention], [Header], [ChangedSteps].
+//
+// Deprecated: Use durable.Define, whose steps must say what a rollback does about them. It resumes the workflows
+// that this one has begun.
 func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options ...Option) *Workflow[In, Out] {
 	w := Declare[In, Out](name, options...)
 	if run == nil {
 		w.def.err = usagef("the function of workflow %s is nil", name)
 		return w
 	}
-	w.def.source = run
+	if w.def.source == nil {
+		w.def.source = run
+	}
 	w.def.run = func(flow *Flow, text string) *ending {
 		input, err := decode[In](text)
 		var isAccepted, isRollingBack bool
@@ -108,6 +113,8 @@ func GIDRetention(d time.Duration) Option {
 
 // Declare names a workflow that another program implements, in any language, so that this one can start it,
 // run it as a child, or signal it. It takes the options of [Define].
+//
+// Deprecated: Use durable.Declare.
 func Declare[In, Out any](name string, options ...Option) *Workflow[In, Out] {
 	s, err := settingsOf(forDefine, options)
 	if err != nil {
@@ -116,6 +123,7 @@ func Declare[In, Out any](name string, options ...Option) *Workflow[In, Out] {
 	def := &definition{
 		name:          name,
 		isSafe:        s.isSafe,
+		source:        s.source,
 		timeout:       s.timeout,
 		retryInterval: s.retryInterval,
 		gidRetention:  s.gidRetention,

@@ -1,8 +1,9 @@
 // Package workflow runs durable workflows: functions whose steps the cluster records, so that they
 // survive crashes and deploys, sleep for months, and are rolled back as a whole.
 //
-// [Define] a workflow, serve a [Worker] at a URL that the cluster can reach, and call
-// [Workflow.Start].
+// Write new programs with package durable, which has the same engine and safe defaults. This package
+// stays for existing ones: [Define] a workflow, serve a [Worker] at a URL that the cluster can reach,
+// and call [Workflow.Start].
 //
 // # Replay
 //

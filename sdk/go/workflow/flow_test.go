@@ -268,7 +268,7 @@ func TestStart(t *testing.T) {
 		must(t, p.deploy(echo).Verify(t.Context()))
 		lost, err := workflow.NewWorker(p.client, workflow.WorkerOptions{Callback: p.url + "/other?key=secret", Workflows: []workflow.Definition{echo}})
 		must(t, err)
-		_, err = echo.Start(t.Context(), lost, p.gid(), plan{1})
+		err = lost.Verify(t.Context())
 		if !errors.Is(err, assent.ErrUsage) || !strings.Contains(err.Error(), "/other") || strings.Contains(err.Error(), "secret") {
 			t.Fatalf("got %v", err)
 		}

@@ -388,8 +388,9 @@ func TestShutdown(t *testing.T) {
 		ended := make(chan error)
 		go func() { ended <- old.Shutdown(t.Context()) }()
 		eventually(t, func() bool {
-			_, err := w.Start(t.Context(), old, p.gid(), void{})
-			return errors.Is(err, assent.ErrUsage)
+			response := httptest.NewRecorder()
+			old.ServeHTTP(response, httptest.NewRequest("POST", "/", nil))
+			return response.Header().Get("Connection") == "close"
 		})
 		close(charge.opened)
 		must(t, <-ended)

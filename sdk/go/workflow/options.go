@@ -43,6 +43,7 @@ type settings struct {
 	gidRetention  time.Duration
 	changedSteps  []string
 	isSafe        bool
+	source        any
 	header        map[string]string
 
 	retry        Retry

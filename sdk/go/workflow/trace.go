@@ -51,12 +51,12 @@ func withTrace(text string) error {
 	err := &tracedError{text: text}
 	pcs := make([]uintptr, callersMax)
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(1, pcs)])
-	own := reflect.TypeFor[Flow]().PkgPath() + "."
+	own, layer := modulePath+"/workflow.", modulePath+"/durable."
 	var lines []string
 	for more := true; more && len(lines) < framesMax; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
-		if strings.HasPrefix(frame.Function, "runtime.") || strings.HasPrefix(frame.Function, own) {
+		if strings.HasPrefix(frame.Function, "runtime.") || strings.HasPrefix(frame.Function, own) || strings.HasPrefix(frame.Function, layer) {
 			continue
 		}
 		place := fmt.Sprintf("%s (%s:%d)", frame.Function, frame.File, frame.Line)

@@ -68,6 +68,8 @@ type Worker struct {
 }
 
 // NewWorker sends no request.
+//
+// Deprecated: Use durable.NewWorker, which verifies the signature of each callback.
 func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 	if _, err := parseHTTP(options.Callback); err != nil {
 		return nil, usagef("Callback must be the HTTP URL at which the cluster reaches this program")

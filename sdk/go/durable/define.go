@@ -1,0 +1,59 @@
+package durable
+
+import (
+	"context"
+
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
+	"assent.example/assent/workflow"
+)
+
+type definition[In, Out any] = workflow.Workflow[In, Out]
+
+// A Workflow is a function with a name, an input of type In and a result of type Out. Both are stored as JSON.
+type Workflow[In, Out any] struct{ *definition[In, Out] }
+
+// Define makes a workflow of a function. The name is stored with each workflow, so it must stay the same. It
+// resumes those that package workflow has begun under that name.
+func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options ...DefineOption) *Workflow[In, Out] {
+	var inner func(*workflow.Flow, In) (Out, error)
+	if run != nil {
+		inner = func(flow *workflow.Flow, input In) (Out, error) { return run((*Flow)(flow), input) }
+	}
+	//lint:ignore SA1019 It is the engine of this package.
+	return &Workflow[In, Out]{workflow.Define(name, inner, engineOptions(options, safeDefaults(run))...)}
+}
+
+// Declare names a workflow that another program implements, in any language, so that this one can start it, run it
+// as a child, or signal it.
+func Declare[In, Out any](name string, options ...DefineOption) *Workflow[In, Out] {
+	//lint:ignore SA1019 It is the engine of this package.
+	return &Workflow[In, Out]{workflow.Declare[In, Out](name, engineOptions(options, safeDefaults(nil))...)}
+}
+
+func safeDefaults(function any) workflow.Option { return core.SafeDefaults(function).(workflow.Option) }
+
+// Start returns when the workflow is durable, and runs it in the background. The gid is its idempotency key: starting
+// it again with the same input returns the same workflow. With another input the error matches [assent.ErrGIDTaken].
+// Once the finished workflow is deleted, the error matches [assent.ErrAlreadyEnded], for at least 90 days unless it
+// has a [GIDRetention]. An empty gid stands for a new one, which is safe to retry only with the handle's GID. So the
+// handle is also returned with an [assent.ErrOutcomeUnknown].
+//
+// The error of an invalid input or gid matches [assent.ErrInvalidInput]. A worker that is shutting down still starts
+// the workflow, and the cluster calls another one to run it. A host that is no worker with this workflow needs the
+// option [Callback].
+//
+// The context's values, but not its end, reach the steps until the workflow first waits. So it must outlive its
+// request, as that of an [net/http.Request] does, and a pooled *gin.Context does not.
+func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...StartOption) (*Handle[Out], error) {
+	return w.definition.Start(ctx, host, gid, input, engineOptions(options)...)
+}
+
+// Remote returns the host for a process without a worker. It starts workflows with the option [Callback].
+func Remote(client *assent.Client) Host { return workflow.Remote(client) }
+
+// Replay runs the functions of the running workflows against their records, to check code before it is deployed.
+// It runs no step, and changes nothing.
+func Replay(ctx context.Context, client *assent.Client, options ReplayOptions) (ReplayReport, error) {
+	return workflow.Replay(ctx, client, options)
+}

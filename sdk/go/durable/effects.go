@@ -1,0 +1,132 @@
+package durable
+
+import (
+	"context"
+
+	"assent.example/assent/internal/core"
+	"assent.example/assent/workflow"
+)
+
+// An Effect says what a rollback does about a [Step] with a result of type T. It is [Compensate] with a function that
+// takes a *T, [CompensateAt], [Pivot], [ReadOnly] or [NoCompensation].
+type Effect[T any] interface {
+	CodeCompensation[T] | URLCompensation | Pivot | ReadOnly | NoCompensation
+	effect
+}
+
+// A VoidEffect is the [Effect] of a [Flow.Step], which has [CompensateVoid] instead of Compensate.
+type VoidEffect interface {
+	effect
+	ofVoidStep()
+}
+
+// A CallEffect is the [Effect] of a [Call], which has a [Compensation] instead of Compensate.
+type CallEffect interface {
+	effect
+	ofCall()
+}
+
+type effect interface {
+	options() []workflow.Option
+}
+
+func optionsOf(e effect) []workflow.Option {
+	if e == nil {
+		return invalid("its effect is nil. Give it a compensation, Pivot, ReadOnly or NoCompensation")
+	}
+	return e.options()
+}
+
+func invalid(problem string) []workflow.Option {
+	return []workflow.Option{core.InvalidOption(problem).(workflow.Option)}
+}
+
+// A CodeCompensation is the result of [Compensate].
+type CodeCompensation[T any] struct {
+	code func(context.Context, *T) error
+}
+
+// Compensate undoes a step in code, and is retried until it succeeds. It gets the step's recorded result. Take
+// everything else from the workflow's input, because the function may have returned by then.
+//
+// It also runs for a step that was refused, never began, or lost its result. The result is then nil although the step
+// may have taken effect, so the code needs a barrier. With [Idempotency], a rollback finds out the outcome first, and
+// compensates only a success.
+func Compensate[T any](code func(ctx context.Context, result *T) error) CodeCompensation[T] {
+	return CodeCompensation[T]{code}
+}
+
+func (c CodeCompensation[T]) options() []workflow.Option {
+	return []workflow.Option{workflow.CompensateResult(c.code)}
+}
+
+// CompensateVoid is [Compensate] for a step without a result.
+func CompensateVoid(code func(context.Context) error) VoidEffect { return voidCompensation(code) }
+
+type voidCompensation func(context.Context) error
+
+func (c voidCompensation) options() []workflow.Option {
+	return []workflow.Option{workflow.Compensate(c)}
+}
+func (voidCompensation) ofVoidStep() {}
+
+// A URLCompensation is the result of [CompensateAt].
+type URLCompensation struct {
+	url     string
+	payload any
+}
+
+// CompensateAt undoes a step by posting the payload, which must not be nil. The cluster makes that call, even while
+// the program is down, and also for a step that was refused or never began.
+func CompensateAt(url string, payload any) URLCompensation { return URLCompensation{url, payload} }
+
+func (c URLCompensation) options() []workflow.Option {
+	if text, err := core.Marshal(c.payload); err == nil && string(text) == "null" {
+		return invalid("its compensation has no payload, which a service could take for a refund of 0")
+	}
+	return []workflow.Option{workflow.Compensation{URL: c.url, Payload: c.payload}}
+}
+func (URLCompensation) ofVoidStep() {}
+func (URLCompensation) ofCall()     {}
+
+// A Compensation is [CompensateAt] for a [Call], whose payload is the default of Payload. Its other fields are URL,
+// and for a call with [Idempotency] also Method, Encoding, Inputs, Outcome and AlreadyUndone, as in
+// [workflow.Compensation].
+type Compensation workflow.Compensation
+
+func (c Compensation) options() []workflow.Option { return []workflow.Option{workflow.Compensation(c)} }
+func (Compensation) ofCall()                      {}
+
+// A Pivot cannot be undone, as a payout cannot. Once it may have been sent, a rollback first learns its outcome. Its
+// success commits it and all steps before it, also in parent workflows.
+//
+// It is repeated only with [Idempotency] or UsesBarrier. Otherwise it runs at most once, and an attempt without a
+// result waits for an operator.
+type Pivot struct {
+	// UsesBarrier says that its code or service uses a barrier.
+	UsesBarrier bool
+}
+
+func (p Pivot) options() []workflow.Option {
+	if p.UsesBarrier {
+		return []workflow.Option{workflow.Pivot(), workflow.UsesBarrier()}
+	}
+	return []workflow.Option{workflow.Pivot()}
+}
+func (Pivot) ofVoidStep() {}
+func (Pivot) ofCall()     {}
+
+// ReadOnly is a step without an effect, so it never makes the outcome of a failed workflow unknown.
+type ReadOnly struct{}
+
+func (ReadOnly) options() []workflow.Option { return []workflow.Option{workflow.ReadOnly()} }
+func (ReadOnly) ofVoidStep()                {}
+func (ReadOnly) ofCall()                    {}
+
+// NoCompensation is an effect that may stay when the steps before it are undone, such as an e-mail. A failed workflow
+// lists it among its Effects.
+type NoCompensation struct{}
+
+func (NoCompensation) options() []workflow.Option { return nil }
+func (NoCompensation) ofVoidStep()                {}
+func (NoCompensation) ofCall()                    {}

@@ -1,0 +1,185 @@
+package durable
+
+import (
+	"time"
+
+	"assent.example/assent"
+	"assent.example/assent/workflow"
+)
+
+// Each use has its own type of option, so one that does not apply there does not compile. A nil option is skipped.
+type (
+	DefineOption interface {
+		anyOption
+		forDefine()
+	}
+	StartOption interface {
+		anyOption
+		forStart()
+	}
+	StepOption interface {
+		anyOption
+		forStep()
+	}
+	CallOption interface {
+		anyOption
+		forCall()
+	}
+	WaitOption interface {
+		anyOption
+		forWait()
+	}
+	ChildOption interface {
+		anyOption
+		forChild()
+	}
+	SendOption interface {
+		anyOption
+		forSend()
+	}
+)
+
+type anyOption interface {
+	engine() workflow.Option
+}
+
+// option fits every use. The result type of its constructor narrows that.
+type option struct{ inner workflow.Option }
+
+func (o option) engine() workflow.Option { return o.inner }
+func (option) forDefine()                {}
+func (option) forStart()                 {}
+func (option) forStep()                  {}
+func (option) forCall()                  {}
+func (option) forWait()                  {}
+func (option) forChild()                 {}
+func (option) forSend()                  {}
+
+func engineOptions[O anyOption](options []O, all ...workflow.Option) []workflow.Option {
+	for _, o := range options {
+		if any(o) != nil {
+			all = append(all, o.engine())
+		}
+	}
+	return all
+}
+
+// Timeout bounds one attempt of a step (default: 5 minutes for code, the client's for a call), a wait, or a whole
+// workflow, which is then rolled back. Waits and workflows have no default.
+func Timeout(d time.Duration) interface {
+	DefineOption
+	StepOption
+	CallOption
+	WaitOption
+} {
+	return option{workflow.Timeout(d)}
+}
+
+// Deadline ends a wait at a time.
+func Deadline(t time.Time) WaitOption { return option{workflow.Deadline(t)} }
+
+// RetryInterval is the first backoff of callbacks and of the cluster's compensations, in whole seconds.
+func RetryInterval(d time.Duration) DefineOption { return option{workflow.RetryInterval(d)} }
+
+// GIDRetention is how long after its end a workflow's gid and outcome are remembered. Children inherit it.
+// Default: 90 days, or the cluster's setting if that is longer.
+func GIDRetention(d time.Duration) DefineOption { return option{workflow.GIDRetention(d)} }
+
+// ChangedSteps lists the steps that a deploy has changed, removed or inserted on purpose, or from whose result it has
+// removed a field. They do not stop older workflows. Their results must still be valid.
+func ChangedSteps(names ...string) DefineOption { return option{workflow.ChangedSteps(names...)} }
+
+// Header adds a header to a call, or to every call, compensation and callback of a workflow. Headers may be stored,
+// so put secrets into the client's credentials.
+func Header(name, value string) interface {
+	DefineOption
+	CallOption
+} {
+	return option{workflow.Header(name, value)}
+}
+
+// Retry is the exponential backoff for attempts without a result: InitialInterval (1 second), BackoffCoefficient (2)
+// and MaxInterval (5 minutes). MaxAttempts rolls the workflow back when it is reached, unless the step is [Optional].
+// By default there is no such limit. A refusal is never retried.
+type Retry workflow.Retry
+
+func (r Retry) engine() workflow.Option { return workflow.Retry(r) }
+func (Retry) forStep()                  {}
+func (Retry) forCall()                  {}
+
+// Optional lets the workflow go on. A step that has used up Retry.MaxAttempts returns an [*ExhaustedError], and is
+// compensated alone. A child returns its [*FailedError] even if steps of it stand.
+func Optional() interface {
+	StepOption
+	CallOption
+	ChildOption
+} {
+	return option{workflow.Optional()}
+}
+
+// Idempotency asks for the rules of a provider that has idempotency keys and no barrier. The cluster makes the keys,
+// and none is sent after its lifetime. A rollback first repeats an action of unknown outcome, and compensates only a
+// success. A call is refused only by [RefusedBy] and [Refusals], and the compensation of code must be code too.
+//
+// Code that has begun keeps its key and its rules when a deploy adds or removes this option.
+type Idempotency struct {
+	// Lifetime is how long the provider keeps a key. Default: 1 day.
+	Lifetime time.Duration
+}
+
+func (i Idempotency) engine() workflow.Option { return workflow.Idempotency{Lifetime: i.Lifetime} }
+func (Idempotency) forStep()                  {}
+func (Idempotency) forCall()                  {}
+
+// CallIdempotency is [Idempotency] with the fields that only a call has: Header, LookupURL, LookupRule and
+// LookupSettleTime, as in [workflow.Idempotency].
+type CallIdempotency workflow.Idempotency
+
+func (i CallIdempotency) engine() workflow.Option { return workflow.Idempotency(i) }
+func (CallIdempotency) forCall()                  {}
+
+// Service names the URL that a step's code calls, such as https://api.stripe.com. That target is blamed for its
+// errors, and its pauses and limits hold the step.
+func Service(url string) StepOption { return option{workflow.Service(url)} }
+
+// Method is POST, PUT, PATCH or DELETE.
+func Method(method string) CallOption { return option{workflow.Method(method)} }
+
+// Form sends the payload as application/x-www-form-urlencoded. It needs [Idempotency].
+func Form() CallOption { return option{workflow.Form()} }
+
+// RefusedBy lists statuses that refuse a call, besides 409. With [Idempotency], 409 means that the key is in use, and
+// only these refuse. 400, 403, 404, 405, 410, 412, 421 and 422 can also answer the repeat of a success, so they then
+// refuse only a first attempt.
+func RefusedBy(statuses ...int) CallOption { return option{workflow.RefusedBy(statuses...)} }
+
+// Refusals is [RefusedBy] for a provider whose errors differ by a field. It needs [Idempotency].
+func Refusals(refusals ...assent.Refusal) CallOption { return option{workflow.Refusals(refusals...)} }
+
+// Outcome lets a field of the response decide what a 2xx means. It needs [Idempotency].
+func Outcome(field assent.OutcomeField) CallOption { return option{workflow.Outcome(field)} }
+
+// TrustAnyPage lets an HTML page, or any response behind a redirect, decide a call. It may be a login page.
+func TrustAnyPage() CallOption { return option{workflow.TrustAnyPage()} }
+
+// GID is the id of a child. By default it is made of the parent's gid and the step's name.
+func GID(gid string) ChildOption { return option{workflow.GID(gid)} }
+
+// Callback is the URL of the workers that run a workflow. For a child it defaults to the parent's.
+func Callback(url string) interface {
+	StartOption
+	ChildOption
+} {
+	return option{workflow.Callback(url)}
+}
+
+// Labels lets operators search for a workflow.
+func Labels(labels map[string]string) interface {
+	StartOption
+	ChildOption
+} {
+	return option{workflow.Labels(labels)}
+}
+
+// SignalID makes a repeatable signal arrive only once, however often it is sent. Use a webhook's event id.
+func SignalID(id string) SendOption { return option{workflow.SignalID(id)} }
