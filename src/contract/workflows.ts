@@ -29,6 +29,10 @@ const name = z.string().regex(/^[A-Za-z][\w.:-]{0,99}$/);
 /** A step or signal name. `name#3`, a "slot", is the third occurrence of a repeatable signal. */
 const nameOrSlot = z.string().regex(/^[A-Za-z][\w.:-]{0,99}(?:#[1-9]\d{0,5})?$/);
 const names = z.array(name);
+const unread = z
+  .array(nameOrSlot)
+  .describe('The waits whose signals the function has not read.')
+  .optional();
 const json = z.string().describe('JSON text, or empty for no value.');
 const stringMap = z.record(z.string(), z.string());
 const count = z.int().min(0);
@@ -208,8 +212,8 @@ const events = z
         event('reject', 'The signal is invalid.', { name: nameOrSlot, detail }),
         event('commit', 'Makes these steps final.', { steps: names }),
         event('started', 'The time that the function has seen at first.', { now_ms: dateMs }),
-        event('complete', 'The function has returned.', { result: json.optional() }),
-        event('continue', 'Starts the next generation.', { input: json.optional() }),
+        event('complete', 'The function has returned.', { result: json.optional(), unread }),
+        event('continue', 'Starts the next generation.', { input: json.optional(), unread }),
         event('fail', 'Starts the rollback.', { reason: z.string() }),
         event('error', 'The program is broken. Releases the lease.', {
           detail,
@@ -287,6 +291,10 @@ const runView = named(
     timer_in_ms: count.optional(),
     // Signals that arrived after a timer whose result is not yet in the journal. They must wait.
     late_signals: z.array(nameOrSlot).optional(),
+    // The slices of fan-outs that only wait for so many items.
+    stalled: z.array(z.object({ name, running: count })).optional(),
+    // The W3C headers for the calls of its steps.
+    trace: stringMap.optional(),
     compensation: openStep.optional(),
   }).describe('Only for the holder of the lease.'),
 );

@@ -3,6 +3,7 @@
 import type { AdminOutcome } from '../commands/index.ts';
 import { type AdminContext, type Now, retentionTimeMs, timeJumpsOf } from '../execution/index.ts';
 import {
+  afterExpiry,
   decodeTombstone,
   isTombstoneKey,
   type Key,
@@ -52,7 +53,10 @@ export const sweepTombstones = adminCommand({
     const hasExpired = tombstoneExpiry(state, context, settingMs);
     for (const key of expired.filter(isTombstoneKey)) {
       const bytes = state.get(key);
-      if (bytes !== undefined && hasExpired(bytes)) state.delete(key);
+      if (bytes === undefined || !hasExpired(bytes)) continue;
+      const rest = afterExpiry(bytes);
+      if (rest === undefined || hasExpired(rest)) state.delete(key);
+      else state.put(key, rest);
     }
     const sweep = TOMBSTONE_SWEEP.get(state, 'sweep');
     if (sweep !== undefined) {

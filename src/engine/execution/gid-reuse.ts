@@ -113,13 +113,22 @@ export function inheritedFlagsOf(workflow: Transaction, gid: string): Lineage | 
 export function writeTombstone(state: MutableState, table: Table, ended: Transaction): void {
   const { gid, type, options, retentionMs: recordMs } = ended.definition;
   if (options.extensions === undefined && !isDurable(ended)) return;
-  const retentionMs = options.extensions?.gidRetentionMs;
-  if (retentionMs === undefined ? !needsTombstone(ended) : retentionMs <= recordMs) return;
+  const { gidRetentionMs: exactMs, gidRetentionMsMin: minMs } = options.extensions ?? {};
+  const hasDefault = exactMs === undefined && needsTombstone(ended);
+  const wantedMs = exactMs ?? minMs ?? 0;
+  const retentionMs = wantedMs > recordMs ? wantedMs : undefined;
+  if (retentionMs === undefined && !hasDefault) return;
   const hasSeenKeys = familyUsesKeys(table, ended);
-  const ending = hasSeenKeys || retentionMs !== undefined ? endingOf(ended) : 'reusable';
+  const byDefault = hasSeenKeys ? endingOf(ended) : 'reusable';
   const key = tombstoneKey(gid);
   const atMs = endedMs(ended.state);
-  const bytes = encodeTombstone({ type, ending, endedMs: atMs, retentionMs });
+  const bytes = encodeTombstone({
+    type,
+    ending: retentionMs === undefined ? byDefault : endingOf(ended),
+    endedMs: atMs,
+    retentionMs,
+    ...(retentionMs !== undefined && hasDefault && { laterEnding: byDefault }),
+  });
   state.put(key, bytes, state.get(key) === undefined);
   const sweep = TOMBSTONE_SWEEP.get(state, 'sweep');
   if (sweep === undefined || (hasSeenKeys && !sweep.hasSeenKeys))

@@ -72,6 +72,7 @@ import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { reportToParent } from './durable/child-reports.ts';
 import { orphanChildren } from './durable/orphans.ts';
 import { withRestoreDoubt } from './durable/restore-doubt.ts';
+import { withUnprovenCompensationsHeld } from './durable/reused-gids.ts';
 import { writeTombstone } from './gid-reuse.ts';
 import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
@@ -296,7 +297,7 @@ export class TransactionTable {
    * unless the command does. If it throws, nothing is written.
    */
   save(before: Transaction | undefined, after: Transaction, by: SaveOptions = {}): Transaction {
-    const decided = withKeysUpdated(
+    const updated = withKeysUpdated(
       this.#state,
       unparkedOnStatusChange(
         before,
@@ -304,6 +305,9 @@ export class TransactionTable {
       ),
       this.#timeMs,
     );
+    const decided = updated.state.lineage?.sharesBarrierRows
+      ? withUnprovenCompensationsHeld(updated, this.#timeMs)
+      : updated;
     const dueMs = by.dueMs ?? this.#dueMs(decided);
     const saved = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
     if (before !== undefined) assertValidChange(before, saved);

@@ -134,5 +134,8 @@ function hasGidRetention(request: OperationRequest): boolean {
     event.type === 'child' ? [event.start] : [],
   );
   if ('transaction' in request) starts.push(request.transaction);
-  return starts.some(({ options }) => options.extensions?.gidRetentionMs !== undefined);
+  return starts.some(
+    ({ options: { extensions } }) =>
+      (extensions?.gidRetentionMs ?? extensions?.gidRetentionMsMin) !== undefined,
+  );
 }

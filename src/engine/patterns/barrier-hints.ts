@@ -75,11 +75,11 @@ function rejectsHints(transaction: Transaction, row: number, fromMs: number): bo
   return REJECTIONS.includes(first);
 }
 
-function attemptsOf(progress: BranchProgress | undefined): readonly Attempt[] {
+export function attemptsOf(progress: BranchProgress | undefined): readonly Attempt[] {
   return progress?.firstAttempts.concat(progress.lastAttempts) ?? [];
 }
 
-function hasReceipt(progress: BranchProgress | undefined): boolean {
+export function hasReceipt(progress: BranchProgress | undefined): boolean {
   return [progress?.details, ...attemptsOf(progress)].some((one) => one?.receipt !== undefined);
 }
 

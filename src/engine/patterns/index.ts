@@ -17,6 +17,12 @@ export {
   retryNow,
 } from './attempts.ts';
 export { barrierHintsOf } from './barrier-hints.ts';
+export {
+  isUnprovenRefusal,
+  UNPROVEN_COMPENSATION,
+  UNPROVEN_REFUSAL,
+  unprovenCompensations,
+} from './barrier-proof.ts';
 export { hasOpenJoins } from './children.ts';
 export { asDurable, dueJoins, returnedText, rollingBack, withReplayPlanned } from './durable.ts';
 export { EFFECTS_MAX, effectsOf, leavesSteps, notUndone, outcomeOf } from './effects.ts';

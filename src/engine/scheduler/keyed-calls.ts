@@ -6,9 +6,11 @@ import {
   type ClockReadings,
   isLookup,
   isResolving,
+  isUnprovenRefusal,
   keyMayHaveExpired,
   leaseMsOf,
   notRepeatedText,
+  UNPROVEN_REFUSAL,
   UNTIL_RESOLVED_MS,
 } from '../patterns/index.ts';
 import type { BranchCall } from '../targets/index.ts';
@@ -134,10 +136,22 @@ export function keyedResult(
   result: BranchResult,
 ): BranchResult {
   if (request.plainMethod === 'GET') return withSettleTime(transaction, call, result);
+  const progress = progressOf(transaction, result.row);
+  // A workflow's worker has sent its pivot before the cluster repeats it.
+  const isOnlySender = transaction.state.type === 'saga' && progress.key?.term === call.term;
+  if (result.outcome === 'failure' && isUnprovenRefusal(progress, result.receipt, isOnlySender)) {
+    const { status: _, ...rest } = result;
+    return leftToOperator(rest, UNPROVEN_REFUSAL);
+  }
   // A transport asks for permission before it connects, so only it knows whether anything left.
   return call.mayBeSent && result.error?.delivery !== 'unsent'
     ? result
     : { ...result, isUnsent: true };
+}
+
+function leftToOperator(result: BranchResult, detail: string): BranchResult {
+  const retryAtMs = result.atMs + UNTIL_RESOLVED_MS;
+  return { ...result, outcome: 'unknown', detail, error: NOT_REPEATED, retryAtMs };
 }
 
 /**
@@ -157,16 +171,8 @@ function withSettleTime(
   // A miss proves nothing if the lookup is by an idempotency key that may have expired at the
   // provider (keyed-steps.ts IK4).
   const isByKey = placeholdersIn(key.call.lookup?.url ?? '').includes(KEY_PLACEHOLDER);
-  if (isByKey && call.keyMayHaveExpired === true) {
-    const detail = notRepeatedText(transaction, result.row);
-    return {
-      ...result,
-      outcome: 'unknown',
-      detail,
-      error: NOT_REPEATED,
-      retryAtMs: result.atMs + UNTIL_RESOLVED_MS,
-    };
-  }
+  if (isByKey && call.keyMayHaveExpired === true)
+    return leftToOperator(result, notRepeatedText(transaction, result.row));
   // Count from the last jump of cluster time (the log's clock) at the earliest, so that a jump
   // shortens neither the settle time nor the lease under which a worker may still send the action.
   const leaseMs = transaction.state.lease === undefined ? 0 : leaseMsOf(transaction.definition);

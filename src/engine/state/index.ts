@@ -189,6 +189,7 @@ export {
   termsOf,
 } from './terms.ts';
 export {
+  afterExpiry,
   decodeTombstone,
   encodeTombstone,
   isTombstoneKey,

@@ -2,6 +2,7 @@
 // ended. execution/gid-reuse.ts says which transactions leave one.
 //
 //   0x14 gid    type · ending · end time in seconds · retention in seconds, or 0 for the default
+//               · optionally, the ending that it has after that retention
 //
 // They have no expiry index, which would double their size. A daily sweep finds the expired ones
 // (replica/tombstone-task.ts).
@@ -29,6 +30,8 @@ interface Tombstone {
   readonly endedMs: number;
   /** Undefined: the setting `retention.gidMs` applies, as it is at the time of the sweep. */
   readonly retentionMs: number | undefined;
+  /** After `retentionMs`, it stays with this ending and the default retention. */
+  readonly laterEnding?: Tombstone['ending'];
 }
 
 /** A tombstone whose gid cannot be used again. */
@@ -62,24 +65,33 @@ export function isTombstoneKey(key: Key): boolean {
   return key.charCodeAt(0) === 0x14;
 }
 
-export function encodeTombstone({ type, ending, endedMs, retentionMs = 0 }: Tombstone): Uint8Array {
+export function encodeTombstone(tombstone: Tombstone): Uint8Array {
+  const { type, ending, endedMs, retentionMs = 0, laterEnding } = tombstone;
   return packVersioned(VERSION, [
     codeOf(TRANSACTION_TYPES, type),
     codeOf(ENDINGS, ending),
     Math.floor(endedMs / 1_000),
     Math.ceil(retentionMs / 1_000),
+    ...(laterEnding === undefined ? [] : [codeOf(ENDINGS, laterEnding)]),
   ]);
 }
 
 /** @throws {FormatError} */
 export function decodeTombstone(bytes: Uint8Array): Tombstone {
-  const [type, ending, endedS, retentionS] = unpackVersioned('tombstone', VERSION, bytes);
+  const [type, ending, endedS, retentionS, later] = unpackVersioned('tombstone', VERSION, bytes);
   return {
     type: enumValueOf(TRANSACTION_TYPES, type),
     ending: enumValueOf(ENDINGS, ending),
     endedMs: Number(endedS) * 1_000,
     retentionMs: retentionS === 0 ? undefined : Number(retentionS) * 1_000,
+    ...(later !== undefined && { laterEnding: enumValueOf(ENDINGS, later) }),
   };
+}
+
+/** What remains of an expired tombstone, if anything. */
+export function afterExpiry(bytes: Uint8Array): Uint8Array | undefined {
+  const { type, endedMs, laterEnding: ending } = decodeTombstone(bytes);
+  return ending && encodeTombstone({ type, ending, endedMs, retentionMs: undefined });
 }
 
 export function rememberedIn(bytes: Uint8Array | undefined): RememberedGid | undefined {

@@ -92,7 +92,7 @@ export type WorkflowEvent =
    */
   | { readonly type: 'exhausted'; readonly name: string; readonly data: string }
   /** Continue-as-new: commits all steps, and starts the next generation with this input. */
-  | { readonly type: 'continue'; readonly input: string }
+  | { readonly type: 'continue'; readonly input: string; readonly unread?: readonly string[] }
   /** An attempt of a step, or of its compensation in code, gave no result. */
   | {
       readonly type: 'attempt';
@@ -113,8 +113,11 @@ export type WorkflowEvent =
   | { readonly type: 'reject'; readonly name: string; readonly detail: string }
   /** These steps have succeeded, and no rollback compensates them. */
   | { readonly type: 'commit'; readonly steps: readonly string[] }
-  /** `result` is base64, as dtm's clients store it. */
-  | { readonly type: 'complete'; readonly result: string }
+  /**
+   * `result` is base64, as dtm's clients store it. `unread`: the waits whose signals the function
+   * has not read.
+   */
+  | { readonly type: 'complete'; readonly result: string; readonly unread?: readonly string[] }
   | { readonly type: 'fail'; readonly reason: string }
   /** The worker cannot go on. It is called back with exponential backoff. */
   | {

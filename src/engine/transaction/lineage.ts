@@ -42,8 +42,16 @@ export interface Lineage {
   /** A pivot of an earlier run has succeeded. */
   readonly isPastPivot?: true | undefined;
   /** How many signals of each name the earlier runs have rejected. */
-  readonly rejectedSignals?: readonly (readonly [name: string, count: number])[] | undefined;
+  readonly rejectedSignals?: SignalCounts | undefined;
+  /** How many they have taken, but not read. Nodes before 0.23 keep this and the following. */
+  readonly unreadSignals?: SignalCounts | undefined;
+  /** The items that this stalled slice of a fan-out still runs (durable/stalled-slices.ts). */
+  readonly stragglers?: number | undefined;
+  /** One of its slices has stalled, and no run has been told. */
+  readonly hasNewStall?: true | undefined;
 }
+
+export type SignalCounts = readonly (readonly [name: string, count: number])[];
 
 /** How the start of a workflow relates to a restore from a backup. */
 export interface RestoredStart {
@@ -125,6 +133,10 @@ export interface RowDetails {
   readonly isValidated?: true | undefined;
   /** The wait has closed its repeatable signal. */
   readonly isClosing?: true | undefined;
+  /** The signal's wait has taken it after losing a race, so the function has not read it. */
+  readonly isUnread?: true | undefined;
+  /** In the `child` row of a stalled slice: the items that it still runs. */
+  readonly stragglers?: number | undefined;
 }
 
 /** `open`: a pivot may still succeed. `passed`: one has succeeded, or its outcome stays unknown. */

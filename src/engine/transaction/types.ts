@@ -81,6 +81,8 @@ export interface Extensions {
   readonly continuation?: Continuation;
   /** How long the gid and the outcome are remembered after the end. Requires cluster version 14. */
   readonly gidRetentionMs?: number;
+  /** It is remembered for at least this long, and then as if it had no gid retention. */
+  readonly gidRetentionMsMin?: number;
 }
 
 export interface StepOptions {

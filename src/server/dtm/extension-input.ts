@@ -29,7 +29,14 @@ import { newKeySeed, providerOptionsOf } from './provider-input.ts';
 import { checkBranchHeaders, checkShownText, printable } from './validation.ts';
 
 const OPTIONS_HEADER = 'Assent-Options';
-const OPTION_FIELDS = ['name', 'labels', 'outcome', 'steps', 'gid_retention_ms'];
+const OPTION_FIELDS = [
+  'name',
+  'labels',
+  'outcome',
+  'steps',
+  'gid_retention_ms',
+  'gid_retention_ms_min',
+];
 
 const EXTENSIONS_BYTES_MAX = 128 * 1024;
 const STEP_NAME_LENGTH_MAX = 100;
@@ -82,7 +89,8 @@ export function extensionsOf(
     keySeed: steps?.some(({ provider }) => provider !== undefined) ? newKeySeed() : undefined,
     continuation: undefined,
     // Only in the header, where an older node rejects it. It would ignore a field of the request.
-    gidRetentionMs: gidRetentionOf(inHeader['gid_retention_ms'] ?? undefined),
+    gidRetentionMs: gidRetentionOf(inHeader, 'gid_retention_ms'),
+    gidRetentionMsMin: gidRetentionOf(inHeader, 'gid_retention_ms_min'),
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));
@@ -131,12 +139,13 @@ function nameOf(value: unknown, field: string, lengthMax: number): string | unde
   return checkShownText(value, field, lengthMax);
 }
 
-function gidRetentionOf(value: unknown): number | undefined {
+function gidRetentionOf(options: JsonObject, field: string): number | undefined {
+  const value = options[field] ?? undefined;
   if (value === undefined) return undefined;
   const isInteger = typeof value === 'number' && Number.isInteger(value);
   if (isInteger && value > 0 && value <= GID_RETENTION_MS_MAX) return value;
   const expected = `an integer from 1 to ${GID_RETENTION_MS_MAX}`;
-  throw wrongType(`${OPTIONS_HEADER}.gid_retention_ms`, expected, value);
+  throw wrongType(`${OPTIONS_HEADER}.${field}`, expected, value);
 }
 
 function labelsOf(labels: ReadonlyMap<string, string>): Extensions['labels'] {

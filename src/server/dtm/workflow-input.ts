@@ -291,7 +291,7 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
     case 'exhausted':
       return { type, name: nameOf(event), data: event.text('data', SHORT_RESULT_BYTES_MAX) };
     case 'continue':
-      return { type, input: data('input') };
+      return { type, input: data('input'), ...unreadOf(event) };
     case 'attempt':
       return {
         type,
@@ -318,7 +318,7 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
           .map((one) => checkName(one, event.pathOf('steps'))),
       };
     case 'complete':
-      return { type, result: Buffer.from(data('result')).toString('base64') };
+      return { type, result: Buffer.from(data('result')).toString('base64'), ...unreadOf(event) };
     case 'fail':
       return { type, reason: data('reason') };
     case 'error':
@@ -331,6 +331,15 @@ function reportEventOf(event: JsonFields, limits: InputLimits): WorkflowEvent {
         retries: event.list('retries').map((one) => checkName(one, event.pathOf('retries'))),
       };
   }
+}
+
+function unreadOf(event: JsonFields): { readonly unread: readonly string[] } | undefined {
+  const unread = event.list('unread').map((name) => {
+    const text = typeof name === 'string' ? name : '';
+    checkName(text.replace(OCCURRENCE_SUFFIX, ''), event.pathOf('unread'));
+    return text;
+  });
+  return unread.length === 0 ? undefined : { unread };
 }
 
 /** Kinds become keys of alerts and statistics, so one that a later SDK adds counts as `other`. */

@@ -23,7 +23,6 @@ import {
   asPossiblySent,
   awaitsReplay,
   CALLBACK_ROW,
-  firstOnlyRefusalsOf,
   isRunning,
   isStep,
   leasedUntilMs,
@@ -37,7 +36,6 @@ import {
   workerRunsNext,
 } from '../../patterns/index.ts';
 import {
-  asUnsent,
   type Checkpoint,
   error,
   isFinal,
@@ -59,8 +57,10 @@ import {
   type Event,
 } from './new-steps.ts';
 import { applyResolutions } from './resolutions.ts';
-import { rejectSignal, unreadSignalProblem } from './signal-rejections.ts';
+import { markUnread, rejectSignal, unreadSignalProblem } from './signal-rejections.ts';
 import { recordTrace } from './stack-traces.ts';
+import { takeNewStall, watchSlice } from './stalled-slices.ts';
+import { recordAttempt, recordStepResult } from './step-results.ts';
 import { fireTimers } from './timers.ts';
 
 const ERROR_BACKOFF_MS_MAX = 5 * 60_000;
@@ -104,7 +104,9 @@ export function recordCheckpoint(
     draft.rows.slice(length).some(({ op }) => op === 'signal');
   // A run that ends in an error may not have consumed its signals.
   const isCaughtUp = !isBehind && !hasFailedExhaustedStep && events.at(-1)?.type !== 'error';
-  const hasUnseenResults = fireTimers(draft, isCaughtUp) || isBehind || hasFailedExhaustedStep;
+  const hasNewStall = takeNewStall(draft);
+  const hasUnseenResults =
+    fireTimers(draft, isCaughtUp) || isBehind || hasFailedExhaustedStep || hasNewStall;
   draft.alignCompensations();
   renewOrReleaseLease(draft, checkpoint, hasUnseenResults);
   return { result: success(draft.transaction), after: draft.transaction };
@@ -171,6 +173,7 @@ export function withLeaseGranted(stored: Transaction, run: string, at: LogTime):
   } else recordLostRun(draft, leasedUntilMs(stored));
   scheduleLostRunBackoff(draft);
   applyResolutions(draft);
+  takeNewStall(draft);
   fireTimers(draft, false);
   return draft.transaction;
 }
@@ -222,12 +225,14 @@ function recordProgress(
       state.lineage = { startMs: event.nowMs, ...state.lineage };
       return undefined;
     case 'complete':
+      markUnread(draft, event.unread);
       state.result = event.result;
       // A child workflow stays `prepared` until its parent decides (patterns/children.ts CH1).
       if (state.lineage?.parent === undefined) draft.succeed();
       else state.lineage = { ...state.lineage, hasReturned: true };
       return undefined;
     case 'continue':
+      markUnread(draft, event.unread);
       return prepareToContinue(draft);
     case 'fail':
       draft.rollBack(event.reason);
@@ -273,64 +278,6 @@ function endExhaustedSteps(draft: WorkflowDraft, events: readonly WorkflowEvent[
   return hasFailedExhaustedStep;
 }
 
-/** A result is also recorded in a rollback, where a compensation in code may need it. */
-function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string | undefined {
-  const { name, status, data, nowMs } = event;
-  const row = draft.find(name, 'action', 'wait');
-  if (!draft.isOpen(row))
-    return draft.state.status === 'prepared' ? `step ${name} is not open` : undefined;
-  if (draft.rows[row]?.op === 'wait' && !draft.hasSignal(name))
-    return `the signal ${name} has not arrived`;
-  const { receipt } = event;
-  if (receipt !== undefined) draft.addDetails(row, { receipt });
-  if (status === 'succeed' || !mayFollowRollbackRetry(draft, row))
-    draft.end(row, status, data, nowMs);
-  return undefined;
-}
-
-/**
- * Whether the run's first attempt may have reached the provider after the retry that a rollback
- * sends. Its rejection may then only mean "duplicate", so only that retry shows the outcome
- * (patterns/keyed-steps.ts IK6).
- */
-function mayFollowRollbackRetry(draft: WorkflowDraft, row: number): boolean {
-  const { key } = draft.progressOf(row) ?? {};
-  if (key?.closedMs === undefined || draft.at.timeMs < key.closedMs) return false;
-  if (key.call.deduplication === 'none') return false;
-  return key.call.deduplication === 'barrier'
-    ? key.call.isCode !== true
-    : firstOnlyRefusalsOf(key.call).length > 0;
-}
-
-function recordAttempt(
-  draft: WorkflowDraft,
-  event: Event<'attempt' | 'compensated'>,
-): string | undefined {
-  const op = event.type === 'attempt' ? event.op : 'rollback';
-  const row = draft.find(event.name, op);
-  if (row < 0 || (op === 'rollback' && draft.progressOf(row)?.isUndoRequired !== true))
-    return `the ${op} of step ${event.name} was not due`;
-  // An operator may have marked it as done.
-  if (!draft.isOpen(row)) return undefined;
-  if (event.type === 'compensated') draft.close(row, 'succeed');
-  else {
-    const { outcome, detail, durationMs, retryInMs: intervalMs } = event;
-    const { key } = draft.progressOf(row) ?? {};
-    // Resets the idempotency key to "never sent", except in a rollback, where the cluster may have
-    // sent it too.
-    if (
-      event.isUnsent &&
-      key &&
-      keyStateOf(key).kind === 'issued' &&
-      draft.state.status === 'prepared'
-    )
-      draft.change(row, { key: asUnsent(key) });
-    draft.recordAttempt(row, withEvidence({ outcome, detail, durationMs, intervalMs }, event));
-    recordTrace(draft, row, event.trace);
-  }
-  return undefined;
-}
-
 function commit(draft: WorkflowDraft, { steps }: Event<'commit'>): string | undefined {
   const left = new Set(steps);
   for (const [row, { op, branchId }] of draft.rows.entries()) {
@@ -372,7 +319,10 @@ function renewOrReleaseLease(
   if (isFinal(state.status)) state.lease = undefined;
   else if (state.status === 'prepared' && !isRunning(state)) lease(0);
   else if (last?.type === 'suspend' && maySuspend(draft, hasUnseenResults, last.force)) {
-    if (state.status === 'prepared') draft.planCallback(retryTimeOf(draft, last.retries));
+    if (state.status === 'prepared') {
+      draft.planCallback(retryTimeOf(draft, last.retries));
+      watchSlice(draft);
+    }
     lease(0);
   } else if (workerRunsNext(transaction)) lease(timeMs + leaseMsOf(transaction.definition));
   // Otherwise the lease is not extended, so a step that hangs delays the cluster's compensations by

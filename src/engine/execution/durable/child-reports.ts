@@ -18,6 +18,7 @@ import { isFinal, stepNameOf, type Transaction } from '../../transaction/index.t
 import { familyFlagsOf } from '../gid-reuse.ts';
 import { checkedForParentMs } from '../restored-progress.ts';
 import { WorkflowDraft } from './draft.ts';
+import { noteStall } from './stalled-slices.ts';
 
 /**
  * Replaces a result that is too large to record. Clients use the same text
@@ -49,13 +50,16 @@ export function reportToParent(
   if (lineage?.parent === undefined) return;
   const pivot = pivotStateOf(after.state);
   const hasPivotChanged = pivot !== (before && pivotStateOf(before.state));
-  if (!hasEnded && !hasReturned && !hasPivotChanged) return;
+  const stragglers =
+    lineage.stragglers === before?.state.lineage?.stragglers ? undefined : lineage.stragglers;
+  if (!hasEnded && !hasReturned && !hasPivotChanged && stragglers === undefined) return;
   const parent = table.load(lineage.parent.gid);
   if (parent === undefined || isFinal(parent.state.status)) return;
   const join = rowOf(parent, after, 'join');
   if (parent.state.branches[join]?.status !== 'prepared') return;
   const draft = new WorkflowDraft(parent, { timeMs, term: 0 });
   if (hasPivotChanged) draft.addDetails(join, { pivot });
+  if (stragglers !== undefined) noteStall(draft, rowOf(parent, after, 'child'), stragglers);
   if (hasEnded || hasReturned) report(draft, join, after, table.storesEffects);
   table.save(parent, draft.transaction);
 }

@@ -99,7 +99,7 @@ function newChild(
   { start }: ChildEvent,
 ): Transaction | OperationResult {
   const { timeMs, aheadOfWallMs = 0 } = context;
-  const { gid, branches, options, baseIntervalMs, ...limits } = parent.definition;
+  const { gid, branches, options, baseIntervalMs, trace, ...limits } = parent.definition;
   const { gidRetentionMs } = options.extensions ?? {};
   const inherited = gidRetentionMs === undefined ? undefined : { gidRetentionMs };
   const extensions = { ...inherited, ...start.options.extensions, keySeed: keyTextOf(parent, row) };
@@ -112,6 +112,8 @@ function newChild(
     rollbackReason: undefined,
     queryPrepared: start.queryPrepared ?? branches[CALLBACK_ROW]?.url,
     options: { ...start.options, extensions },
+    // Its calls join the parent's trace. It has no spans of its own, as a fan-out would flood that.
+    ...(trace && { trace: { context: trace.context, anchor: undefined } }),
   } as const;
   const defaults = {
     ...limits,

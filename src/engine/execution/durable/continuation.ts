@@ -15,6 +15,7 @@ import {
   isStep,
   pendingSignals,
   pivotStateOf,
+  type UntakenSignal,
   untakenSignals,
 } from '../../patterns/index.ts';
 import { gidProblem, INLINE_BYTES_MAX } from '../../state/index.ts';
@@ -41,7 +42,7 @@ import { consumedSignalsOf, repeatableNameOf } from './signal-slots.ts';
  */
 const HISTORICAL_BYTES_MAX = 128 * 1024;
 
-const REJECTED_NAMES_MAX = 20;
+const LOST_NAMES_MAX = 20;
 
 type Row = readonly [BranchDefinition, BranchProgress];
 
@@ -96,7 +97,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
         parent: state.lineage?.parent,
         isOrphan: state.lineage?.isOrphan,
         isPastPivot: pivotStateOf(state) === 'passed' || undefined,
-        rejectedSignals: rejectedSignalsOf(ended),
+        ...lostSignalsOf(ended),
         generation,
         startMs: timeMs - aheadOfWallMs,
         restored: restoredStartOf(context.state, ended, state.branches.length),
@@ -106,11 +107,16 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
   };
 }
 
-function rejectedSignalsOf(ended: Transaction): Lineage['rejectedSignals'] {
-  const names = untakenSignals(ended)
-    .filter(({ rejected }) => rejected > 0)
-    .slice(-REJECTED_NAMES_MAX);
-  return names.length === 0 ? undefined : names.map(({ name, rejected }) => [name, rejected]);
+function lostSignalsOf(ended: Transaction): Pick<Lineage, 'rejectedSignals' | 'unreadSignals'> {
+  const lost = untakenSignals(ended, false);
+  const counts = (countOf: (signal: UntakenSignal) => number): Lineage['rejectedSignals'] => {
+    const names = lost.filter((one) => countOf(one) > 0).slice(-LOST_NAMES_MAX);
+    return names.length === 0 ? undefined : names.map((one) => [one.name, countOf(one)]);
+  };
+  return {
+    rejectedSignals: counts(({ rejected }) => rejected),
+    unreadSignals: counts(({ count, rejected }) => count - rejected),
+  };
 }
 
 /** The unfinished rows that the next run inherits: joins, cleanups and due compensations (CN2). */

@@ -13,6 +13,7 @@ import {
   REGISTERED_BYTES_MAX,
   rollingBack,
   SHORT_RESULT_BYTES_MAX,
+  UNTIL_RESOLVED_MS,
   withCompensationsAligned,
 } from '../../patterns/index.ts';
 import {
@@ -25,6 +26,7 @@ import {
   draftOf,
   GENERATION_SEPARATOR,
   lastAttempt,
+  NOT_REPEATED,
   newKey,
   type Payload,
   type ProviderCall,
@@ -249,6 +251,12 @@ export class WorkflowDraft {
     };
     const how = { timeMs, rowCount: this.rows.length, ended: undefined };
     this.#progress[row] = recordResult(progress, result, how) ?? progress;
+  }
+
+  /** Makes the row stuck with an unknown outcome, until an operator resolves it. */
+  leaveToOperator(row: number, detail: string): void {
+    const attempt = { outcome: 'unknown', detail, error: NOT_REPEATED, durationMs: 0 } as const;
+    this.recordAttempt(row, { intervalMs: UNTIL_RESOLVED_MS, ...attempt });
   }
 
   /**

@@ -1,4 +1,4 @@
-// Signals that a worker cannot read.
+// Signals that a worker cannot read, or has not read.
 //
 // Invariants
 //   SG3. A signal that its sender's SDK has validated is never rejected: sender and worker have
@@ -32,4 +32,10 @@ export function rejectSignal(
   draft.recordAttempt(row, { outcome: 'failure', detail, durationMs: 0, intervalMs: 0 });
   draft.close(row, 'failed');
   return undefined;
+}
+
+/** Marks the signals whose waits have taken them although nothing awaited those any more. */
+export function markUnread(draft: WorkflowDraft, names: readonly string[] = []): void {
+  for (const name of names)
+    if (draft.hasSignal(name)) draft.addDetails(draft.find(name, 'signal'), { isUnread: true });
 }

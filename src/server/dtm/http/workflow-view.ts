@@ -199,6 +199,23 @@ function idempotencyView(transaction: Transaction, row: number): View | undefine
   };
 }
 
+function traceView({ definition: { trace } }: Transaction): View | undefined {
+  if (trace === undefined) return undefined;
+  const { traceId, spanId, flags, state } = trace.context;
+  return { traceparent: `00-${traceId}-${spanId}-0${flags}`, tracestate: state || undefined };
+}
+
+/** The slices of fan-outs that only wait for their stragglers. */
+function stalledView({ definition, state }: Transaction): readonly View[] | undefined {
+  let stalled: View[] | undefined;
+  for (const [row, { status, details }] of state.branches.entries()) {
+    if (status !== 'prepared' || details?.stragglers === undefined) continue;
+    const name = stepNameOf(definition.branches[row]?.branchId ?? '');
+    stalled = [...(stalled ?? []), { name, running: details.stragglers }];
+  }
+  return stalled;
+}
+
 /**
  * Only the worker's run that holds the lease gets the journal, from the row `known` on.
  * `includesTime` is set when the worker's clock is behind, because a test has skipped time.
@@ -252,12 +269,14 @@ export function runView(
     lease_ms: leaseMsOf(definition),
     input: known === 0 ? inputOf(transaction) : undefined,
     start_ms: known <= 1 ? startMsOf(transaction) : undefined,
+    trace: known <= 1 ? traceView(transaction) : undefined,
     now_ms: includesTime ? state.updateTimeMs : undefined,
     cleanups: cleanupsOf(transaction, known),
     rows: definition.branches.length,
     journal: journalView(transaction, known),
     open,
     timer_in_ms: state.status === 'prepared' ? inMs(openTimers(transaction)[0]?.endMs) : undefined,
+    stalled: stalledView(transaction),
     late_signals: late.length === 0 ? undefined : late,
     compensation: compensationRow === undefined ? undefined : compensationView(compensationRow),
   };

@@ -1,0 +1,50 @@
+// Lets the window of a fan-out slide past items that are stuck (docs/workflow-protocol.md §10). A
+// slice is the child workflow whose own children are some of the items. When only its stragglers
+// are left, its parent is told how many, and can give the other slots to the next slice.
+//
+// Invariants
+//   FW1. A slice is stalled if it has a free slot, so it has begun all its items, and none has
+//        ended for twice their mean duration. So an ordinary tail wakes no parent.
+//   FW2. A parent's run is not suspended before it has seen a new stall.
+
+import { CALLBACK_ROW, isRunning, isWorkerFailing } from '../../patterns/index.ts';
+import type { WorkflowDraft } from './draft.ts';
+
+const QUIET_MS = { min: 5_000, max: 60_000 };
+
+/** Call it when a run suspends. Marks a stalled slice, or plans a callback to look again (FW1). */
+export function watchSlice(slice: WorkflowDraft): void {
+  const { lineage } = slice.state;
+  if (lineage?.parent === undefined) return;
+  let [concurrency, running, ended, totalMs, lastMs] = [0, 0, 0, 0, 0];
+  for (const [row, { op }] of slice.rows.entries()) {
+    const progress = slice.progressOf(row);
+    if (op === 'join') concurrency = progress?.details?.concurrency ?? 0;
+    if (op !== 'child' || progress === undefined) continue;
+    const { createTimeMs, finishTimeMs } = progress;
+    if (finishTimeMs === undefined) running += 1;
+    else [ended, totalMs] = [ended + 1, totalMs + finishTimeMs - createTimeMs];
+    lastMs = Math.max(lastMs, finishTimeMs ?? createTimeMs);
+  }
+  if (running === 0 || running >= concurrency || running === lineage.stragglers) return;
+  const usualMs = Math.round((2 * totalMs) / Math.max(1, ended));
+  const stalledMs = lastMs + Math.min(QUIET_MS.max, Math.max(QUIET_MS.min, usualMs));
+  if (slice.at.timeMs < stalledMs) slice.planCallback(stalledMs);
+  else slice.state.lineage = { ...lineage, stragglers: running };
+}
+
+/** Records the stall of the slice in the `child` row `row`, and wakes its parent. */
+export function noteStall(parent: WorkflowDraft, row: number, stragglers: number): void {
+  if (!parent.isOpen(row) || !isRunning(parent.state)) return;
+  parent.addDetails(row, { stragglers });
+  parent.state.lineage = { ...parent.state.lineage, hasNewStall: true };
+  if (!isWorkerFailing(parent.transaction))
+    parent.change(CALLBACK_ROW, { retryAtMs: parent.at.timeMs });
+}
+
+/** Whether the response to this request is the first to show a stall (FW2). */
+export function takeNewStall({ state }: WorkflowDraft): boolean {
+  if (state.lineage?.hasNewStall !== true) return false;
+  state.lineage = { ...state.lineage, hasNewStall: undefined };
+  return true;
+}

@@ -1,0 +1,53 @@
+// Two decisions rely on a barrier that obeys hints (barrier-hints.ts). dtm's barriers ignore them,
+// and send no receipts. So without a receipt, an operator decides.
+//
+// Invariants
+//   BF1. The refusal of a pivot behind a barrier counts only if no other attempt can still arrive,
+//        or a receipt shows that the barrier has stored it. No compensation blocks such an attempt.
+//   BF2. Under a reused gid, a step that may have had an effect is compensated only if its service
+//        has sent a receipt. Any other barrier could undo the first workflow's step.
+
+import {
+  type BranchProgress,
+  keyStateOf,
+  mayHaveTakenEffect,
+  type Transaction,
+} from '../transaction/index.ts';
+import { attemptsOf, hasReceipt } from './barrier-hints.ts';
+import { mayHaveEffect, stepsOf } from './step-state.ts';
+
+export const UNPROVEN_REFUSAL =
+  'was refused, but an earlier attempt may still arrive, and no barrier receipt shows that it will be refused too. Ask its service, and record what happened with "assent txn resolve"';
+
+export const UNPROVEN_COMPENSATION =
+  'not sent: the gid was used before, and the service has sent no barrier receipt, so this could undo the earlier workflow. Settle the step by hand, and use "assent txn resolve"';
+
+/** BF1. `isOnlySender`: whoever got the refusal has made, and recorded, all earlier attempts. */
+export function isUnprovenRefusal(
+  progress: BranchProgress,
+  receipt: string | undefined,
+  isOnlySender: boolean,
+): boolean {
+  const { key, attemptCount, unknownCount } = progress;
+  if (key?.call.deduplication !== 'barrier' || key.call.isPivot !== true) return false;
+  if (receipt !== undefined) return false;
+  if (!isOnlySender || key.originMs !== undefined) return true;
+  if (keyStateOf(key).kind !== 'sent') return false;
+  const unknown = attemptsOf(progress).filter(({ outcome }) => outcome === 'unknown');
+  // An attempt with a receipt was answered by the handler itself, so it has ended.
+  return (
+    attemptCount === 0 ||
+    unknown.length < unknownCount ||
+    unknown.some((one) => one.receipt === undefined && mayHaveTakenEffect(one))
+  );
+}
+
+/** BF2: the rows of the compensations that are due, but must not be sent. */
+export function unprovenCompensations(transaction: Transaction): readonly number[] {
+  const { lineage, branches } = transaction.state;
+  if (lineage?.sharesBarrierRows !== true) return [];
+  return stepsOf(transaction).flatMap(({ row, state, undo, isKeyed }) => {
+    if ((undo.kind !== 'call' && undo.kind !== 'code') || !undo.isDue || isKeyed) return [];
+    return mayHaveEffect(state) && !hasReceipt(branches[row]) ? [undo.row] : [];
+  });
+}
