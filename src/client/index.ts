@@ -21,7 +21,7 @@ export {
   httpAnswerOf,
   serveBranch,
 } from './branches/branch-response.ts';
-export { type ClientOptions, DtmClient } from './client.ts';
+export { type ClientOptions, DtmClient, DtmClient as AssentClient } from './client.ts';
 export type { StartOptions } from './context.ts';
 export type { CallOptions, Subscription } from './coordinator/coordinator.ts';
 export { AlreadyEndedError } from './core/already-ended.ts';
@@ -66,6 +66,7 @@ export type {
   WorkflowRun,
 } from './dtm-workflows/run.ts';
 export { type BranchHandler, branchHandler } from './handlers/branch-handler.ts';
+export { type AssentRouter, createRouter, type RouterOptions } from './handlers/create-router.ts';
 export { type ExpressMiddleware, expressMiddleware } from './handlers/express.ts';
 export { fastifyPlugin } from './handlers/fastify.ts';
 export { type FetchHandlerOptions, fetchHandler } from './handlers/fetch.ts';
@@ -101,15 +102,27 @@ export type {
   TransactionType,
 } from './transactions/transaction-record.ts';
 export type { Xa, XaBranch } from './transactions/xa.ts';
+export { defineWorkflow } from './typed-workflows/check-definition.ts';
+export {
+  createWorkflow,
+  type ProviderStepOptions,
+  type StepEffect,
+  type StrictCall,
+  type StrictFlow,
+  type StrictStepContext,
+  type StrictStepOptions,
+  type StrictWorkflowDefinition,
+} from './typed-workflows/create.ts';
 export {
   type CallStep,
   type ChildOptions,
   type Cleanup,
   type CommitOptions,
   type CompensationCall,
-  defineWorkflow,
   type FanOutOptions,
   type Flow,
+  type ItemOutcome,
+  type Provider,
   type RetryPolicy,
   repeatable,
   type SignalOptions,

@@ -6,7 +6,7 @@
 
 import { RECEIPT_HEADER, receiptOf } from '../barrier/evidence.ts';
 import { GrpcStatus } from '../coordinator/grpc-status.ts';
-import { failureIn, failureText, messageOf, OngoingError, SignatureError } from '../core/errors.ts';
+import { failureText, messageOf, OngoingError, refusalIn, SignatureError } from '../core/errors.ts';
 import type { MetadataSource, QuerySource } from './branch.ts';
 import { type Branch, branchFromMetadata, branchFromQuery } from './branch.ts';
 
@@ -36,7 +36,7 @@ export function httpAnswerOf(error?: unknown): BranchHttpAnswer {
     body: JSON.stringify(body),
   });
   if (error === undefined) return response(200, { dtm_result: 'SUCCESS' });
-  const failure = failureIn(error);
+  const failure = refusalIn(error);
   if (failure !== undefined) {
     return response(409, { dtm_result: 'FAILURE', message: withoutOngoing(failure.message) });
   }
@@ -66,7 +66,7 @@ function withoutOngoing(text: string): string {
 }
 
 export function grpcStatusOf(error: unknown): BranchGrpcStatus {
-  const failure = failureIn(error);
+  const failure = refusalIn(error);
   if (failure !== undefined) {
     return { code: GrpcStatus.aborted, details: failureText(failure) };
   }

@@ -82,6 +82,17 @@ export function failureIn(error: unknown, depth = 0): FailureError | undefined {
   return failures.includes(undefined) ? undefined : failures[0];
 }
 
+/**
+ * As `failureIn`, for the error of a handler or a step. A failure that has left effects, such as that
+ * of a partly committed workflow, is no refusal: the caller's fallback would repeat them.
+ */
+export function refusalIn(error: unknown): FailureError | undefined {
+  const failure = failureIn(error);
+  if (failure === undefined || !isAggregateError(error))
+    return failure?.outcome === 'none' ? failure : undefined;
+  return (error.errors as readonly unknown[]).every(refusalIn) ? failure : undefined;
+}
+
 /** A business failure, which rolls the transaction back. Sent as 409 or ABORTED. */
 export class FailureError extends DtmError {
   override readonly name = 'FailureError';

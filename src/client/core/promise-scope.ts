@@ -6,6 +6,7 @@
 // They are installed only while a scope is open, and leave all other promises as they are.
 
 import v8 from 'node:v8';
+import type { RaceWatcher } from './races.ts';
 
 const scopes = new WeakMap<object, PromiseScope>();
 const handled = new WeakSet<object>();
@@ -14,6 +15,8 @@ let current: PromiseScope | undefined;
 let openCount = 0;
 let removeHooks: (() => void) | undefined;
 let isAdopting = false;
+/** The promise that is getting a handler. Its next child is that handler's promise. */
+let lastHandled: WeakKey | undefined;
 
 /**
  * Detects that a promise gets a handler: `await`, `then` and the combinators all read its
@@ -26,6 +29,8 @@ const CONSTRUCTOR_TRAP: PropertyDescriptor = {
     // `then` create a plain promise, instead of running a subclass's constructor.
     if (isAdopting) return undefined;
     handled.add(this);
+    // eslint-disable-next-line @typescript-eslint/no-this-alias -- `#adopt` reads it.
+    lastHandled = this;
     return (Object.getPrototypeOf(this) as object).constructor;
   },
   set(this: object, value: unknown): void {
@@ -67,10 +72,12 @@ export class PromiseScope {
   #newestChild: object | undefined;
   #state: 'new' | 'open' | 'closed' = 'new';
   readonly #onLateError: ((error: unknown) => void) | undefined;
+  readonly #races: RaceWatcher | undefined;
 
   /** `onLateError` gets the unhandled rejections that come after `close`. */
-  constructor(onLateError?: (error: unknown) => void) {
+  constructor(onLateError?: (error: unknown) => void, races?: RaceWatcher) {
     this.#onLateError = onLateError;
+    this.#races = races;
   }
 
   /** The promises that `code` creates belong to this scope, and so do those of their continuations. */
@@ -141,6 +148,8 @@ export class PromiseScope {
     scopes.set(promise, this);
     try {
       Reflect.defineProperty(promise, 'constructor', CONSTRUCTOR_TRAP);
+      this.#races?.watch(promise, parent === lastHandled ? parent : undefined);
+      lastHandled = undefined;
       void Promise.prototype.then.call(promise, undefined, (error: unknown) => {
         this.#noteRejection(error, promise);
       });

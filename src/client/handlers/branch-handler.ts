@@ -2,7 +2,7 @@
 
 import type { Branch, QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branches/branch-response.ts';
-import { failureIn, OngoingError, UsageError } from '../core/errors.ts';
+import { OngoingError, refusalIn, UsageError } from '../core/errors.ts';
 import { isSchema, type OutputOf, type Schema, typed, validate } from '../core/schema.ts';
 
 /** Receives what a handler threw, unless that is a FailureError or an OngoingError. */
@@ -48,7 +48,7 @@ export function branchHandler(first: unknown, second?: unknown): BranchHandler {
           invalid.push(validated.problem);
           return undefined;
         } catch (error) {
-          if (failureIn(error) === undefined && !(error instanceof OngoingError)) onError?.(error);
+          if (refusalIn(error) === undefined && !(error instanceof OngoingError)) onError?.(error);
           throw error;
         }
       });

@@ -41,9 +41,16 @@ export type ExpressMiddleware = [
 /** The bodies of requests that a parser has rejected, while they are dispatched again. */
 const rejected = new WeakMap<IncomingMessage, Body>();
 
-/** For `app.use('/prefix', expressMiddleware(routes))`. Other requests go on to the next middleware. */
+/**
+ * For `app.use('/prefix', expressMiddleware(routes))`. Other requests go on to the next middleware.
+ * @deprecated Use `createRouter`, which verifies signatures by default.
+ */
 export function expressMiddleware(routes: Routes, options: RouteOptions = {}): ExpressMiddleware {
-  const router = new Router(routes, options);
+  return expressAdapter(new Router(routes, options), options);
+}
+
+/** @internal */
+export function expressAdapter(router: Router, options: RouteOptions): ExpressMiddleware {
   const routeOf = ({ method, url = '' }: IncomingMessage) =>
     router.find(method, url.replace(/\?.*/s, ''));
   return [

@@ -37,12 +37,20 @@ interface FastifyInstance {
 /**
  * For `app.register(fastifyPlugin(routes), { prefix })`. The application's hooks apply, and its
  * body parsers do not. Errors go to the request's log, unless there is an `onError`.
+ * @deprecated Use `createRouter`, which verifies signatures by default.
  */
 export function fastifyPlugin(
   routes: Routes,
   options: RouteOptions = {},
 ): (instance: unknown) => Promise<void> {
-  const router = new Router(routes, options);
+  return fastifyAdapter(new Router(routes, options), options);
+}
+
+/** @internal */
+export function fastifyAdapter(
+  router: Router,
+  options: RouteOptions,
+): (instance: unknown) => Promise<void> {
   return async (instance) => {
     const app = instance as FastifyInstance;
     // Fastify confines this to the plugin's own routes.

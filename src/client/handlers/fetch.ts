@@ -17,12 +17,22 @@ export interface FetchHandlerOptions extends RouteOptions {
   readonly prefix?: string;
 }
 
-/** Responds with 404 to a request for anything else. */
+/**
+ * Responds with 404 to a request for anything else.
+ * @deprecated Use `createRouter`, which verifies signatures by default.
+ */
 export function fetchHandler(
   routes: Routes,
   options: FetchHandlerOptions = {},
 ): (request: Request) => Promise<Response> {
-  const router = new Router(routes, options, { prefix: true });
+  return fetchAdapter(new Router(routes, options, { prefix: true }), options);
+}
+
+/** @internal */
+export function fetchAdapter(
+  router: Router,
+  options: FetchHandlerOptions,
+): (request: Request) => Promise<Response> {
   const prefix = checkPath(options.prefix ?? '/', 'prefix');
   const bodyOf = async ({ body, bodyUsed }: Request): Promise<Body> => {
     if (body === null) return NO_BODY;

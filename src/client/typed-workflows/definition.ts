@@ -1,15 +1,9 @@
 // What an application writes: a workflow's definition, and the steps that its function can take.
 
 import type { Branch } from '../branches/branch.ts';
-import {
-  checkFields,
-  checkObject,
-  checkStringMap,
-  type FieldsOf,
-  invalidOption,
-} from '../core/arguments.ts';
-import { type Duration, durationMs } from '../core/duration.ts';
-import { UsageError } from '../core/errors.ts';
+import { checkObject, invalidOption } from '../core/arguments.ts';
+import type { Duration } from '../core/duration.ts';
+import { type DtmError, UsageError } from '../core/errors.ts';
 import type { Payload } from '../core/payload.ts';
 import {
   type InputOf,
@@ -120,8 +114,20 @@ export interface StepContext {
    * without `idempotency`, it also fires when a rollback begins, as after a cancellation.
    */
   readonly signal: AbortSignal;
-  /** For a step with `idempotency`: the same in every attempt. Its compensation has another. */
+  /**
+   * The same in every attempt. The step's compensation has another. It is a UUID in a step with
+   * `provider` or `idempotency`, and otherwise 32 hex digits.
+   */
   readonly idempotencyKey?: string;
+  /** `traceparent` and `tracestate`, if the workflow is traced. Send them with your own calls. */
+  readonly traceHeaders?: Readonly<Record<string, string>>;
+}
+
+/** A service that deduplicates by idempotency key, and has no barrier. The presets are providers. */
+export interface Provider {
+  readonly url: string;
+  /** Default: `'key'`. */
+  readonly idempotency?: 'key' | KeyOptions;
 }
 
 export interface StepOptions<Result> extends EffectOptions {
@@ -144,6 +150,8 @@ export interface StepOptions<Result> extends EffectOptions {
    * compensation that is a function.
    */
   readonly service?: string;
+  /** The provider to which the code passes `idempotencyKey`. It sets `service` and `idempotency`. */
+  readonly provider?: Provider;
   readonly retry?: RetryPolicy;
   /**
    * When `retry.maxAttempts` are used up, the step throws a `StepExhaustedError` that you can
@@ -166,7 +174,7 @@ export function repeatable<Data extends Schema>(
 }
 
 /** This type has no string keys, so no signal name compiles. */
-type NoSignals = Readonly<Record<symbol, never>>;
+export type NoSignals = Readonly<Record<symbol, never>>;
 
 export interface SignalKey {
   /** Tells several signals of one kind apart, such as the approvals of two people. */
@@ -191,10 +199,22 @@ export interface ChildOptions {
   readonly optional?: boolean;
 }
 
-export interface FanOutOptions {
+export interface FanOutOptions<Item = never> {
   /** How many children run at once, from 1 to 200. Default: 10. */
   readonly concurrency?: number;
+  /** The labels of an item's child, by which operators find it. */
+  readonly labels?: (item: Item, index: number) => Readonly<Record<string, string>>;
+  /** An item that fails is rolled back alone, and the result has each item's outcome. */
+  readonly independent?: boolean;
 }
+
+/**
+ * As in `Promise.allSettled`. `reason` is the item's `WorkflowFailedError`. Unless its `outcome` is
+ * `none`, steps of the item remain, so a fallback could pay twice.
+ */
+export type ItemOutcome<Result> =
+  | { readonly status: 'fulfilled'; readonly value: Result }
+  | { readonly status: 'rejected'; readonly reason: DtmError };
 
 export type Cleanup =
   | { readonly url: string; readonly payload?: Payload }
@@ -248,12 +268,19 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown> {
     input: NoInfer<ChildInput>,
     options?: ChildOptions,
   ): Promise<Result>;
+  /** Runs a child for each item, and returns how each has ended. */
+  fanOut<Item, Result>(
+    name: string,
+    workflow: Workflow<Item, Result>,
+    items: readonly NoInfer<Item>[],
+    options: FanOutOptions<NoInfer<Item>> & { readonly independent: true },
+  ): Promise<ItemOutcome<Result>[]>;
   /** Runs a child for each item, and returns their results. If one fails, this workflow is rolled back. */
   fanOut<Item, Result>(
     name: string,
     workflow: Workflow<Item, Result>,
     items: readonly NoInfer<Item>[],
-    options?: FanOutOptions,
+    options?: FanOutOptions<NoInfer<Item>> & { readonly independent?: false },
   ): Promise<Result[]>;
   /**
    * Commits all steps, and restarts the function with an empty step history. The gid and the
@@ -308,7 +335,10 @@ interface Settings {
    * compensations that it sends.
    */
   readonly retryInterval?: Duration;
-  /** How long after its end the gid and the outcome are remembered. Children inherit it. */
+  /**
+   * How long after its end the gid and the outcome are remembered. Children inherit it. Default with
+   * `createWorkflow`: at least 90 days.
+   */
   readonly gidRetention?: Duration;
   /** Sent with every call, compensation and callback. */
   readonly headers?: Readonly<Record<string, string>>;
@@ -337,50 +367,10 @@ export interface Workflow<Input = unknown, Result = unknown, Declared extends Si
   readonly input?: Schema;
   readonly signals?: Declared;
   readonly run: (flow: never, input: never) => Promise<unknown>;
+  /** Set by `createWorkflow`. */
+  readonly hasSafeDefaults?: true;
   /** For the compiler only. */
   readonly types?: { readonly input: Input; readonly result: Result };
-}
-
-const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
-  name: true,
-  input: true,
-  signals: true,
-  timeout: true,
-  retryInterval: true,
-  gidRetention: true,
-  headers: true,
-  changedSteps: true,
-  strict: true,
-  run: true,
-};
-
-export function defineWorkflow<
-  Result,
-  Input extends Schema = Schema<undefined>,
-  Declared extends Signals = NoSignals,
->(
-  definition: WorkflowDefinition<Input, Declared, Result>,
-): Workflow<InputOf<Input>, Serialized<Result>, Declared> {
-  checkFields(checkObject(definition, 'a workflow'), 'a workflow', FIELDS);
-  const { name, input, signals = {}, timeout, retryInterval, changedSteps = [], run } = definition;
-  checkName(name, 'the name of a workflow');
-  if (typeof run !== 'function') throw invalidOption('run', 'a function', run);
-  if (input !== undefined) checkSchema(input, 'input');
-  for (const [signal, schema] of Object.entries(checkObject(signals, 'signals'))) {
-    checkName(signal, 'the name of a signal');
-    checkSchema(schema, `signals.${signal}`);
-  }
-  const { gidRetention } = definition;
-  for (const [option, value] of Object.entries({ timeout, retryInterval, gidRetention })) {
-    if (value !== undefined && durationMs(value, option) === 0)
-      throw invalidOption(option, 'above 0', value);
-  }
-  if (!Array.isArray(changedSteps))
-    throw invalidOption('changedSteps', 'a list of names', changedSteps);
-  if (typeof (definition.strict ?? false) !== 'boolean')
-    throw invalidOption('strict', 'true or false', definition.strict);
-  checkStringMap(definition.headers, 'headers');
-  return { ...definition };
 }
 
 export function workflowsByName(workflows: readonly Workflow[]): ReadonlyMap<string, Workflow> {

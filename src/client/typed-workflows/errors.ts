@@ -87,6 +87,7 @@ export type WorkflowFailure =
 
 /** Truncating here loses nothing, because the cluster stores less of a rollback reason. */
 const REASON_CHARS_MAX = 8_192;
+const SHORT_REASON_CHARS_MAX = 200;
 const KIND_PREFIX = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
 const STEP = /^step ([\w.:-]+) /;
 
@@ -177,6 +178,23 @@ export function workflowFailure(gid: string, view: FailedView): WorkflowFailedEr
   if (first !== undefined && error.outcome === 'none')
     error.message += ` (not undone: step ${first.step}${effects.length > 1 ? ` and ${effects.length - 1} more` : ''})`;
   return Object.assign(error, { kind, step, reason, outcome, effects });
+}
+
+/** A short form of the error for `workflowFailure`, of which a workflow can store thousands. */
+export function failedViewOf(error: WorkflowFailedError): FailedView {
+  const { kind, step, outcome, effects } = error;
+  const reason = error.reason.slice(0, SHORT_REASON_CHARS_MAX);
+  return {
+    reason: reason || kind,
+    ...(kind === 'stopped' && { forced: true }),
+    failure: {
+      kind,
+      reason,
+      outcome,
+      ...(step && { step }),
+      ...(effects.length > 0 && { effects }),
+    },
+  };
 }
 
 /** Encodes the error as a rollback reason, `kind: message`, which WorkflowFailedError parses. */

@@ -31,6 +31,19 @@ export function checkCallback(callback: string): void {
   if (!callback.includes('://')) throw invalidOption('callback', 'a URL', callback);
 }
 
+const GID_RETENTION_MS_MIN = 90 * 86_400_000;
+
+/** For a workflow without a parent. A child is covered by its parent's gid. */
+export function rootStartRequest(
+  ...[workflow, input, options]: Parameters<typeof startRequest>
+): TransactionRequest {
+  if (workflow.hasSafeDefaults !== true || workflow.gidRetention !== undefined)
+    return startRequest(workflow, input, options);
+  const retention = JSON.stringify({ gid_retention_ms_min: GID_RETENTION_MS_MIN });
+  const headers = { 'Assent-Options': retention, ...workflow.headers };
+  return startRequest({ ...workflow, headers }, input, options);
+}
+
 export function startRequest(
   workflow: Omit<Workflow, 'run'>,
   input: string,

@@ -10,8 +10,8 @@ import { WorkflowHandle } from './handle.ts';
 import {
   checkCallback,
   type RemoteStartOptions,
+  rootStartRequest,
   START_OPTIONS,
-  startRequest,
 } from './start-request.ts';
 import { validateTwice } from './validation.ts';
 import { canonical, toJson, WorkflowWire } from './wire.ts';
@@ -58,5 +58,5 @@ export async function startSuspended(
   const events = [{ type: 'suspend', retries: [] }] as const;
   // The first checkpoint. `known` is the number of journal entries that this execution has seen.
   const first = { run, seq: 1, known: 0, events };
-  await wire.start(startRequest(workflow, json, options), first, { signal: options.signal });
+  await wire.start(rootStartRequest(workflow, json, options), first, { signal: options.signal });
 }

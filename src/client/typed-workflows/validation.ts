@@ -5,6 +5,7 @@
 // idempotency key.
 
 import { messageOf, UsageError } from '../core/errors.ts';
+import { isPromise } from '../core/realms.ts';
 import { type Schema, validate, validateSync } from '../core/schema.ts';
 import type { Workflow } from './definition.ts';
 import { fromJson } from './wire.ts';
@@ -40,4 +41,40 @@ export function checkInputSync({ name, input }: Workflow, json: string, what = '
   const problem = input && validateSync(input, fromJson(json));
   if (problem !== undefined)
     throw new UsageError(`${what} of workflow ${name} is invalid: ${problem}`);
+}
+
+/**
+ * Rejects the input of a continue-as-new if a schema, such as one that turns euros into cents, would
+ * transform it a second time. `current` is the schema's output in this run. Without safe defaults,
+ * only a value that is passed on unchanged counts, as the function may have converted it back.
+ * @throws UsageError
+ */
+export function checkNotTransformedTwice(workflow: Workflow, current: unknown, json: string): void {
+  const outputOf = (text: string | undefined): unknown => {
+    const result = workflow.input?.['~standard'].validate(fromJson(text));
+    if (isPromise(result)) result.catch(() => undefined);
+    else if (result?.issues === undefined) return fromJson(textOf(result?.value));
+    return undefined;
+  };
+  const once = outputOf(json);
+  const path = workflow.hasSafeDefaults
+    ? changedPath(once, outputOf(textOf(once)), once)
+    : changedPath(fromJson(json), once, fromJson(textOf(current)));
+  if (path === undefined) return;
+  throw new UsageError(
+    `the input schema changes its own output (input${path}), so each run would transform that value again. Move the transform out of the schema`,
+  );
+}
+
+/** The path of a value that `before` shares with `shared`, and that has changed in `after`. */
+function changedPath(before: unknown, after: unknown, shared: unknown): string | undefined {
+  if (after === undefined) return undefined;
+  if (typeof before !== 'object' || before === null)
+    return before === shared && before !== after ? '' : undefined;
+  for (const [key, value] of Object.entries(before)) {
+    const at = (object: unknown): unknown => (Object(object) as Record<string, unknown>)[key];
+    const path = changedPath(value, at(after), at(shared));
+    if (path !== undefined) return `.${key}${path}`;
+  }
+  return undefined;
 }

@@ -116,8 +116,8 @@ export type WorkflowEvent =
   | { readonly type: 'commit'; readonly steps: readonly string[] }
   | { readonly type: 'started'; readonly now_ms: number }
   | { readonly type: 'exhausted'; readonly name: string; readonly data: string }
-  | { readonly type: 'complete'; readonly result: string }
-  | { readonly type: 'continue'; readonly input: string }
+  | { readonly type: 'complete'; readonly result: string; readonly unread?: readonly string[] }
+  | { readonly type: 'continue'; readonly input: string; readonly unread?: readonly string[] }
   | { readonly type: 'fail'; readonly reason: string }
   | ({
       readonly type: 'error';
@@ -201,6 +201,9 @@ export interface RunView {
   readonly timer_in_ms?: number;
   /** Signals that arrived after the end of a timer whose result is not in the journal yet. */
   readonly late_signals?: readonly string[];
+  readonly stalled?: readonly { readonly name: string; readonly running: number }[];
+  /** The W3C trace headers. They come with `start_ms`. */
+  readonly trace?: Headers;
   /** The compensation that the worker must run next, in a rollback or for an optional step. */
   readonly compensation?: OpenStep;
 }

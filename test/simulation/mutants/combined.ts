@@ -27,8 +27,8 @@ export const COMBINED_MUTANTS: readonly Mutant[] = [
   }),
   mutant('hidesUntakenSignals', 'an accepted signal is dropped silently', 16, {
     file: 'engine/patterns/untaken-signals.ts',
-    replace: '!isRejected && !pending.has(row)',
-    by: '!isRejected',
+    replace: ' || pending.has(row)',
+    by: '',
   }),
   mutant('rollbackOvertakesPivot', 'a rollback does not wait for a pivot in doubt (PV1)', 103, {
     file: 'engine/patterns/journal.ts',

@@ -8,7 +8,8 @@ const TIMERS = 'engine/execution/durable/timers.ts';
 const SIGNAL = 'engine/execution/durable/signal.ts';
 const PATTERN = 'engine/patterns/durable.ts';
 const JOURNAL = 'engine/patterns/journal.ts';
-const DEPLOY_CHECK = 'client/typed-workflows/replay/lenient/deploy-check.ts';
+const INSERTIONS = 'client/typed-workflows/replay/lenient/insertions.ts';
+const REPLAYER = 'client/typed-workflows/replay/replayer.ts';
 const IF_RUNNING = 'return isRunning(draft.state) ? recordProgress';
 
 function mutant(
@@ -110,9 +111,9 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     '',
   ]),
   mutant('replayBackwards', 1, 'a replay delivers the recorded results in another order', [
-    'client/typed-workflows/replay/execution.ts',
-    'this.#journal.undelivered.findIndex(',
-    'this.#journal.undelivered.findLastIndex(',
+    REPLAYER,
+    'this.journal.undelivered.findIndex(',
+    'this.journal.undelivered.findLastIndex(',
   ]),
 ];
 
@@ -176,8 +177,8 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'with another payload stops',
     edits: [
       {
-        file: DEPLOY_CHECK,
-        replace: 'return skipped && skippedStepMessage(skipped, added[0]?.name);',
+        file: INSERTIONS,
+        replace: 'return skipped && skippedStepMessage(skipped, added[0]);',
         by: 'return undefined;',
       },
     ],
@@ -187,7 +188,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a strict workflow runs an inserted step for past iterations',
     testFile: DEPLOYS_TEST,
     testName: 'stops a strict workflow',
-    edits: [{ file: DEPLOY_CHECK, replace: 'workflow.strict === true ||', by: '' }],
+    edits: [{ file: REPLAYER, replace: 'this.workflow.strict === true ||', by: '' }],
   },
   {
     name: 'patchChangesValue',
@@ -196,7 +197,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'has one value for an id',
     edits: [
       {
-        file: 'client/typed-workflows/replay/execution.ts',
+        file: REPLAYER,
         replace: 'if (known !== undefined) return known;',
         by: 'if (known === true) return known;',
       },
@@ -207,7 +208,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     what: 'a worker with a patch repeats the work of one without it',
     testFile: DEPLOYS_TEST,
     testName: 'stops a worker that still has it',
-    edits: [{ file: DEPLOY_CHECK, replace: 'hasMetPatch ||', by: '' }],
+    edits: [{ file: REPLAYER, replace: '|| this.#patches.size > 0', by: '' }],
   },
   {
     name: 'markerIsNotStrict',
@@ -216,9 +217,9 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'instead of running a step that it drops',
     edits: [
       {
-        file: DEPLOY_CHECK,
-        replace: ' || [...this.#journal.recorded.values()].some(isMarker)',
-        by: '',
+        file: REPLAYER,
+        replace: '[...this.journal.recorded.values()].some(isMarker)',
+        by: 'false',
       },
     ],
   },
@@ -229,19 +230,23 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'only the real result of an inserted step',
     edits: [
       {
-        file: DEPLOY_CHECK,
-        replace: 'added.every(({ name }) => this.#inserted.has(name))',
+        file: INSERTIONS,
+        replace: 'added.every((name) => this.#inserted.has(name))',
         by: 'this.#inserted.size > 0',
       },
     ],
   },
   {
-    name: 'anyTextIsPrefix',
-    what: 'any text in the function passes for the old name of a renamed step',
-    testFile: DEPLOYS_TEST,
-    testName: 'another text in the function',
+    name: 'unreachedStepPasses',
+    what: 'a new step runs although no replay has reached the recorded one',
+    testFile: 'unit/client/typed-workflows/renames.test.ts',
+    testName: 'takes no text in the source',
     edits: [
-      { file: 'client/typed-workflows/steps/steps.ts', replace: "next === ',' ?", by: 'false ?' },
+      {
+        file: 'client/typed-workflows/replay/lenient/lookahead.ts',
+        replace: '(row === unreached[0] && !isAllowed)',
+        by: 'false',
+      },
     ],
   },
   {
@@ -251,7 +256,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'waits for the calls of that branch',
     edits: [
       {
-        file: 'client/typed-workflows/replay/execution.ts',
+        file: REPLAYER,
         replace: 'if (hasEffect(step) && !isDelivered) return',
         by: 'if (!hasEffect(step) && !isDelivered) return',
       },
@@ -277,9 +282,9 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'throws a refusal that nothing has awaited',
     edits: [
       {
-        file: 'client/typed-workflows/replay/execution.ts',
-        replace: 'this.#commits.settle(unhandled);',
-        by: 'this.#commits.settle([]);',
+        file: REPLAYER,
+        replace: 'this.commits.settle(unhandled);',
+        by: 'this.commits.settle([]);',
       },
     ],
   },

@@ -174,7 +174,11 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'catchFanOut',
     'a function goes on with half of a fan-out',
     ['children', 'even inside a catch'],
-    [FLOW, 'if (failure === undefined) throw error;', 'throw error;'],
+    [
+      'client/typed-workflows/replay/fan-out.ts',
+      'const failure = failureIn(error);',
+      'return this.#resolve([]); const failure = failureIn(error);',
+    ],
   ),
   guard(
     'earlierRunsResponseCounts',
@@ -189,8 +193,8 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     ['renames', 'although the old name is still in the code'],
     [
       'client/typed-workflows/replay/lenient/lookahead.ts',
-      'bypassed.has(row) || isGone(row)',
-      'isGone(row)',
+      'bypassed.has(row) || (row === unreached[0] && !isAllowed)',
+      'false',
     ],
   ),
   guard(

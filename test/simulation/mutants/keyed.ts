@@ -22,7 +22,7 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'doubts the call of a lost run',
     edits: [
       {
-        file: 'engine/execution/durable/checkpoint.ts',
+        file: 'engine/execution/durable/step-results.ts',
         replace: "keyStateOf(key).kind === 'issued'",
         by: 'event.isUnsent && key !== undefined',
       },
@@ -124,9 +124,9 @@ export const KEYED_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: "after a run's 422, 60000 ms",
     edits: [
       {
-        file: 'engine/execution/durable/checkpoint.ts',
-        replace: "if (status === 'succeed' || !mayFollowRollbackRetry(draft, row))\n    draft.end(",
-        by: 'draft.end(',
+        file: 'engine/execution/durable/step-results.ts',
+        replace: "status === 'failed' && mayFollowRollbackRetry(draft, row)",
+        by: 'false',
       },
     ],
   },

@@ -93,7 +93,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     },
   ),
   mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 123, {
-    file: 'engine/execution/durable/checkpoint.ts',
+    file: 'engine/execution/durable/step-results.ts',
     replace: "keyStateOf(key).kind === 'issued'",
     by: 'event.isUnsent && key !== undefined',
   }),

@@ -9,6 +9,7 @@ import {
   fetchHandler,
 } from '../../../src/client/index.ts';
 import { type ClusterOptions, startCluster } from '../../../src/testing/index.ts';
+import { operatorOf } from '../client/typed-workflows/operator.ts';
 
 const charge = (flow: Flow): Promise<unknown> =>
   flow.call('charge', {
@@ -205,6 +206,9 @@ it.each<[string, (flow: Flow) => Promise<unknown>]>([
     if (!isTrial) await charge(flow);
   });
   const marks: (string | null)[] = [];
+  cluster.serve('http://wallet/credit', () =>
+    Response.json({}, { headers: { 'assent-barrier': '01' } }),
+  );
   cluster.serve('http://wallet/debit', ({ url }: Request) => {
     marks.push(new URL(url).searchParams.get('barrier_reused'));
     return Response.json({});
@@ -216,3 +220,31 @@ it.each<[string, (flow: Flow) => Promise<unknown>]>([
   await cluster.skip('1h');
   expect([calls('/charges'), marks]).toEqual([0, ['1']]);
 });
+
+it.each(['compensate', 'rollback'])(
+  'BF2: without a receipt, the %s under a reused gid waits for an operator',
+  async (op) => {
+    let [isTrial, undone] = [true, 0];
+    const { cluster, start, calls } = await shop(async (flow) => {
+      if (op === 'compensate') await credit(flow);
+      else
+        await flow.step('credit', () => isTrial || cluster.waitFor(new Promise(() => undefined)), {
+          timeout: '1s',
+          compensate: () => (undone += 1),
+        });
+      if (!isTrial) await flow.sleep('long', '1d');
+    });
+    const operator = operatorOf({ cluster });
+    isTrial = false;
+    const handle = await start();
+    await cluster.skip('1m');
+    await cluster.run(handle.cancel());
+    await cluster.skip('1m');
+    await operator.retry();
+    await cluster.skip('1h');
+    expect(await operator.obstacle()).toMatchObject({ errorKind: 'outcome_unknown' });
+    await operator.resolve('credit', { op });
+    expect(await cluster.ended('g')).toMatchObject({ status: 'failed' });
+    expect([calls('/debit'), undone]).toEqual([0, 0]);
+  },
+);

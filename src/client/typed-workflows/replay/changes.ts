@@ -4,7 +4,7 @@
 //
 // A new step that comes before recorded ones may be an insertion, which is safe. It may also be a
 // recorded step under a new name, which a barrier would treat as new work. So it runs only if
-// nothing suggests that a recorded step is gone (see also lookahead.ts), and never in strict mode,
+// nothing suggests that a recorded step is gone (see also lenient/), and never in strict mode,
 // which `flow.patched()` also turns on.
 
 import { messageOf } from '../../core/errors.ts';
@@ -85,7 +85,7 @@ export function stepMismatch(
   if (begin.type === 'child' && !isRollingBack) return childMismatch(workflow, step, recorded);
   if (begin.type !== 'step') return undefined;
   const hasAddedCompensation = addedCompensationOf(step, recorded) !== undefined;
-  const isToRun = recorded.status === 'prepared' && !isRollingBack;
+  const isToRun = recorded.status === 'prepared' && !isRollingBack && !keepsKind(workflow, step);
   if (
     (isToRun || hasAddedCompensation) &&
     (recorded.data ?? '').includes(IDEMPOTENCY_KEY_SUFFIX) !==
@@ -101,6 +101,11 @@ export function stepMismatch(
   return now.kind === 'call' && before.hash !== now.hash
     ? `step ${name} is on record with another method, path, payload or result option. If a random value or the time is used outside a step, that is the cause. ${remedy}`
     : undefined;
+}
+
+/** Code of `createWorkflow` always gets a key, so it keeps the kind with which it was recorded. */
+function keepsKind({ hasSafeDefaults }: Workflow, { work }: Step): boolean {
+  return hasSafeDefaults === true && typeof work?.action === 'function';
 }
 
 function childMismatch(workflow: Workflow, step: Step, recorded: JournalRow): string | undefined {
@@ -121,11 +126,27 @@ export function changedFanOutMessage(changed: string, next: string): string {
   return `step ${changed} is on record with other items, so ${next} could repeat or miss some. changedSteps does not cover a fan-out until all its slices have started. Deploy the earlier code`;
 }
 
+/** Why the new steps must not run before the recorded steps in `unreached`, or undefined. */
+export function newStepProblem(
+  workflow: Workflow,
+  added: readonly Step[],
+  unreached: readonly JournalRow[],
+  isStrict: boolean,
+): string | undefined {
+  for (const step of added) {
+    const change =
+      renamedStepProblem(workflow, step, unreached) ??
+      (isStrict ? insertedStepProblem(workflow, step, unreached[0]) : undefined);
+    if (change !== undefined) return change;
+  }
+  return undefined;
+}
+
 /**
  * Detects a new step that replaces one of `unreached`, the recorded steps that the function has not
  * requested so far.
  */
-export function renamedStepProblem(
+function renamedStepProblem(
   workflow: Workflow,
   { name, begin }: Step,
   unreached: readonly JournalRow[],
@@ -146,7 +167,7 @@ export function renamedStepProblem(
  * Rejects an insertion in strict mode. `next` is the first recorded step that the function has not
  * requested so far.
  */
-export function insertedStepProblem(
+function insertedStepProblem(
   workflow: Workflow,
   { name }: Step,
   next: JournalRow | undefined,
@@ -175,13 +196,17 @@ export function missingStepProblem(
 
 /** Why the current code cannot compensate the step, or undefined. */
 export function whyNotCompensable(
+  workflow: Workflow,
   { name, idempotency, resolve }: OpenStep,
   step: Step | undefined,
 ): string | undefined {
   if (step?.work === undefined || (resolve ?? step.work.compensate) === undefined)
     return `the function does not reach the compensation of step ${name}`;
   // Without its idempotency key, a retry would do the work twice.
-  return idempotency !== undefined && step.begin.type === 'step' && !step.begin.keyed
+  return idempotency !== undefined &&
+    step.begin.type === 'step' &&
+    !step.begin.keyed &&
+    !keepsKind(workflow, step)
     ? `step ${name} has begun with an idempotency key, and has none now`
     : undefined;
 }

@@ -61,7 +61,7 @@ export class CommitPoints {
   readonly #waiting: Commit[] = [];
   /**
    * Maps each step to its cause: the last step whose result the workflow function had received when
-   * it requested this one. Results are delivered one at a time (execution.ts EX1).
+   * it requested this one. Results are delivered one at a time (replayer.ts EX1).
    */
   readonly #causes = new Map<string, string | undefined>();
   #lastDelivered: string | undefined;
@@ -94,6 +94,15 @@ export class CommitPoints {
 
   noteDelivered(name: string): void {
     this.#lastDelivered = name;
+  }
+
+  /** Chains steps that overlapped, but were awaited as one, behind the cause of `first`. */
+  noteSequence(first: string, steps: readonly string[]): void {
+    let cause = this.#causes.get(first);
+    for (const name of steps) {
+      this.#causes.set(name, cause);
+      cause = name;
+    }
   }
 
   /** @throws UsageError */

@@ -1,25 +1,15 @@
 // The `flow` object that is passed to a workflow's function. It turns each method call into a step,
-// and hands that to the execution (execution.ts), which runs it or replays its recorded result.
+// and hands that to the replayer (replayer.ts), which runs it or replays its recorded result.
 
-import { failureIn, NondeterminismError, UsageError } from '../../core/errors.ts';
+import { UsageError } from '../../core/errors.ts';
 import {
-  type CommitOptions,
-  checkName,
   type FanOutOptions,
   type Flow,
   type SignalKey,
   signalOf,
   type Workflow,
 } from '../definition.ts';
-import { reasonOf } from '../errors.ts';
-import {
-  childStep,
-  itemsOf,
-  type Parent,
-  type Slice,
-  sliceStep,
-  slicesOf,
-} from '../steps/children.ts';
+import { childStep } from '../steps/children.ts';
 import {
   callStep,
   cleanupStep,
@@ -30,42 +20,12 @@ import {
   type WaitOptions,
   waitStep,
 } from '../steps/steps.ts';
-import { checkInputSync } from '../validation.ts';
-import { canonical, type JournalRow, toJson } from '../wire.ts';
-import { changedFanOutMessage, hasOtherContent } from './changes.ts';
+import { checkInputSync, checkNotTransformedTwice } from '../validation.ts';
+import { canonical, toJson } from '../wire.ts';
 import { allBranchesOf } from './commit-points.ts';
-import type { Ending } from './ending.ts';
-import type { ReplayClock } from './replay-clock.ts';
+import { fanOut } from './fan-out.ts';
+import type { FlowHost } from './host.ts';
 import { REJECTED } from './settlement.ts';
-
-/** What the flow needs of its execution. */
-export interface FlowHost extends Parent {
-  readonly clock: ReplayClock;
-  /**
-   * Adds the step that `make` builds to the execution, and resolves to its result. If `make`
-   * throws, the execution stops and the promise never settles. A continuation, such as the next
-   * slice (batch of items) of a fan-out, is accepted even after the function has returned.
-   */
-  requestStep(name: string, make: () => Step, isContinuation?: boolean): Promise<unknown>;
-  /**
-   * Runs `compute` for a `flow` method that is not a step. If it throws, the execution stops, as
-   * with `requestStep`, and the error is also thrown to the caller.
-   */
-  guarded<Value>(name: string, compute: () => Value): Value;
-  commit(options: CommitOptions | undefined): Promise<void>;
-  patched(id: string): boolean;
-  end(ending: Ending): void;
-  /**
-   * The error to report if continue-as-new would abandon a concurrent branch of the function that
-   * is half done (commit-points.ts CM5).
-   */
-  abandonedBranch(): Error | undefined;
-  /** The step of this name in the journal, the workflow's recorded steps. */
-  recorded(name: string): JournalRow | undefined;
-  /** Whether the function has started the step, and has not received its result. */
-  isPending(name: string): boolean;
-  hasSucceeded(name: string): boolean;
-}
 
 export function flowOf(host: FlowHost): Flow {
   const { workflow, gid, clock } = host;
@@ -95,12 +55,17 @@ export function flowOf(host: FlowHost): Flow {
         if (host.recorded(name) === undefined) checkInputSync(child, json);
         return step;
       }),
-    fanOut: (name, child, items, options = {}) =>
-      fanOut(host, name, child, items, options) as Promise<never>,
+    fanOut: (
+      name: string,
+      child: Workflow,
+      items: readonly unknown[],
+      options: FanOutOptions = {},
+    ) => fanOut(host, name, child, items, options) as Promise<never>,
     continueAsNew(input, options = {}) {
       const next = host.guarded('continueAsNew', () => {
         const nextInput = canonical(toJson(input));
         checkInputSync(workflow, nextInput);
+        if (host.isLive()) checkNotTransformedTwice(workflow, host.input, nextInput);
         return { nextInput, allBranches: allBranchesOf(options, 'its options') };
       });
       const error = next.allBranches ? undefined : host.abandonedBranch();
@@ -125,9 +90,11 @@ function waitFor(
   if (declared === undefined || !('isRepeatable' in declared))
     return host.requestStep(signal, () => waitStep(workflow, signal, options));
   const received = host.requestStep(signal, () => nextWait(host, waitCounts, signal, options));
-  return received.then((data) =>
+  const valid = received.then((data) =>
     data === REJECTED ? waitFor(host, waitCounts, signal, options) : data,
   );
+  host.noteWrapped(received, valid);
+  return valid;
 }
 
 function nextWait(
@@ -172,50 +139,6 @@ async function closeSignal(
     if (!host.hasSucceeded(slot)) return queued;
     queued.push(data);
   }
-}
-
-/** Runs one child workflow per item. The items are split into slices, each of which is one step. */
-async function fanOut(
-  host: FlowHost,
-  name: string,
-  child: Workflow,
-  rawItems: readonly unknown[],
-  options: FanOutOptions,
-): Promise<unknown[]> {
-  const slices = host.guarded(name, (): readonly Slice[] => {
-    checkName(name, 'its name');
-    const items = itemsOf(child, rawItems);
-    // Validate all items before the first child starts.
-    if (host.recorded(`${name}:0`) === undefined)
-      for (const [at, item] of items.entries()) checkInputSync(child, item, `item ${at}`);
-    return slicesOf(child, items, options);
-  });
-  const results: unknown[][] = [];
-  let firstChangedSlice: string | undefined;
-  const stepOf = (sliceName: string, slice: Slice): Step => {
-    const [step, row] = [sliceStep(host, sliceName, slice), host.recorded(sliceName)];
-    if (row === undefined && firstChangedSlice !== undefined)
-      throw new NondeterminismError(host.gid, changedFanOutMessage(firstChangedSlice, sliceName));
-    if (row !== undefined && hasOtherContent(step, row)) firstChangedSlice ??= sliceName;
-    return step;
-  };
-  try {
-    for (const [at, slice] of slices.entries()) {
-      const step = `${name}:${at}`;
-      const values = await host.requestStep(step, () => stepOf(step, slice), at > 0);
-      // A slice whose results were too large to record yields nulls, so later results keep their
-      // positions.
-      results.push((values as unknown[] | undefined) ?? slice.items.map(() => null));
-    }
-  } catch (error) {
-    // Fail the workflow instead of throwing. If the function could catch the failure, the earlier
-    // slices would remain in effect and this one would not.
-    const failure = failureIn(error);
-    if (failure === undefined) throw error;
-    host.end({ kind: 'failed', reason: reasonOf(failure), isEarly: true });
-    return await never();
-  }
-  return results.flat();
 }
 
 function never(): Promise<never> {

@@ -7,7 +7,10 @@ import type { JournalRow, RunView, WorkflowView } from '../wire.ts';
 export type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
 
 export type JournalView = Pick<WorkflowView, 'status' | 'generation'> & {
-  readonly run?: Pick<RunView, 'journal' | 'late_signals' | 'start_ms' | 'now_ms' | 'cleanups'>;
+  readonly run?: Pick<
+    RunView,
+    'journal' | 'late_signals' | 'start_ms' | 'now_ms' | 'cleanups' | 'stalled'
+  >;
 };
 
 /** A worker's copy of a workflow's recorded steps, signals and results (its event history). */
@@ -23,6 +26,8 @@ export class Journal {
   readonly cleanups = new Set<string>();
   /** Signals that must not be consumed yet, because a timer ended before they arrived. */
   lateSignals: ReadonlySet<string> = new Set();
+  /** The stalled slices of fan-outs, and how many items each still runs. */
+  stalled: NonNullable<RunView['stalled']> = [];
   /** Whether the cluster has responded. */
   isCreated = false;
   isRollingBack = false;
@@ -39,6 +44,7 @@ export class Journal {
     this.startMs ??= run?.start_ms;
     this.latestMs = Math.max(this.latestMs, run?.now_ms ?? 0);
     this.lateSignals = new Set(run?.late_signals);
+    this.stalled = run?.stalled ?? [];
     for (const name of run?.cleanups ?? []) this.cleanups.add(name);
     for (const row of run?.journal ?? []) {
       if (row.op === 'result') this.#addResult(row);
@@ -56,7 +62,7 @@ export class Journal {
   }
 
   /**
-   * A copy for a second replay from the start, which checks changed code (deploy-check.ts). A
+   * A copy for a second replay from the start, which checks changed code (lenient/trial.ts). A
    * result of this run that has no timestamp yet gets the latest known time.
    */
   copy(): Journal {

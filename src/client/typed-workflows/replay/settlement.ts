@@ -10,7 +10,7 @@ import {
   StepRefusedError,
   workflowFailure,
 } from '../errors.ts';
-import { recordedValue, unrecordedError, whyUnrecorded } from '../steps/results.ts';
+import { recordedValue, Unrecorded, unrecordedError, whyUnrecorded } from '../steps/results.ts';
 import type { Step } from '../steps/steps.ts';
 import { safeValidate } from '../validation.ts';
 import { fromJson } from '../wire.ts';
@@ -37,7 +37,7 @@ export type Settlement =
  */
 export function settlementOf(
   workflow: Workflow,
-  { name, begin, schema, isOptional }: Step,
+  { name, begin, schema, isOptional, isItem }: Step,
   { status, data }: Result,
   signal: string | undefined,
 ): Settlement | Promise<Settlement> {
@@ -56,6 +56,7 @@ export function settlementOf(
       : { ending: endingOfError(failure) };
   }
   const why = whyUnrecorded(data);
+  if (why !== undefined && isItem === true) return { value: new Unrecorded(why) };
   if (why !== undefined)
     return isListedAsChanged(workflow, name)
       ? { value: undefined }

@@ -2,10 +2,28 @@
 
 import { flagOf } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
-import type { CallStep, StepOptions } from '../definition.ts';
+import type { CallStep, StepOptions, Workflow } from '../definition.ts';
 import type { BeginEvent } from '../wire.ts';
 
 type Fields = Pick<Extract<BeginEvent, { readonly type: 'step' }>, 'pivot' | 'read_only'>;
+
+/** Checks that a step of `createWorkflow` declares its effect, and drops `compensate: false`. */
+export function withEffectChecked<Options extends CallStep | StepOptions<unknown>>(
+  { hasSafeDefaults }: Workflow,
+  options: Options,
+): Options {
+  const { pivot, readOnly } = options;
+  const compensate: unknown = options.compensate;
+  const count = [compensate !== undefined, pivot === true, readOnly === true].filter(
+    Boolean,
+  ).length;
+  if (hasSafeDefaults && count !== 1) {
+    throw new UsageError(
+      'a step needs exactly one of: compensate, to undo it; pivot: true, if it cannot be undone; readOnly: true, if it has no effect; compensate: false, if its effect may stay',
+    );
+  }
+  return compensate === false ? { ...options, compensate: undefined } : options;
+}
 
 /** The cluster stores the request of a pivot, to repeat it while the program is down. */
 export function effectFieldsOfCall(options: CallStep, payload: string): Fields {

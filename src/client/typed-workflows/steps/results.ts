@@ -18,11 +18,21 @@ const SHORT_CHARS_MAX = 160;
 /** The most that a whole workflow can store. */
 const RESULT_CHARS_MAX = 4 * 1024 * 1024;
 
+/** A result that could not be recorded, as a value. */
+export class Unrecorded {
+  readonly why: string;
+
+  constructor(why: string) {
+    this.why = why;
+  }
+}
+
 /**
  * Serializes the result of a step or a workflow. `undefined` in a list, as from a `Promise.all` of
  * steps without results, becomes null. @throws UsageError for a value that JSON would corrupt.
  */
 export function resultJson(value: unknown): string {
+  if (value instanceof Unrecorded) return unrecorded(value.why);
   return value === undefined || isUint8Array(value)
     ? toJson(value)
     : jsonText(value, 'result', 'null');

@@ -1,7 +1,8 @@
-// Validates the `service` option of `flow.step`: the URL of the service that the step's code calls.
-// Pure.
+// The options `service` and `provider` of `flow.step`, which name what the step's code calls. Pure.
 
+import { invalidOption } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
+import type { StepOptions } from '../definition.ts';
 
 const ORIGIN_AND_PATH = /^https?:\/\/[^/?#@\s]+(?:\/[^?#\s]*)?$/;
 
@@ -16,4 +17,13 @@ export function checkService(service: unknown): string | undefined {
   throw new UsageError(
     'service must be an HTTP URL without credentials, query or fragment, such as https://api.stripe.com',
   );
+}
+
+export function withProviderApplied(options: StepOptions<unknown>): StepOptions<unknown> {
+  // `provider: undefined` is probably a missing import, and must not drop the provider's rules.
+  if (!('provider' in options)) return options;
+  const { provider } = options;
+  if (typeof provider?.url !== 'string')
+    throw invalidOption('provider', 'a preset such as stripe, or { url }', provider);
+  return { service: provider.url, idempotency: provider.idempotency ?? 'key', ...options };
 }

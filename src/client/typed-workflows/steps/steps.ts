@@ -27,8 +27,8 @@ import {
 } from '../definition.ts';
 import { type BeginEvent, type Compensation, canonical, toJson } from '../wire.ts';
 import type { ResponseRule } from '../worker/response.ts';
-import { effectFields, effectFieldsOfCall } from './pivots.ts';
-import { checkService } from './service.ts';
+import { effectFields, effectFieldsOfCall, withEffectChecked } from './pivots.ts';
+import { checkService, withProviderApplied } from './service.ts';
 
 export interface Retries {
   readonly maxAttempts: number;
@@ -68,6 +68,8 @@ export interface Step {
   readonly work?: Work;
   /** Set for an optional child workflow. */
   readonly isOptional?: boolean;
+  /** Set for an item of a fan-out. A result that could not be recorded is then an `Unrecorded`. */
+  readonly isItem?: boolean;
 }
 
 type CompensationOptions = NonNullable<CallStep['compensate']>;
@@ -103,6 +105,7 @@ const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
   barrier: true,
   readOnly: true,
   service: true,
+  provider: true,
   timeout: true,
 };
 const COMPENSATION_FIELDS: FieldsOf<CompensationOptions> = {
@@ -129,9 +132,10 @@ const DEFAULT_RETRIES = retriesOf({});
 export function callStep(
   workflow: Workflow,
   name: string,
-  options: CallStep & { readonly result?: Schema },
+  given: CallStep & { readonly result?: Schema },
 ): Step {
-  checkFields(checkObject(options, 'its options'), 'its options', CALL_FIELDS);
+  checkFields(checkObject(given, 'its options'), 'its options', CALL_FIELDS);
+  const options = withEffectChecked(workflow, given);
   const { url, method = 'POST', headers, refusedBy = [], result, compensate, timeout } = options;
   const path = pathOf(url);
   if (!METHODS.includes(method))
@@ -236,14 +240,17 @@ export function codeStep(
   workflow: Workflow,
   name: string,
   execute: Code,
-  options: StepOptions<unknown> = {},
+  given: StepOptions<unknown> = {},
 ): Step {
   if (typeof execute !== 'function') throw invalidOption('its code', 'a function', execute);
-  checkFields(checkObject(options, 'its options'), 'its options', STEP_FIELDS);
+  checkFields(checkObject(given, 'its options'), 'its options', STEP_FIELDS);
+  const options = withProviderApplied(withEffectChecked(workflow, given));
   const { compensate, retry, timeout = CODE_TIMEOUT_MS } = options;
   const isCode = typeof compensate === 'function';
   const call =
     isCode || compensate === undefined ? undefined : compensationOf(compensate, '{}', undefined);
+  if (call && workflow.hasSafeDefaults && !Object.hasOwn(compensate ?? {}, 'payload'))
+    throw new UsageError('compensate needs a payload, because a step in code has none to reuse');
   const { idempotency } = options;
   const keyed =
     idempotency === undefined ? undefined : { idempotency: idempotencyOnWire(idempotency, 'code') };
@@ -454,13 +461,4 @@ export function isNamedIn(workflow: Workflow, name: string): boolean {
     literals.set(workflow, names);
   }
   return names.has(name);
-}
-
-/**
- * The constant prefixes of computed step names in the function's source, including those passed to
- * `stepName`.
- */
-export function namePrefixesIn(workflow: Workflow): readonly string[] {
-  const found = String(workflow.run).matchAll(/['"`]([\w.:-]+)(?=\$\{|['"`]\s*([+,]))/g);
-  return [...found].map(([, text = '', next]) => (next === ',' ? `${text}:` : text));
 }

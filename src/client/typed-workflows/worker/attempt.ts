@@ -6,11 +6,12 @@ import { EMPTY_RECEIPT, hintsFrom, receiptOf } from '../../barrier/evidence.ts';
 import { Branch } from '../../branches/branch.ts';
 import type { Context } from '../../context.ts';
 import { AttemptError } from '../../coordinator/failover.ts';
-import { failureIn, messageOf, OngoingError } from '../../core/errors.ts';
+import { messageOf, OngoingError, refusalIn } from '../../core/errors.ts';
 import { isError } from '../../core/realms.ts';
 import { CredentialsError } from '../../credentials/credential.ts';
 import type { Refusal } from '../errors.ts';
 import { recordOfBody, recordOfValue } from '../steps/results.ts';
+import { stepKeyOf } from '../steps/step-key.ts';
 import type { Code, HttpCall, Retries, Work } from '../steps/steps.ts';
 import { type AttemptEvent, type IssuedIdempotencyKey, type ResultEvent, toJson } from '../wire.ts';
 import { exchange } from './exchange.ts';
@@ -25,6 +26,9 @@ export type AttemptEnd =
 
 /** One attempt to run: of a step's action, or of its compensation. */
 export interface Task {
+  readonly workflow: string;
+  /** The W3C trace headers. */
+  readonly trace: Readonly<Record<string, string>> | undefined;
   readonly gid: string;
   readonly name: string;
   /** The step's name. After a continue-as-new, the generation (the run's number) is appended. */
@@ -142,9 +146,9 @@ export async function attempt(
   };
 }
 
-/** An empty receipt is worth its record only if a compensation or a poll can follow. */
+/** An empty receipt is worth its record only if a compensation, a poll or a pivot's repeat can follow. */
 function receiptFieldOf({ kind, receipt }: Reported, task: Task): { receipt: string } | undefined {
-  const isUseful = receipt !== EMPTY_RECEIPT || task.hasCompensation === true || kind === 'ongoing';
+  const isUseful = receipt !== EMPTY_RECEIPT || task.hasCompensation === true || task.isPivot === true || kind === 'ongoing';
   return receipt !== undefined && isUseful
     ? { receipt: receipt.slice(0, RECEIPT_CHARS_MAX) }
     : undefined;
@@ -176,13 +180,14 @@ async function outcomeOfCode(
     const stepContext = {
       attempt: number,
       signal,
-      ...(task.key && { idempotencyKey: task.key.key }),
+      idempotencyKey: task.key?.key ?? stepKeyOf(task.workflow, task.gid, task.branchId, op),
+      traceHeaders: task.trace ?? {},
     };
     const execute = async (): Promise<unknown> => await code(branch, stepContext);
     const value = await clock.working(() => branch.calls.within(execute), branch);
     return { kind: 'done', data: op === 'action' ? recordOfValue(value) : '' };
   } catch (error) {
-    const failure = failureIn(error);
+    const failure = refusalIn(error);
     const message = messageOf(failure ?? error);
     // A compensation must succeed, so it is retried after a refusal too.
     if (failure !== undefined && op === 'action')
@@ -255,7 +260,8 @@ async function call(
   task: Task,
   signal: AbortSignal,
 ): Promise<Reported> {
-  const { url, method, body, headers } = http;
+  const { url, method, body } = http;
+  const headers = withTrace(http.headers, task.trace);
   const { gid, branchId, op } = task;
   let responses = 0;
   const send: typeof caller.send = async (request) => {
@@ -283,6 +289,13 @@ async function call(
   } catch (error) {
     return outcomeOfError(error, responses > 0);
   }
+}
+
+/** A step's own `traceparent` is sent unchanged. */
+function withTrace(headers: HttpCall['headers'], trace: Task['trace']): HttpCall['headers'] {
+  if (trace === undefined) return headers;
+  const hasOwn = Object.keys(headers ?? {}).some((name) => /^trace(parent|state)$/i.test(name));
+  return hasOwn ? headers : { ...trace, ...headers };
 }
 
 function outcomeOfError(error: unknown, wasRedirected: boolean): Outcome {

@@ -24,7 +24,8 @@ import { isListedAsChanged, whyNotCompensable } from '../replay/changes.ts';
 import type { Ending } from '../replay/ending.ts';
 import { Execution } from '../replay/execution.ts';
 import { isPivot } from '../steps/pivots.ts';
-import { hasEffect, type Step, type Work } from '../steps/steps.ts';
+import { withDoubtChecked } from '../steps/step-key.ts';
+import { type Code, hasEffect, type Step, type Work } from '../steps/steps.ts';
 import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from '../wire.ts';
 import { type AttemptEnd, attempt, type Task, thrownText } from './attempt.ts';
 import { substituteFor } from './rejected-ends.ts';
@@ -77,6 +78,7 @@ export class Run {
   #eventsMax = EVENTS_MAX;
   #open = new Map<string, OpenStep>();
   #view: WorkflowView | undefined;
+  #trace: Task['trace'];
   #seq = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
   /** `#sentMs` on the wall clock, which also advances while the machine is suspended. */
@@ -355,7 +357,11 @@ export class Run {
   }
 
   async #stopUnlessCompensable(due: OpenStep): Promise<readonly WorkflowEvent[]> {
-    const what = whyNotCompensable(due, (await this.#execution.reach(due.name))?.step);
+    const what = whyNotCompensable(
+      this.#deps.workflow,
+      due,
+      (await this.#execution.reach(due.name))?.step,
+    );
     if (what === undefined) return [];
     const { ending } = this.#execution;
     const difference = `${what}. Deploy the earlier code, or do it by hand and mark it as done`;
@@ -379,7 +385,13 @@ export class Run {
   #eventsOf(ending: Ending): readonly WorkflowEvent[] {
     if (ending.kind === 'returned') {
       const { result, nextInput: input } = ending;
-      return [input === undefined ? { type: 'complete', result } : { type: 'continue', input }];
+      const names = this.#execution.unreadSignals();
+      const unread = names.length > 0 && { unread: names.slice(-EVENTS_MAX) };
+      return [
+        input === undefined
+          ? { type: 'complete', result, ...unread }
+          : { type: 'continue', input, ...unread },
+      ];
     }
     if (ending.kind === 'failed')
       return [{ type: 'fail', reason: ending.reason }, this.#suspension()];
@@ -469,7 +481,13 @@ export class Run {
       return;
     }
     if (compensate === undefined) return;
-    const action: Task['action'] = (branch, context) => compensate(branch, result, context);
+    const mayMissCharge =
+      this.#deps.workflow.hasSafeDefaults === true &&
+      key === undefined &&
+      step?.begin.type === 'step' &&
+      this.#execution.isInDoubt(name);
+    const undo: Code = (branch, context) => compensate(branch, result, context);
+    const action = mayMissCharge ? withDoubtChecked(work, undo) : undo;
     this.#start({
       name,
       op: 'rollback',
@@ -483,7 +501,7 @@ export class Run {
     });
   }
 
-  #start(task: Omit<Task, 'gid' | 'branchId' | 'waitedMs'>): void {
+  #start(task: Omit<Task, 'workflow' | 'gid' | 'branchId' | 'waitedMs' | 'trace'>): void {
     const { context, gid, sliceMs } = this.#deps;
     if (sliceMs !== undefined) this.#sliceEndMs ??= this.#now() + sliceMs;
     const abort = new AbortController();
@@ -500,7 +518,8 @@ export class Run {
     );
     const generation = this.#view?.generation;
     const branchId = generation === undefined ? task.name : `${task.name}~${generation}`;
-    void attempt(context, { gid, branchId, waitedMs, ...task }, abort).then((end) => {
+    const ids = { workflow: this.#deps.workflow.name, gid, branchId, trace: this.#trace };
+    void attempt(context, { ...ids, waitedMs, ...task }, abort).then((end) => {
       this.#ended.push(end);
       this.#notify();
     });
@@ -582,6 +601,7 @@ export class Run {
     this.#respondedMs = this.#now();
     if (run === undefined || isOutdated) return;
     this.#open = new Map(run.open.map((open) => [open.name, open]));
+    this.#trace ??= run.trace;
     this.#execution.merge(view);
     if (status !== 'aborting') return;
     // In a rollback, abort only code steps without an idempotency key. An HTTP call must finish, so

@@ -4,16 +4,16 @@
 
 import { type Clock, pause } from '../../core/clock.ts';
 import { UsageError } from '../../core/errors.ts';
-import { defineWorkflow, type Workflow } from '../definition.ts';
+import type { Flow, Workflow } from '../definition.ts';
 import type { WorkflowHandle } from '../handle.ts';
 
-export const PROBE_WORKFLOW: Workflow = defineWorkflow({
+export const PROBE_WORKFLOW: Workflow = {
   name: 'assent.verify',
   retryInterval: '1s',
   // The timeout cleans up after a worker that dies meanwhile.
   timeout: '1m',
-  run: (flow) => flow.sleep('callback', 1),
-});
+  run: (flow: Flow) => flow.sleep('callback', 1),
+};
 
 /**
  * The timeout if callbacks fail. It allows three, because one may reach an instance that is

@@ -9,7 +9,7 @@ import { type BranchHttpAnswer, httpAnswerOf } from '../../branches/branch-respo
 import type { Context } from '../../context.ts';
 import type { CallOptions } from '../../coordinator/coordinator.ts';
 import { checkFields, checkObject, type FieldsOf, invalidOption } from '../../core/arguments.ts';
-import { OngoingError, UsageError } from '../../core/errors.ts';
+import { OngoingError, UnavailableError, UsageError } from '../../core/errors.ts';
 import { newGid } from '../../core/gid.ts';
 import { checkGid } from '../../transactions/transaction.ts';
 import { type Signals, type Workflow, workflowsByName } from '../definition.ts';
@@ -17,11 +17,11 @@ import { type Host, type LocalRun, WorkflowHandle } from '../handle.ts';
 import { startSuspended } from '../start.ts';
 import {
   checkCallback,
+  rootStartRequest,
   START_OPTIONS,
-  startRequest,
   type WorkflowStartOptions,
 } from '../start-request.ts';
-import { fanOutWorkflow } from '../steps/children.ts';
+import { sliceWorkflows } from '../steps/slices.ts';
 import { canonical, toJson, type WorkflowView, WorkflowWire } from '../wire.ts';
 import { Run } from './run.ts';
 import { isServerless, SLICE_MS, warnOfServerlessHost } from './serverless.ts';
@@ -71,6 +71,8 @@ export class Worker {
   readonly #workflows: ReadonlyMap<string, Workflow>;
   readonly #isServerless: boolean;
   readonly #runs = new Map<Run, Promise<unknown>>();
+  /** Each may become a run, whose lease `close` must release. */
+  readonly #leaseRequests = new Set<Promise<unknown>>();
   readonly #byGid = new Map<string, Run>();
   readonly #host: Host = {
     // A serverless worker sends a signal without taking the lease, because it runs workflows only
@@ -105,14 +107,15 @@ export class Worker {
     this.#wire = new WorkflowWire(context.coordinator);
     this.#workflows = workflowsByName([
       PROBE_WORKFLOW,
-      fanOutWorkflow(options.workflows),
+      ...sliceWorkflows(options.workflows),
       ...options.workflows,
     ]);
   }
 
   /**
-   * Resolves when the workflow is durable, and runs it in the background, or if `serverless` in a
-   * callback. Starting a gid again with the same input returns the same workflow.
+   * Resolves when the workflow is durable, and runs it in the background. If this worker is
+   * serverless or closed, the cluster calls one back.
+   * Starting a gid again with the same input returns the same workflow.
    */
   async start<Input, Result, Declared extends Signals>(
     workflow: Workflow<Input, Result, Declared>,
@@ -124,8 +127,8 @@ export class Worker {
     const gid = checkGid(options.gid ?? newGid());
     const json = canonical(toJson(input));
     // On a serverless host, every new instance would pay for the check.
-    if (this.#options.verifyCallback ?? !this.#isServerless)
-      await (this.#verified ?? this.verify());
+    if (this.#state === 'open' && (this.#options.verifyCallback ?? !this.#isServerless))
+      await (this.#verified ?? this.verify()).catch((error: unknown) => this.#probeFailed(error));
     return this.#create(workflow, json, { ...options, gid });
   }
 
@@ -166,6 +169,14 @@ export class Worker {
    * `serverless` once it has ended. Nothing of the request but the gid is trusted.
    */
   async serveCallback(query: QuerySource): Promise<BranchHttpAnswer> {
+    const answer = await this.#answerCallback(query);
+    // Otherwise a balancer of connections would send the cluster's next callbacks here too.
+    return this.#state === 'open'
+      ? answer
+      : { ...answer, headers: { ...answer.headers, connection: 'close' } };
+  }
+
+  async #answerCallback(query: QuerySource): Promise<BranchHttpAnswer> {
     try {
       const { op: name, gid } = branchFromQuery(query);
       if (!this.#workflows.has(name))
@@ -193,13 +204,21 @@ export class Worker {
   async close(): Promise<void> {
     if (this.#state === 'open') this.#state = 'closed';
     for (const run of this.#runs.keys()) run.close();
-    while (this.#runs.size > 0) await Promise.all(this.#runs.values());
+    while (this.#runs.size + this.#leaseRequests.size > 0)
+      await Promise.allSettled([...this.#runs.values(), ...this.#leaseRequests]);
   }
 
   /** Stops at once and records nothing more, as a crash does. The leases expire. */
   halt(): void {
     this.#state = 'halted';
     for (const run of this.#runs.keys()) run.halt();
+  }
+
+  /** The callback URL may only be down for a moment, so the request was not invalid. */
+  #probeFailed(error: unknown): void {
+    // In a shutdown, the probe may have reached only this worker.
+    if (this.#state !== 'open') return;
+    throw error instanceof UsageError ? new UnavailableError(error.message, 'none', error) : error;
   }
 
   #checkRegistered(workflow: Workflow): void {
@@ -215,15 +234,15 @@ export class Worker {
     input: string,
     options: WorkflowStartOptions & { readonly gid: string },
   ): Promise<WorkflowHandle<Result, Declared>> {
-    if (this.#state !== 'open') throw new UsageError('this worker is closed');
+    if (this.#state === 'halted') throw new UnavailableError('this worker has halted', 'none');
     const { gid, signal } = options;
     const { callback } = this.#options;
-    if (this.#isServerless) {
-      const remote = { ...options, callback, serverless: true };
+    if (this.#isServerless || this.#state === 'closed') {
+      const remote = { ...options, callback, serverless: this.#isServerless };
       await startSuspended(this.#wire, this.#context.newRunId(), workflow, input, remote);
       return this.handle(workflow, gid);
     }
-    const request = startRequest(workflow, input, { ...options, callback });
+    const request = rootStartRequest(workflow, input, { ...options, callback });
     const run = this.#newRun(workflow, gid, this.#context.newRunId());
     const created = run.create(request, input, signal);
     const ended = this.#drive(gid, run, created);
@@ -265,7 +284,14 @@ export class Worker {
       this.#state === 'open' && this.#runs.size < (this.#options.runsMax ?? RUNS_MAX);
     const id = hasCapacity ? this.#context.newRunId() : undefined;
     const requestedMs = this.#context.clock.nowMs();
-    const view = await send(id);
+    const request = send(id);
+    if (id !== undefined) this.#leaseRequests.add(request);
+    let view: WorkflowView;
+    try {
+      view = await request;
+    } finally {
+      this.#leaseRequests.delete(request);
+    }
     const workflow = this.#workflows.get(view.workflow ?? '');
     if (id === undefined || view.run === undefined || workflow === undefined) return undefined;
     const run = this.#newRun(workflow, gid, id);

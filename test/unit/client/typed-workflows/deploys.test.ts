@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { defineWorkflow, FailureError, type Flow, typed } from '../../../../src/client/index.ts';
-import { renamedStepProblem } from '../../../../src/client/typed-workflows/replay/changes.ts';
+import { newStepProblem } from '../../../../src/client/typed-workflows/replay/changes.ts';
 import { patchStep, sleepStep } from '../../../../src/client/typed-workflows/steps/steps.ts';
 import { S, status, undoable, world } from './world.ts';
 
@@ -345,7 +345,7 @@ describe('flow.patched', () => {
   it('has a marker that a client before 0.17 takes for a step that has left the code', () => {
     const { name, begin } = patchStep('p');
     const marker = { op: 'action', name, data: (begin as { fingerprint: string }).fingerprint };
-    expect(renamedStepProblem(plan(charge), sleepStep('s', 1), [marker as never])).toContain(
+    expect(newStepProblem(plan(charge), [sleepStep('s', 1)], [marker as never], false)).toContain(
       'step patch:p is on record, but is missing from the code',
     );
   });

@@ -19,8 +19,10 @@ export function named<Result>(name: string, run: (flow: Flow, input: unknown) =>
 /** The bank's gateway responds with 504 until a test says otherwise. */
 export async function bank() {
   const at = await world();
-  const respond = (status: number, path = '/payout') =>
-    at.answers.set(path, () => Response.json({}, { status }));
+  const respond = (status: number, path = '/payout', receipt?: string) =>
+    at.answers.set(path, () =>
+      Response.json({}, { status, headers: receipt ? { 'assent-barrier': receipt } : {} }),
+    );
   respond(504);
   const to = (path: string) => at.cluster.calls.filter(({ url }) => url.split('?')[0] === S + path);
   const start = async (root: ReturnType<typeof named>, ...children: ReturnType<typeof named>[]) => {

@@ -52,7 +52,7 @@ describe.each([
 
   it('a refusal lets the rollback go on', async () => {
     const { at, handle } = await cancelledInFlight();
-    at.respond(402);
+    at.respond(402, '/payout', '01');
     expect(await at.failure(handle)).toMatchObject({ outcome: 'none', effects: [] });
     expect(at.count('/undo-debit')).toBe(1);
   });

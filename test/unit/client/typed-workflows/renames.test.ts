@@ -8,7 +8,7 @@ import { begun, undoable, workflowOf, world } from './world.ts';
 const MONTHS = [1, 2, 3, 4, 5];
 const SLEEP = '1h';
 
-async function deployed(run: (flow: Flow) => Promise<unknown>) {
+async function deployed(run: (flow: Flow) => Promise<unknown>, changedSteps: string[] = []) {
   const at = await world();
   await begun(at, async (flow) => {
     for (const month of MONTHS) {
@@ -17,7 +17,7 @@ async function deployed(run: (flow: Flow) => Promise<unknown>) {
     }
   });
   await at.cluster.skip('150m');
-  at.deploy(workflowOf(run));
+  at.deploy(workflowOf(run, changedSteps));
   await at.cluster.skip('31m');
   return { calls: at.calls().slice(3), error: at.errors[0] };
 }
@@ -47,24 +47,35 @@ it('runs an inserted step whose result must have a certain value', async () => {
   expect([calls, error]).toEqual([['action charge-4'], undefined]);
 });
 
-it('looks ahead for only two iterations of an inserted step whose result the function validates', async () => {
-  const Verdict = z.object({ id: z.uuid() });
-  const starts: number[] = [];
-  let checks = 0;
-  const { calls } = await deployed(async (flow) => {
-    starts.push(checks);
-    for (const month of MONTHS) {
-      const verdict = await flow.step(`check-${month}`, () => {
-        checks += 1;
-        return { id: crypto.randomUUID() };
-      });
-      Verdict.parse(verdict);
-      await flow.call(`charge-${month}`, undoable('charge'));
-      await flow.sleep(`month-${month}`, SLEEP);
-    }
+it.each([
+  [[], []],
+  [MONTHS.map((month) => `check-${month}`), ['action charge-4']],
+])(
+  'runs a step that no placeholder gets past only if it is listed: %j',
+  async (listed, expected) => {
+    const Verdict = z.object({ id: z.uuid() });
+    const { calls } = await deployed(async (flow) => {
+      for (const month of MONTHS) {
+        Verdict.parse(await flow.step(`check-${month}`, () => ({ id: crypto.randomUUID() })));
+        await flow.call(`charge-${month}`, undoable('charge'));
+        await flow.sleep(`month-${month}`, SLEEP);
+      }
+    }, listed);
+    expect(calls).toEqual(expected);
+  },
+);
+
+it('takes no text in the source for proof that a recorded step is still there', async () => {
+  const { calls, error } = await deployed(async (flow) => {
+    const { state } = await flow.call('pay', {
+      ...undoable('v2'),
+      result: typed<{ state: string }>(),
+    });
+    if (!new Set(['captured']).has(state)) throw new Error('declined');
+    await flow.call('book', undoable('ledger', { kind: 'charge-1' }));
   });
-  expect(calls).toEqual(['action charge-4']);
-  expect(new Set(starts)).toEqual(new Set([0, 1]));
+  expect(calls).toEqual([]);
+  expect(error).toContain('step charge-1 is on record, but the function skips it');
 });
 
 it('does not exhaust the worker with a placeholder that the function counts up to', async () => {

@@ -44,7 +44,7 @@ describe.each([
 
     it('a refusal lets it go on', async () => {
       const at = await pending();
-      at.respond(refusal);
+      at.respond(refusal, '/payout', '01');
       expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
       expect([at.count('/undo-debit'), at.count('/book')]).toEqual([1, 0]);
     });

@@ -6,8 +6,9 @@
 // function to every recorded step. After a rename none does.
 
 import type { Workflow } from '../../definition.ts';
-import { isNamedIn, namePrefixesIn, type Step } from '../../steps/steps.ts';
+import type { Step } from '../../steps/steps.ts';
 import type { JournalRow } from '../../wire.ts';
+import { isListedAsChanged } from '../changes.ts';
 import { placeholdersOf } from './placeholders.ts';
 
 /** How far one replay with placeholders has got. */
@@ -38,15 +39,13 @@ export interface LookaheadDeps {
 
 /**
  * Returns the first recorded step that the function skips, which suggests a rename.
- *
- * A function may end before it reaches any recorded step, with every placeholder, including the
- * recorded step's own result. The new step then counts as an inserted guard (a check that exits
- * early), provided that the recorded step's name is still in the source code.
+ * The next recorded step counts as skipped unless a replay has reached it, or the new steps are listed
+ * in `changedSteps`.
  */
 export async function skippedStep(deps: LookaheadDeps): Promise<JournalRow | undefined> {
-  const { workflow, unreached, likelyResults, replayWith } = deps;
+  const { workflow, unreached, newNames, likelyResults, replayWith } = deps;
   let suspects = unreached;
-  const bypassed = new Set(deps.newNames.length === 0 ? unreached : []);
+  const bypassed = new Set(newNames.length === 0 ? unreached : []);
   for (const placeholder of placeholdersOf(workflow, likelyResults)) {
     const replay = await replayWith(placeholder);
     const lastReached = unreached.findLastIndex(({ name }) => !replay.unreached.has(name));
@@ -59,9 +58,9 @@ export async function skippedStep(deps: LookaheadDeps): Promise<JournalRow | und
     if (suspects.length === 0 || !replay.isGuessed) break;
   }
   // Later steps are checked when the function gets closer to them.
-  const isGone = (row: JournalRow): boolean =>
-    row === unreached[0] && !isStillInCode(deps, row.name);
-  return suspects.find((row) => bypassed.has(row) || isGone(row));
+  const isAllowed =
+    newNames.length > 0 && newNames.every((name) => isListedAsChanged(workflow, name));
+  return suspects.find((row) => bypassed.has(row) || (row === unreached[0] && !isAllowed));
 }
 
 interface StepState {
@@ -83,14 +82,4 @@ export function nextForPlaceholder<One extends StepState>(
   const pending = requested.filter(({ isDelivered }) => !isDelivered);
   const added = pending.filter(({ isBegun }) => !isBegun);
   return added.find(({ step }) => step.work !== undefined) ?? added.at(-1) ?? pending.at(-1);
-}
-
-/**
- * Whether the function's source still contains the step's name or a prefix of it. A prefix that a
- * new step shares does not count.
- */
-function isStillInCode({ workflow, newNames }: LookaheadDeps, name: string): boolean {
-  const isOwnPrefix = (prefix: string): boolean =>
-    name.startsWith(prefix) && !newNames.some((other) => other.startsWith(prefix));
-  return isNamedIn(workflow, name) || namePrefixesIn(workflow).some(isOwnPrefix);
 }

@@ -1,0 +1,41 @@
+// `createRouter`, the entry point for handlers. It serves only signed calls, unless told otherwise.
+
+import { checkObject } from '../core/arguments.ts';
+import { UsageError } from '../core/errors.ts';
+import type { SignatureOptions } from '../signature/verifier.ts';
+import { type ExpressMiddleware, expressAdapter } from './express.ts';
+import { fastifyAdapter } from './fastify.ts';
+import { type FetchHandlerOptions, fetchAdapter } from './fetch.ts';
+import { Router, type Routes } from './routes.ts';
+
+export interface RouterOptions extends Omit<FetchHandlerOptions, 'signature'> {
+  /** Who may call these routes. With `false`, anybody who can reach them can have a refund made. */
+  readonly signature: SignatureOptions | false;
+}
+
+/** The same routes for each framework. Use one of them. */
+export interface AssentRouter {
+  /** For `app.register(router.fastify, { prefix })`. */
+  readonly fastify: (instance: unknown) => Promise<void>;
+  /** For `app.use(prefix, router.express)`, before the body parser. */
+  readonly express: ExpressMiddleware;
+  /** For Hono, Next.js, Bun and Deno. It takes its prefix from the option `prefix`. */
+  readonly fetch: (request: Request) => Promise<Response>;
+}
+
+export function createRouter(routes: Routes, options: RouterOptions): AssentRouter {
+  const given: unknown = options;
+  if ((checkObject(given ?? {}, 'options')['signature'] ?? undefined) === undefined) {
+    throw new UsageError(
+      'createRouter needs the option signature, with the keys of the cluster. To serve unsigned calls, pass signature: false',
+    );
+  }
+  const { signature, ...rest } = options;
+  const checked = signature === false ? rest : { ...rest, signature };
+  const router = new Router(routes, checked, { prefix: true });
+  return {
+    fastify: fastifyAdapter(router, checked),
+    express: expressAdapter(router, checked),
+    fetch: fetchAdapter(router, checked),
+  };
+}

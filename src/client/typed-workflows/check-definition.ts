@@ -1,0 +1,73 @@
+// Validates a workflow's definition, and `defineWorkflow`, the entry point without safe defaults.
+
+import {
+  checkFields,
+  checkObject,
+  checkStringMap,
+  type FieldsOf,
+  invalidOption,
+} from '../core/arguments.ts';
+import { durationMs } from '../core/duration.ts';
+import { UsageError } from '../core/errors.ts';
+import type { InputOf, Schema, Serialized } from '../core/schema.ts';
+import {
+  checkName,
+  checkSchema,
+  type NoSignals,
+  type Signals,
+  type Workflow,
+  type WorkflowDefinition,
+} from './definition.ts';
+
+const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
+  name: true,
+  input: true,
+  signals: true,
+  timeout: true,
+  retryInterval: true,
+  gidRetention: true,
+  headers: true,
+  changedSteps: true,
+  strict: true,
+  run: true,
+};
+
+/** @deprecated Use `createWorkflow`, which has safe defaults. A workflow in flight can move to it. */
+export function defineWorkflow<
+  Result,
+  Input extends Schema = Schema<undefined>,
+  Declared extends Signals = NoSignals,
+>(
+  definition: WorkflowDefinition<Input, Declared, Result>,
+): Workflow<InputOf<Input>, Serialized<Result>, Declared> {
+  return checkedDefinition(definition, false);
+}
+
+/** @internal */
+export function checkedDefinition<Declared extends Signals>(
+  definition: Omit<Workflow<never, never, Declared>, 'types'>,
+  isAlwaysStrict: boolean,
+): Workflow<never, never, Declared> {
+  checkFields(checkObject(definition, 'a workflow'), 'a workflow', FIELDS);
+  const { name, input, signals = {}, timeout, retryInterval, changedSteps = [], run } = definition;
+  checkName(name, 'the name of a workflow');
+  if (typeof run !== 'function') throw invalidOption('run', 'a function', run);
+  if (input !== undefined) checkSchema(input, 'input');
+  for (const [signal, schema] of Object.entries(checkObject(signals, 'signals'))) {
+    checkName(signal, 'the name of a signal');
+    checkSchema(schema, `signals.${signal}`);
+  }
+  const { gidRetention } = definition;
+  for (const [option, value] of Object.entries({ timeout, retryInterval, gidRetention })) {
+    if (value !== undefined && durationMs(value, option) === 0)
+      throw invalidOption(option, 'above 0', value);
+  }
+  if (!Array.isArray(changedSteps))
+    throw invalidOption('changedSteps', 'a list of names', changedSteps);
+  if (isAlwaysStrict && definition.strict === false)
+    throw new UsageError('a workflow of createWorkflow is always strict');
+  if (typeof (definition.strict ?? false) !== 'boolean')
+    throw invalidOption('strict', 'true or false', definition.strict);
+  checkStringMap(definition.headers, 'headers');
+  return { ...definition };
+}

@@ -1,0 +1,95 @@
+// `createWorkflow`, the entry point with safe defaults. Its workflows have the same journal as those
+// of `defineWorkflow`, so one in flight can move here.
+
+import type { Branch } from '../branches/branch.ts';
+import type { Payload } from '../core/payload.ts';
+import type { InputOf, OutputOf, Schema, Serialized } from '../core/schema.ts';
+import { checkedDefinition } from './check-definition.ts';
+import type {
+  CallStep,
+  CompensationCall,
+  Flow,
+  NoSignals,
+  Provider,
+  Signals,
+  StepContext,
+  StepOptions,
+  Workflow,
+  WorkflowDefinition,
+} from './definition.ts';
+
+/** What a rollback does with a step. Every step has exactly one of these. */
+export type StepEffect<Compensation> =
+  /** This undoes the step. */
+  | { readonly compensate: Compensation; readonly pivot?: false; readonly readOnly?: false }
+  /** The step cannot be undone, like a payout, so a rollback first learns its outcome. */
+  | { readonly pivot: true; readonly compensate?: undefined; readonly readOnly?: false }
+  /** The step has no effect. */
+  | { readonly readOnly: true; readonly compensate?: undefined; readonly pivot?: false }
+  /** The step's effect may stay, like a log entry. A failed workflow lists it in `effects`. */
+  | { readonly compensate: false; readonly pivot?: false; readonly readOnly?: false };
+
+type WithoutEffect<Options> = Omit<Options, 'compensate' | 'pivot' | 'readOnly'>;
+
+export type StrictCall = WithoutEffect<CallStep> & StepEffect<CompensationCall>;
+
+export interface StrictStepContext extends StepContext {
+  readonly idempotencyKey: string;
+  readonly traceHeaders: Readonly<Record<string, string>>;
+}
+
+type Code<Result> = (branch: Branch, context: StrictStepContext) => Result | Promise<Result>;
+type Compensate<Result> = (branch: Branch, result: Result, context: StrictStepContext) => unknown;
+type CodeOptions = Omit<WithoutEffect<StepOptions<unknown>>, 'provider'>;
+
+/** Without a provider, the compensation also runs after an attempt that gave no result. */
+export type StrictStepOptions<Result> = CodeOptions & {
+  readonly provider?: undefined;
+} & StepEffect<
+    Compensate<Result | undefined> | { readonly url: string; readonly payload: Payload }
+  >;
+
+/** A rollback repeats the step until it has a result, and compensates only a success. */
+export type ProviderStepOptions<Result> = CodeOptions & {
+  readonly provider: Provider;
+} & StepEffect<Compensate<Result>>;
+
+/** A `Flow` whose steps say what a rollback does with them. */
+export interface StrictFlow<Declared extends Signals = Signals, Input = unknown>
+  extends Omit<Flow<Declared, Input>, 'call' | 'step'> {
+  /** Calls an HTTP service. Its response is recorded only with `result` or `compensate.inputs`. */
+  call<Result extends Schema>(
+    name: string,
+    step: StrictCall & { readonly result: Result },
+  ): Promise<OutputOf<Result>>;
+  call(name: string, step: StrictCall): Promise<void>;
+  /** Runs code, and records its result as JSON. A `FailureError` refuses the step. */
+  step<Result>(
+    name: string,
+    execute: Code<Result>,
+    options: StrictStepOptions<Serialized<Result>> | ProviderStepOptions<Serialized<Result>>,
+  ): Promise<Serialized<Result>>;
+}
+
+export interface StrictWorkflowDefinition<Input extends Schema, Declared extends Signals, Result>
+  extends Omit<WorkflowDefinition<Input, Declared, Result>, 'run' | 'strict'> {
+  /** The function is replayed, so it must be deterministic, and await nothing but its steps. */
+  readonly run: (
+    flow: StrictFlow<Declared, InputOf<Input>>,
+    input: OutputOf<Input>,
+  ) => Promise<Result>;
+}
+
+/**
+ * Defines a workflow. Its replay is strict, each step says what a rollback does with it, and its gid
+ * is remembered for at least 90 days after its end.
+ */
+export function createWorkflow<
+  Result,
+  Input extends Schema = Schema<undefined>,
+  Declared extends Signals = NoSignals,
+>(
+  definition: StrictWorkflowDefinition<Input, Declared, Result>,
+): Workflow<InputOf<Input>, Serialized<Result>, Declared> {
+  return { ...checkedDefinition(definition, true), strict: true, hasSafeDefaults: true };
+}

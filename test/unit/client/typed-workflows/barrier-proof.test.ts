@@ -1,0 +1,72 @@
+// A barrier that sends no receipt, like dtm's, does not store a pivot's refusal. So a delayed attempt
+// could take effect after the rollback.
+
+import { describe, expect, it } from 'vitest';
+import { bank, named, withdraw } from './payouts.ts';
+import { S } from './world.ts';
+
+type Bank = Awaited<ReturnType<typeof bank>>;
+
+const workflow = named('w', (flow) =>
+  withdraw(flow, { url: `${S}/payout`, pivot: true, barrier: true }),
+);
+const saga = ({ cluster }: Bank) =>
+  cluster.run(
+    cluster.client
+      .saga({ gid: 'g' })
+      .add({ action: `${S}/debit`, compensate: `${S}/undo-debit` })
+      .add({ action: `${S}/payout`, compensate: '', pivot: true, barrier: true })
+      .submit(),
+  );
+
+function respond(at: Bank, responses: readonly (readonly [status: number, receipt?: string])[]) {
+  let count = 0;
+  at.answers.set('/payout', () => {
+    const [status, receipt] = responses[Math.min(count++, responses.length - 1)]!;
+    return Response.json({}, { status, headers: receipt ? { 'assent-barrier': receipt } : {} });
+  });
+}
+
+describe.each<[string, string, (at: Bank) => Promise<unknown>]>([
+  ['a workflow', 'payout', (at) => at.start(workflow)],
+  ['a saga', '02', saga],
+])('BF1: in %s', (_kind, step, start) => {
+  it.each<[string, [number, string?][]]>([
+    ['is the first attempt', [[409]]],
+    ['follows only polls', [[425], [409]]],
+    ["follows the handler's own error", [[500, 'none'], [409]]],
+    ['has a receipt', [[504], [409, '01']]],
+  ])('a refusal that %s lets the rollback go on', async (_, responses) => {
+    const at = await bank();
+    respond(at, responses);
+    await start(at);
+    expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
+    expect(at.count('/undo-debit')).toBe(1);
+  });
+
+  it.each([undefined])(
+    'a refusal with the receipt %s after a timeout waits for an operator',
+    async (receipt) => {
+      const at = await bank();
+      respond(at, [[504], receipt ? [409, receipt] : [409]]);
+      await start(at);
+      await at.cluster.skip('10m');
+      expect((await at.cluster.client.query('g'))?.lastError).toContain('may still arrive');
+      expect(at.count('/undo-debit')).toBe(0);
+      await at.operator.resolve(step, { outcome: 'refused' });
+      expect(await at.cluster.ended('g')).toMatchObject({ status: 'failed', outcome: 'none' });
+      expect(at.count('/undo-debit')).toBe(1);
+    },
+  );
+});
+
+it("BF1: so does a refusal of the rollback's own repeat", async () => {
+  const at = await bank();
+  const handle = await at.start(workflow);
+  at.crash();
+  at.respond(409);
+  await at.cluster.run(handle.cancel());
+  await at.cluster.skip('10m');
+  expect(await at.operator.obstacle()).toMatchObject({ errorKind: 'outcome_unknown' });
+  expect(at.count('/undo-debit')).toBe(0);
+});
