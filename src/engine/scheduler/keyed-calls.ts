@@ -139,10 +139,8 @@ export function keyedResult(
   const progress = progressOf(transaction, result.row);
   // A workflow's worker has sent its pivot before the cluster repeats it.
   const isOnlySender = transaction.state.type === 'saga' && progress.key?.term === call.term;
-  if (result.outcome === 'failure' && isUnprovenRefusal(progress, result.receipt, isOnlySender)) {
-    const { status: _, ...rest } = result;
-    return leftToOperator(rest, UNPROVEN_REFUSAL);
-  }
+  if (result.outcome === 'failure' && isUnprovenRefusal(progress, result.receipt, isOnlySender))
+    return leftToOperator(result, UNPROVEN_REFUSAL);
   // A transport asks for permission before it connects, so only it knows whether anything left.
   return call.mayBeSent && result.error?.delivery !== 'unsent'
     ? result

@@ -133,7 +133,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     },
   ),
   mutant('runDropsChargeId', 'a run does not record the response that the refund needs', 1, {
-    file: 'client/typed-workflows/worker/run.ts',
+    file: 'client/typed-workflows/worker/tasks.ts',
     replace: 'schema !== undefined || isInput',
     by: 'schema !== undefined',
   }),

@@ -10,7 +10,7 @@
 import { messageOf } from '../../core/errors.ts';
 import type { Workflow } from '../definition.ts';
 import { IDEMPOTENCY_KEY_SUFFIX, isNamedIn, type Step } from '../steps/steps.ts';
-import type { Compensation, JournalRow, OpenStep } from '../wire.ts';
+import type { BeginEvent, Compensation, JournalRow, OpenStep } from '../wire.ts';
 
 const REMEDY = 'Deploy the earlier code, or list the step in changedSteps';
 const COMPENSATION_REMEDY =
@@ -86,12 +86,8 @@ export function stepMismatch(
   if (begin.type !== 'step') return undefined;
   const hasAddedCompensation = addedCompensationOf(step, recorded) !== undefined;
   const isToRun = recorded.status === 'prepared' && !isRollingBack && !keepsKind(workflow, step);
-  if (
-    (isToRun || hasAddedCompensation) &&
-    (recorded.data ?? '').includes(IDEMPOTENCY_KEY_SUFFIX) !==
-      begin.fingerprint.includes(IDEMPOTENCY_KEY_SUFFIX)
-  )
-    return `step ${name} has begun ${begin.keyed ? 'without' : 'with'} an idempotency key, and a repeat with${begin.keyed ? '' : 'out'} one could do its work twice. Deploy the earlier code until the step has ended`;
+  const keyChange = isToRun || hasAddedCompensation ? keyMismatch(begin, recorded) : undefined;
+  if (keyChange !== undefined) return keyChange;
   if (!hasAddedCompensation && (isRollingBack || isListedAsChanged(workflow, name)))
     return undefined;
   const remedy = hasAddedCompensation ? COMPENSATION_REMEDY : REMEDY;
@@ -101,6 +97,14 @@ export function stepMismatch(
   return now.kind === 'call' && before.hash !== now.hash
     ? `step ${name} is on record with another method, path, payload or result option. If a random value or the time is used outside a step, that is the cause. ${remedy}`
     : undefined;
+}
+
+function keyMismatch(
+  { name, keyed }: BeginEvent & { readonly type: 'step' },
+  { data = '' }: JournalRow,
+): string | undefined {
+  if (data.includes(IDEMPOTENCY_KEY_SUFFIX) === (keyed !== undefined)) return undefined;
+  return `step ${name} has begun ${keyed ? 'without' : 'with'} an idempotency key, and a repeat with${keyed ? '' : 'out'} one could do its work twice. Deploy the earlier code until the step has ended`;
 }
 
 /** Code of `createWorkflow` always gets a key, so it keeps the kind with which it was recorded. */

@@ -2,7 +2,7 @@
 
 import { invalidOption } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
-import type { StepOptions } from '../definition.ts';
+import type { Provider, StepOptions } from '../definition.ts';
 
 const ORIGIN_AND_PATH = /^https?:\/\/[^/?#@\s]+(?:\/[^?#\s]*)?$/;
 
@@ -22,7 +22,7 @@ export function checkService(service: unknown): string | undefined {
 export function withProviderApplied(options: StepOptions<unknown>): StepOptions<unknown> {
   // `provider: undefined` is probably a missing import, and must not drop the provider's rules.
   if (!('provider' in options)) return options;
-  const { provider } = options;
+  const provider = options.provider as Partial<Provider> | null | undefined;
   if (typeof provider?.url !== 'string')
     throw invalidOption('provider', 'a preset such as stripe, or { url }', provider);
   return { service: provider.url, idempotency: provider.idempotency ?? 'key', ...options };

@@ -15,7 +15,7 @@ import {
 } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
 import {
-  type ChildOptions,
+  
   checkWorkflow,
   type FanOutOptions,
   type Flow,
@@ -186,7 +186,7 @@ async function runSlice(flow: Flow, child: Workflow, slice: Slice): Promise<unkn
       optional: isIndependent,
       ...(labels?.[at] && { labels: labels[at] }),
     };
-    const result = flow.executeChild(`item-${from + at}`, child, item, options as ChildOptions);
+    const result = flow.executeChild(`item-${from + at}`, child, item, options);
     return isIndependent ? result.then(storedSuccess, storedFailure) : result;
   };
   const results: unknown[] = [];

@@ -20,16 +20,15 @@ import type { TransactionRequest } from '../../transactions/transaction.ts';
 import type { Workflow } from '../definition.ts';
 import { exhaustedText, WorkflowNotFoundError } from '../errors.ts';
 import { Batch, EVENTS_MAX } from '../replay/batch.ts';
-import { isListedAsChanged, whyNotCompensable } from '../replay/changes.ts';
+import { whyNotCompensable } from '../replay/changes.ts';
 import type { Ending } from '../replay/ending.ts';
 import { Execution } from '../replay/execution.ts';
-import { isPivot } from '../steps/pivots.ts';
-import { withDoubtChecked } from '../steps/step-key.ts';
-import { type Code, hasEffect, type Step, type Work } from '../steps/steps.ts';
+import { hasEffect, type Step } from '../steps/steps.ts';
 import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from '../wire.ts';
 import { type AttemptEnd, attempt, type Task, thrownText } from './attempt.ts';
 import { substituteFor } from './rejected-ends.ts';
 import { traceOf } from './stack-trace.ts';
+import { actionTask, rollbackTask, type StepTask } from './tasks.ts';
 
 export interface RunDeps {
   readonly context: Context;
@@ -448,60 +447,20 @@ export class Run {
       const { name, work } = step;
       const open = this.#open.get(name);
       if (work === undefined || open?.retry_in_ms !== 0 || this.#running.has(name)) continue;
-      if (!this.#isExhausted(step)) this.#startAction(step, work, open);
+      if (!this.#isExhausted(step)) this.#start(actionTask(this.#deps.workflow, step, work, open));
     }
-  }
-
-  #startAction({ name, schema, begin }: Step, work: Work, open: OpenStep): void {
-    const isInput = begin.type === 'step' && begin.compensation?.inputs !== undefined;
-    this.#start({
-      name,
-      op: 'action',
-      number: open.attempts + 1,
-      action: work.action,
-      work,
-      keepsBody: schema !== undefined || isInput,
-      key: open.idempotency,
-      barrierHints: open.barrier_hints,
-      hasCompensation: begin.type === 'step' && begin.compensation !== undefined,
-      isPivot: isPivot(begin),
-      isListedAsChanged: isListedAsChanged(this.#deps.workflow, name),
-    });
   }
 
   async #compensate(due: OpenStep): Promise<void> {
-    const { name, attempts, idempotency: key } = due;
     if (due.retry_in_ms > 0) return;
-    const { step, result } = (await this.#execution.reach(name)) ?? {};
-    const work = step?.work;
-    const compensate = work?.compensate;
-    if (work === undefined || this.#halted.signal.aborted) return;
-    if (step !== undefined && due.resolve === true) {
-      this.#startAction(step, work, due);
-      return;
-    }
-    if (compensate === undefined) return;
-    const mayMissCharge =
-      this.#deps.workflow.hasSafeDefaults === true &&
-      key === undefined &&
-      step?.begin.type === 'step' &&
-      this.#execution.isInDoubt(name);
-    const undo: Code = (branch, context) => compensate(branch, result, context);
-    const action = mayMissCharge ? withDoubtChecked(work, undo) : undo;
-    this.#start({
-      name,
-      op: 'rollback',
-      isCleanup: step?.begin.type === 'cleanup',
-      number: attempts + 1,
-      action,
-      work,
-      keepsBody: false,
-      barrierHints: due.barrier_hints,
-      key,
-    });
+    const reached = await this.#execution.reach(due.name);
+    if (reached === undefined || this.#halted.signal.aborted) return;
+    const isInDoubt = this.#execution.isInDoubt(due.name);
+    const task = rollbackTask(this.#deps.workflow, { ...reached, isInDoubt }, due);
+    if (task !== undefined) this.#start(task);
   }
 
-  #start(task: Omit<Task, 'workflow' | 'gid' | 'branchId' | 'waitedMs' | 'trace'>): void {
+  #start(task: StepTask): void {
     const { context, gid, sliceMs } = this.#deps;
     if (sliceMs !== undefined) this.#sliceEndMs ??= this.#now() + sliceMs;
     const abort = new AbortController();

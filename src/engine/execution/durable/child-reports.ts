@@ -18,7 +18,7 @@ import { isFinal, stepNameOf, type Transaction } from '../../transaction/index.t
 import { familyFlagsOf } from '../gid-reuse.ts';
 import { checkedForParentMs } from '../restored-progress.ts';
 import { WorkflowDraft } from './draft.ts';
-import { noteStall } from './stalled-slices.ts';
+import { newStragglersOf, noteStall } from './stalled-slices.ts';
 
 /**
  * Replaces a result that is too large to record. Clients use the same text
@@ -50,8 +50,7 @@ export function reportToParent(
   if (lineage?.parent === undefined) return;
   const pivot = pivotStateOf(after.state);
   const hasPivotChanged = pivot !== (before && pivotStateOf(before.state));
-  const stragglers =
-    lineage.stragglers === before?.state.lineage?.stragglers ? undefined : lineage.stragglers;
+  const stragglers = newStragglersOf(before, after);
   if (!hasEnded && !hasReturned && !hasPivotChanged && stragglers === undefined) return;
   const parent = table.load(lineage.parent.gid);
   if (parent === undefined || isFinal(parent.state.status)) return;

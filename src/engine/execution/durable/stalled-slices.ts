@@ -8,6 +8,7 @@
 //   FW2. A parent's run is not suspended before it has seen a new stall.
 
 import { CALLBACK_ROW, isRunning, isWorkerFailing } from '../../patterns/index.ts';
+import type { Transaction } from '../../transaction/index.ts';
 import type { WorkflowDraft } from './draft.ts';
 
 const QUIET_MS = { min: 5_000, max: 60_000 };
@@ -31,6 +32,12 @@ export function watchSlice(slice: WorkflowDraft): void {
   const stalledMs = lastMs + Math.min(QUIET_MS.max, Math.max(QUIET_MS.min, usualMs));
   if (slice.at.timeMs < stalledMs) slice.planCallback(stalledMs);
   else slice.state.lineage = { ...lineage, stragglers: running };
+}
+
+/** How many items the slice still runs, if this change has marked it as stalled. */
+export function newStragglersOf(before: Transaction | undefined, { state }: Transaction): number | undefined {
+  const { stragglers } = state.lineage ?? {};
+  return stragglers === before?.state.lineage?.stragglers ? undefined : stragglers;
 }
 
 /** Records the stall of the slice in the `child` row `row`, and wakes its parent. */

@@ -44,11 +44,11 @@ describe.each<[string, string, (at: Bank) => Promise<unknown>]>([
     expect(at.count('/undo-debit')).toBe(1);
   });
 
-  it.each([undefined])(
-    'a refusal with the receipt %s after a timeout waits for an operator',
-    async (receipt) => {
+  it.each<[number, string?]>([[409]])(
+    'a refusal %i %s after a timeout waits for an operator',
+    async (...refusal) => {
       const at = await bank();
-      respond(at, [[504], receipt ? [409, receipt] : [409]]);
+      respond(at, [[504], refusal]);
       await start(at);
       await at.cluster.skip('10m');
       expect((await at.cluster.client.query('g'))?.lastError).toContain('may still arrive');

@@ -136,7 +136,7 @@ describe('the idempotency key of code', () => {
           return { id: 'ch_1' };
         },
         {
-          ...(options as object),
+          ...options,
           compensate: (_, charge) => (seen.refunds += charge ? 1 : 0),
         },
       ),
@@ -175,7 +175,7 @@ describe('a workflow in flight', () => {
       at,
       safe(async (flow) => {
         await flow.call('mail', { url: `${S}/mail`, compensate: false });
-        await flow.step('charge', charge, { ...options, ...(after as object) });
+        await flow.step('charge', charge, { ...options, ...after });
         throw new FailureError('no');
       }),
     );

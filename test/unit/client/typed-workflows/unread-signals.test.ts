@@ -41,7 +41,7 @@ const READ: Record<string, Program> = {
   'a listener': async (_, wait) => void wait().then(() => undefined),
   'a listener beside the main line': (flow, wait) =>
     Promise.all([
-      (async () => void (await wait()))(),
+      (async () => { await wait(); })(),
       timer(flow).then(() => flow.sleep('long', '1h')),
     ]),
   'a second race': async (flow, wait) => {
@@ -75,8 +75,8 @@ describe.each([
       signals: { deposit: schema },
       async run(flow, isFirst): Promise<unknown> {
         if (!isFirst) return undefined;
-        await program(flow as Flow, () => flow.waitFor('deposit'));
-        await last(flow as Flow);
+        await program(flow, () => flow.waitFor('deposit'));
+        await last(flow);
         return continues ? flow.continueAsNew(false) : undefined;
       },
     });

@@ -1,0 +1,56 @@
+// Describes the next attempt of a step, or of its compensation, from the step's code and from what
+// the cluster has recorded. Pure.
+
+import type { Workflow } from '../definition.ts';
+import { isListedAsChanged } from '../replay/changes.ts';
+import { isPivot } from '../steps/pivots.ts';
+import { withDoubtChecked } from '../steps/step-key.ts';
+import type { Code, Step, Work } from '../steps/steps.ts';
+import type { OpenStep } from '../wire.ts';
+import type { Task } from './attempt.ts';
+
+/** A task without the fields that its run adds. */
+export type StepTask = Omit<Task, 'workflow' | 'gid' | 'branchId' | 'waitedMs' | 'trace'>;
+
+export function actionTask(workflow: Workflow, { name, schema, begin }: Step, work: Work, open: OpenStep): StepTask {
+  const isInput = begin.type === 'step' && begin.compensation?.inputs !== undefined;
+  return {
+    name,
+    op: 'action',
+    number: open.attempts + 1,
+    action: work.action,
+    work,
+    keepsBody: schema !== undefined || isInput,
+    key: open.idempotency,
+    barrierHints: open.barrier_hints,
+    hasCompensation: begin.type === 'step' && begin.compensation !== undefined,
+    isPivot: isPivot(begin),
+    isListedAsChanged: isListedAsChanged(workflow, name),
+  };
+}
+
+/** The step's compensation, or its action if the rollback must first learn its outcome. */
+export function rollbackTask(
+  workflow: Workflow,
+  { step, result, isInDoubt }: { readonly step: Step; readonly result: unknown; readonly isInDoubt: boolean },
+  due: OpenStep,
+): StepTask | undefined {
+  const { name, work, begin } = step;
+  if (work !== undefined && due.resolve === true) return actionTask(workflow, step, work, due);
+  const compensate = work?.compensate;
+  if (work === undefined || compensate === undefined) return undefined;
+  const isCleanup = begin.type === 'cleanup';
+  const undo: Code = (branch, context) => compensate(branch, result, context);
+  const mayMissCharge = workflow.hasSafeDefaults && isInDoubt && !isCleanup && !due.idempotency;
+  return {
+    name,
+    op: 'rollback',
+    isCleanup,
+    number: due.attempts + 1,
+    action: mayMissCharge ? withDoubtChecked(work, undo) : undo,
+    work,
+    keepsBody: false,
+    barrierHints: due.barrier_hints,
+    key: due.idempotency,
+  };
+}
