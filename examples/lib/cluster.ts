@@ -1,7 +1,7 @@
 // The cluster that an example uses: the nodes in --url, or else those of cluster/up.sh. Fails fast
 // if none responds, because the client would retry for 30 s.
 
-import { CancelledError, type DtmClient } from 'assent-client';
+import { type AssentClient, CancelledError } from 'assent-client';
 
 const ANSWER_MS_MAX = 1_500;
 
@@ -24,7 +24,7 @@ export function grpcAddresses(): string[] {
 }
 
 /** Exits with a one-line error if no node responds. */
-export async function expectCluster(client: DtmClient, urls: readonly string[]): Promise<void> {
+export async function expectCluster(client: AssentClient, urls: readonly string[]): Promise<void> {
   try {
     await client.newGid({ signal: AbortSignal.timeout(ANSWER_MS_MAX) });
   } catch (error) {

@@ -17,10 +17,10 @@ import {
 } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import {
+  AssentClient,
   branchHandler,
-  DtmClient,
-  defineWorkflow,
-  expressMiddleware,
+  createRouter,
+  createWorkflow,
   FailureError,
   WorkflowFailedError,
 } from 'assent-client';
@@ -32,14 +32,18 @@ const endpoints = [process.env['ASSENT_URL'] ?? 'http://127.0.0.1:36789'];
 
 const Booking = z.object({ seat: z.string() });
 
-const booking = defineWorkflow({
+const booking = createWorkflow({
   name: 'booking',
-  strict: true,
   input: Booking,
   async run(flow, payload) {
     // The workflow is suspended here, and the cluster's callback resumes it.
     await flow.sleep('fraud-check', '1s');
-    return flow.call('take', { url: `${INTERNAL}/take`, payload, result: Booking });
+    return flow.call('take', {
+      url: `${INTERNAL}/take`,
+      payload,
+      result: Booking,
+      compensate: false,
+    });
   },
 });
 
@@ -57,7 +61,7 @@ class SeatService {
 
 @Injectable()
 class WorkflowService implements BeforeApplicationShutdown {
-  readonly worker = new DtmClient({ endpoints }).worker({
+  readonly worker = new AssentClient({ endpoints }).worker({
     callback: `${INTERNAL}/callback`,
     workflows: [booking],
   });
@@ -89,10 +93,9 @@ class AppModule {}
 
 const app = await NestFactory.create(AppModule, { logger: ['error'] });
 const { worker } = app.get(WorkflowService);
-app.use(
-  '/internal',
-  expressMiddleware({ '/take': app.get(SeatService).take, '/callback': worker }),
-);
+const routes = { '/take': app.get(SeatService).take, '/callback': worker };
+// It listens on loopback only. docs/tutorial.md shows how to verify signatures.
+app.use('/internal', createRouter(routes, { signature: false }).express);
 await app.enableShutdownHooks().listen(PORT, '127.0.0.1');
 await worker.verify();
 console.log(`ready at http://127.0.0.1:${PORT}`);

@@ -2,11 +2,11 @@
 
 // excerpt: app
 import {
-  type DtmClient,
-  fastifyPlugin,
+  type AssentClient,
+  createRouter,
   GidTakenError,
   RefusedError,
-  type RouteOptions,
+  type RouterOptions,
   WorkflowFailedError,
   WorkflowNotFoundError,
 } from 'assent/client';
@@ -16,11 +16,11 @@ import { Approval, Order, SELF } from './model.ts';
 import { services } from './services.ts';
 import { order } from './workflow.ts';
 
-export function createApp(client: DtmClient, pool: pg.Pool, options: RouteOptions) {
+export function createApp(client: AssentClient, pool: pg.Pool, options: RouterOptions) {
   const app = fastify({ logger: { level: 'error' } });
   const worker = client.worker({ callback: `${SELF}/internal/callback`, workflows: [order] });
   const routes = { ...services(pool), '/callback': worker };
-  app.register(fastifyPlugin(routes, options), { prefix: '/internal' });
+  app.register(createRouter(routes, options).fastify, { prefix: '/internal' });
   app.addHook('preClose', () => worker.close());
 
   app.put<{ Params: { id: string } }>('/orders/:id', async ({ params, body }, reply) => {

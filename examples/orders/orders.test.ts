@@ -22,7 +22,7 @@ const SOLD = { count: 9, cents: 3800, payments: 1 };
 async function setup(cluster: TestCluster) {
   await pool.query(`DELETE FROM dtm_barrier.barrier; DELETE FROM payment;
     UPDATE stock SET count = 10; UPDATE account SET cents = 5000`);
-  const { app, worker } = createApp(cluster.client, pool, {});
+  const { app, worker } = createApp(cluster.client, pool, { signature: false });
   cluster.serve(SELF, app);
   return worker;
 }

@@ -1,10 +1,9 @@
 // excerpt: workflow
-import { defineWorkflow, FailureError } from 'assent/client';
+import { createWorkflow, FailureError } from 'assent/client';
 import { Approval, Order, Payment, SELF } from './model.ts';
 
-export const order = defineWorkflow({
+export const order = createWorkflow({
   name: 'order',
-  strict: true,
   input: Order,
   signals: { approval: Approval },
   async run(flow, payload) {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Flow, fetchHandler, type Workflow } from 'assent/client';
+import { createRouter, type StrictFlow, type Workflow } from 'assent/client';
 import { explore, startCluster, type TestCluster } from 'assent/testing';
 import { PROVIDER, SHOP, subscription } from './workflow.ts';
 
@@ -37,16 +37,20 @@ function setup(cluster: TestCluster) {
   cluster.serve(`${SHOP}/close`, () => Response.json(state.closed.add('ada').size));
   const deploy = (workflow: Workflow) => {
     const worker = cluster.client.worker({ callback: `${SHOP}/assent`, workflows: [workflow] });
-    cluster.serve(`${SHOP}/assent`, fetchHandler({ '/assent': worker }));
+    cluster.serve(
+      `${SHOP}/assent`,
+      createRouter({ '/assent': worker }, { signature: false }).fetch,
+    );
     return worker;
   };
   return { state, deploy };
 }
 
 /** A later version of the code, which charges a monthly fee first. */
-function withFee(isCharged: (flow: Flow) => boolean): typeof subscription {
-  async function run(flow: Flow, input: never) {
-    if (isCharged(flow)) await flow.call('fee', { url: `${PROVIDER}/fees`, idempotency: 'key' });
+function withFee(isCharged: (flow: StrictFlow) => boolean): typeof subscription {
+  async function run(flow: StrictFlow, input: never) {
+    if (isCharged(flow))
+      await flow.call('fee', { url: `${PROVIDER}/fees`, idempotency: 'key', compensate: false });
     return await subscription.run(flow as never, input);
   }
   return { ...subscription, run };

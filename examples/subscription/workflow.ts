@@ -1,6 +1,6 @@
 // A subscription: a monthly charge at a provider, dunning, plan changes, and cancellation.
 
-import { defineWorkflow, FailureError, repeatable, StepRefusedError } from 'assent/client';
+import { createWorkflow, FailureError, repeatable, StepRefusedError } from 'assent/client';
 import { z } from 'zod';
 
 export const PROVIDER = 'https://api.provider.example';
@@ -9,16 +9,16 @@ export const SHOP = 'http://shop.example';
 // The price is data. As a constant in the code, a new one would not fit the recorded charges.
 const Plan = z.object({ name: z.string(), cents: z.int() });
 
-export const subscription = defineWorkflow({
+export const subscription = createWorkflow({
   name: 'subscription',
-  strict: true,
   input: z.object({ customer: z.string(), plan: Plan, since: z.iso.date(), month: z.int() }),
   signals: { changePlan: repeatable(Plan) },
   async run(flow, { customer, plan, since, month }): Promise<never> {
     flow.onRollback('close-account', { url: `${SHOP}/close`, payload: { customer } });
     const mail = (name: string) => {
       const [payload, retry] = [{ customer, month, name }, { maxAttempts: 5 }];
-      const sent = flow.call(name, { url: `${SHOP}/mail`, payload, retry, optional: true });
+      const url = `${SHOP}/mail`;
+      const sent = flow.call(name, { url, payload, retry, optional: true, compensate: false });
       return sent.catch(() => undefined);
     };
 

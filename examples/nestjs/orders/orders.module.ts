@@ -7,7 +7,7 @@ import {
   Injectable,
   Module,
 } from '@nestjs/common';
-import { DtmClient, expressMiddleware, type RouteOptions, type Worker } from 'assent/client';
+import { AssentClient, createRouter, type RouterOptions, type Worker } from 'assent/client';
 import { Pool } from 'pg';
 import { SELF } from './model';
 import { services } from './services';
@@ -21,7 +21,7 @@ const connectionString = process.env['DATABASE_URL'];
 export class Orders implements BeforeApplicationShutdown {
   readonly worker: Worker;
 
-  constructor(client: DtmClient) {
+  constructor(client: AssentClient) {
     this.worker = client.worker({ callback: `${SELF}/internal/callback`, workflows: [order] });
   }
 
@@ -33,15 +33,15 @@ export class Orders implements BeforeApplicationShutdown {
 @Module({
   providers: [
     Orders,
-    { provide: DtmClient, useFactory: () => new DtmClient({ endpoints }) },
+    { provide: AssentClient, useFactory: () => new AssentClient({ endpoints }) },
     { provide: Pool, useFactory: () => new Pool({ connectionString }) },
   ],
 })
 export class OrdersModule {}
 
 /** Call it before `app.listen()`. */
-export function mountRoutes(app: INestApplication, options: RouteOptions): void {
+export function mountRoutes(app: INestApplication, options: RouterOptions): void {
   const routes = { ...services(app.get(Pool)), '/callback': app.get(Orders).worker };
-  app.use('/internal', expressMiddleware(routes, options));
+  app.use('/internal', createRouter(routes, options).express);
 }
 // excerpt end

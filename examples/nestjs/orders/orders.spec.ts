@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { Test } from '@nestjs/testing';
-import { DtmClient } from 'assent/client';
+import { AssentClient } from 'assent/client';
 import { explore, startCluster, type TestCluster } from 'assent/testing';
 import { Pool } from 'pg';
 import { createTables } from './database';
@@ -32,10 +32,10 @@ async function setup(cluster: TestCluster) {
     UPDATE stock SET count = 10; UPDATE account SET cents = 5000`);
   // excerpt: setup
   const builder = Test.createTestingModule({ imports: [OrdersModule] });
-  builder.overrideProvider(DtmClient).useValue(cluster.client);
+  builder.overrideProvider(AssentClient).useValue(cluster.client);
   builder.overrideProvider(Pool).useValue(pool);
   const app = (await builder.compile()).createNestApplication();
-  mountRoutes(app, {});
+  mountRoutes(app, { signature: false });
   cluster.serve(SELF, (await app.init()).getHttpServer());
   return app.get(Orders).worker;
   // excerpt end

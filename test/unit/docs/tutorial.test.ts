@@ -31,7 +31,7 @@ it('the tutorial shows all code of examples/orders', () => {
 
 it("the tutorial's workflow has under 30 lines, and no casts", () => {
   const source = tutorialFiles().get('workflow.ts') ?? '';
-  expect(source).toContain('defineWorkflow');
+  expect(source).toContain('createWorkflow');
   expect(source.trimEnd().split('\n').length).toBeLessThan(30);
   expect(source).not.toContain('@ts-');
   const { AsExpression, TypeAssertionExpression, NonNullExpression, AnyKeyword } = ts.SyntaxKind;

@@ -15,7 +15,6 @@ import {
 } from '../../core/arguments.ts';
 import { UsageError } from '../../core/errors.ts';
 import {
-  
   checkWorkflow,
   type FanOutOptions,
   type Flow,

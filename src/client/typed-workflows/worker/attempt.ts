@@ -148,7 +148,11 @@ export async function attempt(
 
 /** An empty receipt is worth its record only if a compensation, a poll or a pivot's repeat can follow. */
 function receiptFieldOf({ kind, receipt }: Reported, task: Task): { receipt: string } | undefined {
-  const isUseful = receipt !== EMPTY_RECEIPT || task.hasCompensation === true || task.isPivot === true || kind === 'ongoing';
+  const isUseful =
+    receipt !== EMPTY_RECEIPT ||
+    task.hasCompensation === true ||
+    task.isPivot === true ||
+    kind === 'ongoing';
   return receipt !== undefined && isUseful
     ? { receipt: receipt.slice(0, RECEIPT_CHARS_MAX) }
     : undefined;

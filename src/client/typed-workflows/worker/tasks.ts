@@ -12,7 +12,12 @@ import type { Task } from './attempt.ts';
 /** A task without the fields that its run adds. */
 export type StepTask = Omit<Task, 'workflow' | 'gid' | 'branchId' | 'waitedMs' | 'trace'>;
 
-export function actionTask(workflow: Workflow, { name, schema, begin }: Step, work: Work, open: OpenStep): StepTask {
+export function actionTask(
+  workflow: Workflow,
+  { name, schema, begin }: Step,
+  work: Work,
+  open: OpenStep,
+): StepTask {
   const isInput = begin.type === 'step' && begin.compensation?.inputs !== undefined;
   return {
     name,
@@ -32,7 +37,11 @@ export function actionTask(workflow: Workflow, { name, schema, begin }: Step, wo
 /** The step's compensation, or its action if the rollback must first learn its outcome. */
 export function rollbackTask(
   workflow: Workflow,
-  { step, result, isInDoubt }: { readonly step: Step; readonly result: unknown; readonly isInDoubt: boolean },
+  {
+    step,
+    result,
+    isInDoubt,
+  }: { readonly step: Step; readonly result: unknown; readonly isInDoubt: boolean },
   due: OpenStep,
 ): StepTask | undefined {
   const { name, work, begin } = step;

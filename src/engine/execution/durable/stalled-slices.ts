@@ -35,7 +35,10 @@ export function watchSlice(slice: WorkflowDraft): void {
 }
 
 /** How many items the slice still runs, if this change has marked it as stalled. */
-export function newStragglersOf(before: Transaction | undefined, { state }: Transaction): number | undefined {
+export function newStragglersOf(
+  before: Transaction | undefined,
+  { state }: Transaction,
+): number | undefined {
   const { stragglers } = state.lineage ?? {};
   return stragglers === before?.state.lineage?.stragglers ? undefined : stragglers;
 }

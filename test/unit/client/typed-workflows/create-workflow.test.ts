@@ -353,7 +353,9 @@ describe('createRouter', () => {
   );
 
   it('serves an unsigned call only if told to', async () => {
-    const keys = { keys: [{ kty: 'oct', kid: 'k', alg: 'HS256', aud: 'http://shop', k: 'k'.repeat(43) }] };
+    const keys = {
+      keys: [{ kty: 'oct', kid: 'k', alg: 'HS256', aud: 'http://shop', k: 'k'.repeat(43) }],
+    };
     const signature = { keys, audience: 'http://shop', callers: 'any' } as const;
     expect((await createRouter(routes, { signature }).fetch(request())).status).toBe(401);
     expect((await createRouter(routes, { signature: false }).fetch(request())).status).toBe(200);

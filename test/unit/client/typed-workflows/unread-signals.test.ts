@@ -41,7 +41,9 @@ const READ: Record<string, Program> = {
   'a listener': async (_, wait) => void wait().then(() => undefined),
   'a listener beside the main line': (flow, wait) =>
     Promise.all([
-      (async () => { await wait(); })(),
+      (async () => {
+        await wait();
+      })(),
       timer(flow).then(() => flow.sleep('long', '1h')),
     ]),
   'a second race': async (flow, wait) => {
