@@ -2,6 +2,7 @@
 //
 // Source: docs/protocol.md §4.4, and §10.5 for workflow steps.
 
+import { dtmResultInError } from '../../shared/responses/gateway-pages.ts';
 import type { GrpcResponse } from '../coordinator/grpc-channels.ts';
 import { GrpcStatus } from '../coordinator/grpc-status.ts';
 import type { HttpResponse } from '../coordinator/http-response.ts';
@@ -26,29 +27,12 @@ export function httpBranchError(response: HttpResponse, url: string): DtmError |
   const { status, text } = response;
   const body = text.trim();
   const keywordText =
-    status < 300 || status === 409 || status === 425 ? body : keywordInError(status, body);
+    status < 300 || status === 409 || status === 425
+      ? body
+      : (dtmResultInError(status, body) ?? '');
   if (status === 425 || keywordText.includes('ONGOING')) return new OngoingError(body);
   if (status === 409 || keywordText.includes('FAILURE')) return new FailureError(body);
   return unexpectedStatusError(response, url);
-}
-
-const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"/s;
-const TRAILING_KEYWORD = /(?:^|[\s:])(FAILURE|ONGOING)$/;
-const TRAILING_KEYWORD_OF_MESSAGE =
-  /^\{.*?"(?:message|error)"\s*:\s*"(?:(?:[^"\\]|\\.)*[ :])?(FAILURE|ONGOING)"/s;
-const SEARCHED_LENGTH_MAX = 4096;
-
-/**
- * Finds the result keyword, such as FAILURE, in an error response. An error page may come from a
- * gateway, so a keyword counts only in the forms that services use. The server applies the same
- * rule.
- */
-export function keywordInError(status: number, text: string): string {
-  const prefix = text.slice(0, SEARCHED_LENGTH_MAX);
-  const stated = DTM_RESULT.exec(prefix)?.[1];
-  if (stated !== undefined) return stated;
-  if ((status !== 500 && status !== 400) || text.startsWith('<')) return '';
-  return (TRAILING_KEYWORD_OF_MESSAGE.exec(prefix) ?? TRAILING_KEYWORD.exec(text))?.[1] ?? '';
 }
 
 export function httpStepError(response: HttpResponse, url: string): DtmError | undefined {

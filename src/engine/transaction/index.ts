@@ -1,3 +1,6 @@
+export * from '../../shared/json/json-pointer.ts';
+export * from '../../shared/json/json-scan.ts';
+export * from '../../shared/responses/body-rules.ts';
 export * from './attempt-evidence.ts';
 export * from './calls.ts';
 export * from './durable.ts';
@@ -5,8 +8,6 @@ export * from './enums.ts';
 export * from './extensions.ts';
 export * from './form-encoding.ts';
 export * from './header-options.ts';
-export * from './json-pointer.ts';
-export * from './json-scan.ts';
 export * from './key-state.ts';
 export * from './lineage.ts';
 export * from './outcome-rule.ts';

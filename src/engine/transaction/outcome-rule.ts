@@ -1,13 +1,9 @@
 // Applies a client's rule for which HTTP responses of a service mean success, failure or "ongoing"
 // (docs/protocol.md §13.3).
 
-import { jsonValueAt } from './json-pointer.ts';
-import type { Attempt, BodyRefusal, OutcomeRule } from './types.ts';
+import type { Attempt, OutcomeRule } from './types.ts';
 
 type Verdict = Exclude<Attempt['outcome'], 'unknown'>;
-
-/** The longest response body that is kept in memory. */
-export const READ_RESPONSE_LENGTH_MAX = 64 * 1024;
 
 const VERDICTS = ['success', 'failure', 'ongoing'] as const satisfies readonly Verdict[];
 const DTM_STATUSES = { success: 200, failure: 409, ongoing: 425 } as const;
@@ -51,41 +47,4 @@ export function readsBody(rule: OutcomeRule | undefined): boolean {
 
 export function isDtmStatus(status: number): boolean {
   return status === 200 || status === 409 || status === 425;
-}
-
-/** Undefined: the body is not JSON, lacks the field, or has a value that is not listed. */
-export function verdictByField(
-  field: NonNullable<OutcomeRule['field']>,
-  body: string,
-): Verdict | undefined {
-  const value = parsedValueAt(body, field.path);
-  return VERDICTS.find((verdict) => field[verdict]?.some((listed) => listed === value));
-}
-
-/**
- * Whether the body shows a business failure. False if in doubt: `except: [704]` also excludes
- * "704", and a missing value proves nothing.
- */
-export function isRefusedByBody(refusal: BodyRefusal, body: string): boolean {
-  const value = parsedValueAt(body, refusal.path);
-  if (refusal.values !== undefined) return refusal.values.some((one) => one === value);
-  const isScalar =
-    typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
-  return isScalar && refusal.except?.every((one) => String(one) !== String(value)) === true;
-}
-
-/** Undefined: the body is not JSON, or lacks the value. */
-export function parsedValueAt(body: string, path: string): unknown {
-  const text = isReadableJson(body) ? jsonValueAt(body, path) : undefined;
-  return text === undefined ? undefined : JSON.parse(text);
-}
-
-export function isReadableJson(body: string): boolean {
-  if (body.length > READ_RESPONSE_LENGTH_MAX) return false;
-  try {
-    JSON.parse(body);
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -2,8 +2,13 @@
 // calls are made during outages, when a gateway may respond in the provider's place. So a response
 // that could be a gateway's leaves the outcome unknown, unless the step's rule vouches for it.
 
-import { jsonValueAt } from './json-pointer.ts';
-import { isReadableJson, isRefusedByBody, parsedValueAt, verdictByField } from './outcome-rule.ts';
+import { jsonValueAt } from '../../shared/json/json-pointer.ts';
+import {
+  isReadableJson,
+  isRefusedByBody,
+  parsedValueAt,
+  verdictByField,
+} from '../../shared/responses/body-rules.ts';
 import type { Attempt, LookupRule, ProviderRefusal } from './types.ts';
 
 const NOT_FOUND = [404];

@@ -2,6 +2,7 @@
 // the outcome is returned as an event for the cluster.
 
 import { createHash } from 'node:crypto';
+import { retryAfterMsOf } from '../../../shared/responses/retry-after.ts';
 import { EMPTY_RECEIPT, hintsFrom, receiptOf } from '../../barrier/evidence.ts';
 import { Branch } from '../../branches/branch.ts';
 import type { Context } from '../../context.ts';
@@ -15,7 +16,7 @@ import { stepKeyOf } from '../steps/step-key.ts';
 import type { Code, HttpCall, Retries, Work } from '../steps/steps.ts';
 import { type AttemptEvent, type IssuedIdempotencyKey, type ResultEvent, toJson } from '../wire.ts';
 import { exchange } from './exchange.ts';
-import { retryAfterMsOf, type ServiceResponse, verdictOf } from './response.ts';
+import { type ServiceResponse, verdictOf } from './response.ts';
 import { type TraceFields, traceOf } from './stack-trace.ts';
 
 /** The event that reports the outcome of one attempt to the cluster. */
@@ -136,7 +137,7 @@ export async function attempt(
     duration_ms: Math.round(clock.nowMs() - startedMs),
     retry_in_ms: Math.max(
       backoffMs(work.retries, task),
-      retryAfterMsOf(outcome.retryAfter, clock.wallMs()),
+      Math.ceil(retryAfterMsOf(outcome.retryAfter, clock.wallMs())),
     ),
     ...((task.key !== undefined || task.isPivot === true) &&
       delivery === 'unsent' && { not_sent: true }),

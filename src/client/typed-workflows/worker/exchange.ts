@@ -1,12 +1,13 @@
 // Sends the HTTP request of a typed workflow's step as the cluster would: it follows redirects, and
 // decodes the body.
 
+import { Decompressor } from '../../../shared/compression/decompressor.ts';
 import { redacted } from '../../../shared/credentials/redaction.ts';
+import type { Redirection } from '../../../shared/responses/gateway-pages.ts';
 import { type BranchCall, branchUrl } from '../../branches/branch-caller.ts';
 import type { HttpRequest } from '../../coordinator/http-request.ts';
 import type { HttpResponse } from '../../coordinator/http-response.ts';
-import { decodedBody } from './content-coding.ts';
-import type { Redirection, ServiceResponse } from './response.ts';
+import type { ServiceResponse } from './response.ts';
 
 const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
 const REDIRECTS_MAX = 10;
@@ -51,13 +52,20 @@ export async function exchange(
     // Any header may be a credential, so none goes to another host.
     if (!isSameHost(new URL(url), to)) headers = undefined;
     if (status < 307) [method, body] = ['GET', undefined];
-    redirection = { from: new URL(first), to, lostBody: body === undefined };
+    redirection = {
+      from: new URL(first),
+      to,
+      lostBody: body === undefined,
+      isRepeated: body !== undefined,
+    };
   }
 }
 
 async function textOf({ status, bytes, raw }: HttpResponse): Promise<string | undefined> {
   if (raw?.isCut === true) return undefined;
-  const decoded = await decodedBody(bytes, raw?.coding ?? '', BODY_BYTES_MAX);
+  const labels = raw?.coding.toLowerCase().match(/[^\s,]+/g) ?? [];
+  const coded = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const decoded = await new Decompressor(BODY_BYTES_MAX).decode(coded, labels);
   return decoded && redacted(decoded.toString(), raw?.echoes ?? [], status < 300);
 }
 

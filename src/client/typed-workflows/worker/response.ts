@@ -1,23 +1,17 @@
 // Classifies a service's HTTP response to a workflow step. Pure.
 //
-// The cluster classifies a compensation's response by the same rules (docs/protocol.md §4.4). This
-// package imports no server code, so test/unit/client/typed-workflows/responses.test.ts keeps both alike.
+// The cluster classifies a compensation's response by the same rules, which are in shared/responses.
 
+import { isRefusedByBody, verdictByField } from '../../../shared/responses/body-rules.ts';
+import {
+  isHtmlPage,
+  isResponseToCall,
+  type Redirection,
+} from '../../../shared/responses/gateway-pages.ts';
+import { readStepResponse, type Verdict } from '../../../shared/responses/step-response.ts';
 import { isSignatureRejection } from '../../../shared/signature/token.ts';
-import { keywordInError } from '../../branches/branch-outcome.ts';
 import type { ProviderRefusal } from '../../transactions/idempotency.ts';
 import type { FieldRule } from '../../transactions/outcome-rule.ts';
-import { matchesRefusal, verdictByField } from './body-rules.ts';
-
-export type Verdict = 'success' | 'failure' | 'ongoing' | 'unknown';
-
-/** The redirect that a call followed to the address that responded. */
-export interface Redirection {
-  readonly from: URL;
-  readonly to: URL;
-  /** The redirect has turned the request into a GET. */
-  readonly lostBody: boolean;
-}
 
 export interface ServiceResponse {
   readonly status: number;
@@ -48,20 +42,6 @@ export interface ResponseRule {
   readonly firstAttemptOnly?: readonly number[];
 }
 
-const DTM_RESULT_ONGOING = /"dtm_result\\?"\s*:\s*\\?"ONGOING\\?"/;
-const DTM_RESULT_FAILURE = /"dtm_result\\?"\s*:\s*\\?"FAILURE\\?"/;
-const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(?:SUCCESS|FAILURE|ONGOING)"/s;
-/**
- * Matches the result as a JSON field. Inside a string, such as echoed user text, the quotes are
- * escaped.
- */
-const DTM_RESULT_FIELD = /(?<!\\)"dtm_result"\s*:\s*"(FAILURE|ONGOING)"/;
-const TRAILING_KEYWORD = /(?:^"?|[\s:])(FAILURE|ONGOING)"?$/;
-const HTML_PAGE = /^(?=<)(?:.*<(?:!doctype html|html)|<(?:head|body|meta|script|form))[\s>]/is;
-const SEARCHED_LENGTH_MAX = 4_096;
-/** Caps Retry-After, so that one wrong response does not delay a step for days. */
-const RETRY_AFTER_MS_MAX = 3_600_000;
-
 export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdict {
   if (rule.isProvider === true) return verdictOfProvider(response, rule);
   const isRejected = isSignatureRejection(response.status, response.text?.trim() ?? '');
@@ -75,15 +55,11 @@ function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdic
   // An unreadable body might have contained FAILURE.
   if (text === undefined && !isRefusal && status !== 425) return 'unknown';
   const body = text ?? '';
-  if (redirection !== undefined && !rule.trustAnyPage && !isFromService(redirection, body))
+  if (redirection !== undefined && !rule.trustAnyPage && !isResponseToCall(redirection, body))
     return 'unknown';
+  if (isRefusal) return readStepResponse(409, body, rule.trustAnyPage);
   const isOk = status >= 200 && status < 300;
-  const keyword = isOk || isRefusal ? resultKeywordIn(body) : keywordInError(status, body);
-  if (keyword === 'ONGOING') return 'ongoing';
-  if (isRefusal) return 'failure';
-  if (status === 425) return 'ongoing';
-  if (keyword === 'FAILURE') return 'failure';
-  return isOk && (rule.trustAnyPage || !isHtmlPage(body)) ? 'success' : 'unknown';
+  return readStepResponse(isOk ? 200 : status, body, rule.trustAnyPage);
 }
 
 function verdictOfProvider(response: ServiceResponse, { refusedBy, field }: ResponseRule): Verdict {
@@ -92,52 +68,13 @@ function verdictOfProvider(response: ServiceResponse, { refusedBy, field }: Resp
   if (refusedBy.some((one) => matchesRefusal(one, status, text ?? ''))) return 'failure';
   const isOk = status >= 200 && status < 300;
   if (!isOk || text === undefined || isHtmlPage(text.trim())) return 'unknown';
-  return field === undefined ? 'success' : (verdictByField(field, text) ?? 'unknown');
+  return field === undefined
+    ? 'success'
+    : (verdictByField(field, text.trim(), Infinity) ?? 'unknown');
 }
 
-/**
- * Finds dtm's keyword FAILURE or ONGOING. It counts only as a `dtm_result` field or as the last
- * word of plain text, because a successful response can contain the same word as data.
- */
-function resultKeywordIn(body: string): string | undefined {
-  if (!body.includes('FAILURE') && !body.includes('ONGOING')) return undefined;
-  const json = objectIn(body);
-  const topLevel = json?.['dtm_result'];
-  if (topLevel === 'SUCCESS') return undefined;
-  if (topLevel === 'FAILURE' || topLevel === 'ONGOING') return topLevel;
-  if (json !== undefined) return DTM_RESULT_FIELD.exec(body)?.[1];
-  if (DTM_RESULT_ONGOING.test(body)) return 'ONGOING';
-  return DTM_RESULT_FAILURE.test(body) ? 'FAILURE' : TRAILING_KEYWORD.exec(body)?.[1];
-}
-
-function objectIn(body: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    return /^\s*[[{]/.test(body) ? (JSON.parse(body) as Record<string, unknown>) : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-function isHtmlPage(body: string): boolean {
-  return HTML_PAGE.test(body.slice(0, SEARCHED_LENGTH_MAX));
-}
-
-/** Whether the response after a redirect is the service's, and not a login page. */
-function isFromService({ from, to, lostBody }: Redirection, body: string): boolean {
-  if (DTM_RESULT.test(body.slice(0, SEARCHED_LENGTH_MAX))) return true;
-  if (lostBody || body.startsWith('<')) return false;
-  const keptIds = ['gid', 'branch_id', 'op'].every(
-    (id) => from.searchParams.get(id) === to.searchParams.get(id),
-  );
-  if (keptIds && from.pathname.replace(/\/$/, '') === to.pathname.replace(/\/$/, '')) return true;
-  return /^(?:$|[{[]|(?:null|SUCCESS|FAILURE|ONGOING)$)/.test(body);
-}
-
-/** Reads Retry-After (RFC 9110 §10.2.3). Zero if it is missing or cannot be read. */
-export function retryAfterMsOf(header: string | undefined, wallMs: number): number {
-  const text = header?.trim() ?? '';
-  // One of HTTP's three date formats (asctime) has no time zone, and means GMT.
-  const date = /^[A-Z][a-z]{2}/.test(text) ? text.replace(/( GMT)?$/, ' GMT') : '';
-  const waitMs = /^\d+$/.test(text) ? 1_000 * Number(text) : Date.parse(date) - wallMs;
-  return waitMs > 0 ? Math.min(Math.ceil(waitMs), RETRY_AFTER_MS_MAX) : 0;
+function matchesRefusal(refusal: ProviderRefusal, status: number, body: string): boolean {
+  if (typeof refusal === 'number') return refusal === status;
+  if (refusal.status !== status) return false;
+  return !('path' in refusal) || isRefusedByBody(refusal, body.trim(), Infinity);
 }

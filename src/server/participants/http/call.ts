@@ -21,6 +21,7 @@ import {
   statusByRule,
   truncateText,
 } from '../../../engine/transaction/index.ts';
+import { isResponseToCall, type Redirection } from '../../../shared/responses/gateway-pages.ts';
 import { isSameRoute, isSignatureRejection } from '../../../shared/signature/token.ts';
 import {
   answered,
@@ -43,7 +44,6 @@ import { type NotSent, QUEUE_FULL, type Reachability } from '../target-table.ts'
 import { virtualHostIn, withHeaders, withSignature } from './call-headers.ts';
 import { DISCOVERY_PROTOCOL } from './call-url.ts';
 import { type HttpBody, type HttpCallFormat, type HttpRequest, readByRule } from './form.ts';
-import { isResponseToCall, type Redirection } from './gateway-pages.ts';
 import type { RequestController, ResponseHandler } from './http1-connection.ts';
 import type { ResponseDecoder } from './response-coding.ts';
 import { type ResponseBody, type ResponseMemory, ResponseText } from './response-text.ts';

@@ -4,11 +4,8 @@
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { FailureError, typed } from '../../../../src/client/index.ts';
-import {
-  retryAfterMsOf as ofClient,
-  type Verdict,
-} from '../../../../src/client/typed-workflows/worker/response.ts';
-import { retryAfterMsOf as ofCluster } from '../../../../src/shared/responses/retry-after.ts';
+import { retryAfterMsOf } from '../../../../src/shared/responses/retry-after.ts';
+import type { Verdict } from '../../../../src/shared/responses/step-response.ts';
 import { begun, S, type World, world } from './world.ts';
 
 interface Reply {
@@ -210,6 +207,6 @@ it.each([
   ['1.5', 0],
   ['soon', 0],
   [undefined, 0],
-])('both read Retry-After: %s as %i ms', (header, waitMs) => {
-  expect([ofClient(header, 0), ofCluster(header, 0)]).toEqual([waitMs, waitMs]);
+])('Retry-After: %s is read as %i ms', (header, waitMs) => {
+  expect(retryAfterMsOf(header, 0)).toBe(waitMs);
 });

@@ -1,6 +1,5 @@
 // Distinguishes a service's own response from a gateway's error or login page (docs/protocol.md
-// §4.4, §12.44). Pure. The client has the same rule for error statuses
-// (src/client/branches/branch-outcome.ts).
+// §4.4, §12.44). Pure.
 
 const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"/s;
 /** dtm's libraries end an error's text with FAILURE or ONGOING. */

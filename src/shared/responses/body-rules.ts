@@ -1,0 +1,56 @@
+// Reads a call's outcome from a field of its JSON response (docs/protocol.md §13.3, §15). Pure.
+
+import { jsonValueAt } from '../json/json-pointer.ts';
+
+type Values = readonly (string | number | boolean | null)[];
+type Verdict = (typeof VERDICTS)[number];
+type FieldRule = { readonly path: string } & { readonly [Listed in Verdict]?: Values | undefined };
+
+interface RefusalRule {
+  readonly path: string;
+  readonly values?: Values;
+  readonly except?: Values;
+}
+
+/** The longest response body that a node keeps in memory. A worker reads longer ones. */
+export const READ_RESPONSE_LENGTH_MAX = 64 * 1024;
+
+const VERDICTS = ['success', 'failure', 'ongoing'] as const;
+
+/** Undefined: the body is not JSON, lacks the field, or has a value that is not listed. */
+export function verdictByField(
+  field: FieldRule,
+  body: string,
+  lengthMax?: number,
+): Verdict | undefined {
+  const value = parsedValueAt(body, field.path, lengthMax);
+  return VERDICTS.find((verdict) => field[verdict]?.some((listed) => listed === value));
+}
+
+/**
+ * Whether the body shows a business failure. False if in doubt: `except: [704]` also excludes
+ * "704", and a missing value proves nothing.
+ */
+export function isRefusedByBody(refusal: RefusalRule, body: string, lengthMax?: number): boolean {
+  const value = parsedValueAt(body, refusal.path, lengthMax);
+  if (refusal.values !== undefined) return refusal.values.some((one) => one === value);
+  const isScalar =
+    typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
+  return isScalar && refusal.except?.every((one) => String(one) !== String(value)) === true;
+}
+
+/** Undefined: the body is not JSON, or lacks the value. */
+export function parsedValueAt(body: string, path: string, lengthMax?: number): unknown {
+  const text = isReadableJson(body, lengthMax) ? jsonValueAt(body, path) : undefined;
+  return text === undefined ? undefined : JSON.parse(text);
+}
+
+export function isReadableJson(body: string, lengthMax = READ_RESPONSE_LENGTH_MAX): boolean {
+  if (body.length > lengthMax) return false;
+  try {
+    JSON.parse(body);
+    return true;
+  } catch {
+    return false;
+  }
+}
