@@ -119,7 +119,12 @@ export function setupsIn(cache: string): readonly Setup[] {
     oldReleases(cache),
     { name: 'debian', ...DOWNLOAD, command: 'test/interop/install-debian.sh' },
     ...INSTALLERS.map((installer) => cached(cache, installer)),
-    goModules('go-drivers', 'sdk/go/internal/conformance', 'sdk/go/internal/integration'),
+    goModules(
+      'go-drivers',
+      'sdk/go/internal/conformance',
+      'sdk/go/internal/integration',
+      'sdk/go/vet',
+    ),
     goModules('go-peers', 'test/interop/go', 'test/interop/grpc-go', 'test/fuzz/go'),
     goModules('dtm', 'bench/dtm'),
   ];

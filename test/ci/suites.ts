@@ -123,7 +123,7 @@ const REQUIRED: readonly Suite[] = [
     name: 'go-test',
     lane: 'system',
     seconds: 120,
-    command: `for module in $(find sdk/go -name go.mod -printf '%h '); do go vet -C "$module" ./... || exit; done
+    command: `for module in $(find sdk/go -name go.mod -not -path '*/testdata/*' -printf '%h '); do go vet -C "$module" ./... || exit; done
       npm run --silent test:go-sdk -- -race=false`,
     env: { ...LONG_TIMEOUTS, GOWORK: 'off', GOFLAGS: '-buildvcs=false' },
     needs: ['build', 'debian', 'database-servers', 'go-drivers'],

@@ -5,7 +5,8 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { type Stops, startFixtures } from './go-sdk/fixtures.ts';
 import { followReadme } from './go-sdk/readme.ts';
@@ -31,7 +32,7 @@ async function go(cwd: string, args: readonly string[], env = {}): Promise<void>
 
 const testArgs = process.argv.slice(2);
 const modules = readdirSync(SDK, { recursive: true, encoding: 'utf8' })
-  .filter((path) => basename(path) === 'go.mod')
+  .filter((path) => basename(path) === 'go.mod' && !path.includes('testdata'))
   .map((path) => join(SDK, dirname(path)));
 
 async function checkStatically(module: string): Promise<void> {
@@ -40,8 +41,18 @@ async function checkStatically(module: string): Promise<void> {
   await go(module, ['run', STATICCHECK, './...']);
 }
 
+/** The tests of package workflow are left out, because they make its mistakes on purpose. */
+async function checkWorkflowCode(stops: Stops): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'assent-vet-'));
+  stops.push(() => rmSync(folder, { recursive: true }));
+  const tool = join(folder, 'assent-vet');
+  await go(join(SDK, 'vet'), ['build', '-o', tool]);
+  await go(SDK, ['vet', `-vettool=${tool}`, './durable', './internal/chaosworker']);
+}
+
 const stops: Stops = [];
 try {
+  await checkWorkflowCode(stops);
   if (testArgs.length === 0) {
     const required = execFileSync('go', ['list', '-m', 'all'], { cwd: SDK, env: ENV });
     assert.equal(required.toString(), 'assent.example/assent\n', 'the SDK must have no dependency');

@@ -1,0 +1,13 @@
+// Command assent-vet finds code that a workflow cannot replay.
+//
+//	go install -C "$ASSENT/sdk/go/vet"
+//	go vet -vettool="$(which assent-vet)" ./...
+package main
+
+import (
+	"golang.org/x/tools/go/analysis/unitchecker"
+
+	"assent.example/assent-vet/workflowcheck"
+)
+
+func main() { unitchecker.Main(workflowcheck.Analyzer) }

@@ -1,0 +1,174 @@
+// Package workflowcheck has the analyzer of assent-vet, also for a driver of your own.
+package workflowcheck
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"strings"
+
+	"golang.org/x/tools/go/analysis"
+)
+
+const ignoreComment = "//assent:ignore"
+
+// Analyzer checks the workflow code of the packages durable and workflow.
+var Analyzer = &analysis.Analyzer{
+	Name: "workflowcheck",
+	Doc: `find code that a workflow cannot replay
+
+Workflow code is a function with a *Flow as a parameter, the closures in it, and
+the functions of its package that it calls. The code of steps and compensations
+is not. The analyzer reports ranges over maps whose order matters, clocks, random
+numbers, goroutines, deferred steps, and compensations that use a named result or
+what a deferred call has closed. The comment ` + ignoreComment + ` silences its own
+line and the next.`,
+	Run: run,
+}
+
+type checker struct {
+	*analysis.Pass
+	// bodies has the package's functions, and the variables that are defined as a closure.
+	bodies map[types.Object]*ast.BlockStmt
+	// outside has the bodies that the SDK runs as a step or a compensation.
+	outside map[*ast.BlockStmt]bool
+	visited map[*ast.BlockStmt]bool
+	silent  map[token.Position]bool
+}
+
+func run(pass *analysis.Pass) (any, error) {
+	c := &checker{pass, map[types.Object]*ast.BlockStmt{}, map[*ast.BlockStmt]bool{}, map[*ast.BlockStmt]bool{}, map[token.Position]bool{}}
+	if isSDK(pass.Pkg) {
+		return nil, nil
+	}
+	for _, file := range pass.Files {
+		c.index(file)
+	}
+	for _, file := range pass.Files {
+		for node := range ast.Preorder(file) {
+			if signature, body := functionOf(node); body != nil && c.hasParameter(signature, isFlow) {
+				c.checkBody(body)
+				c.checkCompensations(signature, body)
+			}
+		}
+	}
+	return nil, nil
+}
+
+func (c *checker) index(file *ast.File) {
+	for _, group := range file.Comments {
+		for _, comment := range group.List {
+			if at := c.Fset.Position(comment.Pos()); strings.HasPrefix(comment.Text, ignoreComment) {
+				c.silent[token.Position{Filename: at.Filename, Line: at.Line}] = true
+				c.silent[token.Position{Filename: at.Filename, Line: at.Line + 1}] = true
+			}
+		}
+	}
+	define := func(name, value ast.Expr) {
+		id, isName := name.(*ast.Ident)
+		if closure, ok := value.(*ast.FuncLit); ok && isName {
+			c.bodies[c.TypesInfo.ObjectOf(id)] = closure.Body
+		}
+	}
+	for node := range ast.Preorder(file) {
+		switch node := node.(type) {
+		case *ast.FuncDecl:
+			c.bodies[c.TypesInfo.Defs[node.Name]] = node.Body
+		case *ast.AssignStmt:
+			for i, value := range node.Rhs {
+				define(node.Lhs[i], value)
+			}
+		case *ast.ValueSpec:
+			for i, value := range node.Values {
+				define(node.Names[i], value)
+			}
+		case *ast.FuncLit:
+			// Workflow code has no context, and the code of a step always has one.
+			c.outside[node.Body] = c.hasParameter(node.Type, isContext)
+		}
+	}
+}
+
+func (c *checker) report(node ast.Node, format string, args ...any) {
+	if at := c.Fset.Position(node.Pos()); !c.silent[token.Position{Filename: at.Filename, Line: at.Line}] {
+		c.Reportf(node.Pos(), format, args...)
+	}
+}
+
+// inspect visits what runs in the workflow's goroutine, without following calls.
+func (c *checker) inspect(root ast.Node, visit func(ast.Node) bool) {
+	ast.Inspect(root, func(node ast.Node) bool {
+		if closure, ok := node.(*ast.FuncLit); ok && c.outside[closure.Body] {
+			return false
+		}
+		return node != nil && visit(node)
+	})
+}
+
+func (c *checker) checkBody(body *ast.BlockStmt) {
+	if body == nil || c.visited[body] {
+		return
+	}
+	c.visited[body] = true
+	c.inspect(body, func(node ast.Node) bool {
+		switch node := node.(type) {
+		case *ast.FuncLit:
+			c.checkBody(node.Body)
+			return false
+		case *ast.GoStmt:
+			c.report(node, "a goroutine in workflow code is not replayed: use futures, or start it in a step")
+			return false
+		case *ast.DeferStmt:
+			if c.takesStep(node.Call, map[*ast.BlockStmt]bool{}) {
+				c.report(node, "a deferred step does not run when the workflow is cancelled or a step uses up its attempts: use a compensation or flow.OnRollback")
+			}
+		case *ast.RangeStmt:
+			c.checkRange(node, body)
+		case *ast.CallExpr:
+			// What is only logged decides nothing.
+			if isLogging(c.callee(node)) {
+				return false
+			}
+			c.checkCall(node)
+			c.checkBody(c.bodies[c.callee(node)])
+		}
+		return true
+	})
+}
+
+func (c *checker) checkCall(call *ast.CallExpr) {
+	function, ok := c.callee(call).(*types.Func)
+	if !ok || function.Pkg() == nil {
+		return
+	}
+	switch name := function.FullName(); name {
+	case "time.Now", "time.Since", "time.Until":
+		c.report(call, "%s differs in a replay: use flow.Now", name)
+	case "time.Sleep", "time.After", "time.AfterFunc", "time.Tick", "time.NewTimer", "time.NewTicker":
+		c.report(call, "%s is not durable: use flow.Sleep or flow.Timer", name)
+	case "(*sync.WaitGroup).Go", "(*golang.org/x/sync/errgroup.Group).Go", "(*golang.org/x/sync/errgroup.Group).TryGo":
+		c.report(call, "a goroutine in workflow code is not replayed: use futures, or start it in a step")
+	default:
+		if isRandom(function) {
+			c.report(call, "%s.%s differs in a replay: use flow.Random, or call it in a step", function.Pkg().Name(), function.Name())
+		}
+	}
+}
+
+// takesStep follows the calls of the package's own functions. Another package's function is taken to do so if it
+// gets the flow.
+func (c *checker) takesStep(root ast.Node, seen map[*ast.BlockStmt]bool) (takes bool) {
+	c.inspect(root, func(node ast.Node) bool {
+		if call, ok := node.(*ast.CallExpr); ok {
+			callee := c.callee(call)
+			if body := c.bodies[callee]; body != nil && !seen[body] {
+				seen[body] = true
+				takes = takes || c.takesStep(body, seen)
+			} else if body == nil && c.passesFlow(call) {
+				takes = takes || callee == nil || !isSDK(callee.Pkg()) || !stepless[callee.Name()]
+			}
+		}
+		return !takes
+	})
+	return takes
+}
