@@ -25,7 +25,7 @@ function block(comment: string): string {
 export async function followReadme(stops: Stops): Promise<string> {
   const home = mkdtempSync(join(tmpdir(), 'assent-go-readme-'));
   stops.push(() => rmSync(home, { recursive: true }));
-  const [cwd, bin] = [join(home, 'orders'), join(home, 'bin')];
+  const [cwd, bin] = [join(home, 'payouts'), join(home, 'bin')];
   for (const folder of [cwd, bin]) mkdirSync(folder);
   cpSync(join(ROOT, 'sdk/go'), join(home, 'assent/sdk/go'), { recursive: true });
   symlinkSync(join(ROOT, 'dist/cli/main.js'), join(bin, 'assent'));
@@ -68,7 +68,7 @@ export async function followReadme(stops: Stops): Promise<string> {
   await start(`exec assent-node --dev ${keys} ${ports} --node.dataDir ../data`, /HTTP API/);
   await start(block('start'), /^ready/);
   assert.equal(shell(block('run')), block('prints'));
-  const forged = 'internal/refund?gid=order-1&trans_type=workflow&branch_id=charge&op=rollback';
+  const forged = 'internal/credit?gid=payout-1&trans_type=workflow&branch_id=debit&op=rollback';
   const status = `curl -so /dev/null -w '%{http_code}' -d '{"cents":1}' "127.0.0.1:$PORT/${forged}"`;
   assert.equal(shell(status), '401');
   assert.match(shell(block('test')), /^PASS$/m);
