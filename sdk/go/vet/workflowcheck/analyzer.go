@@ -66,7 +66,7 @@ func (c *checker) index(file *ast.File) {
 	}
 	define := func(name, value ast.Expr) {
 		id, isName := name.(*ast.Ident)
-		if closure, ok := value.(*ast.FuncLit); ok && isName {
+		if closure, ok := value.(*ast.FuncLit); ok && isName && id.Name != "_" {
 			c.bodies[c.TypesInfo.ObjectOf(id)] = closure.Body
 		}
 	}
