@@ -187,7 +187,7 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, in
 	} else if s.callback == "" {
 		err = usagef("this process has no worker with the workflow %s, so Start needs the option Callback", w.def.name)
 	} else {
-		_, err = host.cluster().start(ctx, newStartRequest(w.def, gid, text, s))
+		_, err = host.cluster().start(ctx, newRootRequest(w.def, gid, text, s))
 	}
 	if err != nil && !errors.Is(err, assent.ErrOutcomeUnknown) {
 		return nil, err

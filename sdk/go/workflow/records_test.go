@@ -208,3 +208,29 @@ func TestNoValueChangesSilently(t *testing.T) {
 		})
 	}
 }
+
+func TestASignalThatWasTakenAndNeverReadIsReported(t *testing.T) {
+	scene := scenes(t)
+	for name, reads := range map[string]bool{"unread": false, "read": true} {
+		scene(name, func(t *testing.T, p *program) {
+			late := workflow.NewSignal[int]("late")
+			h := p.start(func(f flow) error {
+				wait := late.WaitAsync(f, workflow.Timeout(day))
+				workflow.Select(f, wait, f.Timer("soon", time.Minute))
+				f.Sleep("pause", time.Hour)
+				if reads {
+					_, _ = wait.Get()
+				}
+				return nil
+			})
+			p.node.Skip(2 * time.Minute)
+			must(t, late.Send(t.Context(), h, 1))
+			p.node.Skip(2 * time.Hour)
+			expectSuccess(t, h)
+			status, err := h.Status(t.Context())
+			if want := map[bool]string{false: "[{late 1 0}]", true: "[]"}[reads]; err != nil || fmt.Sprint(status.UntakenSignals) != want {
+				t.Fatalf("got %+v, %v", status, err)
+			}
+		})
+	}
+}

@@ -232,6 +232,17 @@ func newStartRequest(def *definition, gid, input string, s *settings) *startRequ
 	}
 }
 
+const safeGIDRetention = 90 * 24 * time.Hour
+
+// newRootRequest is for a workflow without a parent. A child is covered by its parent's gid.
+func newRootRequest(def *definition, gid, input string, s *settings) *startRequest {
+	r := newStartRequest(def, gid, input, s)
+	if def.isSafe && def.gidRetention == 0 {
+		r.BranchHeaders = core.WithGIDRetentionMin(r.BranchHeaders, safeGIDRetention)
+	}
+	return r
+}
+
 func roundUp(d, unit time.Duration) int64 {
 	if d%unit > 0 {
 		return int64(d/unit) + 1

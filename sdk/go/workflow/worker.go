@@ -181,7 +181,7 @@ func (w *Worker) resumeBy(ctx context.Context, def *definition, gid string, send
 
 func (w *Worker) create(ctx context.Context, h *handle, input string, s *settings) error {
 	s.callback = w.callbacks[0]
-	request := newStartRequest(h.def, h.gid, input, s)
+	request := newRootRequest(h.def, h.gid, input, s)
 	r := w.admit(ctx, h.def, h.gid, math.MaxInt)
 	if r == nil {
 		// This worker is closed. Without a run, the cluster calls another.
