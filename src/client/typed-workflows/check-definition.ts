@@ -26,6 +26,7 @@ const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
   timeout: true,
   retryInterval: true,
   gidRetention: true,
+  inexactNumbers: true,
   headers: true,
   changedSteps: true,
   strict: true,
@@ -68,6 +69,12 @@ export function checkedDefinition<Declared extends Signals>(
     throw new UsageError('a workflow of createWorkflow is always strict');
   if (typeof (definition.strict ?? false) !== 'boolean')
     throw invalidOption('strict', 'true or false', definition.strict);
+  if (!['throw', 'string', 'round', undefined].includes(definition.inexactNumbers))
+    throw invalidOption(
+      'inexactNumbers',
+      "'throw', 'string' or 'round'",
+      definition.inexactNumbers,
+    );
   checkStringMap(definition.headers, 'headers');
   return { ...definition };
 }

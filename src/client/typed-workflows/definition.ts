@@ -4,6 +4,7 @@ import type { Branch } from '../branches/branch.ts';
 import { checkObject, invalidOption } from '../core/arguments.ts';
 import type { Duration } from '../core/duration.ts';
 import { type DtmError, UsageError } from '../core/errors.ts';
+import type { InexactNumbers } from '../core/exact-json.ts';
 import type { Payload } from '../core/payload.ts';
 import {
   type InputOf,
@@ -340,6 +341,11 @@ interface Settings {
    * `createWorkflow`: at least 90 days.
    */
   readonly gidRetention?: Duration;
+  /**
+   * What the function gets for a number that JavaScript would round, such as a 64-bit id. Default with
+   * `createWorkflow`: reading it throws.
+   */
+  readonly inexactNumbers?: InexactNumbers;
   /** Sent with every call, compensation and callback. */
   readonly headers?: Readonly<Record<string, string>>;
   /**

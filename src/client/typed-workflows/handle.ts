@@ -12,6 +12,7 @@ import type { Effect } from '../transactions/transaction-record.ts';
 import { type SignalOptions, type Signals, signalOf, type Workflow } from './definition.ts';
 import { WorkflowNotFoundError, workflowFailure } from './errors.ts';
 import { validateTwice } from './validation.ts';
+import { readValue } from './values.ts';
 import { canonical, fromJson, toJson, type WorkflowView, type WorkflowWire } from './wire.ts';
 import type { Run } from './worker/run.ts';
 
@@ -124,7 +125,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
     // A repeatable signal always gets an id, so that the cluster deduplicates our own retries.
     const named = isRepeatable ? { name: `${name}#`, id: options.id ?? newId() } : { name };
     const json = canonical(toJson(data ?? null));
-    const checked = await validateTwice(schema, json);
+    const checked = await validateTwice(schema, () => fromJson(json));
     if ('problem' in checked)
       throw new UsageError(`the signal ${name} is invalid: ${checked.problem}`);
     const send = (run: string | undefined): Promise<WorkflowView> =>
@@ -194,7 +195,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
       const wasLongPoll = clock.nowMs() - sentMs >= LONG_POLL_MS_MIN;
       backoffMs = wasLongPoll ? PAUSE_MS_MIN : Math.min(BACKOFF_MS_MAX, 2 * backoffMs);
     }
-    return fromJson(view.result) as Result;
+    return readValue(this.#deps.workflow, `the result of ${this.gid}`, view.result) as Result;
   }
 
   async #query(waits: boolean, options: CallOptions): Promise<WorkflowView> {

@@ -14,7 +14,7 @@ import {
   START_OPTIONS,
 } from './start-request.ts';
 import { validateTwice } from './validation.ts';
-import { canonical, toJson, WorkflowWire } from './wire.ts';
+import { canonical, fromJson, toJson, WorkflowWire } from './wire.ts';
 import { isServerless } from './worker/serverless.ts';
 
 const REMOTE_OPTIONS: FieldsOf<RemoteStartOptions> = {
@@ -51,7 +51,7 @@ export async function startSuspended(
   json: string,
   options: RemoteStartOptions & { readonly gid: string },
 ): Promise<void> {
-  const checked = workflow.input && (await validateTwice(workflow.input, json));
+  const checked = workflow.input && (await validateTwice(workflow.input, () => fromJson(json)));
   if (checked !== undefined && 'problem' in checked)
     throw new UsageError(`the input of workflow ${workflow.name} is invalid: ${checked.problem}`);
   // With nothing to wait for, the cluster calls a worker at once.

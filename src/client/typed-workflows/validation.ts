@@ -10,10 +10,13 @@ import { type Schema, validate, validateSync } from '../core/schema.ts';
 import type { Workflow } from './definition.ts';
 import { fromJson } from './wire.ts';
 
-export async function validateTwice(schema: Schema, json: string): ReturnType<typeof validate> {
-  const first = await validate(schema, fromJson(json));
+export async function validateTwice(
+  schema: Schema,
+  read: () => unknown,
+): ReturnType<typeof validate> {
+  const first = await validate(schema, read());
   if ('problem' in first) return first;
-  const second = await validate(schema, fromJson(json));
+  const second = await validate(schema, read());
   if ('value' in second && textOf(first.value) === textOf(second.value)) return first;
   return { problem: 'its schema gives another value each time. Make random values in a step' };
 }
@@ -27,9 +30,16 @@ function textOf(value: unknown): string | undefined {
   }
 }
 
-/** Treats an exception of the schema as a validation error. */
-export function safeValidate(...args: Parameters<typeof validate>): ReturnType<typeof validate> {
-  return validate(...args).catch((error: unknown) => ({ problem: messageOf(error) }));
+/** Treats an exception of the schema, or of `read`, as a validation error. */
+export async function safeValidate(
+  schema: Schema,
+  read: () => unknown,
+): ReturnType<typeof validate> {
+  try {
+    return await validate(schema, read());
+  } catch (error) {
+    return { problem: messageOf(error) };
+  }
 }
 
 /**

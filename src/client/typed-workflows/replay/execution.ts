@@ -12,9 +12,10 @@ import { NondeterminismError } from '../../core/errors.ts';
 import { drainMicrotasks } from '../../core/promise-scope.ts';
 import type { Workflow } from '../definition.ts';
 import { isPivot } from '../steps/pivots.ts';
-import { recordedValue, whyUnrecorded } from '../steps/results.ts';
+import { whyUnrecorded } from '../steps/results.ts';
 import type { Step } from '../steps/steps.ts';
 import { safeValidate } from '../validation.ts';
+import { readResult, readValue } from '../values.ts';
 import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from '../wire.ts';
 import type { Batch } from './batch.ts';
 import {
@@ -162,7 +163,12 @@ export class Execution {
     const step = this.#replayer.find(name)?.step;
     const result = this.#journal.results.get(name);
     const hasValue = result?.status === 'succeed' && whyUnrecorded(result.data) === undefined;
-    return step && { step, result: hasValue ? recordedValue(result.data) : undefined };
+    return (
+      step && {
+        step,
+        result: hasValue ? readResult(this.#replayer.workflow, name, result.data) : undefined,
+      }
+    );
   }
 
   /** Whether a deploy may have added a compensation that is in no checkpoint yet. */
@@ -236,7 +242,9 @@ export class Execution {
       const schema = requested?.step.begin.type === 'wait' ? requested.step.schema : undefined;
       if (requested === undefined || schema === undefined || this.#journal.results.has(name))
         continue;
-      const checked = await safeValidate(schema, fromJson(data));
+      const checked = await safeValidate(schema, () =>
+        readValue(this.#replayer.workflow, `the signal ${name}`, data),
+      );
       const isValid = 'value' in checked;
       // An invalid repeatable signal also ends its wait, so that it does not block the next signal.
       if (isValid || name.includes('#')) {

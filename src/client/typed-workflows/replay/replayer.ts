@@ -20,7 +20,8 @@ import { type CommitOptions, checkName, type Flow, type Workflow } from '../defi
 import { resultJson } from '../steps/results.ts';
 import { hasEffect, PATCH, patchStep, type Step } from '../steps/steps.ts';
 import { validateTwice } from '../validation.ts';
-import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from '../wire.ts';
+import { readValue } from '../values.ts';
+import type { JournalRow, ResultEvent, WorkflowEvent } from '../wire.ts';
 import { abandonedBranchError, addedCommitProblem, CommitPoints } from './commit-points.ts';
 import { type Ending, endingOfError, unhandledIn } from './ending.ts';
 import { flowOf } from './flow.ts';
@@ -100,10 +101,8 @@ export class Replayer {
   async start(inputJson: string): Promise<void> {
     const { input: schema, name, run } = this.workflow;
     this.inputJson = inputJson;
-    const input =
-      schema === undefined
-        ? { value: fromJson(inputJson) }
-        : await validateTwice(schema, inputJson);
+    const read = (): unknown => readValue(this.workflow, 'the input', inputJson);
+    const input = schema === undefined ? { value: read() } : await validateTwice(schema, read);
     if ('problem' in input)
       throw new UsageError(`the input of workflow ${name} is invalid: ${input.problem}`);
     const execute = async (): Promise<string> =>

@@ -10,9 +10,10 @@ import {
   StepRefusedError,
   workflowFailure,
 } from '../errors.ts';
-import { recordedValue, Unrecorded, unrecordedError, whyUnrecorded } from '../steps/results.ts';
+import { Unrecorded, unrecordedError, whyUnrecorded } from '../steps/results.ts';
 import type { Step } from '../steps/steps.ts';
 import { safeValidate } from '../validation.ts';
+import { readResult } from '../values.ts';
 import { fromJson } from '../wire.ts';
 import { isListedAsChanged } from './changes.ts';
 import { type Ending, endingOfError } from './ending.ts';
@@ -61,9 +62,9 @@ export function settlementOf(
     return isListedAsChanged(workflow, name)
       ? { value: undefined }
       : brokenBy(unrecordedError(name, why));
-  const value = recordedValue(begin.type === 'wait' ? signal : data);
-  if (schema === undefined) return { value };
-  return safeValidate(schema, value).then((checked) =>
+  const read = (): unknown => readResult(workflow, name, begin.type === 'wait' ? signal : data);
+  if (schema === undefined) return valueOf(read);
+  return safeValidate(schema, read).then((checked) =>
     'value' in checked
       ? checked
       : brokenBy(
@@ -72,6 +73,14 @@ export function settlementOf(
           ),
         ),
   );
+}
+
+function valueOf(read: () => unknown): Settlement {
+  try {
+    return { value: read() };
+  } catch (error) {
+    return { ending: { kind: 'broken', error } };
+  }
 }
 
 function brokenBy(error: UsageError): Settlement {

@@ -6,7 +6,7 @@
 
 import { redactionProblem } from '../../../shared/responses/redaction-mark.ts';
 import { markOutcomeUnknown, messageOf, UsageError } from '../../core/errors.ts';
-import { guardRedacted, redactionProblemOf } from '../../core/guarded-values.ts';
+import { redactionProblemOf } from '../../core/guarded-values.ts';
 import { jsonText } from '../../core/payload.ts';
 import { isUint8Array } from '../../core/realms.ts';
 import { fromJson, type ResultEvent, toJson } from '../wire.ts';
@@ -67,13 +67,6 @@ export function shortenedResult(result: ResultEvent, why: string): ResultEvent |
 /** Why the result was not recorded, or undefined if it was. */
 export function whyUnrecorded(data = ''): string | undefined {
   return data.startsWith(UNRECORDED_PREFIX) ? data.slice(UNRECORDED_PREFIX.length) : undefined;
-}
-
-/** Parses a recorded result. A service may have sent plain text, or a byte order mark. */
-export function recordedValue(data = ''): unknown {
-  const value = parsed(data);
-  const isGuardable = redactionProblem(data) !== undefined && !redactionProblemOf(value);
-  return isGuardable ? guardRedacted(value, data, "a step's result") : value;
 }
 
 function parsed(data: string): unknown {

@@ -168,6 +168,8 @@ export function sliceWorkflows(workflows: readonly Workflow[]): readonly Workflo
   return [FAN_OUT, FAN_OUT_INDEPENDENT].map((name) => ({
     name,
     strict: true,
+    // Items and results of workers in Go pass through here, and would change.
+    inexactNumbers: 'throw',
     run: (flow: Flow, slice: Slice) => {
       const child = workflows.find((one) => one.name === slice.workflow);
       if (child === undefined)

@@ -1,8 +1,9 @@
 // Transactions as a collector sees them, on three processes.
 
 import { randomBytes } from 'node:crypto';
+import fastify from 'fastify';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { DtmClient } from '../../../../src/client/index.ts';
+import { createRouter, createWorkflow, DtmClient } from '../../../../src/client/index.ts';
 import { LocalCluster } from '../../../helpers/local-cluster.ts';
 import { v1At } from '../../../helpers/v1.ts';
 import {
@@ -171,6 +172,37 @@ it("the client's branch header wins, and a submit with other contexts is still a
   }
   expect(await wholeTrace('own', 2)).toBe(first.traceId);
   expect(receivedBy('own')).toBe(first.headers.traceparent);
+});
+
+it("a typed workflow's calls, code and children carry its context, also after a suspension", async ({
+  onTestFinished,
+}) => {
+  const { traceId, headers } = newContext();
+  const child = createWorkflow({
+    name: 'child',
+    run: (flow) => flow.call('ship', { url: service.url('typed'), readOnly: true }),
+  });
+  const parent = createWorkflow({
+    name: 'parent',
+    async run(flow) {
+      await flow.executeChild('child', child, undefined);
+      return await flow.step('code', (_, { traceHeaders }) => traceHeaders, { readOnly: true });
+    },
+  });
+  const app = fastify();
+  onTestFinished(() => app.close());
+  const callback = { serveCallback: (query: never) => worker.serveCallback(query) };
+  await app.register(createRouter({ '/callback': callback }, { signature: false }).fastify);
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
+  const client = new DtmClient({ endpoints: [cluster.node(1).url], headers: () => headers });
+  const worker = client.worker({ callback: `${url}/callback`, workflows: [parent, child] });
+  const handle = await worker.start(parent, undefined, { gid: 'typed' });
+  const expected = {
+    traceparent: expect.stringContaining(traceId) as unknown,
+    tracestate: 'shop=1',
+  };
+  expect(await handle.result()).toEqual(expected);
+  expect((await service.called('typed~child'))[0]?.headers).toMatchObject(expected);
 });
 
 it('a context that is not sampled is passed on as it is', async () => {

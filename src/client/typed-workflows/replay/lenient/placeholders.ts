@@ -3,7 +3,7 @@
 // at a value that lets the function continue, the likeliest first. Pure.
 
 import type { Workflow } from '../../definition.ts';
-import { recordedValue } from '../../steps/results.ts';
+import { readResult } from '../../values.ts';
 
 /** The most literals that are tried. Each costs up to three replays. */
 const LITERALS_MAX = 12;
@@ -14,15 +14,16 @@ const LARGE = 1e6;
 
 /** `likelyResults` are the recorded results of other steps, which a new step may return too. */
 export function* placeholdersOf(
-  { run }: Workflow,
+  workflow: Workflow,
   likelyResults: readonly (string | undefined)[],
 ): Generator {
   yield undefined;
   yield {};
-  for (const data of new Set(likelyResults)) if (data) yield recordedValue(data);
+  for (const data of new Set(likelyResults))
+    if (data) yield readResult({ ...workflow, inexactNumbers: 'round' }, '', data);
   yield anything();
   const compared = Array.from(
-    String(run).matchAll(COMPARED),
+    String(workflow.run).matchAll(COMPARED),
     ([, , text, number]) => text ?? Number(number),
   );
   for (const value of [

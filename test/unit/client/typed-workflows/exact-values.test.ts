@@ -1,0 +1,61 @@
+// A 64-bit id in a service's response.
+
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { z } from 'zod';
+import { createWorkflow, defineWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
+import { S, world } from './world.ts';
+
+const ID = '616581622363398143';
+
+async function credited(
+  define: unknown,
+  options: object,
+  result: object,
+  body = `{"id":${ID},"ok":true}`,
+) {
+  const at = await world();
+  at.answers.set('/account', () => new Response(body));
+  const ids: string[] = [];
+  const run = async (flow: Flow) => {
+    const step = {
+      url: `${S}/account`,
+      readOnly: true,
+      result: result as ReturnType<typeof typed<{ id: unknown }>>,
+    };
+    const id = String((await flow.call('account', step)).id);
+    await flow.step('credit', () => ids.push(id), { pivot: true });
+  };
+  const workflow = (define as typeof defineWorkflow)({ name: 'w', run, ...options });
+  await at.cluster.run(at.deploy(workflow).start(workflow, undefined));
+  await at.cluster.skip('1s');
+  return { ids, error: at.errors[0] };
+}
+
+it.each([
+  ['no schema', typed(), undefined],
+  ['a schema', z.object({ id: z.number() }), undefined],
+  ['nothing around it', typed(), ID],
+])('stops before it uses a rounded id, with %s', async (_, schema, body) => {
+  const { ids, error } = await credited(createWorkflow, {}, schema, body);
+  expect(ids).toEqual([]);
+  expect(error).toContain('JavaScript would round');
+});
+
+it('ignores a field that it does not read', async () => {
+  const { ids } = await credited(createWorkflow, {}, z.object({ ok: z.boolean() }));
+  expect(ids).toEqual(['undefined']);
+});
+
+it('gets the digits as text', async () => {
+  const { ids } = await credited(createWorkflow, { inexactNumbers: 'string' }, typed());
+  expect(ids).toEqual([ID]);
+});
+
+it('rounds with a warning under defineWorkflow', async () => {
+  const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warning.mockRestore());
+  expect((await credited(defineWorkflow, {}, typed())).ids).toEqual(['616581622363398100']);
+  expect(warning.mock.calls).toEqual([
+    [expect.stringContaining('step account was rounded'), 'DtmWarning'],
+  ]);
+});
