@@ -63,7 +63,7 @@ export function settlementOf(
       ? { value: undefined }
       : brokenBy(unrecordedError(name, why));
   const read = (): unknown => readResult(workflow, name, begin.type === 'wait' ? signal : data);
-  if (schema === undefined) return valueOf(read);
+  if (schema === undefined) return unvalidated(read);
   return safeValidate(schema, read).then((checked) =>
     'value' in checked
       ? checked
@@ -75,7 +75,7 @@ export function settlementOf(
   );
 }
 
-function valueOf(read: () => unknown): Settlement {
+function unvalidated(read: () => unknown): Settlement {
   try {
     return { value: read() };
   } catch (error) {

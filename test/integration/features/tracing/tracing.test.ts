@@ -202,7 +202,7 @@ it("a typed workflow's calls, code and children carry its context, also after a 
     tracestate: 'shop=1',
   };
   expect(await handle.result()).toEqual(expected);
-  expect((await service.called('typed~child'))[0]?.headers).toMatchObject(expected);
+  expect((await service.called('typed'))[0]?.headers).toMatchObject(expected);
 });
 
 it('a context that is not sampled is passed on as it is', async () => {
