@@ -187,6 +187,15 @@ describe.each([
     });
   });
 
+  it('warns of a statement that its successful call lacks', async () => {
+    const warned = once(process, 'warning');
+    const { value: kept } = (await ledger.barrier.call(branch(), async (teller) => teller)) as {
+      value: Teller;
+    };
+    await expect(take(kept)).rejects.toMatchObject(USAGE);
+    expect(await warned).toMatchObject([{ name: 'DtmLateStatementWarning' }]);
+  });
+
   it('returns a connection that commits by itself again', async () => {
     const { pool, barrier } = poolOfOne();
     await barrier.call(branch(), take);
@@ -342,13 +351,32 @@ describe.each([
     const call = ledger.barrier.call(new Branch(ids), async (teller) => {
       await take(teller);
       await teller.query(`CALL does_${verb}()`);
-      await ledger.barrier.call(new Branch(ids), (repeat) =>
-        take(repeat).then(() => add(repeat, 2, 30)),
+      const repeat = ledger.barrier.call(new Branch(ids), (other) =>
+        take(other).then(() => add(other, 2, 30)),
       );
+      if (verb === 'COMMIT') await expect(repeat).rejects.toThrow('has committed a part');
+      else await repeat;
       await add(teller, 2, 30);
     });
     await expect(call).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' });
+    expect(await ledger.barrier.call(new Branch(ids), take)).toMatchObject({ kind: 'skipped' });
     expect(await balances()).toEqual([70, 130, 100]);
+  });
+
+  it('never skips the repeat of a call that a procedure has half committed', async () => {
+    await ledger.query('CREATE PROCEDURE settles() COMMIT');
+    const ids = { gid: 'half', transactionType: 'saga', branchId: '01', op: 'action' };
+    const half = ledger.barrier.call(new Branch(ids), async (teller) => {
+      await take(teller);
+      await teller.query('CALL settles()');
+      throw new Error('later');
+    });
+    await expect(half).rejects.toThrow('later');
+    for (const op of ['action', 'compensate']) {
+      const next = ledger.barrier.call(new Branch({ ...ids, op }), take);
+      await expect(next).rejects.toThrow('has committed a part');
+    }
+    expect(await balances()).toEqual([70, 100, 100]);
   });
 
   it('does not pass on a sender’s refusal if a procedure has committed', async () => {

@@ -1,21 +1,24 @@
 // The branch barrier on MySQL and MariaDB, with `mysql2/promise`.
 
-import { UsageError } from '../core/errors.ts';
+import { messageOf } from '../core/errors.ts';
 import { isError } from '../core/realms.ts';
 import type { Barrier } from './barrier.ts';
 import { guardMysql } from './guard/drivers.ts';
 import { Guard } from './guard/guard.ts';
+import {
+  checkFoundOnMysql,
+  checkTrailingSpaces,
+  FOUND_ON_MYSQL,
+  incompleteReason,
+  lastValue,
+  literal,
+  literalStatements,
+  replaceReason,
+} from './literals.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
 import { type BarrierRow, endedEarlyError, SAVEPOINT } from './rules.ts';
 import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
-import {
-  type BarrierStatements,
-  barrierStatements,
-  checkTable,
-  DEFAULT_TABLE,
-  insertValues,
-  keyValues,
-} from './table.ts';
+import { type BarrierStatements, checkTable, DEFAULT_TABLE } from './table.ts';
 
 /** The subset of mysql2's PoolConnection that is used. */
 export interface MysqlConnection {
@@ -32,31 +35,15 @@ const IN_TRANSACTION = 1;
 const AUTOCOMMIT = 2;
 
 const NO_SUCH_SAVEPOINT = 1305;
-const READ_ONLY = [1290, 1792, 1836];
+export const READ_ONLY_ERRNOS = [1290, 1792, 1836];
 
 export function hasErrno(error: unknown, errno: number): boolean {
   return isError(error) && 'errno' in error && error.errno === errno;
 }
 
-/**
- * The last column of each row, as a string. Pool options change the shape of rows (`rowsAsArray`,
- * `nestTables`) and the types of values (`bigNumberStrings`, `typeCast`).
- */
 export async function lastColumn(connection: MysqlConnection, sql: string): Promise<string[]> {
-  const last = (value: unknown): string =>
-    typeof value === 'object' && value !== null && !Buffer.isBuffer(value)
-      ? last(Object.values(value).at(-1))
-      : String(value);
   const [rows] = await connection.query(sql);
-  return (rows as readonly unknown[]).map(last);
-}
-
-/**
- * Encodes a string as a hex literal, because mysql2 interpolates parameters with backslash escapes,
- * which are unsafe under NO_BACKSLASH_ESCAPES.
- */
-function literal(text: string): string {
-  return `_utf8mb4 X'${Buffer.from(text).toString('hex')}'`;
+  return (rows as readonly unknown[]).map(lastValue);
 }
 
 function numberOf(header: unknown, key: string): number | undefined {
@@ -64,17 +51,15 @@ function numberOf(header: unknown, key: string): number | undefined {
   return typeof value === 'number' || typeof value === 'string' ? Number(value) : undefined;
 }
 
-/** MySQL ignores trailing spaces in comparisons, so such an id would collide with another. */
-function checkTrailingSpaces({ gid, branchId }: BarrierRow): void {
-  if (!gid.endsWith(' ') && !branchId.endsWith(' ')) return;
-  throw new UsageError('a barrier on MySQL rejects gids and branch ids that end in a space');
-}
-
 export class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Connection> {
   readonly connection: Connection;
   readonly #table: string;
   #lastInsert: { readonly row: BarrierRow; readonly id: number | undefined } | undefined;
+  #own: BarrierRow | undefined;
+  readonly #incomplete = incompleteReason();
   #hasSavepoint = false;
+  /** Set once the own row is marked as incomplete, to whether that has worked. */
+  #markedIncomplete: Promise<boolean> | undefined;
   #isAutocommitSuspended = false;
 
   constructor(connection: Connection, table: string) {
@@ -92,7 +77,8 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
    * off. If the server ends the transaction, as in a deadlock, the statements that are already
    * queued then begin another, which is rolled back.
    */
-  async mark(): Promise<void> {
+  async mark(own?: BarrierRow): Promise<void> {
+    this.#own = own;
     const [header] = await this.connection.query(`SAVEPOINT ${SAVEPOINT}`);
     this.#hasSavepoint = true;
     if (((numberOf(header, 'serverStatus') ?? AUTOCOMMIT) & AUTOCOMMIT) === 0) return;
@@ -114,8 +100,27 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   runGuarded<T>(handler: (connection: Connection) => Promise<T>): Promise<T> {
     // mysql2 wraps the pooled connection anew for each checkout.
     const { connection: pooled = this.connection } = this.connection as { connection?: object };
-    const guard = new Guard('mysql', pooled);
+    const guard = new Guard('mysql', pooled, () => this.#markIncomplete());
     return guard.run(() => handler(guardMysql(this.connection, guard)));
+  }
+
+  /** Sent ahead of a procedure. If that commits half of the work, no repeat takes it for all. */
+  #markIncomplete(): void {
+    if (this.#own === undefined) return;
+    this.#markedIncomplete ??= this.#setReason(this.#own, this.#own.reason, this.#incomplete).catch(
+      (error: unknown) => {
+        process.emitWarning(
+          `the barrier cannot notice a procedure that commits. Grant UPDATE (reason) on ${this.#table}: ${messageOf(error)}`,
+          'DtmBarrierWarning',
+        );
+        return false;
+      },
+    );
+  }
+
+  async #setReason(row: BarrierRow, from: string, to: string): Promise<boolean> {
+    const [header] = await this.connection.query(replaceReason(this.#table, row, from, to));
+    return numberOf(header, 'affectedRows') === 1;
   }
 
   async insert(row: BarrierRow): Promise<boolean> {
@@ -136,23 +141,12 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
 
   async storeResult(row: BarrierRow, text: string): Promise<void> {
     await this.#queryResultColumn(
-      this.connection.query(this.#statements(row).storeResult(literal(text))),
+      this.connection.query(this.#statements(row).storeResult(literal('mysql', text))),
     );
   }
 
-  /**
-   * Throws if the row is a duplicate only because of the table's collation. dtm's own DDL creates a
-   * case-insensitive table, where step `Pay` looks like a duplicate of `pay`.
-   */
   async checkDuplicate(row: BarrierRow): Promise<void> {
-    const ids = "HEX(CONVERT(CONCAT(gid, ' ', branch_id) USING utf8mb4))";
-    const found = await this.readLocking(row, ids);
-    const stored = Buffer.from(found ?? '', 'hex').toString();
-    const requested = `${row.gid} ${row.branchId}`;
-    if (found === undefined || stored === requested) return;
-    throw new UsageError(
-      `the collation of ${this.#table} takes "${requested}" for "${stored}". Run: ALTER TABLE ${this.#table} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin`,
-    );
+    checkFoundOnMysql(this.#table, row, await this.readLocking(row, FOUND_ON_MYSQL));
   }
 
   /**
@@ -179,7 +173,12 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
    */
   async commit(): Promise<void> {
     const isOpen = await this.isStillOpen();
-    if (isOpen || (await this.#hasOwnRow())) await this.connection.query('COMMIT');
+    if (isOpen || (await this.#hasOwnRow())) {
+      const own = this.#own;
+      if (own && (await this.#markedIncomplete))
+        await this.#setReason(own, this.#incomplete, own.reason);
+      await this.connection.query('COMMIT');
+    }
     if (!isOpen) throw endedEarlyError();
     await this.#restoreAutocommit();
   }
@@ -197,7 +196,7 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   }
 
   isReadOnlyError(error: unknown): boolean {
-    return READ_ONLY.some((errno) => hasErrno(error, errno));
+    return READ_ONLY_ERRNOS.some((errno) => hasErrno(error, errno));
   }
 
   release(broken: boolean): void {
@@ -217,8 +216,7 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   }
 
   #statements(row: BarrierRow): BarrierStatements {
-    const literals = { insert: insertValues(row).map(literal), key: keyValues(row).map(literal) };
-    return barrierStatements('mysql', this.#table, literals);
+    return literalStatements('mysql', this.#table, row);
   }
 }
 

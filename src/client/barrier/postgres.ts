@@ -32,9 +32,9 @@ export interface PgPool<Connection> extends ErrorSource {
  * A transaction-local setting that shows whether the barrier's transaction is still open. A
  * savepoint could show that too, but would cost a subtransaction.
  */
-const OPEN_FLAG_SETTING = 'assent.barrier';
-const IN_FAILED_TRANSACTION = '25P02';
-const READ_ONLY_TRANSACTION = '25006';
+export const OPEN_FLAG_SETTING = 'assent.barrier';
+export const IN_FAILED_TRANSACTION = '25P02';
+export const READ_ONLY_TRANSACTION = '25006';
 
 const watched = new WeakSet<ErrorSource>();
 

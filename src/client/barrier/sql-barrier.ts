@@ -18,23 +18,25 @@ import {
 } from './rules.ts';
 import { checkAgainstHints, checkFoundRow } from './sequence.ts';
 
-/** One connection, for one transaction at a time. */
-export interface SqlSession<Connection> extends ResultRows<Connection> {
-  begin(): Promise<void>;
+/** The barrier's statements within one transaction. */
+export interface SqlRows<Connection> extends ResultRows<Connection> {
   /** Whether the row was inserted. Blocks while an open transaction holds the same row. */
   insert(row: BarrierRow): Promise<boolean>;
   /** The stored row's `reason` column: the op that inserted it, or a marker of a refusal. */
   readReason(row: BarrierRow): Promise<unknown>;
-  /**
-   * Call it after an insert found a duplicate. Throws if the ids are equal only by the collation.
-   */
+  /** Call it after an insert found a duplicate. Throws if that row cannot be trusted. */
   checkDuplicate?(row: BarrierRow): Promise<void>;
   /**
    * Tags the transaction before a handler runs, so that `isStillOpen` can tell it from a new one.
    */
-  mark?(): Promise<void>;
-  /** Whether the transaction of `begin` has not ended. Call it only once. */
+  mark?(own?: BarrierRow): Promise<void>;
+  /** Whether the transaction has not ended. Call it only once. */
   isStillOpen(): Promise<boolean>;
+}
+
+/** One connection, for one transaction at a time. */
+export interface SqlSession<Connection> extends SqlRows<Connection> {
+  begin(): Promise<void>;
   /** Throws unless the transaction has certainly committed. */
   commit(): Promise<void>;
   rollback(): Promise<void>;
@@ -43,20 +45,16 @@ export interface SqlSession<Connection> extends ResultRows<Connection> {
   release(broken: boolean): void;
 }
 
-export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
-  readonly #connect: () => Promise<SqlSession<Connection>>;
-
-  constructor(connect: () => Promise<SqlSession<Connection>>) {
-    super();
-    this.#connect = connect;
-  }
+export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<Connection> {
+  /** Commits `work`, or rolls back and rethrows its error. */
+  protected abstract inTransaction<T>(work: (rows: SqlRows<Connection>) => Promise<T>): Promise<T>;
 
   protected async transact<T>(
     branch: Branch,
     { origin, own }: BarrierRows,
     work: (call: OpenCall<Connection>) => Promise<T>,
   ): Promise<T> {
-    return await inTransaction(await this.#connect(), async (session) => {
+    return await this.inTransaction(async (session) => {
       const originInserted = origin !== undefined && (await session.insert(origin));
       const inserted = { origin: originInserted, own: await session.insert(own) };
       checkAgainstHints(branch, { origin, own }, inserted);
@@ -66,7 +64,7 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
         checkFoundRow(branch, own, await session.readReason(own));
       }
       const why = skipReason(branch.op, inserted);
-      if (why === undefined) await session.mark?.();
+      if (why === undefined) await session.mark?.(own);
       try {
         return await work({ origin, own, why, rows: session });
       } catch (error) {
@@ -78,11 +76,25 @@ export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
 
   protected async storeRefusal(own: BarrierRow): Promise<boolean> {
     const [refused, ...undoing] = refusalRows(own);
-    return await inTransaction(await this.#connect(), async (session) => {
+    return await this.inTransaction(async (session) => {
       if (!(await session.insert(refused))) return (await session.readReason(own)) === REFUSED;
       for (const row of undoing) await session.insert(row);
       return true;
     });
+  }
+}
+
+/** A barrier that begins and ends transactions itself, on a driver's connections. */
+export class SqlBarrier<Connection> extends SqlTableBarrier<Connection> {
+  readonly #connect: () => Promise<SqlSession<Connection>>;
+
+  constructor(connect: () => Promise<SqlSession<Connection>>) {
+    super();
+    this.#connect = connect;
+  }
+
+  protected async inTransaction<T>(work: (rows: SqlRows<Connection>) => Promise<T>): Promise<T> {
+    return await inTransaction(await this.#connect(), work);
   }
 
   async queryPrepared(branch: Branch): Promise<void> {

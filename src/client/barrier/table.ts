@@ -28,6 +28,8 @@ export function checkTable(table: string): string {
 export interface BarrierStatements {
   readonly insert: string;
   readonly selectReason: string;
+  /** The condition that selects the row. */
+  readonly key: string;
   /** Selects these columns of the row with the given key. */
   readonly select: (columns: string) => string;
   /** Its parameters are the key and then the result in PostgreSQL, and the reverse in SQLite. */
@@ -54,6 +56,7 @@ export function barrierStatements(
         ? `INSERT IGNORE INTO ${values}`
         : `INSERT INTO ${values} ON CONFLICT (${KEY}) DO NOTHING`,
     selectReason: select('reason'),
+    key: where.join(' AND '),
     select,
     storeResult: (value = placeholder(where.length)) =>
       `UPDATE ${name} SET result = ${value} WHERE ${where.join(' AND ')}`,

@@ -16,20 +16,40 @@ const INNER = 'SAVEPOINT assent_inner';
 const NO_OP = { postgres: 'SELECT WHERE false', mysql: 'DO 0' };
 
 /** Taken now, so that the fake timers of a user's test do not stall a call. */
-const { setImmediate: nextTurn } = globalThis;
+export const { setImmediate: nextTurn } = globalThis;
 const callers = new AsyncLocalStorage<Guard>();
+
+/** After a success, the call lacks this statement. So it also warns, in case the error is ignored. */
+export function lateStatementError(hasSucceeded: boolean): Error {
+  const error = new UsageError(
+    'the statement was not run: the barrier call or XA branch of this connection has ended. Await every statement within its function',
+  );
+  if (hasSucceeded) {
+    process.emitWarning(
+      'a barrier call or XA branch has succeeded without a statement that came after its function had returned',
+      {
+        type: 'DtmLateStatementWarning',
+        detail: error.stack,
+      },
+    );
+  }
+  return error;
+}
 
 export class Guard {
   readonly #connection: object;
   readonly #dialect: Dialect;
+  readonly #beforeProcedure: (() => void) | undefined;
   readonly #running = new Set<Promise<unknown>>();
   #isClosed = false;
+  #hasSucceeded = false;
   #failure: Error | undefined;
   /** The open inner transactions. They share one savepoint. */
   #depth = 0;
   #hasOverlap = false;
 
-  constructor(dialect: Dialect, connection: object) {
+  constructor(dialect: Dialect, connection: object, beforeProcedure?: () => void) {
+    this.#beforeProcedure = beforeProcedure;
     this.#dialect = dialect;
     this.#connection = connection;
   }
@@ -64,6 +84,7 @@ export class Guard {
       } while (this.#running.size > 0);
       if (this.#depth > 0) this.forbid('the function returned with an inner transaction open');
       if (this.#failure !== undefined) throw this.#failure;
+      this.#hasSucceeded = true;
       return value;
     } finally {
       this.#isClosed = true;
@@ -78,17 +99,16 @@ export class Guard {
 
   /** Returns the text to send, or the error with which the statement fails. */
   admit(sql: string): string | Error {
-    if (this.#isClosed) {
-      return new UsageError(
-        'the statement was not run: the barrier call or XA branch of this connection has ended. Await every statement within its function',
-      );
-    }
+    if (this.#isClosed) return lateStatementError(this.#hasSucceeded);
     const statement = classify(this.#dialect, sql);
     // Also after a failure, so that cleaning up does not hide the handler's own error.
     if (statement.kind === 'rollback') return this.#rollback();
     if (this.#failure !== undefined) return this.#failure;
     switch (statement.kind) {
       case 'plain':
+        return sql;
+      case 'procedure':
+        this.#beforeProcedure?.();
         return sql;
       case 'autocommit':
         return NO_OP[this.#dialect];

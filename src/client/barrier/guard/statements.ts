@@ -3,7 +3,7 @@
 export type Dialect = 'postgres' | 'mysql';
 
 export type Statement =
-  | { readonly kind: 'plain' | 'commit' | 'rollback' | 'autocommit' }
+  | { readonly kind: 'plain' | 'procedure' | 'commit' | 'rollback' | 'autocommit' }
   | { readonly kind: 'begin'; readonly modes: string }
   | { readonly kind: 'forbidden'; readonly problem: string };
 
@@ -23,6 +23,8 @@ const END =
   /^(COMMIT|END|ROLLBACK|ABORT)(?: WORK| TRANSACTION)?(?: AND NO CHAIN)?(?: NO RELEASE)?$/;
 const ROLLBACK_TO = /^ROLLBACK(?: WORK| TRANSACTION)? TO\b/;
 const AUTOCOMMIT_ON = /^SET (?:@@)?(?:(?:SESSION|LOCAL)[ .])?AUTOCOMMIT ?:?= ?(?:1|ON|TRUE)$/;
+/** Runs statements that cannot be seen here, and that may commit. */
+const PROCEDURE = /^(?:CALL|EXECUTE)\b/;
 /** The other ways to end a transaction, which no savepoint can stand for. */
 const FORBIDDEN = {
   postgres: [/^(?:COMMIT|END|ROLLBACK|ABORT|PREPARE TRANSACTION)\b/],
@@ -46,8 +48,8 @@ export function classify(dialect: Dialect, sql: string): Statement {
     .map((code) => code.trim())
     .filter((code) => code !== '')
     .map((code) => classifyOne(dialect, code));
-  const found = statements.find(({ kind }) => kind !== 'plain');
-  if (found === undefined) return PLAIN;
+  const found = statements.find(({ kind }) => kind !== 'plain' && kind !== 'procedure');
+  if (found === undefined) return statements.find(({ kind }) => kind === 'procedure') ?? PLAIN;
   if (statements.length === 1 || found.kind === 'forbidden') return found;
   // After an error, nothing would tell which of the statements have run.
   return { kind: 'forbidden', problem: `send ${found.kind.toUpperCase()} as a query of its own` };
@@ -56,6 +58,7 @@ export function classify(dialect: Dialect, sql: string): Statement {
 function classifyOne(dialect: Dialect, code: string): Statement {
   if (ROLLBACK_TO.test(code) || (dialect === 'mysql' && code === 'END')) return PLAIN;
   if (dialect === 'mysql' && AUTOCOMMIT_ON.test(code)) return { kind: 'autocommit' };
+  if (dialect === 'mysql' && PROCEDURE.test(code)) return { kind: 'procedure' };
   const begin = BEGIN.exec(code);
   if (begin !== null) {
     const modes = begin[1] === 'READ WRITE' ? '' : (begin[1] ?? '');
