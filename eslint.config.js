@@ -67,6 +67,7 @@ export default tseslint.config(
       // Their packages are installed on demand.
       'bench/workflows/peers',
       'examples/nestjs',
+      'test/orms/generated',
     ],
   },
   {

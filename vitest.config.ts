@@ -275,6 +275,15 @@ export default defineConfig({
         },
       },
       {
+        // Needs the same servers, and test/orms/install.sh and link.sh.
+        test: {
+          name: 'orms',
+          include: ['test/orms/*.test.ts'],
+          ...STEADY,
+          fileParallelism: false,
+        },
+      },
+      {
         test: {
           name: 'migration',
           include: ['test/migration/**/*.test.ts'],

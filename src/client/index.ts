@@ -6,6 +6,18 @@ export type { TargetCredentials } from '../shared/credentials/entry.ts';
 export type { Barrier } from './barrier/barrier.ts';
 export { MongoBarrier, mongoBarrier } from './barrier/mongodb.ts';
 export { mysqlBarrier } from './barrier/mysql.ts';
+export type {
+  OrmAdapter,
+  OrmBarrierOptions,
+  OrmTransaction,
+  StatementGate,
+} from './barrier/orm/adapter.ts';
+export { ormBarrier } from './barrier/orm/barrier.ts';
+export { drizzleBarrier } from './barrier/orm/drizzle.ts';
+export { knexBarrier } from './barrier/orm/knex.ts';
+export { kyselyBarrier } from './barrier/orm/kysely.ts';
+export { prismaBarrier } from './barrier/orm/prisma.ts';
+export { typeormBarrier } from './barrier/orm/typeorm.ts';
 export { postgresBarrier } from './barrier/postgres.ts';
 export { RedisBarrier, redisBarrier } from './barrier/redis.ts';
 export type { BarrierResult } from './barrier/rules.ts';

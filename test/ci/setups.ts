@@ -82,6 +82,28 @@ function cached(cache: string, installer: Installer): Setup {
   };
 }
 
+/** Imports cannot follow a variable, so the folder is linked into the clone. */
+function ormPackages(cache: string): Setup {
+  const files = [
+    'install.sh',
+    'package-lock.json',
+    'prisma/mysql.prisma',
+    'prisma/postgresql.prisma',
+  ];
+  const folder = quoted(
+    folderOf(
+      cache,
+      'orm-packages',
+      files.map((file) => read(`test/orms/${file}`)),
+    ),
+  );
+  return {
+    name: 'orm-packages',
+    ...DOWNLOAD,
+    command: `test/ci/cached.sh ${folder} test/orms/install.sh && test/orms/link.sh ${folder}`,
+  };
+}
+
 /** Go has its own cache, and go.sum has the pins. `go list` fetches only what the build imports. */
 function goModules(name: string, ...modules: readonly string[]): Setup {
   return {
@@ -119,6 +141,7 @@ export function setupsIn(cache: string): readonly Setup[] {
     oldReleases(cache),
     { name: 'debian', ...DOWNLOAD, command: 'test/interop/install-debian.sh' },
     ...INSTALLERS.map((installer) => cached(cache, installer)),
+    ormPackages(cache),
     goModules(
       'go-drivers',
       'sdk/go/internal/conformance',

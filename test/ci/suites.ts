@@ -111,6 +111,14 @@ const REQUIRED: readonly Suite[] = [
     files: ['test/databases/'],
     needs: ['build', 'debian', 'database-servers'],
   },
+  {
+    name: 'orms',
+    lane: 'system',
+    seconds: 70,
+    vitest: projects('orms'),
+    files: ['test/orms/'],
+    needs: ['debian', 'database-servers', 'orm-packages'],
+  },
   integration(
     'recorded-data',
     110,

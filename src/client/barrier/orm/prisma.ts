@@ -1,0 +1,95 @@
+// The branch barrier in an interactive transaction of Prisma.
+
+import { UsageError } from '../../core/errors.ts';
+import type { Barrier } from '../barrier.ts';
+import type { OrmAdapter, OrmBarrierOptions, StatementGate } from './adapter.ts';
+import { OrmBarrier } from './barrier.ts';
+import { dialectOf, forbidOuterUse, member, textOf } from './hooks.ts';
+
+export interface PrismaInstance<Transaction> {
+  $transaction(
+    work: (tx: Transaction) => Promise<void>,
+    options?: { timeout?: number },
+  ): Promise<unknown>;
+}
+
+interface Operation {
+  readonly model?: string;
+  readonly args: unknown;
+  readonly query: (args: unknown) => Promise<unknown>;
+}
+interface RawQueries {
+  $executeRawUnsafe(sql: string): Promise<number>;
+  $queryRawUnsafe(sql: string): Promise<unknown[]>;
+}
+
+const LEVELS = {
+  'read committed': 'ReadCommitted',
+  'repeatable read': 'RepeatableRead',
+  serializable: 'Serializable',
+};
+/** The longest timer. Prisma's timeout would roll back between the statements of one operation. */
+const NO_TIMEOUT_MS = 2 ** 31 - 1;
+
+function gated(gate: StatementGate): object {
+  const $allOperations = ({ model, args, query }: Operation): Promise<unknown> =>
+    gate(model === undefined ? textOf(Array.isArray(args) ? args[0] : args) : '', () =>
+      query(args),
+    );
+  return { name: 'assent-barrier', query: { $allOperations } };
+}
+
+/** Prisma would run a batch in a transaction of its own, so it becomes a nested one. */
+function withNestedBatches<Transaction>(tx: Transaction): Transaction {
+  const parent = tx as {
+    $transaction(work: (nested: unknown) => unknown, options: unknown): unknown;
+  };
+  const $transaction = (
+    work: unknown[] | ((nested: unknown) => unknown),
+    options: unknown,
+  ): unknown =>
+    parent.$transaction(async (nested) => {
+      if (!Array.isArray(work)) return await work(withNestedBatches(nested));
+      const results: unknown[] = [];
+      for (const operation of work) results.push(await operation);
+      return results;
+    }, options);
+  return new Proxy(parent, {
+    get: (_, key) =>
+      key === '$transaction' ? $transaction : (Reflect.get(parent, key) as unknown),
+  }) as Transaction;
+}
+
+/** `prisma` may have extensions. */
+export function prismaBarrier<Transaction>(
+  prisma: PrismaInstance<Transaction>,
+  options: OrmBarrierOptions = {},
+): Barrier<Transaction> {
+  if (member(prisma, '$extends') === undefined) {
+    throw new UsageError('prismaBarrier takes the PrismaClient, and no transaction');
+  }
+  const client = prisma as unknown as { $extends(extension: object): PrismaInstance<Transaction> };
+  const dialect = dialectOf('prismaBarrier', member(prisma, '_activeProvider'));
+  const pool = member(prisma, '_originalClient') ?? prisma;
+  forbidOuterUse(pool, '_executeRequest');
+  const { isolationLevel } = options;
+  const settings = {
+    timeout: NO_TIMEOUT_MS,
+    ...(isolationLevel && { isolationLevel: LEVELS[isolationLevel] }),
+  };
+  const adapter: OrmAdapter<Transaction> = {
+    dialect,
+    survivesDisconnect: true,
+    transaction: (work, gate) =>
+      client.$extends(gated(gate)).$transaction(
+        (handle) =>
+          work({
+            handle: withNestedBatches(handle),
+            execute: (sql) => (handle as RawQueries).$executeRawUnsafe(sql),
+            query: (sql) => (handle as RawQueries).$queryRawUnsafe(sql),
+          }),
+        settings,
+      ),
+  };
+  return new OrmBarrier(adapter, options, pool);
+}

@@ -1,0 +1,377 @@
+// One suite for every ORM's barrier, on real databases.
+
+import { randomUUID } from 'node:crypto';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import {
+  type Barrier,
+  Branch,
+  CommitUnknownError,
+  DuplicateError,
+  FailureError,
+  serveBranch,
+  UsageError,
+} from '../../src/client/index.ts';
+import { type SqlServer, startMariaDb, startMySql, startPostgreSql } from '../databases/index.ts';
+import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
+import { openDrizzle } from './lib/drizzle.ts';
+import { openKnex } from './lib/knex.ts';
+import { openKysely } from './lib/kysely.ts';
+import { openPrisma } from './lib/prisma.ts';
+import type { Subject } from './lib/subject.ts';
+import { openTypeOrm } from './lib/typeorm.ts';
+
+type Handler = (tx: unknown) => Promise<unknown>;
+
+const ORMS = Object.entries({
+  Prisma: openPrisma,
+  Drizzle: openDrizzle,
+  Kysely: openKysely,
+  Knex: openKnex,
+  TypeORM: openTypeOrm,
+});
+const SERVERS = Object.entries({
+  PostgreSQL: startPostgreSql,
+  MariaDB: startMariaDb,
+  MySQL: startMySql,
+});
+const CONNECTIONS = 4;
+const UNTOUCHED = [100, 100, 100];
+const DEBITED = [70, 100, 100];
+
+const ignore = (): undefined => undefined;
+const attempt = async (work: () => unknown): Promise<unknown> => await work();
+
+function latch(): { readonly opened: Promise<void>; open(): void } {
+  let open: () => void = ignore;
+  const opened = new Promise<void>((resolve) => {
+    open = resolve;
+  });
+  return { opened, open };
+}
+
+describe.each(SERVERS)('on %s', (database, start) => {
+  const isPostgres = database === 'PostgreSQL';
+  let server: SqlServer;
+  let ledger: Ledger;
+  let gid: string;
+
+  beforeAll(async () => {
+    const started = await start();
+    if (started.kind === 'skipped') throw new Error(started.reason);
+    server = started;
+    ledger = await openLedger(server, 3);
+    if (isPostgres) await ledger.query("ALTER ROLE assent SET deadlock_timeout = '50ms'");
+    else await ledger.query('CREATE PROCEDURE settle() COMMIT');
+  });
+  afterAll(() => ledger.close().then(() => server.stop()));
+  beforeEach(async () => {
+    gid = `o'\\?é-${randomUUID()}`;
+    await ledger.query('UPDATE account SET balance = 100');
+  });
+
+  const balances = async (): Promise<number[]> =>
+    (await ledger.query('SELECT balance FROM account ORDER BY id')).map(({ balance }) =>
+      Number(balance),
+    );
+  const branch = (op = 'action', suffix = ''): Branch =>
+    new Branch({
+      gid: gid + suffix,
+      op,
+      transactionType: op === 'msg' ? 'msg' : 'saga',
+      branchId: op === 'msg' ? '00' : '01',
+    });
+  const query = (op: string, hints: Record<string, string> = {}): URLSearchParams =>
+    new URLSearchParams({ gid, op, trans_type: 'saga', branch_id: '01', ...hints });
+
+  describe.each(ORMS)('%s', (name, open) => {
+    let orm: Subject;
+    let barrier: Barrier<unknown>;
+    const take: Handler = async (tx) => void (await orm.add(tx, 1, -30));
+    const refuse: Handler = async (tx) => {
+      await take(tx);
+      throw new FailureError('no');
+    };
+    const run = (handler: Handler): Promise<unknown> => barrier.call(branch(), handler);
+
+    /** The failed call has left neither an effect nor a row, and its connection is clean. */
+    async function expectNothingHappened(): Promise<void> {
+      expect(await balances()).toEqual(UNTOUCHED);
+      expect(await run(take)).toMatchObject({ kind: 'done' });
+      expect(await balances()).toEqual(DEBITED);
+      await ledger.query('UPDATE account SET balance = 100');
+      gid += '+';
+    }
+
+    beforeAll(async () => {
+      orm = await open(server, CONNECTIONS);
+      barrier = orm.barrier();
+    });
+    afterAll(() => orm.close());
+
+    it('runs one of more concurrent repeats than the pool has connections', async () => {
+      const results = await Promise.all(
+        Array.from({ length: 3 * CONNECTIONS }, () => barrier.call(branch(), take)),
+      );
+      expect(results.filter(({ kind }) => kind === 'done')).toHaveLength(1);
+      expect(await balances()).toEqual(DEBITED);
+      expect(await ledger.barrier.call(branch(), async () => 0)).toEqual({
+        kind: 'skipped',
+        why: 'repeated',
+      });
+    });
+
+    it('skips an empty compensation and the late action', async () => {
+      expect(await barrier.call(branch('compensate'), take)).toEqual({
+        kind: 'skipped',
+        why: 'nothing-to-compensate',
+      });
+      expect(await run(take)).toMatchObject({ kind: 'skipped' });
+      await expect(barrier.remember(branch(), take)).rejects.toThrow(FailureError);
+      expect(await balances()).toEqual(UNTOUCHED);
+    });
+
+    it('gives the remembered result to a repeat, and once to the compensation', async () => {
+      const result = { amount: 30, note: "'?\\ $1 :a €" };
+      const pay = (): Promise<unknown> =>
+        barrier.remember(branch(), (tx) => take(tx).then(() => result));
+      expect([await pay(), await pay()]).toEqual([result, result]);
+      expect(await balances()).toEqual(DEBITED);
+      const undo = (): Promise<unknown> =>
+        barrier.undo<typeof result>(
+          branch('compensate'),
+          async (tx, { amount }) => await orm.add(tx, 1, amount),
+        );
+      expect([await undo(), await undo()]).toMatchObject([{ kind: 'done' }, { kind: 'skipped' }]);
+      expect(await balances()).toEqual(UNTOUCHED);
+    });
+
+    it('answers a check-back once the local transaction has ended', async () => {
+      const [entered, released] = [latch(), latch()];
+      const local = barrier.call(branch('msg'), async (tx) => {
+        await take(tx);
+        entered.open();
+        await released.opened;
+      });
+      await entered.opened;
+      const checkBack = barrier.queryPrepared(branch('msg'));
+      released.open();
+      await Promise.all([local, checkBack]);
+      await expect(barrier.call(branch('msg', '2'), refuse)).rejects.toThrow(FailureError);
+      await expect(barrier.queryPrepared(branch('msg', '2'))).rejects.toThrow(FailureError);
+      await expect(barrier.call(branch('msg', '2'), take)).rejects.toThrow(DuplicateError);
+      expect(await balances()).toEqual(DEBITED);
+    });
+
+    it('keeps a refusal for the repeat, and lists its calls in the receipt', async () => {
+      const serve = (first: Handler): ReturnType<typeof serveBranch> =>
+        serveBranch(query('action'), async (own) => {
+          await barrier.call(own, first).catch(() => barrier.call(own, take));
+        });
+      expect(await serve(refuse)).toMatchObject({
+        status: 200,
+        headers: { 'assent-barrier': '02' },
+      });
+      expect(await serve(take)).toMatchObject({ status: 200 });
+      expect(await balances()).toEqual(DEBITED);
+    });
+
+    it('fails a compensation whose record is lost', async () => {
+      const lost = query('compensate', { barrier_ids: '01' });
+      const { status } = await serveBranch(
+        lost,
+        async (own) => void (await barrier.call(own, take)),
+      );
+      expect(status).toBe(500);
+      await expectNothingHappened();
+    });
+
+    it("commits the ORM's idioms with the call, and not before", async () => {
+      for (const idiom of Object.values(orm.idioms)) {
+        await expect(
+          run(async (tx) => {
+            await idiom(tx);
+            throw new Error('later');
+          }),
+        ).rejects.toThrow('later');
+        expect(await balances()).toEqual(UNTOUCHED);
+        await run(async (tx) => await idiom(tx));
+        expect(await balances()).toEqual(DEBITED);
+        await ledger.query('UPDATE account SET balance = 100');
+        gid += '+';
+      }
+    });
+
+    it.skipIf(name === 'Kysely')('pays a fallback once after a nested rollback', async () => {
+      const pay: Handler = async (tx) => {
+        await attempt(() => orm.nested?.(tx, refuse)).catch(ignore);
+        await attempt(() =>
+          orm.nested?.(tx, async (nested) => await orm.raw(nested, 'nonsense')),
+        ).catch(ignore);
+        await orm.nested?.(tx, async (nested) => await orm.add(nested, 2, -30));
+      };
+      expect([await run(pay), await run(pay)]).toMatchObject([
+        { kind: 'done' },
+        { kind: 'skipped' },
+      ]);
+      expect(await balances()).toEqual([100, 70, 100]);
+    });
+
+    it('rolls back a handler that tries to end the transaction (OG2)', async () => {
+      const statements = [
+        'COMMIT',
+        'ROLLBACK',
+        'BEGIN',
+        ...(isPostgres ? [] : ['TRUNCATE account']),
+      ];
+      for (const sql of statements) {
+        const swallow: Handler = (tx) =>
+          take(tx).then(() => attempt(() => orm.raw(tx, sql)).catch(ignore));
+        await expect(run(swallow)).rejects.toThrow(UsageError);
+        await expectNothingHappened();
+      }
+      for (const end of Object.values(orm.endings ?? {})) {
+        await expect(run((tx) => take(tx).then(() => end(tx)))).rejects.toThrow(
+          /transaction|rollback/i,
+        );
+        await expectNothingHappened();
+      }
+    });
+
+    it('succeeds after a swallowed error only if the database commits', async () => {
+      const call = run((tx) =>
+        take(tx).then(() => attempt(() => orm.raw(tx, 'nonsense')).catch(ignore)),
+      );
+      if (isPostgres) await expect(call).rejects.toThrow(CommitUnknownError);
+      else await call;
+      expect(await balances()).toEqual(isPostgres ? UNTOUCHED : DEBITED);
+    });
+
+    it('books nothing twice when a deadlock is swallowed (OG1)', async () => {
+      const locked = [latch(), latch()] as const;
+      const transfer = (from: 0 | 1, to: 0 | 1): Promise<unknown> =>
+        barrier.call(branch('action', String(from)), async (tx) => {
+          await orm.add(tx, from + 1, -10);
+          locked[from].open();
+          await locked[to].opened;
+          await Promise.allSettled([orm.add(tx, to + 1, 9), orm.add(tx, 3, 1)]);
+        });
+      const outcomes = await Promise.allSettled([transfer(0, 1), transfer(1, 0)]);
+      expect(outcomes.filter(({ status }) => status === 'rejected')).toMatchObject([
+        { reason: expect.any(CommitUnknownError) },
+      ]);
+      await transfer(0, 1);
+      await transfer(1, 0);
+      expect(await balances()).toEqual([99, 99, 102]);
+    });
+
+    it('runs nothing of Promise.all after one part has failed (OG1)', async () => {
+      const ended = latch();
+      let rest: Promise<unknown>[] = [];
+      const call = run((tx) => {
+        rest = [
+          take(tx)
+            .then(() => take(tx))
+            .then(() => take(tx)),
+          ended.opened.then(() => take(tx)),
+        ];
+        return Promise.all([refuse(tx), ...rest]);
+      });
+      await expect(call).rejects.toThrow(FailureError);
+      ended.open();
+      expect((await Promise.allSettled(rest))[1]).toMatchObject({ status: 'rejected' });
+      expect(await balances()).toEqual(UNTOUCHED);
+    });
+
+    it('waits for statements that were not awaited', async () => {
+      await run(async (tx) => void take(tx).then(() => orm.add(tx, 2, 30)));
+      expect(await balances()).toEqual([70, 130, 100]);
+    });
+
+    it('rejects the handle after its call, also within the next (OG1)', async () => {
+      let kept: unknown;
+      await run(async (tx) => {
+        kept = tx;
+      });
+      await expect(take(kept)).rejects.toThrow();
+      await expect(barrier.call(branch('action', '2'), () => take(kept))).rejects.toThrow();
+      expect(await balances()).toEqual(UNTOUCHED);
+    });
+
+    it('rejects the outer instance within a handler, and only there (OG3)', async () => {
+      for (const mistake of [() => take(orm.outer), () => orm.outerTransaction(take)]) {
+        const swallow: Handler = (tx) => attempt(mistake).catch(() => take(tx));
+        await expect(run(swallow)).rejects.toThrow('use the transaction that the function gets');
+        await expectNothingHappened();
+      }
+      const [entered, released] = [latch(), latch()];
+      const call = run(() => {
+        entered.open();
+        return released.opened;
+      });
+      await entered.opened;
+      await take(orm.outer);
+      released.open();
+      await call;
+      expect(await balances()).toEqual(DEBITED);
+    });
+
+    it('cannot be made of a transaction', async () => {
+      await orm.outerTransaction(async (tx) => expect(() => orm.barrierOf(tx)).toThrow(UsageError));
+    });
+
+    it('uses the isolation level, and names a missing column', async () => {
+      await ledger.query(
+        `CREATE TABLE old_${name} ${isPostgres ? '(LIKE dtm_barrier.barrier INCLUDING ALL)' : 'LIKE dtm_barrier.barrier'}`,
+      );
+      await ledger.query(`ALTER TABLE old_${name} DROP COLUMN result`);
+      const old = orm.barrier({
+        table: `old_${name}`,
+        isolationLevel: isPostgres ? 'repeatable read' : 'read committed',
+      });
+      await expect(old.remember(branch(), take)).rejects.toThrow('ADD COLUMN result');
+      const call = old.call(branch(), async (tx) => {
+        await orm.raw(tx, 'UPDATE account SET balance = 0 WHERE id = 9');
+        // At the default level, MySQL would hold a lock on the gap, and PostgreSQL allow the update.
+        if (!isPostgres) await ledger.query('INSERT INTO account VALUES (9, 0)');
+        await ledger.query(
+          isPostgres ? 'UPDATE account SET balance = 100' : 'DELETE FROM account WHERE id = 9',
+        );
+        await take(tx);
+      });
+      if (isPostgres) await expect(call).rejects.toThrow();
+      else await call;
+      expect(await balances()).toEqual(isPostgres ? UNTOUCHED : DEBITED);
+    });
+
+    it.skipIf(isPostgres)(
+      'never skips the repeat of a call that a procedure has half committed',
+      async () => {
+        const half: Handler = async (tx) => {
+          await take(tx);
+          await orm.raw(tx, 'CALL settle()');
+          throw new Error('later');
+        };
+        await expect(run(half)).rejects.toThrow('later');
+        await expect(run(take)).rejects.toThrow('has committed a part');
+        await expect(barrier.call(branch('compensate'), take)).rejects.toThrow(
+          'has committed a part',
+        );
+        expect(await balances()).toEqual(DEBITED);
+      },
+    );
+
+    it.skipIf(isPostgres && name === 'Kysely')('discards a read-only connection', async () => {
+      const one = await open(server, 1);
+      onTestFinished(async () => void (await one.close()));
+      const call = (): Promise<unknown> =>
+        one.barrier().call(branch(), async (tx) => await one.add(tx, 1, -30));
+      await one.raw(
+        one.outer,
+        `SET SESSION ${isPostgres ? 'CHARACTERISTICS AS' : ''} TRANSACTION READ ONLY`,
+      );
+      await expect(call()).rejects.toThrow();
+      expect(await call()).toMatchObject({ kind: 'done' });
+      expect(await balances()).toEqual(DEBITED);
+    });
+  });
+});

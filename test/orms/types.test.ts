@@ -1,0 +1,10 @@
+// The files in lib assert the type of each ORM's handle, which only the compiler can check.
+
+import { spawnSync } from 'node:child_process';
+import { expect, it } from 'vitest';
+
+it("infers each ORM's handle from its instance", () => {
+  const compiler = ['node_modules/typescript/bin/tsc', '-p', 'test/orms'];
+  const { stdout, status } = spawnSync(process.execPath, compiler, { encoding: 'utf8' });
+  expect({ stdout, status }).toEqual({ stdout: '', status: 0 });
+});
