@@ -120,6 +120,13 @@ describe.each(SERVERS)('on %s', (database, start) => {
       });
     });
 
+    it('does not make a neighbouring gid wait', async () => {
+      await barrier.call(branch('action', 'b'), async () => {
+        for (const suffix of ['a', 'c']) await barrier.call(branch('action', suffix), take);
+      });
+      expect(await balances()).toEqual([40, 100, 100]);
+    });
+
     it('skips an empty compensation and the late action', async () => {
       expect(await barrier.call(branch('compensate'), take)).toEqual({
         kind: 'skipped',

@@ -52,6 +52,15 @@ export function incompleteReason(): string {
   return `${INCOMPLETE}-${randomBytes(8).toString('hex')}`;
 }
 
+/** By the primary key, because MariaDB would lock the gap in the unique index against other gids. */
+export function markIncomplete(
+  table: string,
+  id: number | 'LAST_INSERT_ID()',
+  reason: string,
+): string {
+  return `UPDATE ${table} SET reason = ${literal('mysql', reason)} WHERE id = ${id}`;
+}
+
 /** For MySQL. It changes no row unless that has the reason `from`. */
 export function replaceReason(table: string, row: BarrierRow, from: string, to: string): string {
   const { key } = literalStatements('mysql', table, row);

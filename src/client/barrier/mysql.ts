@@ -13,6 +13,7 @@ import {
   lastValue,
   literal,
   literalStatements,
+  markIncomplete,
   replaceReason,
 } from './literals.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
@@ -106,20 +107,21 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
 
   /** Sent ahead of a procedure. If that commits half of the work, no repeat takes it for all. */
   #markIncomplete(): void {
-    if (this.#own === undefined) return;
-    this.#markedIncomplete ??= this.#setReason(this.#own, this.#own.reason, this.#incomplete).catch(
-      (error: unknown) => {
-        process.emitWarning(
-          `the barrier cannot notice a procedure that commits. Grant UPDATE (reason) on ${this.#table}: ${messageOf(error)}`,
-          'DtmBarrierWarning',
-        );
-        return false;
-      },
-    );
+    const id = this.#lastInsert?.id;
+    if (this.#own === undefined || id === undefined) return;
+    this.#markedIncomplete ??= this.#update(
+      markIncomplete(this.#table, id, this.#incomplete),
+    ).catch((error: unknown) => {
+      process.emitWarning(
+        `the barrier cannot notice a procedure that commits. Grant UPDATE (reason) on ${this.#table}: ${messageOf(error)}`,
+        'DtmBarrierWarning',
+      );
+      return false;
+    });
   }
 
-  async #setReason(row: BarrierRow, from: string, to: string): Promise<boolean> {
-    const [header] = await this.connection.query(replaceReason(this.#table, row, from, to));
+  async #update(statement: string): Promise<boolean> {
+    const [header] = await this.connection.query(statement);
     return numberOf(header, 'affectedRows') === 1;
   }
 
@@ -176,7 +178,7 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
     if (isOpen || (await this.#hasOwnRow())) {
       const own = this.#own;
       if (own && (await this.#markedIncomplete))
-        await this.#setReason(own, this.#incomplete, own.reason);
+        await this.#update(replaceReason(this.#table, own, this.#incomplete, own.reason));
       await this.connection.query('COMMIT');
     }
     if (!isOpen) throw endedEarlyError();

@@ -10,6 +10,7 @@ import {
   lastValue,
   literal,
   literalStatements,
+  markIncomplete,
   replaceReason,
 } from '../literals.ts';
 import { READ_ONLY_ERRNOS } from '../mysql.ts';
@@ -92,7 +93,7 @@ export class OrmRows<Handle> implements SqlRows<Handle> {
     this.#marked = { own, reason };
     if (this.#dialect === 'postgres')
       await this.#value(`SELECT set_config('${OPEN_FLAG_SETTING}', 'open', true)`);
-    else await this.#transaction.execute(replaceReason(this.#table, own, own.reason, reason));
+    else await this.#transaction.execute(markIncomplete(this.#table, 'LAST_INSERT_ID()', reason));
   }
 
   async isStillOpen(): Promise<boolean> {
