@@ -83,6 +83,8 @@ export { type ExpressMiddleware, expressMiddleware } from './handlers/express.ts
 export { fastifyPlugin } from './handlers/fastify.ts';
 export { type FetchHandlerOptions, fetchHandler } from './handlers/fetch.ts';
 export type { CallbackServer, RouteOptions, Routes } from './handlers/routes.ts';
+export { adyen, paypal, square, stripe } from './providers/presets.ts';
+export type { Preset } from './providers/types.ts';
 export { verifiedGrpcService } from './signature/grpc.ts';
 export type { KeySource } from './signature/key-source.ts';
 export {

@@ -210,7 +210,7 @@ export const SUITES: readonly Suite[] = [
   integration(
     'access',
     50,
-    'access api-tls certificate-rotation egress peer-binding peer-secret peer-tls secret-rotation signed-grpc signed-payments tls',
+    'access api-tls certificate-rotation egress peer-binding peer-secret peer-tls secret-rotation presets signed-grpc signed-payments tls',
   ),
   integration(
     'operations',

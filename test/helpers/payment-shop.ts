@@ -38,7 +38,7 @@ export async function pay(cluster: TestCluster, cards: string[], isConfirmed: bo
   if (!isConfirmed) return;
   await cluster.skip('1h');
   const event = {
-    type: 'charge.captured',
+    type: 'payment_intent.succeeded',
     data: { object: { metadata: { gid: 'order' } } },
   };
   for (const copy of [event, event]) {

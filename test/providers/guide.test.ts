@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { stripe as preset } from '../../src/client/index.ts';
 import {
   explore,
   type FailureKind,
@@ -16,6 +17,7 @@ import {
   API,
   AUTHORIZATION,
   balanceOf,
+  CENTS,
   type Charge,
   COURSES,
   dueAfter,
@@ -88,6 +90,28 @@ describe.each(['bare', 'keyed'] as const)('localstripe, %s', (server) => {
       expect(await balance()).toEqual(dueAfter(status));
     },
   );
+});
+
+it.each([
+  ['paymentIntent', 'good'],
+  ['paymentIntent', 'declined'],
+  ['authorize', 'good'],
+] as const)('a saga undoes stripe.%s with a %s card', async (operation, card) => {
+  const cluster = await startCluster();
+  onTestFinished(() => cluster.close());
+  const [method] = await open(cluster, 'keyed', [card]);
+  cluster.serve('http://shop', () => new Response(null, { status: 409 }));
+  const payload = { amount: CENTS, currency: 'eur', payment_method: method };
+  const saga = cluster.client
+    .saga({ gid: 'order' })
+    .add(preset.at(API, AUTHORIZATION).saga[operation]({ payload }))
+    .add({ action: 'http://shop/ship', compensate: '' });
+  await cluster.run(saga.submit());
+  expect(await cluster.ended('order')).toMatchObject({ status: 'failed' });
+  const { data } = await stripe<{ data: { status: string }[] }>('GET', '/v1/payment_intents');
+  const paid = card === 'good' ? 'succeeded' : 'requires_payment_method';
+  expect(data).toMatchObject([{ status: operation === 'authorize' ? 'canceled' : paid }]);
+  expect((await balance()).paid).toBe(0);
 });
 
 describe('a call that is repeated', () => {

@@ -20,6 +20,26 @@ from starlette.responses import Response
 # It would write every change to one fixed file, which all runs share.
 resources.Store.dump_to_disk = lambda self: None
 
+# Stripe has these parameters, and localstripe rejects them.
+create_intent = resources.PaymentIntent.__init__
+resources.PaymentIntent.__init__ = (
+    lambda self, automatic_payment_methods=None, error_on_requires_action=None, **rest: create_intent(self, **rest)
+)
+
+
+@web.middleware
+async def with_intent_in_error(request, handler):
+    """Stripe's error for a PaymentIntent that cannot be cancelled has that PaymentIntent."""
+    response = await handler(request)
+    if response.status != 400 or not request.path.endswith("/cancel"):
+        return response
+    intent = resources.PaymentIntent._api_retrieve(request.match_info["id"])
+    error = {"code": "payment_intent_unexpected_state", "payment_intent": {"status": intent.status}}
+    return web.json_response({"error": error}, status=400)
+
+
+server.app.middlewares.insert(0, with_intent_in_error)
+
 
 def listening():
     sock = socket.create_server(("127.0.0.1", 0))

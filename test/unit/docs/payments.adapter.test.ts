@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { explore, startCluster, type TestCluster } from '../../../src/testing/index.ts';
+import { payments } from '../../helpers/payment-guide.ts';
 import {
   API,
   AUTHORIZATION,
@@ -15,27 +16,32 @@ import {
 
 function chargesOn(cluster: TestCluster): readonly Charge[] {
   const charges: { -readonly [Field in keyof Charge]: Charge[Field] }[] = [];
-  const find = (id: unknown) => charges[Number(String(id).slice('ch_'.length))]!;
+  const find = (id: unknown) => charges[Number(String(id).slice('pi_'.length))]!;
   cluster.provider(API, {
     authorize: (headers) => headers.get('authorization') === AUTHORIZATION.authorization,
     routes: {
-      'POST /v1/charges'({ body }) {
-        if (body['source'] === 'declined') return Response.json({}, { status: 402 });
+      'POST /v1/payment_intents'({ body }) {
+        if (body['payment_method'] === 'declined') return Response.json({}, { status: 402 });
         const amount = Number(body['amount']);
-        const charge = {
-          status: 'succeeded',
-          captured: body['capture'] !== 'false',
-          amount,
-          amount_refunded: 0,
-        };
-        return { id: `ch_${charges.push(charge) - 1}` };
+        const charge = { status: 'succeeded', captured: false, amount, amount_refunded: 0 };
+        return { id: `pi_${charges.push(charge) - 1}`, status: 'requires_capture' };
       },
-      'POST /v1/charges/{id}/capture'({ params }) {
-        find(params['id']).captured = true;
+      'POST /v1/payment_intents/{id}/capture'({ params: { id } }) {
+        find(id).captured = true;
+        return { id, status: 'succeeded' };
+      },
+      'POST /v1/payment_intents/{id}/cancel'({ params: { id } }) {
+        const charge = find(id);
+        const error = { payment_intent: { status: 'succeeded' } };
+        if (charge.captured) return Response.json({ error }, { status: 400 });
+        charge.amount_refunded += charge.amount;
+        return { id, status: 'canceled' };
       },
       'POST /v1/refunds'({ body }) {
-        const charge = find(body['charge']);
+        const charge = find(body['payment_intent']);
+        if (!charge.captured) return Response.json({}, { status: 400 });
         charge.amount_refunded += charge.amount;
+        return { status: 'succeeded' };
       },
     },
   });
@@ -54,6 +60,15 @@ it('shows the code that is tested, in under 50 lines', () => {
     code.slice(code.indexOf('import')).replaceAll(/\s|,(?=\s*[})])/g, '');
   expect(bare(shown)).toBe(bare(tested));
   expect(shown.split('\n').length).toBeLessThan(50);
+});
+
+it('ignores the webhook of a payment that no workflow has made', async () => {
+  const event = { type: 'payment_intent.succeeded', data: { object: { metadata: {} } } };
+  const cluster = await startCluster();
+  onTestFinished(() => cluster.close());
+  const { payment, onWebhook } = payments();
+  const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [payment] });
+  await expect(cluster.run(onWebhook(worker, event))).resolves.toBeUndefined();
 });
 
 it.each(COURSES)(

@@ -1,0 +1,352 @@
+// The presets, as data. docs/payments.md names the specifications that they follow. The Go SDK embeds
+// a copy, which `npx vitest run -u test/unit/client/providers/data.test.ts` rewrites.
+//
+// Invariants
+//   PS1. A refusal that applies to every attempt lists its error codes, none of which can answer the
+//        repeat of a success. Adyen has too many, and names those that can.
+//   PS2. A replay compares a step's path and payload, so an operation's `path`, `defaults` and
+//        `fixed` never change. Add an operation instead.
+
+import type { ProviderRules } from './rules.ts';
+
+const HOUR_MS = 3_600_000;
+
+// ---------------------------------------------------------------------------------------- Stripe
+
+/** A 400 can also be a rate limit, which comes before the key is looked at. */
+const STRIPE_INVALID = {
+  status: 400,
+  path: '/error/code',
+  values: [
+    'amount_too_large',
+    'amount_too_small',
+    'balance_insufficient',
+    'capture_charge_authorization_expired',
+    'charge_already_refunded',
+    'charge_disputed',
+    'charge_expired_for_capture',
+    'charge_not_refundable',
+    'parameter_invalid_empty',
+    'parameter_invalid_integer',
+    'parameter_missing',
+    'parameter_unknown',
+    'payment_intent_incompatible_payment_method',
+    'payment_method_unactivated',
+    'payment_method_unexpected_state',
+    'refund_disputed_payment',
+    'resource_missing',
+    'token_already_used',
+    'transfers_not_allowed',
+  ],
+} as const;
+const STRIPE_MISSING = { status: 404, path: '/error/code', values: ['resource_missing'] } as const;
+const STRIPE_REFUSALS = [402, 400, STRIPE_INVALID, STRIPE_MISSING] as const;
+const STRIPE_INTENT_STATUS = '/error/payment_intent/status';
+/** Stripe replays its first response, so a pending refund cannot be polled. */
+const STRIPE_REFUNDED = { path: '/status', success: ['succeeded', 'pending'] } as const;
+const STRIPE_UNPAID = ['requires_payment_method', 'canceled'];
+const STRIPE_INTENT = {
+  path: '/v1/payment_intents',
+  required: ['amount', 'currency'],
+  defaults: { automatic_payment_methods: { enabled: true, allow_redirects: 'never' } },
+  refusedBy: STRIPE_REFUSALS,
+} as const;
+/** Nobody is there to authenticate, and a payment that waits for that could succeed later. */
+const STRIPE_CONFIRMED = { confirm: true, error_on_requires_action: true };
+const STRIPE_REFUND = {
+  path: '/v1/refunds',
+  // Otherwise the platform would pay the refund of a destination charge alone.
+  implied: {
+    transfer_data: { reverse_transfer: true },
+    application_fee_amount: { refund_application_fee: true },
+  },
+  inputs: { payment_intent: '/id' },
+  outcome: STRIPE_REFUNDED,
+  alreadyUndone: [{ status: 400, path: '/error/code', values: ['charge_already_refunded'] }],
+} as const;
+
+const stripe: ProviderRules = {
+  url: 'https://api.stripe.com',
+  keyHeader: 'Idempotency-Key',
+  keyLifetimeMs: 24 * HOUR_MS,
+  encoding: 'form',
+  operations: {
+    paymentIntent: {
+      ...STRIPE_INTENT,
+      fixed: { ...STRIPE_CONFIRMED, capture_method: 'automatic' },
+      outcome: {
+        path: '/status',
+        success: ['succeeded'],
+        failure: STRIPE_UNPAID,
+        pending: ['processing'],
+      },
+      compensation: STRIPE_REFUND,
+    },
+    authorize: {
+      ...STRIPE_INTENT,
+      fixed: { ...STRIPE_CONFIRMED, capture_method: 'manual' },
+      outcome: { path: '/status', success: ['requires_capture'], failure: STRIPE_UNPAID },
+      compensation: {
+        path: '/v1/payment_intents/{intent}/cancel',
+        inputs: { intent: '/id' },
+        outcome: { path: '/status', success: ['canceled'] },
+        // A rollback comes here after it has refunded the capture.
+        alreadyUndone: [
+          { status: 400, path: STRIPE_INTENT_STATUS, values: ['canceled', 'succeeded'] },
+        ],
+      },
+    },
+    capture: {
+      path: '/v1/payment_intents/{id}/capture',
+      // No plain 400: somebody else may have captured it, and that money would not be refunded.
+      refusedBy: [
+        402,
+        STRIPE_INVALID,
+        STRIPE_MISSING,
+        { status: 400, path: STRIPE_INTENT_STATUS, values: STRIPE_UNPAID },
+      ],
+      outcome: {
+        path: '/status',
+        success: ['succeeded'],
+        failure: STRIPE_UNPAID,
+        pending: ['processing'],
+      },
+      compensation: STRIPE_REFUND,
+    },
+    refund: {
+      path: '/v1/refunds',
+      refusedBy: STRIPE_REFUSALS,
+      outcome: { ...STRIPE_REFUNDED, failure: ['failed', 'canceled'] },
+    },
+    transfer: {
+      path: '/v1/transfers',
+      required: ['currency', 'destination'],
+      refusedBy: STRIPE_REFUSALS,
+      outcome: { path: '/object', success: ['transfer'] },
+      compensation: {
+        path: '/v1/transfers/{transfer}/reversals',
+        inputs: { transfer: '/id' },
+        outcome: { path: '/object', success: ['transfer_reversal'] },
+      },
+    },
+  },
+};
+
+// ----------------------------------------------------------------------------------------- Adyen
+
+/** 704 says that the key is in use, and 703 that it cannot be checked. */
+const ADYEN_REFUSALS = [400, { status: 422, path: '/errorCode', except: ['703', '704'] }] as const;
+const ADYEN_RECEIVED = { path: '/status', success: ['received'] } as const;
+const ADYEN_MODIFICATION = {
+  required: ['amount', 'merchantAccount'],
+  refusedBy: ADYEN_REFUSALS,
+  outcome: ADYEN_RECEIVED,
+} as const;
+
+const adyen: ProviderRules = {
+  url: 'https://checkout-test.adyen.com',
+  keyHeader: 'Idempotency-Key',
+  keyLifetimeMs: 7 * 24 * HOUR_MS,
+  encoding: 'json',
+  operations: {
+    payment: {
+      path: '/v72/payments',
+      required: ['amount', 'merchantAccount', 'paymentMethod', 'reference', 'returnUrl'],
+      refusedBy: ADYEN_REFUSALS,
+      outcome: {
+        path: '/resultCode',
+        success: ['Authorised'],
+        // The last three go on only if the shopper is given the response's `action`.
+        failure: [
+          'Refused',
+          'Error',
+          'Cancelled',
+          'RedirectShopper',
+          'IdentifyShopper',
+          'ChallengeShopper',
+        ],
+        pending: ['Pending', 'Received'],
+      },
+      compensation: {
+        path: '/v72/payments/{payment}/reversals',
+        copied: ['merchantAccount', 'reference'],
+        inputs: { payment: '/pspReference' },
+        outcome: ADYEN_RECEIVED,
+      },
+    },
+    capture: { path: '/v72/payments/{id}/captures', ...ADYEN_MODIFICATION },
+    refund: { path: '/v72/payments/{id}/refunds', ...ADYEN_MODIFICATION },
+  },
+};
+
+// ---------------------------------------------------------------------------------------- PayPal
+
+const PAYPAL_ISSUE = '/details/0/issue';
+const PAYPAL_CAPTURE = '/purchase_units/0/payments/captures/0';
+const PAYPAL_REFUNDED = { path: '/status', success: ['COMPLETED', 'PENDING'] } as const;
+
+const paypal: ProviderRules = {
+  url: 'https://api-m.paypal.com',
+  keyHeader: 'PayPal-Request-Id',
+  keyLifetimeMs: 6 * HOUR_MS,
+  encoding: 'json',
+  // The minimal response need not have the capture.
+  headers: { Prefer: 'return=representation' },
+  operations: {
+    captureOrder: {
+      path: '/v2/checkout/orders/{id}/capture',
+      // No plain 422: with ORDER_ALREADY_CAPTURED or ORDER_COMPLETION_IN_PROGRESS, the payer has paid.
+      refusedBy: [
+        400,
+        404,
+        {
+          status: 422,
+          path: PAYPAL_ISSUE,
+          values: [
+            'AGREEMENT_ALREADY_CANCELLED',
+            'BILLING_AGREEMENT_NOT_FOUND',
+            'CARD_BRAND_NOT_SUPPORTED',
+            'COMPLIANCE_VIOLATION',
+            'DECLINED_DUE_TO_RELATED_TXN',
+            'DOMESTIC_TRANSACTION_REQUIRED',
+            'INSTRUMENT_DECLINED',
+            'MAX_NUMBER_OF_PAYMENT_ATTEMPTS_EXCEEDED',
+            'ORDER_NOT_APPROVED',
+            'PAYEE_BLOCKED_TRANSACTION',
+            'PAYER_ACCOUNT_LOCKED_OR_CLOSED',
+            'PAYER_ACCOUNT_RESTRICTED',
+            'PAYER_ACTION_REQUIRED',
+            'PAYER_CANNOT_PAY',
+            'PAYMENT_SOURCE_NOT_SUPPORTED',
+            'REDIRECT_PAYER_FOR_ALTERNATE_FUNDING',
+            'REFERENCED_CARD_EXPIRED',
+            'SHIPPING_ADDRESS_INVALID',
+            'TRANSACTION_BLOCKED_BY_PAYEE',
+            'TRANSACTION_LIMIT_EXCEEDED',
+            'TRANSACTION_RECEIVING_LIMIT_EXCEEDED',
+            'TRANSACTION_REFUSED',
+          ],
+        },
+      ],
+      // The order is COMPLETED also if its capture is declined.
+      outcome: {
+        path: `${PAYPAL_CAPTURE}/status`,
+        success: ['COMPLETED'],
+        failure: ['DECLINED', 'FAILED'],
+        pending: ['PENDING'],
+      },
+      compensation: {
+        path: '/v2/payments/captures/{capture}/refund',
+        inputs: { capture: `${PAYPAL_CAPTURE}/id` },
+        outcome: PAYPAL_REFUNDED,
+        alreadyUndone: [{ status: 422, path: PAYPAL_ISSUE, values: ['CAPTURE_FULLY_REFUNDED'] }],
+      },
+    },
+    refund: {
+      path: '/v2/payments/captures/{id}/refund',
+      refusedBy: [
+        400,
+        404,
+        422,
+        {
+          status: 422,
+          path: PAYPAL_ISSUE,
+          values: [
+            'CANNOT_BE_ZERO_OR_NEGATIVE',
+            'DECIMAL_PRECISION',
+            'PARTIAL_REFUND_NOT_ALLOWED',
+            'PENDING_CAPTURE',
+            'REFUND_AMOUNT_TOO_LOW',
+            'REFUND_CAPTURE_CURRENCY_MISMATCH',
+          ],
+        },
+      ],
+      outcome: { ...PAYPAL_REFUNDED, failure: ['FAILED', 'CANCELLED'] },
+    },
+  },
+};
+
+// ---------------------------------------------------------------------------------------- Square
+
+const SQUARE_KEY = { idempotency_key: '{idempotency_key}' };
+const SQUARE_CODE = '/errors/0/code';
+/** Not CARD_TOKEN_USED, because the first attempt may have used it. */
+const SQUARE_DECLINES = [
+  'ADDRESS_VERIFICATION_FAILURE',
+  'ALLOWABLE_PIN_TRIES_EXCEEDED',
+  'BAD_EXPIRATION',
+  'CARDHOLDER_INSUFFICIENT_PERMISSIONS',
+  'CARD_DECLINED',
+  'CARD_DECLINED_CALL_ISSUER',
+  'CARD_DECLINED_VERIFICATION_REQUIRED',
+  'CARD_EXPIRED',
+  'CARD_NOT_SUPPORTED',
+  'CVV_FAILURE',
+  'EXPIRATION_FAILURE',
+  'GENERIC_DECLINE',
+  'GIFT_CARD_AVAILABLE_AMOUNT',
+  'INSUFFICIENT_FUNDS',
+  'INVALID_ACCOUNT',
+  'INVALID_CARD',
+  'INVALID_CARD_DATA',
+  'INVALID_EXPIRATION',
+  'INVALID_PIN',
+  'INVALID_POSTAL_CODE',
+  'PAN_FAILURE',
+  'PAYMENT_LIMIT_EXCEEDED',
+  'REFUND_DECLINED',
+  'TRANSACTION_LIMIT',
+  'VOICE_FAILURE',
+];
+/** The specification gives the codes without their statuses. */
+const SQUARE_REFUSALS = [
+  400,
+  { status: 400, path: SQUARE_CODE, values: SQUARE_DECLINES },
+  { status: 402, path: SQUARE_CODE, values: SQUARE_DECLINES },
+] as const;
+const SQUARE_REFUNDED = { path: '/refund/status', success: ['COMPLETED', 'PENDING'] } as const;
+
+const square: ProviderRules = {
+  url: 'https://connect.squareup.com',
+  keyHeader: 'Idempotency-Key',
+  keyLifetimeMs: 24 * HOUR_MS,
+  encoding: 'json',
+  headers: { 'Square-Version': '2025-08-20' },
+  operations: {
+    payment: {
+      path: '/v2/payments',
+      required: ['source_id', 'amount_money'],
+      fixed: { ...SQUARE_KEY, autocomplete: true },
+      refusedBy: SQUARE_REFUSALS,
+      outcome: {
+        path: '/payment/status',
+        success: ['COMPLETED'],
+        failure: ['FAILED', 'CANCELED'],
+        pending: ['PENDING'],
+      },
+      compensation: {
+        path: '/v2/refunds',
+        fixed: SQUARE_KEY,
+        // The total includes a tip.
+        inputs: { payment_id: '/payment/id', amount_money: '/payment/total_money' },
+        outcome: SQUARE_REFUNDED,
+      },
+    },
+    refund: {
+      path: '/v2/refunds',
+      required: ['payment_id', 'amount_money'],
+      fixed: SQUARE_KEY,
+      refusedBy: SQUARE_REFUSALS,
+      outcome: { ...SQUARE_REFUNDED, failure: ['REJECTED', 'FAILED'] },
+    },
+  },
+};
+
+export const PROVIDERS: Readonly<Record<ProviderName, ProviderRules>> = {
+  stripe,
+  adyen,
+  paypal,
+  square,
+};
+
+export type ProviderName = 'stripe' | 'adyen' | 'paypal' | 'square';

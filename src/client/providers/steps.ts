@@ -1,0 +1,185 @@
+// Makes a step of a workflow or of a saga from the rules of a provider's operation. Pure.
+
+import { checkFields, checkObject, checkStringMap, invalidOption } from '../core/arguments.ts';
+import { UsageError } from '../core/errors.ts';
+import { typed } from '../core/schema.ts';
+import type { SagaStep } from '../transactions/saga.ts';
+import type { StepResult } from '../transactions/step-options.ts';
+import type { CallStep, CompensationCall } from '../typed-workflows/definition.ts';
+import type { CompensationRules, Fields, OperationRules, ProviderRules } from './rules.ts';
+import type { PresetCallOptions, PresetOptions, PresetSagaOptions, UndoOptions } from './types.ts';
+
+/** An operation at a provider. `name` is like `stripe.refund`. */
+export interface Endpoint {
+  readonly name: string;
+  readonly provider: ProviderRules;
+  readonly rules: OperationRules;
+}
+
+type Options = PresetOptions & UndoOptions & { readonly id?: unknown };
+type Shared = Required<
+  Pick<CallStep, 'encoding' | 'idempotency' | 'headers' | 'refusedBy' | 'outcome'>
+> & {
+  readonly payload: Fields;
+};
+
+const ID = '{id}';
+
+/** @throws UsageError */
+export function workflowStepOf(endpoint: Endpoint, options: Options & PresetCallOptions): CallStep {
+  checkOptions(endpoint, options, { retry: true, optional: true, timeout: true });
+  const { retry, optional, timeout } = options;
+  const shared = sharedOf(endpoint, options);
+  const compensate = compensationOf(endpoint, options, shared.payload);
+  return {
+    url: urlOf(endpoint, options.id),
+    ...shared,
+    ...(compensate === undefined ? { pivot: true } : { compensate }),
+    ...{ result: typed() },
+    ...(retry !== undefined && { retry }),
+    ...(optional !== undefined && { optional }),
+    ...(timeout !== undefined && { timeout }),
+  };
+}
+
+/** @throws UsageError */
+export function sagaStepOf(endpoint: Endpoint, options: Options & PresetSagaOptions): SagaStep {
+  checkOptions(endpoint, options, { name: true, inputs: true });
+  const { id, name } = options;
+  const isIdLater = typeof id === 'object' && id !== null;
+  const inputs = { ...options.inputs, ...(isIdLater && { id: id as StepResult }) };
+  const shared = sharedOf(endpoint, options, Object.keys(inputs));
+  const step = {
+    action: isIdLater ? endpoint.provider.url + endpoint.rules.path : urlOf(endpoint, id),
+    ...shared,
+    ...(name !== undefined && { name }),
+    ...(Object.keys(inputs).length > 0 && { inputs }),
+  };
+  const undo = compensationOf(endpoint, options, shared.payload);
+  if (undo === undefined) return { ...step, compensate: '', pivot: true };
+  const copied = endpoint.rules.compensation?.copied?.find((field) => field in inputs);
+  if (copied !== undefined)
+    throw new UsageError(`${endpoint.name} needs ${copied} in its payload, for the compensation`);
+  return {
+    ...step,
+    compensate: undo.url,
+    compensatePayload: undo.payload,
+    compensateInputs: Object.fromEntries(
+      Object.entries(undo.inputs).map(([field, path]) => [field, { path }]),
+    ),
+    compensateOutcome: undo.outcome,
+    ...(undo.alreadyUndone && { alreadyUndone: undo.alreadyUndone }),
+  };
+}
+
+function checkOptions(
+  { name, rules }: Endpoint,
+  options: Options,
+  more: Readonly<Record<string, true>>,
+): void {
+  const what = `the options of ${name}`;
+  checkFields(checkObject(options, what), what, {
+    payload: true,
+    headers: true,
+    acceptPending: true,
+    ...(rules.path.includes(ID) && { id: true }),
+    ...(rules.compensation && { pivot: true, compensatePayload: true }),
+    ...more,
+  });
+  checkStringMap(options.headers, 'headers');
+  const { pivot, acceptPending = false }: { pivot?: unknown; acceptPending?: unknown } = options;
+  if (pivot !== undefined && pivot !== true) throw invalidOption('pivot', 'true', pivot);
+  if (typeof acceptPending !== 'boolean')
+    throw invalidOption('acceptPending', 'true or false', acceptPending);
+  if (pivot && options.compensatePayload !== undefined)
+    throw new UsageError(
+      `${name} has no compensation as a pivot, so it takes no compensatePayload`,
+    );
+}
+
+function urlOf({ name, provider, rules }: Endpoint, id: unknown): string {
+  if (!rules.path.includes(ID)) return provider.url + rules.path;
+  // URL parsers resolve dot segments even when they are escaped.
+  if (typeof id !== 'string' || /^\.{0,2}$/.test(id))
+    throw invalidOption(`the id of ${name}`, "an id of the provider's", id);
+  return provider.url + rules.path.replace(ID, encodeURIComponent(id));
+}
+
+/** `later` names the fields that the cluster adds to the payload. */
+function sharedOf(
+  { name, provider, rules }: Endpoint,
+  options: Options,
+  later: readonly string[] = [],
+): Shared {
+  const what = `the payload of ${name}`;
+  // A refund without its payload, as after a misspelling, would be one of the whole amount.
+  const given = 'payload' in options ? checkObject(options.payload, what) : {};
+  const missing = rules.required?.find(
+    (field) => given[field] === undefined && !later.includes(field),
+  );
+  if (missing !== undefined) throw new UsageError(`${what} needs ${missing}`);
+  const { pending = [], ...field } = rules.outcome;
+  const isPendingDone = options.acceptPending === true;
+  return {
+    payload: withFixed({ ...rules.defaults, ...given }, rules.fixed, what),
+    encoding: provider.encoding,
+    idempotency: { header: provider.keyHeader, lifetime: provider.keyLifetimeMs },
+    headers: mergedHeaders(provider.headers, options.headers),
+    refusedBy: rules.refusedBy,
+    outcome: {
+      field: {
+        ...field,
+        ...(isPendingDone && { success: [...field.success, ...pending] }),
+        ...(!isPendingDone && pending.length > 0 && { ongoing: pending }),
+      },
+    },
+  };
+}
+
+function compensationOf(
+  { name, provider, rules }: Endpoint,
+  { pivot, compensatePayload = {} }: Options,
+  payload: Fields,
+): (CompensationCall & Required<Pick<CompensationCall, 'inputs' | 'outcome'>>) | undefined {
+  const undo = rules.compensation;
+  if (undo === undefined || pivot) return undefined;
+  const what = `the compensatePayload of ${name}`;
+  const given = checkObject(compensatePayload, what);
+  const taken = Object.keys(undo.inputs).find((field) => field in given);
+  if (taken !== undefined)
+    throw new UsageError(`${what} cannot have ${taken}, which the preset sets`);
+  return {
+    url: provider.url + undo.path,
+    payload: withFixed({ ...derivedFields(undo, payload), ...given }, undo.fixed, what),
+    inputs: undo.inputs,
+    outcome: { field: undo.outcome },
+    ...(undo.alreadyUndone && { alreadyUndone: undo.alreadyUndone }),
+  };
+}
+
+function derivedFields({ copied = [], implied = {} }: CompensationRules, payload: Fields): Fields {
+  return Object.fromEntries([
+    ...copied.map((field): [string, unknown] => [field, payload[field]]),
+    ...Object.entries(implied).flatMap(([cause, fields]) =>
+      payload[cause] ? Object.entries(fields) : [],
+    ),
+  ]);
+}
+
+function withFixed(payload: Fields, fixed: Fields | undefined, what: string): Fields {
+  for (const [field, value] of Object.entries(fixed ?? {})) {
+    if (payload[field] !== undefined && payload[field] !== value)
+      throw new UsageError(
+        `${what} cannot change ${field}: the preset relies on ${JSON.stringify(value)}`,
+      );
+  }
+  return { ...payload, ...fixed };
+}
+
+/** A later header replaces an earlier one, whatever their case. */
+export function mergedHeaders(
+  ...all: readonly (Readonly<Record<string, string>> | undefined)[]
+): Readonly<Record<string, string>> {
+  const entries = all.flatMap((headers) => Object.entries(headers ?? {}));
+  return Object.fromEntries(entries.map(([name, value]) => [name.toLowerCase(), value]));
+}
