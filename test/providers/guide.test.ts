@@ -75,8 +75,13 @@ async function open(
   return (await Promise.all(cards.map(create))).map(({ id }) => id);
 }
 
-const balance = async () =>
-  balanceOf((await stripe<{ data: Charge[] }>('GET', '/v1/charges')).data);
+/** localstripe leaves the charge of a cancelled PaymentIntent as it is. */
+async function balance() {
+  type Intent = { status: string; charges: { data: Charge[] } };
+  const { data } = await stripe<{ data: Intent[] }>('GET', '/v1/payment_intents');
+  const standing = data.filter(({ status }) => status !== 'canceled');
+  return balanceOf(standing.flatMap(({ charges }) => charges.data));
+}
 
 describe.each(['bare', 'keyed'] as const)('localstripe, %s', (server) => {
   it.each(COURSES)(
@@ -111,7 +116,7 @@ it.each([
   const { data } = await stripe<{ data: { status: string }[] }>('GET', '/v1/payment_intents');
   const paid = card === 'good' ? 'succeeded' : 'requires_payment_method';
   expect(data).toMatchObject([{ status: operation === 'authorize' ? 'canceled' : paid }]);
-  expect((await balance()).paid).toBe(0);
+  expect(await balance()).toEqual(dueAfter('failed'));
 });
 
 describe('a call that is repeated', () => {
