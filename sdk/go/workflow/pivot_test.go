@@ -36,7 +36,7 @@ func TestPivots(t *testing.T) {
 						return end
 					}
 					return errors.New("the response was lost")
-				}, workflow.Pivot(), workflow.UsesBarrier(), workflow.Retry{InitialInterval: 50 * time.Millisecond})
+				}, workflow.Pivot(), workflow.Idempotency{}, workflow.Retry{InitialInterval: 50 * time.Millisecond})
 			})
 			eventually(t, wasSent.Load)
 			if state, err := h.RequestCancel(t.Context(), ""); state != workflow.CancelPending {
