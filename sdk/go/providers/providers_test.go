@@ -150,6 +150,7 @@ func TestScenes(t *testing.T) {
 			return step.Call(flow, name)
 		})
 	}, durable.RetryInterval(time.Second))
+	//lint:ignore SA1019 The presets must work there too.
 	former := workflow.Define("former", func(flow *workflow.Flow, in input) (workflow.Void, error) {
 		return workflow.Void{}, scenes[in.Scene].run(in.Base, func(name string, step Step[anyResult]) (anyResult, error) {
 			return step.CallInWorkflow(flow, name)
@@ -162,6 +163,7 @@ func TestScenes(t *testing.T) {
 		Callback: program.URL + "/current", Workflows: []durable.Definition{current}, Verifier: durable.Unsigned{}, SkipProbe: true,
 	}))
 	defer currentWorker.Close()
+	//lint:ignore SA1019 The presets must work there too.
 	formerWorker := must(workflow.NewWorker(client, workflow.WorkerOptions{
 		Callback: program.URL + "/former", Workflows: []workflow.Definition{former}, SkipVerify: true,
 	}))
