@@ -63,7 +63,7 @@ async function pay(
 it('a workflow stops when it reads one, and names the header', async () => {
   const { record, status } = await pay(({ id }) => id);
   expect(record?.status).toBe('prepared');
-  expect(status).toContain(`/id of a step's result ${PROBLEM}`);
+  expect(status).toContain(`/id of the result of step charge ${PROBLEM}`);
 });
 
 it('a workflow stops at a result that is redacted as a whole', async () => {
