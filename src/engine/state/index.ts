@@ -72,6 +72,7 @@ export {
   gidOfStateKey,
   gidProblem,
   HISTORY_KEYS_FROM,
+  isClusterKey,
   isDefinitionKey,
   isExpiryKey,
   isIndexKey,

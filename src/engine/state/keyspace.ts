@@ -460,3 +460,9 @@ function readU48(key: Key, at: number): number {
   }
   return value;
 }
+
+/** The restore point, the catalogs, and the marks of the history and of the search index. */
+export function isClusterKey(key: Key): boolean {
+  const kind = key.charCodeAt(0);
+  return kind === 0x0d || kind === 0x0e || kind === 0x11 || kind === 0x12;
+}

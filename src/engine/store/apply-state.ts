@@ -219,7 +219,7 @@ export class ApplyState implements ApplyTarget {
     try {
       const value = this.#reader.read(kv, key);
       if (value === undefined) this.#lost.missed(key);
-      else this.#layers.remember(key, value);
+      this.#layers.remember(key, value);
       return value;
     } catch (error) {
       throw error instanceof IncompleteTransactionError ? error : this.#reader.failure(error, key);

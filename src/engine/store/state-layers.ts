@@ -3,16 +3,16 @@
 // are LevelDB and the history (immutable files of finished transactions).
 //
 // Invariants
-//   LY1. What `#cache` contains is what LevelDB has, except for keys in the frozen overlay. Only
-//        synchronous reads and flushes write to it, so nothing in it is older than what was written
-//        since.
+//   LY1. What `#cache` contains is what LevelDB has, and what `#absent` contains is what it lacks,
+//        except for keys in the frozen overlay. Only synchronous reads and flushes write to them, so
+//        nothing in them is older than what was written since.
 //   LY2. Memory is counted in whole Raft log entries, because a value may be a view into an entry's
 //        buffer, and then keeps all of it in memory.
 
 import { copyIfSmallView } from '../../base/bytes.ts';
 import { assertThat } from '../../raft/index.ts';
 import { indexPairsOf, type Pair } from '../history/index.ts';
-import type { Key, KeyRange } from '../state/index.ts';
+import { isClusterKey, type Key, type KeyRange } from '../state/index.ts';
 import { Overlay, type OverlayEntry, type SortedMap } from './overlay.ts';
 import type { RecordFilter } from './record-filter.ts';
 import { ReadCache } from './verifying-reader.ts';
@@ -22,6 +22,8 @@ export type InMemoryValue = Pick<OverlayEntry, 'value'>;
 
 /** Values encoded on this node share buffers of this size (state/format.ts). */
 const SHARED_BLOCK_BYTES = 16 * 1024;
+const ABSENT_KEYS_MAX = 256;
+const ABSENT: InMemoryValue = { value: undefined };
 
 /** The in-memory layers above LevelDB: the active and frozen memtables, and the read cache. */
 export class StateLayers {
@@ -29,6 +31,8 @@ export class StateLayers {
   watermarkMs = 0;
   readonly #records: Pick<RecordFilter, 'add' | 'delete'>;
   readonly #cache: ReadCache;
+  /** Every new transaction reads some cluster-wide keys, which most clusters never write. */
+  readonly #absent = new Set<Key>();
   #active: Overlay;
   #frozen: Overlay | undefined;
   /** Bytes of the log's entries that the active overlay may keep in memory. */
@@ -63,7 +67,8 @@ export class StateLayers {
     const entry = this.#active.get(key) ?? this.#frozen?.get(key);
     if (entry !== undefined) return entry;
     const value = this.#cache.get(key);
-    return value && { value };
+    if (value !== undefined) return { value };
+    return isClusterKey(key) && this.#absent.has(key) ? ABSENT : undefined;
   }
 
   /** A finished transaction's history record that is not flushed yet, even if it has expired. */
@@ -82,9 +87,13 @@ export class StateLayers {
     );
   }
 
-  /** Caches a value that was read from LevelDB in this event loop iteration (LY1). */
-  remember(key: Key, value: Uint8Array): void {
-    this.#cache.set(key, value);
+  /** Caches what was read from LevelDB in this event loop iteration (LY1). */
+  remember(key: Key, value: Uint8Array | undefined): void {
+    if (value !== undefined) this.#cache.set(key, value);
+    else if (isClusterKey(key)) {
+      if (this.#absent.size === ABSENT_KEYS_MAX) this.#absent.clear();
+      this.#absent.add(key);
+    }
   }
 
   /** Accounts for a log entry of `bytes` bytes, whose values are about to be put (LY2). */
@@ -130,6 +139,7 @@ export class StateLayers {
   written(key: Key, { value, absentBelow }: OverlayEntry): void {
     if (value === undefined) this.#records.delete(key);
     else this.#records.add(key);
+    if (isClusterKey(key)) this.#absent.delete(key);
     // Most new keys belong to transactions that have already ended, and are never read again.
     if (absentBelow) return;
     // Keys without a value are index keys, which are read only as ranges.

@@ -142,6 +142,19 @@ it('LY1: a new value takes no place in the cache, and a deleted one leaves it', 
   expect(layers.cacheBytes).toBe(0);
 });
 
+it('LY1: a cluster-wide key is known to be absent until a flush writes it', () => {
+  const layers = new StateLayers(2_000, NO_FILTER);
+  const [catalog, transaction] = ['\x0ecatalog', '\x02gid'];
+  for (const key of [catalog, transaction]) layers.remember(key, undefined);
+  expect([layers.lookup(catalog), layers.lookup(transaction)]).toEqual([
+    { value: undefined },
+    undefined,
+  ]);
+  layers.put(catalog, new Uint8Array(1), true);
+  flush(layers);
+  expect(layers.lookup(catalog)).toBeUndefined();
+});
+
 it('a node without disk space goes on applying what writes the same keys again and again', async () => {
   const limits = { overlayBytesMax: 20_000, flushBytes: 10_000 };
   const fixture = new StoreFixture(1, { ...SMALL_CONFIG, ...limits });
