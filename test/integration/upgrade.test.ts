@@ -9,6 +9,7 @@ import {
   continuedWorkflows,
   pivotWorkflows,
   recordedWorkflow,
+  stalledWorkflows,
 } from '../fixtures/recorded-workflow.ts';
 import { listen } from '../helpers/frameworks.ts';
 import { v1At } from '../helpers/v1.ts';
@@ -193,6 +194,31 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 22))(
         ],
       });
     expect((await handle.status()).untakenSignals).toMatchObject([{ name: 'note', count: 1 }]);
+  },
+);
+
+it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 23))(
+  'the stalled fan-out of version %s ends, and its unread signal stays reported',
+  async (version) => {
+    const { node, client: admin } = await openRecorded(version);
+    const { parent, item, workflows } = stalledWorkflows();
+    const client = new DtmClient({ endpoints: [node.node(1).url] });
+    const recorded = String((await admin.query('stalled')).transaction?.['query_prepared']);
+    const worker = client.worker({ callback: recorded, workflows, verifyCallback: false });
+    await worker.handle(item, 'stalled~2.all:0~item-0').signal('go', null);
+    const handle = worker.handle(parent, 'stalled');
+    // Nobody listens at the recorded callback URL, so the test makes the callbacks.
+    const resume = (gid: string, op: string) =>
+      worker.serveCallback({ gid, op, branch_id: '00', trans_type: 'workflow' });
+    const statusAfterCallbacks = async () => {
+      for (const at of [0, 1]) await resume(`stalled~2.all:${at}`, 'assent.fanOutIndependent');
+      await resume('stalled', 'stalled');
+      return await handle.status();
+    };
+    await expect
+      .poll(statusAfterCallbacks, { timeout: 30_000 })
+      .toMatchObject({ status: 'succeed', untakenSignals: [{ name: 'lost', count: 1 }] });
+    expect(await handle.result()).toEqual([5, 'none', 131_060]);
   },
 );
 
