@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, describe, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, it } from 'vitest';
 import * as sdk from '../../src/client/index.ts';
 import type { ProviderName } from '../../src/client/providers/data.ts';
 import type { CompensatedCall } from '../../src/client/providers/types.ts';
@@ -30,8 +30,7 @@ const SCENES = JSON.parse(
 ) as readonly Scene[];
 const PRESETS = { stripe: sdk.stripe, adyen: sdk.adyen, paypal: sdk.paypal, square: sdk.square };
 const WAIT = { timeout: 60_000, interval: 200 };
-// The scenes mostly wait for retries.
-vi.setConfig({ maxConcurrency: 2 * SCENES.length });
+const PATTERNS = ['workflow', 'saga'] as const;
 
 /** The calls by gid, which is the first segment of the provider's base URL. */
 const seen = new Map<string, { path: string; body: object; key: string }[]>();
@@ -102,6 +101,11 @@ beforeAll(async () => {
     onError: () => undefined,
   };
   worker = client.worker({ ...options, workflows: [payment] });
+  // All at once, because they mostly wait for retries.
+  for (const gid of PATTERNS.flatMap((pattern) => SCENES.map((_, at) => `${at}-${pattern}`))) {
+    seen.set(gid, []);
+    await (gid.endsWith('saga') ? submitSaga(gid) : worker.start(payment, undefined, { gid }));
+  }
 });
 
 afterAll(async () => {
@@ -110,13 +114,12 @@ afterAll(async () => {
   server.close();
 });
 
-describe.concurrent.for(['workflow', 'saga'] as const)('in a %s', (pattern) => {
+describe.for(PATTERNS)('in a %s', (pattern) => {
   it.for(SCENES)('$provider: $what', async (scene, { expect }) => {
     const { calls, end } = scene;
     const gid = `${SCENES.indexOf(scene)}-${pattern}`;
-    const got = seen.set(gid, []).get(gid)!;
+    const got = seen.get(gid)!;
     const status = async (): Promise<unknown> => (await client.query(gid))?.status;
-    await (pattern === 'saga' ? submitSaga(gid) : worker.start(payment, undefined, { gid }));
     if (end === 'open') {
       await expect.poll(() => got.length, WAIT).toBeGreaterThan(calls.length);
       expect(await status()).not.toMatch(/succeed|failed/);
