@@ -221,7 +221,81 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     expect(await moved()).toBe(0);
   });
 
-  it('is the only reason to store a refusal', async () => {
+  const serveAs = (type: string, op: string, handler: (branch: Branch) => Promise<unknown>) =>
+    serveBranch(`gid=g${gids}&trans_type=${type}&branch_id=01&op=${op}`, handler);
+  /** Falls back to a provider, which leaves no barrier row. */
+  const payByCard = (isRefused: boolean, charge: () => unknown) => (branch: Branch) =>
+    (isRefused ? bank.fail(branch, REFUSAL) : bank.call(branch, 1)).catch(charge);
+
+  it.each([
+    ['workflow', 'action', 'compensate'],
+    ['tcc', 'try', 'cancel'],
+  ])('BS2: blocks a repeat while the fallback of a %s is running', async (type, op, undo) => {
+    const repeat = async () =>
+      (
+        await serveAs(
+          type,
+          op,
+          payByCard(false, () => 'card'),
+        )
+      ).body;
+    expect(await serveAs(type, op, payByCard(true, repeat))).toMatchObject({
+      status: 200,
+      body: expect.stringContaining('card') as string,
+    });
+    expect((await serveAs(type, undo, (branch) => bank.call(branch, -1))).status).toBe(200);
+    expect(await moved()).toBe(0);
+  });
+
+  it.each([
+    ['succeeds', () => 'card', 200],
+    ['times out', () => Promise.reject(new Error('timeout')), 500],
+  ])(
+    'BS2: stores the refusal in a saga whose fallback to a provider %s',
+    async (_, charge, status) => {
+      expect((await serve('action', payByCard(true, charge))).status).toBe(status);
+      expect(
+        (
+          await serve(
+            'action',
+            payByCard(false, () => 'card'),
+          )
+        ).body,
+      ).toContain('card');
+      expect((await serve('compensate', (branch) => bank.call(branch, -1))).status).toBe(200);
+      expect(await moved()).toBe(0);
+    },
+  );
+
+  it('never refuses a repeat that skips the fallback to a provider', async () => {
+    await serveAs(
+      'workflow',
+      'action',
+      payByCard(true, () => 'card'),
+    );
+    expect(await serveAs('workflow', 'action', payOnce)).toMatchObject({
+      status: 500,
+      body: expect.stringContaining('catch FailureError itself') as string,
+    });
+  });
+
+  it('fails a compensation that would not undo the fallback of a fallback', async () => {
+    const refuse = (branch: Branch) => bank.fail(branch, REFUSAL);
+    await serve('action', (branch) =>
+      refuse(branch)
+        .catch(() => refuse(branch))
+        .catch(() => bank.call(branch, 10)),
+    );
+    expect((await serve('compensate', (branch) => bank.call(branch, -1))).status).toBe(500);
+  });
+
+  it("refuses every repeat of a workflow's refused step", async () => {
+    for (const handler of [(branch: Branch) => bank.fail(branch, REFUSAL), payOnce, payOnce])
+      expect((await serveAs('workflow', 'action', handler)).status).toBe(409);
+    expect(await moved()).toBe(0);
+  });
+
+  it('is the only reason to store a refusal in a saga', async () => {
     await expect(deliver('action', (branch) => bank.fail(branch, REFUSAL))).rejects.toThrow(
       FailureError,
     );

@@ -8,6 +8,7 @@ import {
   type BarrierResult,
   type BarrierRow,
   type BarrierRows,
+  type RefusalOutcome,
   type SkipReason,
 } from './rules.ts';
 import { runInSequence } from './sequence.ts';
@@ -77,9 +78,9 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
 
   /**
    * Records in the call's own row that its handler threw a FailureError, so that a redelivery
-   * cannot run it (sequence.ts). Returns false if the call has taken effect, or was compensated.
+   * cannot run it (sequence.ts). It changes no row that exists.
    */
-  protected abstract storeRefusal(own: BarrierRow): Promise<boolean>;
+  protected abstract storeRefusal(own: BarrierRow): Promise<RefusalOutcome>;
 
   call<T>(
     branch: Branch,

@@ -15,7 +15,7 @@ import {
   checkBackResult,
   checkBackRow,
   endedEarlyError,
-  REFUSED,
+  type RefusalOutcome,
   refusalRows,
   skipReason,
 } from './rules.ts';
@@ -131,14 +131,14 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
     return this.#inTransaction((session) => this.#run(session, branch, rows, work));
   }
 
-  protected storeRefusal(own: BarrierRow): Promise<boolean> {
+  protected storeRefusal(own: BarrierRow): Promise<RefusalOutcome> {
     const [refused, ...undoing] = refusalRows(own);
     return this.#inTransaction(async (session) => {
       if (!(await this.#insert(refused, session))) {
-        return (await this.#rowsIn(session).readStored(own))?.reason === REFUSED;
+        return { found: (await this.#rowsIn(session).readStored(own))?.reason };
       }
       for (const row of undoing) await this.#insert(row, session);
-      return true;
+      return 'stored';
     });
   }
 

@@ -32,8 +32,10 @@ import {
   type BarrierRows,
   checkBackRow,
   REFUSED,
+  type RefusalOutcome,
   ROLLBACK,
   skipReason,
+  WENT_ON,
 } from './rules.ts';
 import { checkFoundRow, lostRecordError, reusedGidError, runInSequence } from './sequence.ts';
 
@@ -185,11 +187,14 @@ export class RedisBarrier {
   }
 
   /** The refusal's key is written first, and counts only once the call's own key is `rollback`. */
-  async #storeRefusal({ hints }: Branch, own: BarrierRow): Promise<boolean> {
-    await this.#onServerOrCluster(() => this.#setIfAbsent(refusalKeyOf(own), REFUSED));
-    const found = await this.#onServerOrCluster(() => this.#setIfAbsent(keyOf(own), ROLLBACK));
+  async #storeRefusal({ hints }: Branch, own: BarrierRow): Promise<RefusalOutcome> {
+    const set = (key: string, value: string) =>
+      this.#onServerOrCluster(() => this.#setIfAbsent(key, value));
+    const wasRefused = own.reason !== WENT_ON && (await set(refusalKeyOf(own), REFUSED)) !== null;
+    const found = await set(keyOf(own), own.reason === WENT_ON ? WENT_ON : ROLLBACK);
+    if (found === null) return 'stored';
     // A pivot has no compensation, so only a refusal can have written that value.
-    return found === null || (hints.isPivot && found === ROLLBACK);
+    return { found: found === ROLLBACK && (hints.isPivot || wasRefused) ? REFUSED : found };
   }
 
   async #isRefused(row: BarrierRow): Promise<boolean> {

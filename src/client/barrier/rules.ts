@@ -21,6 +21,8 @@ export const ROLLBACK = 'rollback';
 export const REFUSED = 'refused';
 /** The reason in the rows of the compensations of a refused call. */
 export const ACTION_REFUSED = 'action-refused';
+/** The `reason` in the row that says that a handler did not end with a call's refusal. */
+export const WENT_ON = 'went-on';
 /** Marks the barrier's own database transaction. */
 export const SAVEPOINT = 'assent_barrier';
 /** How error messages refer to a barrier call. */
@@ -95,11 +97,15 @@ export function barrierRows(branch: Branch): BarrierRows {
   return { own, origin: originOp === undefined ? undefined : { ...own, op: originOp } };
 }
 
+/** What storing a refusal has found in the call's row. */
+export type RefusalOutcome = 'stored' | { readonly found: unknown };
+
 /**
  * The rows that store a refusal: the call's own, and one for each op that could undo it. With
  * these, even a barrier library that does not know the two reasons skips the compensation.
  */
 export function refusalRows(own: BarrierRow): readonly [BarrierRow, ...BarrierRow[]] {
+  if (own.reason === WENT_ON) return [own];
   const undoing = UNDOING_OPS.filter((op) => originOf(op) === own.op);
   return [
     { ...own, reason: REFUSED },

@@ -8,7 +8,9 @@
 //   BS1. A call starts only if no earlier failed call of its request can still take effect. A
 //        refusal (a FailureError) is stored first. After any other error the request fails, and is
 //        redelivered as a whole.
-//   BS2. A pivot's refusal is stored before the handler sees it, so no other attempt takes effect.
+//   BS2. The refusal of a pivot, of a workflow's step or of a try is stored before the handler sees
+//        it, so no other attempt takes effect. The cluster may retry any other, so that is stored
+//        only if the handler goes on: before its next call, or before it responds.
 //   BS3. A call that misses a record which it was told to expect fails, and records nothing.
 //   BS4. So does a compensation that would undo something under a reused gid.
 
@@ -21,16 +23,16 @@ import {
   type BarrierRows,
   barrierRows,
   type InsertResult,
+  originOf,
   REFUSED,
+  type RefusalOutcome,
+  WENT_ON,
 } from './rules.ts';
 
 export interface BarrierCall<T> {
   transact(rows: BarrierRows): T;
-  /**
-   * Stores a refusal in this row, which blocks the call. Returns false if another request was
-   * first.
-   */
-  storeRefusal(own: BarrierRow): boolean | Promise<boolean>;
+  /** Stores a refusal in this row, which blocks the call, unless another request was first. */
+  storeRefusal(own: BarrierRow): RefusalOutcome | Promise<RefusalOutcome>;
   checkBack(): unknown;
   /** Set if `transact` returns no promise, so that the call cannot wait. */
   readonly isSynchronous?: true;
@@ -40,13 +42,16 @@ interface Failures {
   /** The first error that was not a refusal. */
   error?: { readonly cause: unknown };
   /** One function for each refusal that is not stored yet, which stores it. */
-  readonly unstored: (() => boolean | Promise<boolean>)[];
+  readonly unstored: (() => RefusalOutcome | Promise<RefusalOutcome>)[];
   /** Settles when the refusals that were taken from `unstored` are stored. */
   storing?: Promise<void>;
 }
 
 const failuresByBranch = new WeakMap<Branch, Failures>();
 const storedRefusals = new WeakSet<object>();
+/** The barrier ids of a compensation's calls whose action was refused. */
+const refusedActions = new WeakMap<Branch, Set<string>>();
+const BARRIER_ID_MAX = 99;
 
 /** Every barrier call of a handler runs through this. */
 export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
@@ -68,10 +73,16 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   try {
     const storing = failures && storeRefusals(branch, failures);
     if (storing !== undefined && call.isSynchronous) throw failRequest(branch, cannotWaitError());
-    const transact = (): T =>
-      branch.hints.isPivot ? transactPivot(branch, call, rows) : call.transact(rows);
+    const transact = (): T => transactOrRefuse(branch, call, rows);
     const result = storing === undefined ? transact() : (storing.then(transact) as T);
-    const committed = (): void => void branch.recorded.push(rows.own.barrierId);
+    const committed = (): void => {
+      const { origin, own } = rows;
+      branch.recorded.push(own.barrierId);
+      if (origin === undefined || refusedActions.get(branch)?.has(own.barrierId) !== true) return;
+      // Without a further barrier call, the work of the action's next call would never be undone.
+      const problem = `the action went on to another barrier call after its call ${own.barrierId} was refused. The ${own.op} must make one barrier call for each, in the same order`;
+      requireNextCall(branch, call, origin, problem);
+    };
     if (isPromise(result)) result.then(committed, record);
     else committed();
     return result;
@@ -81,20 +92,18 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   }
 }
 
-/** Stores a refusal before it is thrown (BS2). */
-function transactPivot<T>(branch: Branch, call: BarrierCall<T>, rows: BarrierRows): T {
-  const store = (row: BarrierRow) =>
-    storeRefusals(branch, { unstored: [() => call.storeRefusal(row)] });
+/** Whether the cluster takes a refusal of this branch for final (BS2). */
+function isRefusalFinal({ hints, op, transactionType }: Branch): boolean {
+  return hints.isPivot || op === 'try' || (op === 'action' && transactionType === 'workflow');
+}
+
+/** Stores a final refusal before it is thrown (BS2). */
+function transactOrRefuse<T>(branch: Branch, call: BarrierCall<T>, rows: BarrierRows): T {
   const failed = (error: unknown): Promise<never> => {
     if (!(error instanceof FailureError)) throw error;
-    if (storedRefusals.has(error)) {
-      // The request that stored it may have gone on to a fallback. One that ends here blocks that.
-      const next = Number(rows.own.barrierId) + 1;
-      const row = { ...rows.own, barrierId: String(next).padStart(2, '0') };
-      branch.calls.checkAtEnd(() => (branch.barrierCount < next ? store(row) : undefined));
-      throw error;
-    }
-    const storing = store(rows.own);
+    watchFallback(branch, call, rows.own, error);
+    if (storedRefusals.has(error) || !isRefusalFinal(branch)) throw error;
+    const storing = storeRefusals(branch, { unstored: [() => call.storeRefusal(rows.own)] });
     if (storing === undefined) throw error;
     return storing.then(() => Promise.reject(error));
   };
@@ -137,27 +146,68 @@ export function lostRecordError(branch: Branch, { origin, own }: BarrierRows): E
 export function checkFoundRow(branch: Branch, own: BarrierRow, reason: unknown): void {
   const { op, barrierId, branchId, gid } = own;
   if (reason === ACTION_REFUSED) {
-    // Without a further barrier call, the work of the action's next call would never be undone.
-    const problem = `the action went on to another barrier call after its call ${barrierId} was refused. The ${op} must make one barrier call for each, in the same order`;
-    requireNextCall(branch, own, problem);
+    refusedActions.set(branch, (refusedActions.get(branch) ?? new Set<string>()).add(barrierId));
   }
   if (reason !== REFUSED) return;
-  const { isPivot } = branch.hints;
   const error = new FailureError(
-    `barrier call ${barrierId} of the ${op} of branch ${branchId} of ${gid} was refused in an earlier request${isPivot ? '' : ', which went on to another call'}`,
+    `barrier call ${barrierId} of the ${op} of branch ${branchId} of ${gid} was refused in an earlier request`,
   );
   storedRefusals.add(error);
-  if (isPivot) throw error;
-  // The retry must go on to the next call too. Otherwise a handler that catches only its own
-  // FailureError subclass would refuse a request whose first delivery has taken effect.
-  requireNextCall(branch, own, `${error.message}. Its repeat must too: catch FailureError itself`);
   throw error;
 }
 
-/** Fails the request if the handler succeeds or refuses without a call after this one. */
-function requireNextCall(branch: Branch, { barrierId }: BarrierRow, problem: string): void {
-  branch.calls.checkAtEnd(() => {
-    if (branch.barrierCount <= Number(barrierId)) throw new UsageError(problem);
+/**
+ * A repeat must go on after a refusal if an earlier request did. Otherwise a handler that catches
+ * only its own FailureError subclass would refuse a request whose fallback has taken effect.
+ */
+function watchFallback(
+  branch: Branch,
+  call: BarrierCall<unknown>,
+  own: BarrierRow,
+  refusal: Error,
+): void {
+  const isLast = (): boolean => branch.barrierCount <= Number(own.barrierId);
+  // A fallback to a provider leaves no row of its own. The first request to end decides this one.
+  const fallback = { ...own, barrierId: `${own.barrierId}-on` };
+  branch.calls.unlessFailure(async () => {
+    if (!isLast()) return;
+    const failures = failuresByBranch.get(branch);
+    if (failures !== undefined) await storeRefusals(branch, failures);
+    await call.storeRefusal({ ...fallback, reason: WENT_ON });
+  });
+  if (!storedRefusals.has(refusal)) return;
+  const problem = `${refusal.message}, which went on. Its repeat must too: catch FailureError itself`;
+  requireNextCall(branch, call, own, problem);
+  branch.calls.checkAtEnd(async (failure) => {
+    if (failure !== refusal || !isLast()) return;
+    const outcome = await call.storeRefusal(fallback);
+    if (outcome !== 'stored' && outcome.found === WENT_ON) throw new UsageError(problem);
+  });
+}
+
+/**
+ * If the handler succeeds or refuses without a call after the refused one, this blocks the next
+ * call of other requests, and fails the request if one has taken effect.
+ */
+function requireNextCall(
+  branch: Branch,
+  call: BarrierCall<unknown>,
+  refused: BarrierRow,
+  problem: string,
+): void {
+  branch.calls.checkAtEnd(async () => {
+    const last = Number(refused.barrierId);
+    if (branch.barrierCount > last) return;
+    for (let next = last + 1; next <= BARRIER_ID_MAX; next += 1) {
+      const outcome = await call.storeRefusal({
+        ...refused,
+        barrierId: String(next).padStart(2, '0'),
+      });
+      if (outcome === 'stored') return;
+      const isBlocked =
+        outcome.found !== refused.op && originOf(String(outcome.found)) !== undefined;
+      if (outcome.found !== REFUSED && !isBlocked) throw new UsageError(problem);
+    }
   });
 }
 
@@ -165,7 +215,7 @@ function recordFailure(branch: Branch, error: unknown, store: Failures['unstored
   const failures = failuresByBranch.get(branch) ?? { unstored: [] };
   failuresByBranch.set(branch, failures);
   if (!(error instanceof FailureError)) failures.error ??= { cause: error };
-  else if (!storedRefusals.has(error) && !branch.hints.isPivot) failures.unstored.push(store);
+  else if (!storedRefusals.has(error) && !isRefusalFinal(branch)) failures.unstored.push(store);
 }
 
 /** Undefined if nothing is left to wait for. */
@@ -177,8 +227,8 @@ function storeRefusals(branch: Branch, failures: Failures): Promise<void> | unde
   for (const store of failures.unstored.splice(0)) {
     try {
       const stored = store();
-      if (typeof stored === 'boolean') checkStored(stored);
-      else waitFor(failures, stored.then(checkStored).catch(fail));
+      if (isPromise(stored)) waitFor(failures, stored.then(checkStored).catch(fail));
+      else checkStored(stored);
     } catch (error) {
       fail(error);
     }
@@ -195,8 +245,9 @@ function waitFor(failures: Failures, stored: Promise<void>): void {
   failures.storing = storing;
 }
 
-function checkStored(isStored: boolean): void {
-  if (!isStored) throw new Error('another request has made or compensated the same call');
+function checkStored(outcome: RefusalOutcome): void {
+  if (outcome === 'stored' || outcome.found === REFUSED) return;
+  throw new Error('another request has made or compensated the same call');
 }
 
 function failRequest(branch: Branch, error: Error): Error {

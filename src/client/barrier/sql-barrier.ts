@@ -12,7 +12,7 @@ import {
   checkBackResult,
   checkBackRow,
   endedEarlyError,
-  REFUSED,
+  type RefusalOutcome,
   refusalRows,
   skipReason,
 } from './rules.ts';
@@ -74,12 +74,12 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
     });
   }
 
-  protected async storeRefusal(own: BarrierRow): Promise<boolean> {
+  protected async storeRefusal(own: BarrierRow): Promise<RefusalOutcome> {
     const [refused, ...undoing] = refusalRows(own);
     return await this.inTransaction(async (session) => {
-      if (!(await session.insert(refused))) return (await session.readReason(own)) === REFUSED;
+      if (!(await session.insert(refused))) return { found: await session.readReason(own) };
       for (const row of undoing) await session.insert(row);
-      return true;
+      return 'stored';
     });
   }
 }

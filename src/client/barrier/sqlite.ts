@@ -20,7 +20,7 @@ import {
   checkBackResult,
   checkBackRow,
   endedEarlyError,
-  REFUSED,
+  type RefusalOutcome,
   refusalRows,
   SAVEPOINT,
   type SkipReason,
@@ -116,16 +116,16 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
 
   /**
    * Durably records that the handler rejected the call with a FailureError, so that its retries and
-   * compensation are skipped. Returns false if the call already has another outcome.
+   * compensation are skipped.
    */
-  #storeRefusal(own: BarrierRow): boolean {
+  #storeRefusal(own: BarrierRow): RefusalOutcome {
     const [refused, ...undoing] = refusalRows(own);
     this.#begin();
     try {
-      if (!this.#insert(refused)) return this.#readReason(own) === REFUSED;
+      if (!this.#insert(refused)) return { found: this.#readReason(own) };
       for (const row of undoing) this.#insert(row);
       this.#database.exec('COMMIT');
-      return true;
+      return 'stored';
     } finally {
       rollBack(this.#database);
     }

@@ -45,7 +45,8 @@ export class CallTracker {
   readonly #open = new Map<Call, Promise<void>>();
   readonly #failed: FailedCall[] = [];
   #fatal: Error | undefined;
-  readonly #checks: (() => unknown)[] = [];
+  readonly #checks: ((failure?: Error) => unknown)[] = [];
+  readonly #unlessFailure: (() => unknown)[] = [];
 
   /**
    * Starts a call that the enclosing function must await. With `mustSucceed`, catching its failure
@@ -87,8 +88,13 @@ export class CallTracker {
    * Registers a check that runs if the function returns, or throws a business failure
    * (`FailureError`). An error from the check replaces that outcome.
    */
-  checkAtEnd(check: () => unknown): void {
+  checkAtEnd(check: (failure?: Error) => unknown): void {
     this.#checks.push(check);
+  }
+
+  /** Registers a task for every end but a business failure. Its error replaces only a success. */
+  unlessFailure(task: () => unknown): void {
+    this.#unlessFailure.push(task);
   }
 
   /** Runs the function and waits for its calls. Throws if it left one pending or unobserved. */
@@ -101,7 +107,9 @@ export class CallTracker {
       // After the first failure of a Promise.all, the other calls must settle before a rollback.
       await this.#end();
       if (this.#fatal !== undefined) throw this.#fatal;
-      if (failureIn(error) !== undefined) for (const check of this.#checks) await check();
+      const failure = failureIn(error);
+      if (failure === undefined) await this.#runTasks().catch(() => undefined);
+      else for (const check of this.#checks) await check(failure);
       throw error;
     }
     const [open] = this.#open.keys();
@@ -119,6 +127,7 @@ export class CallTracker {
       const message = `the function returned although ${what} had failed: ${messageOf(error)}`;
       throw new UsageError(`an \`await\` is missing: ${message}`, error);
     }
+    if (this.#unlessFailure.length > 0) await this.#runTasks();
     for (const check of this.#checks) await check();
     const caught = this.#failed.find(({ mustSucceed }) => mustSucceed);
     if (caught === undefined) return value;
@@ -126,6 +135,10 @@ export class CallTracker {
       `the function must not return after ${caught.what} has failed: ${messageOf(caught.error)}`,
       caught.error,
     );
+  }
+
+  async #runTasks(): Promise<void> {
+    for (const task of this.#unlessFailure) await task();
   }
 
   async #end(): Promise<void> {
