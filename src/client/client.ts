@@ -1,6 +1,8 @@
 // The client: its configuration, and the entry point of every pattern.
 
 import type { TargetCredentials } from '../shared/credentials/entry.ts';
+import type { Barrier } from './barrier/barrier.ts';
+import { type PruneOptions, type PruneResult, pruneBarrier } from './barrier/prune.ts';
 import type { Branch } from './branches/branch.ts';
 import { BranchCaller, NO_GRPC } from './branches/branch-caller.ts';
 import type { Context, StartOptions, TransactionSpec } from './context.ts';
@@ -227,6 +229,19 @@ export class DtmClient {
     options: CallOptions = {},
   ): Promise<TransactionStatus | undefined> {
     return (await this.query(gid, options))?.status;
+  }
+
+  /** Deletes the old rows of a SQL barrier that the cluster no longer needs. HTTP only. */
+  async pruneBarrier(barrier: Barrier<unknown>, options: PruneOptions): Promise<PruneResult> {
+    const { coordinator } = this.#context;
+    if (!(coordinator instanceof HttpCoordinator))
+      throw new UsageError('gRPC has no query method: use an HTTP client');
+    const { signal } = options;
+    return await pruneBarrier(
+      barrier,
+      (route) => coordinator.send(route, undefined, { signal }),
+      options,
+    );
   }
 
   subscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {

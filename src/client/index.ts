@@ -19,6 +19,7 @@ export { kyselyBarrier } from './barrier/orm/kysely.ts';
 export { prismaBarrier } from './barrier/orm/prisma.ts';
 export { typeormBarrier } from './barrier/orm/typeorm.ts';
 export { postgresBarrier } from './barrier/postgres.ts';
+export type { PruneOptions, PruneResult } from './barrier/prune.ts';
 export { RedisBarrier, redisBarrier } from './barrier/redis.ts';
 export type { BarrierResult } from './barrier/rules.ts';
 export { SqliteBarrier, sqliteBarrier } from './barrier/sqlite.ts';

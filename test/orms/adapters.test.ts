@@ -12,6 +12,7 @@ import {
   UsageError,
 } from '../../src/client/index.ts';
 import { type SqlServer, startMariaDb, startMySql, startPostgreSql } from '../databases/index.ts';
+import { fakeCluster } from '../databases/lib/fake-cluster.ts';
 import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
 import { openDrizzle } from './lib/drizzle.ts';
 import { openKnex } from './lib/knex.ts';
@@ -320,6 +321,15 @@ describe.each(SERVERS)('on %s', (database, start) => {
       released.open();
       await call;
       expect(await balances()).toEqual(DEBITED);
+    });
+
+    it('prunes old rows', async () => {
+      await run(take);
+      await ledger.query("UPDATE dtm_barrier.barrier SET create_time = '2001-01-01'");
+      const cluster = await fakeCluster();
+      const { deletedRows } = await cluster.client.pruneBarrier(barrier, { clusterId: 'c' });
+      expect(deletedRows).toBeGreaterThan(0);
+      expect(await ledger.query('SELECT gid FROM dtm_barrier.barrier')).toEqual([]);
     });
 
     it('cannot be made of a transaction', async () => {

@@ -18,7 +18,7 @@ import {
 } from './literals.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
 import { type BarrierRow, endedEarlyError, SAVEPOINT } from './rules.ts';
-import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
+import { type PlainStatements, SqlBarrier, type SqlSession } from './sql-barrier.ts';
 import { type BarrierStatements, checkTable, DEFAULT_TABLE } from './table.ts';
 
 /** The subset of mysql2's PoolConnection that is used. */
@@ -123,6 +123,15 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
   async #update(statement: string): Promise<boolean> {
     const [header] = await this.connection.query(statement);
     return numberOf(header, 'affectedRows') === 1;
+  }
+
+  plainStatements(): PlainStatements {
+    return {
+      dialect: 'mysql',
+      name: this.#table,
+      select: (sql) => lastColumn(this.connection, sql),
+      execute: async (sql) => numberOf((await this.connection.query(sql))[0], 'affectedRows') ?? 0,
+    };
   }
 
   async insert(row: BarrierRow): Promise<boolean> {

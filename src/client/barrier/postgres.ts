@@ -5,9 +5,10 @@ import { isError } from '../core/realms.ts';
 import type { Barrier } from './barrier.ts';
 import { guardPostgres } from './guard/drivers.ts';
 import { Guard } from './guard/guard.ts';
+import { lastValue } from './literals.ts';
 import { type StoredRow, withMissingColumnHint } from './results.ts';
 import { type BarrierRow, endedEarlyError } from './rules.ts';
-import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
+import { type PlainStatements, SqlBarrier, type SqlSession } from './sql-barrier.ts';
 import { barrierStatements, checkTable, DEFAULT_TABLE, insertValues, keyValues } from './table.ts';
 
 interface ErrorSource {
@@ -77,6 +78,15 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
   runGuarded<T>(handler: (connection: Connection) => Promise<T>): Promise<T> {
     const guard = new Guard('postgres', this.connection);
     return guard.run(() => handler(guardPostgres(this.connection, guard)));
+  }
+
+  plainStatements(): PlainStatements {
+    return {
+      dialect: 'postgres',
+      name: this.#table,
+      select: async (sql) => (await this.connection.query(sql)).rows.map(lastValue),
+      execute: async (sql) => (await this.connection.query(sql)).rowCount ?? 0,
+    };
   }
 
   async insert(row: BarrierRow): Promise<boolean> {

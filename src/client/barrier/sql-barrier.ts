@@ -5,6 +5,7 @@
 import type { Branch } from '../branches/branch.ts';
 import { CommitUnknownError } from '../core/errors.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
+import type { Dialect } from './guard/statements.ts';
 import {
   abortsMessage,
   type BarrierRow,
@@ -18,8 +19,19 @@ import {
 } from './rules.ts';
 import { checkAgainstHints, checkFoundRow } from './sequence.ts';
 
+/** Statements on the barrier's table that have no parameters. */
+export interface PlainStatements {
+  readonly dialect: Dialect;
+  readonly name: string;
+  /** Returns the last column of each row. */
+  select(sql: string): Promise<readonly string[]>;
+  /** Returns the number of affected rows. */
+  execute(sql: string): Promise<number>;
+}
+
 /** The barrier's statements within one transaction. */
 export interface SqlRows<Connection> extends ResultRows<Connection> {
+  plainStatements(): PlainStatements;
   /** Whether the row was inserted. Blocks while an open transaction holds the same row. */
   insert(row: BarrierRow): Promise<boolean>;
   /** The stored row's `reason` column: the op that inserted it, or a marker of a refusal. */
@@ -48,6 +60,11 @@ export interface SqlSession<Connection> extends SqlRows<Connection> {
 export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<Connection> {
   /** Commits `work`, or rolls back and rethrows its error. */
   protected abstract inTransaction<T>(work: (rows: SqlRows<Connection>) => Promise<T>): Promise<T>;
+
+  /** Runs `work` in a transaction of its own. */
+  withTable<T>(work: (table: PlainStatements) => Promise<T>): Promise<T> {
+    return this.inTransaction((rows) => work(rows.plainStatements()));
+  }
 
   protected async transact<T>(
     branch: Branch,

@@ -17,7 +17,7 @@ import { READ_ONLY_ERRNOS } from '../mysql.ts';
 import { IN_FAILED_TRANSACTION, OPEN_FLAG_SETTING, READ_ONLY_TRANSACTION } from '../postgres.ts';
 import { type StoredRow, withMissingColumnHint } from '../results.ts';
 import { type BarrierRow, endedEarlyError } from '../rules.ts';
-import type { SqlRows } from '../sql-barrier.ts';
+import type { PlainStatements, SqlRows } from '../sql-barrier.ts';
 import type { OrmTransaction } from './adapter.ts';
 import type { Gate } from './gate.ts';
 
@@ -58,6 +58,15 @@ export class OrmRows<Handle> implements SqlRows<Handle> {
     // After an error, PostgreSQL itself rejects further statements.
     const isStillOpen = this.#dialect === 'mysql' ? () => this.isStillOpen() : undefined;
     return this.#gate.run(() => handler(this.connection), isStillOpen);
+  }
+
+  plainStatements(): PlainStatements {
+    return {
+      dialect: this.#dialect,
+      name: this.#table,
+      select: async (sql) => (await this.#transaction.query(sql)).map(lastValue),
+      execute: (sql) => this.#transaction.execute(sql),
+    };
   }
 
   async insert(row: BarrierRow): Promise<boolean> {
