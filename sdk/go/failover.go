@@ -57,7 +57,7 @@ func (c *Client) send(ctx context.Context, method string, request core.Request, 
 	for tried := 1; ctx.Err() == nil; tried++ {
 		at, asked := int(c.current.Load()), time.Now()
 		timeout := min(c.options.AttemptTimeout, cmp.Or(request.AttemptTimeout, c.options.AttemptTimeout), time.Until(giveUp))
-		err := c.attempt(ctx, timeout, method, c.endpoints[at]+"/"+route, body, reply)
+		err := c.attempt(ctx, timeout, method, addressOf(c.endpoints[at], route), body, reply)
 		if err == nil {
 			return nil
 		}
@@ -91,6 +91,13 @@ func (c *Client) send(ctx context.Context, method string, request core.Request, 
 	}
 	// Not the context's cause, which may be a business failure.
 	return &Error{Message: ctx.Err().Error() + c.describe(misses), kind: ctx.Err(), unknown: unknown}
+}
+
+func addressOf(endpoint, route string) string {
+	if strings.HasPrefix(route, "/") {
+		return strings.TrimSuffix(endpoint, "/api/dtmsvr") + route
+	}
+	return endpoint + "/" + route
 }
 
 // attempt returns an error of the kind ErrUnavailable if another endpoint may succeed.

@@ -79,6 +79,7 @@ func within(scope *core.Scope, fn func() error) (err error) {
 		if misuse := scope.End(); err == nil && misuse != nil {
 			err = usagef("%v", misuse)
 		}
+		err = scope.Settle(err, IsFailure(err))
 	}()
 	return fn()
 }

@@ -144,6 +144,8 @@ export function setupsIn(cache: string): readonly Setup[] {
     ormPackages(cache),
     goModules(
       'go-drivers',
+      'sdk/go/barrier/gormbarrier',
+      'sdk/go/grpcbranch',
       'sdk/go/internal/conformance',
       'sdk/go/internal/integration',
       'sdk/go/vet',

@@ -1,5 +1,5 @@
 // Package barrier makes the effect of a branch happen once, however often and in whatever order its calls
-// arrive. It works on PostgreSQL and MySQL, with database/sql or pgx, and shares its table with the
+// arrive. It works on PostgreSQL and MySQL, with database/sql, pgx, sqlx or GORM, and shares its table with the
 // TypeScript client and with dtm's.
 //
 // Each call inserts a row in the same transaction as the effect, and a compensation also inserts the row of
@@ -103,17 +103,24 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	committed = err == nil
 	// A message's local transaction is never redelivered.
 	if own.op != opMsg {
-		scope.SetFailed(key, b.failure(own, err))
+		scope.SetFailed(key, b.failure(ctx, own, err))
 	}
 	return err
 }
 
-func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) error) error {
+func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) error) (err error) {
 	tx, s, err := b.begin(ctx)
 	if err != nil {
 		return databaseError(err)
 	}
-	defer s.rollback(ctx)
+	var id int64
+	isPartial := false
+	defer func() {
+		s.end(ctx, err)
+		if isPartial && id > 0 {
+			err = errors.Join(err, b.markIncomplete(ctx, id))
+		}
+	}()
 	entered := entry{session: s, own: own}
 	if entered.skips, err = b.enter(ctx, s, own); err != nil {
 		return err
@@ -121,8 +128,15 @@ func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) err
 	if err := s.run(ctx, b.table.mark()); err != nil {
 		return databaseError(err)
 	}
+	if !entered.skips && s.confine != nil {
+		id = s.insertedID()
+		if err := s.confine(ctx); err != nil {
+			return databaseError(err)
+		}
+	}
 	err = work(tx, entered)
-	if err != nil && !assent.IsFailure(err) {
+	isError := err != nil && !assent.IsFailure(err)
+	if isError && id == 0 {
 		return err
 	}
 	// Fn may have ended the transaction, or swallowed a deadlock that did. The rows and the effect may then
@@ -130,13 +144,25 @@ func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) err
 	switch probe := b.table.checkMark(ctx, s); {
 	case err != nil && (probe == nil || probe == errAborted):
 		return err
+	case isError:
+		isPartial = true
+		return err
 	case probe != nil:
+		// If a procedure has committed the row, no repeat would run the later statements.
+		isPartial = err != nil || id > 0 && b.table.hasID(ctx, s, own, id) && s.commit(ctx) != nil
 		return fmt.Errorf("%w: barrier: %v", assent.ErrOutcomeUnknown, errors.Join(probe, err))
 	}
 	if err := s.commit(ctx); err != nil {
 		return fmt.Errorf("%w: the commit failed: %w", assent.ErrOutcomeUnknown, databaseError(err))
 	}
 	return nil
+}
+
+// markIncomplete makes repeats fail if the row of a failed call was committed, with a part of its effect.
+func (b *Barrier[Tx]) markIncomplete(ctx context.Context, id int64) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
+	defer cancel()
+	return b.alone(ctx, func(s session) error { return b.table.markIncomplete(ctx, s, id) })
 }
 
 // enter inserts the rows, starting with that of the op which the call undoes.
@@ -213,12 +239,12 @@ func (b *Barrier[Tx]) CreateTable(ctx context.Context) error {
 }
 
 // alone runs a transaction that has no business effect.
-func (b *Barrier[Tx]) alone(ctx context.Context, work func(session) error) error {
+func (b *Barrier[Tx]) alone(ctx context.Context, work func(session) error) (err error) {
 	_, s, err := b.begin(ctx)
 	if err != nil {
 		return databaseError(err)
 	}
-	defer s.rollback(ctx)
+	defer func() { s.end(ctx, err) }()
 	if err := work(s); err != nil {
 		return err
 	}

@@ -3,7 +3,9 @@ package barrier
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"reflect"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -52,8 +54,13 @@ type session struct {
 	// text returns the only column of the first row.
 	text   func(ctx context.Context, query string, args ...any) (string, error)
 	commit func(ctx context.Context) error
-	// rollback does nothing after a commit.
-	rollback func(ctx context.Context)
+	// end rolls back unless the transaction has committed, and releases the connection. Cause is the error
+	// that has ended the transaction, or nil.
+	end func(ctx context.Context, cause error)
+	// confine keeps statements from taking effect if the server ends the transaction. It may be nil.
+	confine func(ctx context.Context) error
+	// insertedID returns the id of the last row that exec has inserted on MySQL, or 0. It may be nil.
+	insertedID func() int64
 }
 
 func (s session) run(ctx context.Context, statements ...string) error {
@@ -63,37 +70,6 @@ func (s session) run(ctx context.Context, statements ...string) error {
 		}
 	}
 	return nil
-}
-
-// Postgres returns a barrier on PostgreSQL, with any driver of database/sql.
-func Postgres(db *sql.DB, options ...Option) *Barrier[*sql.Tx] {
-	return newBarrier(db, false, options, beginSQL(db))
-}
-
-// MySQL returns a barrier on MySQL or MariaDB, with any driver of database/sql.
-func MySQL(db *sql.DB, options ...Option) *Barrier[*sql.Tx] {
-	return newBarrier(db, true, options, beginSQL(db))
-}
-
-func beginSQL(db *sql.DB) func(context.Context, sql.IsolationLevel) (*sql.Tx, session, error) {
-	return func(ctx context.Context, level sql.IsolationLevel) (*sql.Tx, session, error) {
-		tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: level})
-		return tx, session{
-			exec: func(ctx context.Context, query string, args ...any) (int64, error) {
-				result, err := tx.ExecContext(ctx, query, args...)
-				if err != nil {
-					return 0, err
-				}
-				return result.RowsAffected()
-			},
-			text: func(ctx context.Context, query string, args ...any) (value string, err error) {
-				err = tx.QueryRowContext(ctx, query, args...).Scan(&value)
-				return value, err
-			},
-			commit:   func(context.Context) error { return tx.Commit() },
-			rollback: func(context.Context) { _ = tx.Rollback() },
-		}, err
-	}
 }
 
 // PGXPool is what [PGX] uses of a *pgxpool.Pool.
@@ -130,17 +106,44 @@ func PGX[Tx PGXTx[Tag, Row], Tag interface{ RowsAffected() int64 }, Row interfac
 				return value, err
 			},
 			commit: func(ctx context.Context) error { return tx.Commit(ctx) },
-			rollback: func(ctx context.Context) {
+			end: func(ctx context.Context, cause error) {
 				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 				defer cancel()
+				if isReadOnly(cause) {
+					closePGX(ctx, tx)
+				}
 				_ = tx.Rollback(ctx)
 			},
 		}
 		if err == nil && level != sql.LevelDefault {
 			if err = s.run(ctx, "SET TRANSACTION ISOLATION LEVEL "+strings.ToUpper(level.String())); err != nil {
-				s.rollback(ctx)
+				s.end(ctx, err)
 			}
 		}
 		return tx, s, err
 	})
+}
+
+// closePGX makes the pool drop the connection of a pgx.Tx. Its type cannot be named without the dependency.
+func closePGX(ctx context.Context, tx any) {
+	method := reflect.ValueOf(tx).MethodByName("Conn")
+	if !method.IsValid() || method.Type().NumIn() != 0 || method.Type().NumOut() != 1 {
+		return
+	}
+	if conn, ok := method.Call(nil)[0].Interface().(interface{ Close(context.Context) error }); ok {
+		_ = conn.Close(ctx) // It is closed even after an error.
+	}
+}
+
+// The errors of go-sql-driver/mysql have no methods for their number.
+var readOnlyOnMySQL = regexp.MustCompile(`\bError (1290|1792|1836)\b`)
+
+// isReadOnly reports whether the connection may lead to a primary that was demoted.
+func isReadOnly(err error) bool {
+	return err != nil && (hasSQLState(err, "25006") || readOnlyOnMySQL.MatchString(err.Error()))
+}
+
+func hasSQLState(err error, state string) bool {
+	var coded interface{ SQLState() string }
+	return errors.As(err, &coded) && coded.SQLState() == state
 }

@@ -15,6 +15,8 @@ const (
 	reasonActionRefused = "action-refused"
 )
 
+var errRefusedBefore = errors.New("was refused in an earlier request")
+
 // settleFailed keeps the other failed calls of this request from taking effect in a redelivery, which would
 // do both a call and its fallback. A retry needs none of this: it has the same row.
 func settleFailed(ctx context.Context, scope *core.Scope, own core.BarrierKey) error {
@@ -46,12 +48,17 @@ func (b *Barrier[Tx]) settlePivot(ctx context.Context, own row, err error) error
 	return err
 }
 
-func (b *Barrier[Tx]) failure(own row, err error) *core.FailedBarrier {
+func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error) *core.FailedBarrier {
 	switch {
 	case err == nil:
 		return nil
 	case assent.IsFailure(err):
-		return &core.FailedBarrier{Err: err, StoreRefusal: func(ctx context.Context) error { return b.storeRefusal(ctx, own) }}
+		branch, _ := core.BranchFrom(ctx)
+		return &core.FailedBarrier{
+			Err:          err,
+			StoreRefusal: func(ctx context.Context) error { return b.storeRefusal(ctx, own) },
+			MustGoOn:     errors.Is(err, errRefusedBefore) && !core.IsPivot(branch),
+		}
 	}
 	return &core.FailedBarrier{Err: err}
 }
@@ -89,7 +96,7 @@ func (b *Barrier[Tx]) storeRefusal(ctx context.Context, own row) error {
 func (b *Barrier[Tx]) checkRefused(ctx context.Context, s session, own row) error {
 	reason, err := b.table.read(ctx, s, own, "reason")
 	if err == nil && reason == reasonRefused {
-		return assent.Fail("barrier call %s of the %s of branch %s of %s was refused in an earlier request", own.barrierID, own.op, own.branchID, own.gid)
+		return assent.Fail("barrier call %s of the %s of branch %s of %s %w", own.barrierID, own.op, own.branchID, own.gid, errRefusedBefore)
 	}
 	return err
 }

@@ -18,11 +18,16 @@ const (
 
 	opMsg      = "msg"
 	opRollback = "rollback"
+
+	// reasonIncomplete begins the reason of a row that was committed with only a part of its effect.
+	reasonIncomplete = "incomplete"
 )
 
 var (
 	validTable    = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*)?$`)
 	missingColumn = regexp.MustCompile(`(?i)column:? ['"]?result\b`)
+	// busy is what pgx, lib/pq and go-sql-driver/mysql say while a result is unread.
+	busy = regexp.MustCompile(`conn busy|bad connection|busy buffer|already a query|unexpected \w+ response|out of sync`)
 	// origins has the op that each op undoes.
 	origins = map[string]string{"cancel": "try", "compensate": "action", opRollback: "action"}
 
@@ -89,12 +94,32 @@ func (t table) insert(ctx context.Context, s session, r row) (bool, error) {
 		return count == 1, databaseError(err)
 	}
 	// dtm's own script makes a table that ignores case, where the step Pay would skip pay.
-	found, err := t.read(ctx, s, r, "HEX(CONVERT(CONCAT(gid, ' ', branch_id) USING utf8mb4))")
-	stored, _ := hex.DecodeString(found) // The server has encoded it.
-	if given := r.gid + " " + r.branchID; err == nil && string(stored) != given {
+	found, err := t.read(ctx, s, r, "HEX(CONVERT(CONCAT(reason, '/', gid, ' ', branch_id) USING utf8mb4))")
+	decoded, _ := hex.DecodeString(found) // The server has encoded it.
+	reason, stored, _ := strings.Cut(string(decoded), "/")
+	if given := r.gid + " " + r.branchID; err == nil && stored != given {
 		err = usagef("the collation of %[1]s takes %[2]q for %[3]q. Run: ALTER TABLE %[1]s CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin", t.name, given, stored)
 	}
+	if err == nil && strings.HasPrefix(reason, reasonIncomplete) {
+		err = usagef("a statement, such as a stored procedure, has committed a part of the %[1]s of branch %[2]s of %[3]s. Undo that part and delete its row in %[4]s, or complete it and set the row's reason to '%[1]s'",
+			r.op, r.branchID, r.gid, t.name)
+	}
 	return false, err
+}
+
+// hasID compares ids, because a duplicate request may have inserted the row after a rollback.
+func (t table) hasID(ctx context.Context, s session, r row, id int64) bool {
+	found, err := t.read(ctx, s, r, "id")
+	return err == nil && found == fmt.Sprint(id)
+}
+
+// markIncomplete reads first, because the row is usually gone, and the update needs a privilege.
+func (t table) markIncomplete(ctx context.Context, s session, id int64) error {
+	count, err := s.text(ctx, fmt.Sprintf("SELECT COUNT(*) FROM %s WHERE id = %d", t.name, id))
+	if err == nil && count != "0" {
+		err = s.run(ctx, fmt.Sprintf("UPDATE %s SET reason = '%s' WHERE id = %d", t.name, reasonIncomplete, id))
+	}
+	return databaseError(err)
 }
 
 // read fails if the row is missing.
@@ -149,12 +174,13 @@ func (t table) checkMark(ctx context.Context, s session) error {
 			return errEnded
 		}
 	}
-	var coded interface{ SQLState() string }
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &coded) && coded.SQLState() == "25P02":
+	case hasSQLState(err, "25P02"):
 		return errAborted
+	case busy.MatchString(err.Error()):
+		return fmt.Errorf("the function has left Rows open, or the connection is lost. Close all Rows before it returns: %v", err)
 	}
 	return fmt.Errorf("%w: %v", errEnded, err)
 }

@@ -31,7 +31,7 @@ type Conn interface {
 
 // A Request goes to the cluster.
 type Request struct {
-	// Route is relative to /api/dtmsvr/, and may have a query.
+	// Route is relative to /api/dtmsvr/ unless it begins with a slash, and may have a query.
 	Route string
 	// RetryRoute replaces Route in every attempt after the first, unless it is empty.
 	RetryRoute string

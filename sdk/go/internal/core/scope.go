@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"time"
 )
 
 // A Scope follows the barrier calls and tries that a user's function starts. Otherwise a goroutine that
@@ -38,6 +39,8 @@ type FailedBarrier struct {
 	Err error
 	// StoreRefusal keeps the call from ever taking effect. It is nil unless Err is a refusal.
 	StoreRefusal func(context.Context) error
+	// MustGoOn says that an earlier request got this refusal, and did not end with it.
+	MustGoOn bool
 }
 
 // Local is what a message's sender needs to know about its barrier calls.
@@ -149,6 +152,29 @@ func (s *Scope) End() error {
 		return fmt.Errorf("the function returned no error although a try had failed: %v", s.failedTry)
 	}
 	return nil
+}
+
+const settleTimeout = 10 * time.Second
+
+// Settle follows [Scope.End], and returns the error with which to respond. A function that has gone on after a
+// refusal may have paid in another way, so no repeat may make the refused call, or end with its refusal.
+func (s *Scope) Settle(err error, isFailure bool) error {
+	for key, call := range s.Failed() {
+		_, hasNext := s.barriers[key.Number+1]
+		switch {
+		case isFailure && call.MustGoOn && !hasNext && errors.Is(err, call.Err):
+			return fmt.Errorf("%v, which went on. Its repeat must too: test the error with assent.IsFailure", call.Err)
+		case !isFailure && call.StoreRefusal != nil:
+			// Also if the caller has given up, as its repeat is on the way.
+			ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
+			problem := call.StoreRefusal(ctx)
+			cancel()
+			if problem != nil {
+				return errors.Join(err, fmt.Errorf("the refusal of transaction %d was not stored: %v", key.Number, problem))
+			}
+		}
+	}
+	return err
 }
 
 // Local is final after [Scope.End].

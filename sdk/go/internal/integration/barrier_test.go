@@ -26,6 +26,10 @@ func TestBarrier(t *testing.T) {
 	t.Run("pq", func(t *testing.T) { testBarrier(t, sqlBank(t, "postgres", "postgresql")) })
 	t.Run("MariaDB", func(t *testing.T) { testBarrier(t, sqlBank(t, "mysql", "mariadb")) })
 	t.Run("MySQL", func(t *testing.T) { testBarrier(t, sqlBank(t, "mysql", "mysql")) })
+	for kind, driver := range drivers {
+		t.Run("sqlx-"+kind, func(t *testing.T) { testBarrier(t, sqlxBank(t, driver, kind)) })
+		t.Run("GORM-"+kind, func(t *testing.T) { testBarrier(t, gormBank(t, driver, kind)) })
+	}
 }
 
 type receipt struct {
@@ -34,6 +38,8 @@ type receipt struct {
 }
 
 func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
+	testGuard(t, b)
+	testPrune(t, b)
 	paid := receipt{7, "é 😀 '\\ %s"}
 	remember := func(t *testing.T, r receipt) (receipt, error) {
 		return barrier.Remember(delivery(t, "action"), b.Barrier, func(tx Tx) (receipt, error) { return r, b.book(t.Name(), 5)(tx) })

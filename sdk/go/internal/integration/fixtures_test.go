@@ -48,6 +48,8 @@ type bank[Tx any] struct {
 	db   *sql.DB
 	with func(...barrier.Option) *barrier.Barrier[Tx]
 	exec func(tx Tx, query string) error
+	// leaveRows runs a query, and does not close its result.
+	leaveRows func(tx Tx, query string) error
 }
 
 func openDB(t *testing.T, driver, kind string) *sql.DB {
@@ -71,6 +73,7 @@ func sqlBank(t *testing.T, driver, kind string) bank[*sql.Tx] {
 		open(db), kind, db,
 		func(options ...barrier.Option) *barrier.Barrier[*sql.Tx] { return open(db, options...) },
 		func(tx *sql.Tx, query string) error { _, err := tx.Exec(query); return err },
+		func(tx *sql.Tx, query string) error { _, err := tx.Query(query); return err },
 	}
 	is(t, b.CreateTable(t.Context()), nil)
 	return b
@@ -83,6 +86,7 @@ func pgxBank(t *testing.T) bank[pgx.Tx] {
 		barrier.PGX(pool), "postgresql", openDB(t, "pgx", "postgresql"),
 		func(options ...barrier.Option) *barrier.Barrier[pgx.Tx] { return barrier.PGX(pool, options...) },
 		func(tx pgx.Tx, query string) error { _, err := tx.Exec(t.Context(), query); return err },
+		func(tx pgx.Tx, query string) error { _, err := tx.Query(t.Context(), query); return err },
 	}
 	is(t, b.CreateTable(t.Context()), nil)
 	return b
