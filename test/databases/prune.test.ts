@@ -66,7 +66,7 @@ describe.each([
   const left = async (): Promise<unknown[]> =>
     (await ledger.query(`SELECT gid FROM ${TABLE} ORDER BY id`)).map(({ gid }) => gid);
 
-  it('keeps open transactions, their children, and all rows of a gid with a young one (BP2)', async () => {
+  it('keeps open transactions, their children, and all rows of a gid with a young one (BN2)', async () => {
     await recordOld('gone', "o'\\é&~x", 'gone~child', 'open', 'open~child~2.item', 'late');
     await record('late', 'compensate');
     await record('young');
@@ -86,7 +86,7 @@ describe.each([
     expect([first.deletedRows, rest.deletedRows, rest.next]).toEqual([210, 240, undefined]);
   });
 
-  it('rejects a service token, another cluster and bad options (BP1)', async () => {
+  it('rejects a service token, another cluster and bad options (BN1)', async () => {
     await recordOld('open', 'gone');
     await expect(service.pruneBarrier(ledger.barrier, { clusterId })).rejects.toThrow(
       'the role viewer',
@@ -122,7 +122,7 @@ describe.each([
         }),
       /quorum/,
     ],
-  ])('deletes nothing if the cluster %s meanwhile (BP1)', async (_, change, error) => {
+  ])('deletes nothing if the cluster %s meanwhile (BN1)', async (_, change, error) => {
     await recordOld('g');
     const fake = await fakeCluster();
     fake.query = () => {
@@ -135,7 +135,7 @@ describe.each([
     expect(await left()).toEqual(['g']);
   });
 
-  it('deletes nothing if a query gets no response (BP1)', async () => {
+  it('deletes nothing if a query gets no response (BN1)', async () => {
     await recordOld('g');
     const [fake, stop] = [await fakeCluster(), new AbortController()];
     let attempts = 0;

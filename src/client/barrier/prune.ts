@@ -1,9 +1,9 @@
 // Deletes the barrier rows of transactions that the cluster no longer needs.
 //
 // Invariants
-//   BP1. A gid counts as unknown only if the expected cluster, with a quorum and outside a
+//   BN1. A gid counts as unknown only if the expected cluster, with a quorum and outside a
 //        quarantine, has told a caller who may see every gid.
-//   BP2. The rows of a gid go together, or a reused gid could run an action and skip its compensation.
+//   BN2. The rows of a gid go together, or a reused gid could run an action and skip its compensation.
 
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
@@ -71,7 +71,7 @@ export async function pruneBarrier(
   return { deletedRows, keptGids, next };
 }
 
-/** BP1. */
+/** BN1. */
 async function checkCluster(get: Get, clusterId: string): Promise<void> {
   const { gidPrefix, permissions } = await get('../../v1/whoami');
   if (gidPrefix !== null || !Array.isArray(permissions) || !permissions.includes('txn:read')) {

@@ -9,6 +9,9 @@ import { type BarrierRow, originOf } from './rules.ts';
 
 const RESULT_LENGTH_MAX = 1024 * 1024;
 
+/** The refusals of actions that their compensation has already blocked. */
+export const lateActionErrors = new WeakSet<object>();
+
 /** A row as the database has it. */
 export interface StoredRow {
   readonly reason?: unknown;
@@ -40,7 +43,9 @@ export function storedResult(row: BarrierRow, stored: StoredRow | null | undefin
   if (originOf(row.op) !== undefined) return undefined;
   const name = `the ${row.op} of branch ${row.branchId} of ${row.gid}`;
   if (typeof reason === 'string' && originOf(reason) !== undefined) {
-    throw new FailureError(`${name} came after its compensation, and was not run`);
+    const error = new FailureError(`${name} came after its compensation, and was not run`);
+    lateActionErrors.add(error);
+    throw error;
   }
   throw new UsageError(
     `${name} has taken effect without \`remember\`, so its result is not stored`,

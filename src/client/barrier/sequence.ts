@@ -17,6 +17,7 @@
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, messageOf, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
+import { lateActionErrors } from './results.ts';
 import {
   ACTION_REFUSED,
   type BarrierRow,
@@ -92,8 +93,9 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   }
 }
 
-/** Whether the cluster takes a refusal of this branch for final (BS2). */
-function isRefusalFinal({ hints, op, transactionType }: Branch): boolean {
+/** Whether the cluster takes this refusal for final, and no compensation has blocked the call (BS2). */
+function isStoredAtOnce({ hints, op, transactionType }: Branch, refusal: Error): boolean {
+  if (lateActionErrors.has(refusal)) return false;
   return hints.isPivot || op === 'try' || (op === 'action' && transactionType === 'workflow');
 }
 
@@ -102,7 +104,7 @@ function transactOrRefuse<T>(branch: Branch, call: BarrierCall<T>, rows: Barrier
   const failed = (error: unknown): Promise<never> => {
     if (!(error instanceof FailureError)) throw error;
     watchFallback(branch, call, rows.own, error);
-    if (storedRefusals.has(error) || !isRefusalFinal(branch)) throw error;
+    if (storedRefusals.has(error) || !isStoredAtOnce(branch, error)) throw error;
     const storing = storeRefusals(branch, { unstored: [() => call.storeRefusal(rows.own)] });
     if (storing === undefined) throw error;
     return storing.then(() => Promise.reject(error));
@@ -215,7 +217,8 @@ function recordFailure(branch: Branch, error: unknown, store: Failures['unstored
   const failures = failuresByBranch.get(branch) ?? { unstored: [] };
   failuresByBranch.set(branch, failures);
   if (!(error instanceof FailureError)) failures.error ??= { cause: error };
-  else if (!storedRefusals.has(error) && !isRefusalFinal(branch)) failures.unstored.push(store);
+  else if (!storedRefusals.has(error) && !isStoredAtOnce(branch, error))
+    failures.unstored.push(store);
 }
 
 /** Undefined if nothing is left to wait for. */

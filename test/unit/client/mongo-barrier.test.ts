@@ -46,7 +46,7 @@ describe('the barrier on MongoDB', () => {
   });
 
   it('takes the row back when the business fails', async () => {
-    const failing = barrier.call(branch('try'), async (session) => {
+    const failing = barrier.call(branch('action'), async (session) => {
       await add(-30)(session);
       throw new FailureError('poor');
     });
