@@ -284,6 +284,16 @@ export default defineConfig({
         },
       },
       {
+        // Needs a build, PostgreSQL, Go, and test/orms/install.sh and link.sh.
+        test: {
+          name: 'marketplace',
+          include: ['test/marketplace/*.test.ts'],
+          ...STEADY,
+          fileParallelism: false,
+          testTimeout: 10 * HANGS_AFTER_MS,
+        },
+      },
+      {
         test: {
           name: 'migration',
           include: ['test/migration/**/*.test.ts'],

@@ -255,6 +255,14 @@ export const SUITES: readonly Suite[] = [
     files: ['test/providers/'],
     needs: ['payment-servers'],
   },
+  {
+    name: 'marketplace',
+    lane: 'system',
+    seconds: 240,
+    vitest: projects('marketplace'),
+    files: ['test/marketplace/'],
+    needs: ['build', 'debian', 'orm-packages'],
+  },
   integration('manual', 240, 'operations-pages incident cluster-scripts', {
     load: 'waiting',
     node: 24,

@@ -1,0 +1,61 @@
+import * as assent from 'assent/client';
+import fastify from 'fastify';
+import { ZodError, type ZodType } from 'zod';
+import { Amount, Batch, Order, PORT, SELF, STRIPE } from './model.ts';
+import { db, wallet } from './wallet.ts';
+import { batch, checkout, payout } from './workflows.ts';
+
+const Authorization = { prefix: 'Bearer', env: 'STRIPE_KEY' };
+const client = new assent.AssentClient({
+  endpoints: (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split(','),
+  signingKeys: { file: 'shop-keys.json' },
+  targets: [{ target: STRIPE, headers: { Authorization } }],
+});
+const workflows = [checkout, payout, batch];
+const worker = client.worker({ callback: `${SELF}/internal/callback`, workflows });
+const keys = { file: 'service-keys.json' };
+const workerKeys = { shop: { file: 'shop-public.json' } };
+const signature = { keys, workerKeys, audience: SELF, callers: 'any' } as const;
+const router = assent.createRouter({ ...wallet, '/callback': worker }, { signature });
+const app = fastify({ logger: { level: 'error' } });
+app.register(router.fastify, { prefix: '/internal' });
+
+function serve<Input>(workflow: assent.Workflow<Input>, schema: ZodType<Input>) {
+  const path = `/${workflow.name}/:id(^[\\w-]{1,64}$)`;
+  const gidOf = ({ id }: { id: string }) => `${workflow.name}-${id}`;
+  type Route = { Params: { id: string } };
+  app.put<Route>(path, async ({ params, body }, reply) => {
+    const { gid } = await worker.start(workflow, schema.parse(body), { gid: gidOf(params) });
+    return reply.code(202).send({ gid });
+  });
+  app.get<Route>(path, async ({ params }) => {
+    const handle = worker.handle(workflow, gidOf(params));
+    const { status, effects } = await handle.status();
+    return { status, effects, result: status === 'succeed' ? await handle.result() : undefined };
+  });
+  app.delete<Route>(path, ({ params }) => worker.handle(workflow, gidOf(params)).cancel());
+}
+serve(checkout, Order);
+serve(payout, Amount);
+serve(batch, Batch);
+
+app.setErrorHandler((error, _request, reply) => {
+  if (error instanceof ZodError) reply.code(400);
+  else if (error instanceof assent.WorkflowNotFoundError) reply.code(404);
+  else if (error instanceof assent.AlreadyEndedError) reply.code(410);
+  else if (error instanceof assent.GidTakenError) reply.code(409);
+  else if (error instanceof assent.RefusedError) reply.code(409);
+  else if (error instanceof assent.DtmError) reply.code(503); // Money may have moved.
+  return reply.send(error);
+});
+
+await app.listen({ host: '127.0.0.1', port: PORT });
+process.once('SIGTERM', () => {
+  // The worker closes first, because its running steps need the server.
+  void worker.close().then(async () => {
+    await app.close();
+    await db.$client.end();
+  });
+});
+await worker.verify();
+console.log(`ready at ${SELF}`);
