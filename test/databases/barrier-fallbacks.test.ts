@@ -153,7 +153,21 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
   it("BS2: refuses every attempt after a pivot's refusal", async () => {
     const refuse = (branch: Branch) => bank.fail(branch, REFUSAL);
     for (const handler of [refuse, payOnce, payOnce, pay(false)])
-      expect((await serve(PIVOT, handler)).status).toBe(409);
+      expect(await serve(PIVOT, handler)).toMatchObject({
+        status: 409,
+        headers: { 'assent-barrier': expect.stringMatching(/^01/) as unknown },
+      });
+    expect(await moved()).toBe(0);
+  });
+
+  it("BS2: a pivot's refusal between two calls blocks the second for a delayed attempt", async () => {
+    const handler = (isRefused: boolean) => async (branch: Branch) => {
+      await bank.call(branch, 0);
+      if (isRefused) throw REFUSAL;
+      await payOnce(branch);
+    };
+    for (const isRefused of [true, false])
+      expect((await serve(PIVOT, handler(isRefused))).status).toBe(409);
     expect(await moved()).toBe(0);
   });
 

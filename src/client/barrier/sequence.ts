@@ -15,7 +15,7 @@
 //   BS4. So does a compensation that would undo something under a reused gid.
 
 import type { Branch } from '../branches/branch.ts';
-import { FailureError, messageOf, UsageError } from '../core/errors.ts';
+import { FailureError, messageOf, refusalIn, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
 import { lateActionErrors } from './results.ts';
 import {
@@ -70,6 +70,8 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   const rows = barrierRows(branch);
   const record = (error: unknown): void => {
     recordFailure(branch, error, () => call.storeRefusal(rows.own));
+    // The cluster trusts a pivot's refusal only if the receipt shows that it is stored (BS2).
+    if (branch.hints.isPivot && isRefusal(error)) branch.recorded.push(rows.own.barrierId);
   };
   try {
     const storing = failures && storeRefusals(branch, failures);
@@ -79,6 +81,7 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
     const committed = (): void => {
       const { origin, own } = rows;
       branch.recorded.push(own.barrierId);
+      if (branch.hints.isPivot) watchPivot(branch, call, own);
       if (origin === undefined || refusedActions.get(branch)?.has(own.barrierId) !== true) return;
       // Without a further barrier call, the work of the action's next call would never be undone.
       const problem = `the action went on to another barrier call after its call ${own.barrierId} was refused. The ${own.op} must make one barrier call for each, in the same order`;
@@ -93,6 +96,19 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
   }
 }
 
+function isRefusal(error: unknown): error is FailureError {
+  return error instanceof FailureError && refusalIn(error) !== undefined;
+}
+
+/** A refusal after this call is outside the barrier, so it must block a delayed attempt's next call. */
+function watchPivot(branch: Branch, call: BarrierCall<unknown>, own: BarrierRow): void {
+  const next = Number(own.barrierId) + 1;
+  branch.calls.checkAtEnd(async (failure) => {
+    if (failure === undefined || branch.barrierCount >= next) return;
+    checkStored(await call.storeRefusal({ ...own, barrierId: String(next).padStart(2, '0') }));
+  });
+}
+
 /** Whether the cluster takes this refusal for final, and no compensation has blocked the call (BS2). */
 function isStoredAtOnce({ hints, op, transactionType }: Branch, refusal: Error): boolean {
   if (lateActionErrors.has(refusal)) return false;
@@ -102,7 +118,7 @@ function isStoredAtOnce({ hints, op, transactionType }: Branch, refusal: Error):
 /** Stores a final refusal before it is thrown (BS2). */
 function transactOrRefuse<T>(branch: Branch, call: BarrierCall<T>, rows: BarrierRows): T {
   const failed = (error: unknown): Promise<never> => {
-    if (!(error instanceof FailureError)) throw error;
+    if (!isRefusal(error)) throw error;
     watchFallback(branch, call, rows.own, error);
     if (storedRefusals.has(error) || !isStoredAtOnce(branch, error)) throw error;
     const storing = storeRefusals(branch, { unstored: [() => call.storeRefusal(rows.own)] });
@@ -216,7 +232,7 @@ function requireNextCall(
 function recordFailure(branch: Branch, error: unknown, store: Failures['unstored'][number]): void {
   const failures = failuresByBranch.get(branch) ?? { unstored: [] };
   failuresByBranch.set(branch, failures);
-  if (!(error instanceof FailureError)) failures.error ??= { cause: error };
+  if (!isRefusal(error)) failures.error ??= { cause: error };
   else if (!storedRefusals.has(error) && !isStoredAtOnce(branch, error))
     failures.unstored.push(store);
 }

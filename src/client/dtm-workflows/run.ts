@@ -18,10 +18,10 @@ import { CallTracker } from '../core/calls.ts';
 import type { Clock } from '../core/clock.ts';
 import {
   FailureError,
-  failureIn,
   InvalidRequestError,
   messageOf,
   NondeterminismError,
+  refusalIn,
   ServiceFailure,
   UsageError,
 } from '../core/errors.ts';
@@ -201,7 +201,7 @@ export class WorkflowRun {
       const run = () => unscoped(() => branch.calls.within(() => execute(branch)));
       result = { kind: 'succeed', data: await this.context.clock.working(run) };
     } catch (thrown) {
-      const error = failureIn(thrown);
+      const error = refusalIn(thrown);
       if (error === undefined) throw thrown;
       if (op !== 'action') throw new UsageError(`the ${op} of branch ${branchId} failed`, error);
       result = { kind: 'failed', error };

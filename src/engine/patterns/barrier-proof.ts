@@ -9,6 +9,7 @@
 
 import {
   type BranchProgress,
+  EMPTY_RECEIPT,
   keyStateOf,
   mayHaveTakenEffect,
   type Transaction,
@@ -30,7 +31,7 @@ export function isUnprovenRefusal(
 ): boolean {
   const { key, attemptCount, unknownCount } = progress;
   if (key?.call.deduplication !== 'barrier' || key.call.isPivot !== true) return false;
-  if (receipt !== undefined) return false;
+  if ((receipt ?? EMPTY_RECEIPT) !== EMPTY_RECEIPT) return false;
   if (!isOnlySender || key.originMs !== undefined) return true;
   if (keyStateOf(key).kind !== 'sent') return false;
   const unknown = attemptsOf(progress).filter(({ outcome }) => outcome === 'unknown');

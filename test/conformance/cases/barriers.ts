@@ -141,6 +141,7 @@ export const BARRIERS: Cases = {
     await (await s.start(app)).failure();
     expect(await send('call', 'action', { branch_id: 'pay', barrier_pivot: '1' })).toMatchObject({
       status: 409,
+      headers: { 'assent-barrier': '01' },
     });
     expect(await effects()).toEqual([]);
   },

@@ -36,13 +36,20 @@ func IsPivot(branch *Branch) bool { return branch.isPivot }
 // IsReused reports whether the record of the action may be that of an earlier workflow with this gid.
 func IsReused(branch *Branch) bool { return branch.isReused }
 
+// NoteStoredRefusal lists a call in the receipt. The cluster trusts a pivot's refusal only then.
+func (s *Scope) NoteStoredRefusal(number int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.refused = append(s.refused, number)
+}
+
 // Receipt is final after [Scope.End].
 func (s *Scope) Receipt() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var ids []string
 	for _, number := range slices.Sorted(maps.Keys(s.barriers)) {
-		if s.barriers[number] && len(ids) < receiptIDsMax {
+		if (s.barriers[number] || slices.Contains(s.refused, number)) && len(ids) < receiptIDsMax {
 			ids = append(ids, fmt.Sprintf("%02d", number))
 		}
 	}

@@ -22,6 +22,8 @@ type Scope struct {
 	tries     int
 	// barriers has the numbers that are running or have committed.
 	barriers map[int]bool
+	// refused has the numbers whose refusal is stored for a pivot.
+	refused []int
 	// failed has the barrier calls that did not commit, and that a redelivery could still make.
 	failed map[BarrierKey]FailedBarrier
 	local  Local

@@ -138,6 +138,8 @@ export class Replayer {
     if (this.journal.stalled.length === 0 || this.#stallListeners.size === 0) return;
     const listeners = [...this.#stallListeners];
     this.#stallListeners.clear();
+    // The next slice does not follow from the last signal.
+    this.unreadSignals.noteResult();
     for (const listener of listeners) this.#scope.run(listener);
   }
 

@@ -44,7 +44,7 @@ describe.each<[string, string, (at: Bank) => Promise<unknown>]>([
     expect(at.count('/undo-debit')).toBe(1);
   });
 
-  it.each<[number, string?]>([[409]])(
+  it.each<[number, string?]>([[409], [409, 'none']])(
     'a refusal %i %s after a timeout waits for an operator',
     async (...refusal) => {
       const at = await bank();
