@@ -166,6 +166,8 @@ export type FailureKind =
   | 'lost-response'
   /** The call does not arrive. */
   | 'lost-request'
+  /** The function of a barrier returns, but its database transaction is rolled back. */
+  | 'failed-commit'
   /** The step is refused without any effect, so that the transaction rolls back. A provider declines it. */
   | 'refusal'
   /**

@@ -32,6 +32,8 @@ function bankAt(cluster: TestCluster) {
 }
 
 const CHECK = {
+  // The bank is a variable, which no rollback undoes.
+  allow: ({ kind }: { kind: string }) => kind !== 'failed-commit',
   invariant: ({ bank }: { bank: { paid: number } }, { status }: { status: string | undefined }) =>
     bank.paid === (status === 'succeed' ? 1 : 0),
 };

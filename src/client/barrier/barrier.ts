@@ -2,6 +2,7 @@
 // for databases with asynchronous transactions.
 
 import type { Branch } from '../branches/branch.ts';
+import { announceCommit } from './commit-channel.ts';
 import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
 import {
   BARRIER_CALL,
@@ -59,11 +60,13 @@ export interface OpenCall<Connection> extends BarrierRows {
   readonly rows: ResultRows<Connection>;
 }
 
-function runHandler<Connection, T>(
+async function runHandler<Connection, T>(
   rows: ResultRows<Connection>,
   handler: (connection: Connection) => Promise<T>,
 ): Promise<T> {
-  return rows.runGuarded?.(handler) ?? handler(rows.connection);
+  const value = await (rows.runGuarded?.(handler) ?? handler(rows.connection));
+  announceCommit();
+  return value;
 }
 
 export abstract class TransactionalBarrier<Connection> implements Barrier<Connection> {

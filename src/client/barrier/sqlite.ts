@@ -4,6 +4,7 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { UsageError } from '../core/errors.ts';
+import { announceCommit } from './commit-channel.ts';
 import {
   parseResult,
   resultText,
@@ -140,7 +141,9 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       const inserted = { origin: originInserted, own: this.#insert(own) };
       checkAgainstHints(branch, { origin, own }, inserted);
       if (!inserted.own) checkFoundRow(branch, own, this.#readReason(own));
-      const result = work(skipReason(branch.op, inserted), { origin, own });
+      const why = skipReason(branch.op, inserted);
+      const result = work(why, { origin, own });
+      if (why === undefined) announceCommit();
       if (!this.#isStillOpen()) throw endedEarlyError();
       this.#database.exec('COMMIT');
       return result;

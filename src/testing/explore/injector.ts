@@ -9,9 +9,11 @@
 //        So every run can also happen in a real cluster.
 
 import { inspect } from 'node:util';
+import type { PendingCommit } from '../../client/barrier/commit-channel.ts';
 import type { MemoryCluster } from '../cluster.ts';
 import type { Failure, FailureKind } from '../types.ts';
 import type { Application } from './application.ts';
+import { onFirstCommit } from './commits.ts';
 import {
   cancelWorkflow,
   type InterceptedOperation,
@@ -165,19 +167,26 @@ export class Injector {
     const { plan, collectsNextFailures } = this.#options;
     const at = this.#pointCount;
     const planned = plan[this.failures.length];
-    if (planned === undefined && collectsNextFailures) {
-      for (const { kind } of this.#possibleAt(point)) this.nextFailures.push({ at, kind });
-    }
+    const next = planned === undefined && collectsNextFailures ? this.#possibleAt(point) : [];
+    const collect = (isCommit: boolean): void => {
+      for (const { kind } of next)
+        if ((kind === 'failed-commit') === isCommit) this.nextFailures.push({ at, kind });
+    };
+    collect(false);
     const failure =
       planned?.at === at
         ? this.#possibleAt(point).find(({ kind }) => kind === planned.kind)
         : undefined;
     if (failure === undefined) {
-      void this.#deliver(point).then(({ respond }) => respond());
+      this.#deliverAndRespond(point, () => collect(true));
       return;
     }
     this.failures.push(failure);
     this.#fail(failure, point);
+  }
+
+  #deliverAndRespond(point: PendingPoint, onCommit: (commit: PendingCommit) => void): void {
+    void onFirstCommit(onCommit, () => this.#deliver(point)).then(({ respond }) => respond());
   }
 
   #possibleAt({ operation, sender, key, isReordered }: PendingPoint): readonly Failure[] {
@@ -247,6 +256,11 @@ export class Injector {
     const acts: Record<FailureKind, () => void> = {
       'lost-response': afterServing(point.disconnect),
       'lost-request': unserved(() => undefined),
+      'failed-commit': instead(() =>
+        this.#deliverAndRespond(point, (commit) => {
+          commit.fails = true;
+        }),
+      ),
       refusal: instead(provider === undefined ? point.refuse : () => this.#decline(point)),
       late: unserved(() => this.#delay(point)),
       slow: unserved(() => this.#serveSlowly(point)),

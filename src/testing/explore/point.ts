@@ -131,6 +131,8 @@ export function failuresAt(operation: Operation, now: RunState): readonly Failur
     // A request to the cluster loses its response only through `leader-crash`.
     'lost-response': kind !== 'request',
     'lost-request': isWork,
+    // The injector tries it only where it has seen a barrier commit.
+    'failed-commit': isWork,
     // The receiver of a two-phase message cannot reject it.
     refusal: isWork && isForward && transactionType !== 'msg' && !now.wasServed,
     'program-crash': crashes,

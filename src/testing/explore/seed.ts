@@ -15,6 +15,7 @@ export type Plan = readonly PlannedFailure[];
 const LETTERS: Readonly<Record<FailureKind, string>> = {
   'lost-response': 'a',
   'lost-request': 'q',
+  'failed-commit': 'b',
   refusal: 'r',
   late: 'l',
   concurrent: 'c',

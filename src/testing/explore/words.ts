@@ -76,6 +76,7 @@ export function failureText(
       ? `${name} throws after its work is done`
       : `the response to ${name} is lost`,
     'lost-request': isStep ? `${name} throws before its work` : `${name} does not arrive`,
+    'failed-commit': `the barrier in ${name} fails to commit`,
     refusal: `${name} is ${provider ? `declined with ${provider.declineStatus}` : 'refused'}`,
     slow: `${name} is slow, and its caller gives up while the provider works`,
     'server-error': `${name} takes effect, but a gateway responds with 502`,
