@@ -137,8 +137,8 @@ func (a *attempt) run(ctx context.Context, conn core.Conn) *event {
 
 func (a *attempt) eventOf(end outcome, took time.Duration) *event {
 	name, receipt := a.step.name, truncate(end.Receipt, receiptBytesMax)
-	// An empty receipt is worth its record only if a compensation or a poll can follow.
-	if receipt == core.EmptyReceipt && a.step.begin.Compensation == nil && end.Verdict != core.Ongoing {
+	// An empty receipt is worth its record only if a compensation, a poll or a pivot's repeat can follow.
+	if receipt == core.EmptyReceipt && a.step.begin.Compensation == nil && !a.step.isPivot() && end.Verdict != core.Ongoing {
 		receipt = ""
 	}
 	switch {

@@ -112,7 +112,8 @@ export const PIVOTS: Cases = {
   'code without a key or a barrier runs at most once': atMostOnce('code'),
 
   async 'the cluster repeats the request of a call with a barrier, and knows its refusals'(s) {
-    s.services.on('payout', UNAVAILABLE, RESPONSES.call.declined);
+    const declined = { ...RESPONSES.call.declined, headers: { 'assent-barrier': '01' } };
+    s.services.on('payout', UNAVAILABLE, declined);
     const request = { method: 'PUT', headers: { authorization: 'Bearer k' } } as const;
     const step = s.bareCall('payout', {
       ...request,
@@ -134,6 +135,16 @@ export const PIVOTS: Cases = {
       query: { gid: s.gid, branch_id: 'payout', op: 'action' },
     };
     expect(s.services.to('payout')).toMatchObject([sent, sent]);
+  },
+
+  async 'a refusal of code with a barrier counts after an attempt whose receipt was empty'(s) {
+    s.services.on('payout', RESPONSES.code.lost, RESPONSES.code.declined);
+    await expectEnd(
+      s,
+      await s.run([s.call('debit'), payout(s, 'code', { barrier: true })]),
+      'declined',
+    );
+    expect(s.services.trace).toEqual(['debit', 'payout', 'payout', 'undo-debit']);
   },
 
   async 'a call whose connection was refused lets the rollback go on'(s) {
