@@ -55,13 +55,6 @@ func ChildAsync[In, Out any](flow *Flow, name string, child *Workflow[In, Out], 
 	return workflow.ChildAsync(flow.engine(), name, child.definition, input, engineOptions(options)...)
 }
 
-// FanOut runs a child for each item, at most concurrency (1 to 200) at once, and returns their results. It works for
-// 100,000 items. If one child fails, this workflow is rolled back, and FanOut does not return. The child must be among
-// the workflows of this worker.
-func FanOut[In, Out any](flow *Flow, name string, child *Workflow[In, Out], items []In, concurrency int) ([]Out, error) {
-	return workflow.FanOut(flow.engine(), name, child.definition, items, concurrency)
-}
-
 // Select waits until one of the futures is complete, and returns its index. Of several it returns the one that
 // completed first, so every replay gets the same. A nil future is never selected. The others go on, and can be
 // selected again.

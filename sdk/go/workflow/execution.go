@@ -32,6 +32,8 @@ type execution struct {
 	co *coroutine
 	// blockedOn has what the function waits for. Nil: it has not begun, has ended, or is parked.
 	blockedOn []*promise
+	// stall is what a fan-out waits for, besides the ends of its slices.
+	stall *promise
 
 	steps []*step
 	// byName is in lower case, because a barrier's table may not tell upper case from lower.
@@ -269,6 +271,7 @@ func (e *execution) settle(p *promise, value any, err error) {
 // advance lets the function run as far as the known results take it, and adds the events to record.
 func (e *execution) advance(b *batch) {
 	e.checkStray()
+	e.slideWindow()
 	for e.replayNext() || e.deliverFresh(b) || (e.beginNewSteps(b) && e.deliverSignal(b)) {
 	}
 	e.clock.seal(b)

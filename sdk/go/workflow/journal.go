@@ -19,6 +19,7 @@ type journal struct {
 	pendingSignals []string
 	lateSignals    []string
 	cleanups       []string
+	stalled        []stalledSlice
 
 	isCreated     bool
 	isRollingBack bool
@@ -45,7 +46,7 @@ func (j *journal) merge(v *view) {
 		j.startMs = v.Run.StartMs
 	}
 	j.latestMs = max(j.latestMs, v.Run.NowMs)
-	j.lateSignals = v.Run.LateSignals
+	j.lateSignals, j.stalled = v.Run.LateSignals, v.Run.Stalled
 	j.cleanups = append(j.cleanups, v.Run.Cleanups...)
 	for _, r := range v.Run.Journal {
 		switch known := j.recorded[r.Name]; {

@@ -46,8 +46,11 @@ func marshal(value any) (text string, err error) {
 
 // encode returns an empty text for Void.
 func encode(value any) (string, error) {
-	if _, ok := value.(Void); ok {
+	switch value := value.(type) {
+	case Void:
 		return "", nil
+	case rawResult:
+		return string(value), nil
 	}
 	return marshal(value)
 }

@@ -21,6 +21,9 @@ const (
 	resultBytesMax = 4 << 20
 )
 
+// A rawResult is recorded as it is: JSON, the mark, or nothing.
+type rawResult string
+
 func unrecorded(why string) string { return unrecordedPrefix + truncate(why, shortBytesMax) }
 
 func bounded(data string) string {
@@ -89,6 +92,9 @@ func (e *execution) valueOf(s *step, result *row) (value any, end *ending, failu
 	data := result.Data
 	if s.op == opWait {
 		data = e.journal.signals[s.name]
+	}
+	if s.isItem {
+		return rawResult(data), nil, nil
 	}
 	const succeeded = "step %s has succeeded and is not repeated, but its result "
 	isWaived := e.def.isWaived(s.name)

@@ -46,7 +46,9 @@ type run struct {
 
 	execution *execution
 	view      *view
-	open      map[string]openStep
+	// trace is the workflow's, for a run whose request had none.
+	trace core.Trace
+	open  map[string]openStep
 	// running has each attempt until its end has been taken into a checkpoint.
 	running map[string]runningAttempt
 	// ended has the ends of attempts that are in no checkpoint yet.
@@ -313,7 +315,7 @@ func (r *run) start(a *attempt, open *openStep) {
 	if a.step.work.call != nil || (a.step.isPivot() && a.key == nil && !a.step.begin.Barrier) {
 		parent = r.ctx
 	}
-	ctx, cancel := context.WithCancelCause(parent)
+	ctx, cancel := context.WithCancelCause(core.WithTrace(parent, r.trace))
 	r.running[name] = runningAttempt{cancel, a.op == opAction && a.step.work.call == nil && a.key == nil && !a.step.isPivot()}
 	go func() {
 		defer cancel(nil)
@@ -335,6 +337,9 @@ func (r *run) take(v *view) {
 		return
 	}
 	r.leased.renew(r.ctx, r.lease()-r.sinceSent())
+	if v.Run.Trace.Parent != "" && core.TraceFrom(r.ctx).Parent == "" {
+		r.trace = core.Trace(v.Run.Trace)
+	}
 	r.open = make(map[string]openStep, len(v.Run.Open))
 	for _, open := range v.Run.Open {
 		r.open[open.Name] = open

@@ -38,6 +38,8 @@ type step struct {
 	// work is nil for a timer, a wait and a child.
 	work       *work
 	isOptional bool
+	// isItem says that a slice runs this child, and passes its result on even if that is unrecorded.
+	isItem bool
 	// slot counts the waits for a repeatable signal from 1.
 	slot int
 	// values has its payloads and a zero result, which JSON must keep.

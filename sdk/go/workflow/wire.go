@@ -167,29 +167,41 @@ type runView struct {
 	Input   string `json:"input"`
 	StartMs int64  `json:"start_ms"`
 	// NowMs is the time of a node on which a test has skipped some.
-	NowMs        int64      `json:"now_ms"`
-	Cleanups     []string   `json:"cleanups"`
-	Rows         int        `json:"rows"`
-	Journal      []*row     `json:"journal"`
-	Open         []openStep `json:"open"`
-	TimerInMs    *int64     `json:"timer_in_ms"`
-	LateSignals  []string   `json:"late_signals"`
-	Compensation *openStep  `json:"compensation"`
+	NowMs        int64          `json:"now_ms"`
+	Cleanups     []string       `json:"cleanups"`
+	Rows         int            `json:"rows"`
+	Journal      []*row         `json:"journal"`
+	Open         []openStep     `json:"open"`
+	TimerInMs    *int64         `json:"timer_in_ms"`
+	LateSignals  []string       `json:"late_signals"`
+	Compensation *openStep      `json:"compensation"`
+	Stalled      []stalledSlice `json:"stalled"`
+	Trace        struct {
+		Parent string `json:"traceparent"`
+		State  string `json:"tracestate"`
+	} `json:"trace"`
+}
+
+// A stalledSlice has begun all its items, and waits for a few stragglers.
+type stalledSlice struct {
+	Name    string `json:"name"`
+	Running int    `json:"running"`
+}
+
+type failureView struct {
+	Kind    string          `json:"kind"`
+	Step    string          `json:"step,omitempty"`
+	Reason  string          `json:"reason"`
+	Outcome string          `json:"outcome"`
+	Effects []assent.Effect `json:"effects,omitempty"`
 }
 
 type view struct {
-	Workflow string `json:"workflow"`
-	Status   string `json:"status"`
-	Result   string `json:"result"`
-	Reason   string `json:"reason"`
-	Failure  *struct {
-		Kind    string `json:"kind"`
-		Step    string `json:"step"`
-		Reason  string `json:"reason"`
-		Outcome string `json:"outcome"`
-
-		Effects []assent.Effect `json:"effects"`
-	} `json:"failure"`
+	Workflow       string          `json:"workflow"`
+	Status         string          `json:"status"`
+	Result         string          `json:"result"`
+	Reason         string          `json:"reason"`
+	Failure        *failureView    `json:"failure"`
 	Cancellation   Cancellation    `json:"cancellation"`
 	UntakenSignals []UntakenSignal `json:"untaken_signals"`
 	// Generation is 0 in the first run.

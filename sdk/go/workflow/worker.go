@@ -85,7 +85,9 @@ func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 		def.logger.Store(core.Of(client).Logger())
 	}
 	workflows[probe.Name()] = probe.def
-	workflows[fanOutName] = fanOutWorkflow(workflows).definition()
+	for _, name := range []string{fanOutName, fanOutIndependentName} {
+		workflows[name] = sliceWorkflow(name, workflows)
+	}
 	return &Worker{
 		wire:       wire{core.Of(client)},
 		callbacks:  append([]string{options.Callback}, options.FormerCallbacks...),
@@ -106,7 +108,7 @@ func byName(workflows []Definition) (map[string]*definition, error) {
 			return nil, def.err
 		case def.run == nil:
 			return nil, usagef("the workflow %s is only declared, so this program cannot run it", def.name)
-		case all[def.name] != nil || def.name == fanOutName || def.name == probeName:
+		case all[def.name] != nil || def.name == fanOutName || def.name == fanOutIndependentName || def.name == probeName:
 			return nil, usagef("two workflows are named %s", def.name)
 		}
 		all[def.name] = def
