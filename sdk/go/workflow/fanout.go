@@ -81,7 +81,11 @@ func planSlices[In any](e *execution, name string, child *definition, items []In
 			err = fmt.Errorf("item %d: %w", i, err)
 		}
 	}
-	parts := slicesOf(slice{Workflow: child.name, Concurrency: options.Concurrency, isIndependent: isIndependent}, texts)
+	inFieldOrder := func(item int) string {
+		text, _ := encode(items[item])
+		return cmp.Or(text, "null")
+	}
+	parts := slicesOf(slice{Workflow: child.name, Concurrency: options.Concurrency, isIndependent: isIndependent, inFieldOrder: inFieldOrder}, texts)
 	for at, part := range parts {
 		// The labels of a recorded slice are not sent again, so they must not stop its replay.
 		if err != nil || options.Labels == nil || e.recordedStep(sliceNameOf(name, at)) != nil {
@@ -119,7 +123,7 @@ func runSlices[T any](flow *Flow, name string, parts []*slice, take func(name st
 			if free <= 0 && recorded == nil {
 				break
 			}
-			s := e.sliceStep(*part, max(1, free), decoderOf[[]T]())
+			s := e.sliceStep(*part, max(1, free), recorded, decoderOf[[]T]())
 			if recorded == nil && changed != "" {
 				e.stopWith(&ending{err: e.nondeterminism("step %s is on record with other items, so %s could repeat or miss some. ChangedSteps does not cover a fan-out until all its slices have started. Deploy the earlier code", changed, sliceName)})
 			} else if recorded != nil && !strings.HasPrefix(recorded.Data, s.begin.Fingerprint) {

@@ -47,6 +47,8 @@ type slice struct {
 	Items       []json.RawMessage   `json:"items"`
 
 	isIndependent bool
+	// inFieldOrder returns an item as TypeScript writes it, which does not sort the keys.
+	inFieldOrder func(item int) string
 }
 
 // charsOf counts as the cluster does.
@@ -91,18 +93,32 @@ func isLabelValue(value string) bool {
 		!strings.ContainsFunc(value, func(r rune) bool { return r == ',' || !unicode.IsGraphic(r) })
 }
 
-func (e *execution) sliceStep(part slice, concurrency int, decode decoder) *step {
+func (e *execution) sliceStep(part slice, concurrency int, recorded *row, decode decoder) *step {
 	part.Concurrency = concurrency
 	input, _ := marshal(part)
-	items, _ := marshal(part.Items)
-	// A deploy may change the concurrency and the labels.
-	name, content := fanOutName, part.Workflow+" "+items
+	name := fanOutName
 	if part.isIndependent {
-		name, content = fanOutIndependentName, content+" independent"
+		name = fanOutIndependentName
 	}
 	s := childStep(&definition{name: name, header: e.def.header, retryInterval: e.def.retryInterval}, input, &settings{}, decode)
-	s.begin.Fingerprint, s.hasOwnResult = fingerprintOf("child", false, content), true
+	s.begin.Fingerprint, s.hasOwnResult = part.fingerprint(part.Items), true
+	if recorded != nil && !strings.HasPrefix(recorded.Data, s.begin.Fingerprint) {
+		unsorted := make([]json.RawMessage, len(part.Items))
+		for i := range unsorted {
+			unsorted[i] = json.RawMessage(part.inFieldOrder(part.From + i))
+		}
+		s.begin.Fingerprint = part.fingerprint(unsorted)
+	}
 	return s
+}
+
+// fingerprint leaves out the concurrency and the labels, which a deploy may change.
+func (s *slice) fingerprint(items []json.RawMessage) string {
+	list, _ := marshal(items)
+	if s.isIndependent {
+		list += " independent"
+	}
+	return fingerprintOf("child", false, s.Workflow+" "+list)
 }
 
 // sliceWorkflow runs one slice, for a worker with these workflows.
@@ -127,7 +143,7 @@ func (s *slice) run(flow *Flow, child *definition) (rawResult, error) {
 	isLost := false
 	for next, ended := 0, 0; ended < len(futures); ended++ {
 		for ; next < min(len(futures), ended+s.Concurrency); next++ {
-			futures[next] = begin[rawResult](flow, fmt.Sprintf("item-%d", s.From+next), func() (*step, error) { return s.itemStep(child, next), nil })
+			futures[next] = begin[rawResult](flow, fmt.Sprintf("item-%d", s.From+next), func() (*step, error) { return s.itemStep(child, next) })
 			running[next] = futures[next]
 		}
 		at := Select(flow, running[:next]...)
@@ -157,14 +173,16 @@ func (s *slice) run(flow *Flow, child *definition) (rawResult, error) {
 	return rawResult(all), nil
 }
 
-func (s *slice) itemStep(child *definition, at int) *step {
+func (s *slice) itemStep(child *definition, at int) (*step, error) {
+	// In a slice from TypeScript, an item has its keys in their own order.
+	input, err := encodeCanonical(s.Items[at])
 	options := &settings{isOptional: s.isIndependent}
 	if at < len(s.Labels) {
 		options.labels = s.Labels[at]
 	}
-	item := childStep(child, string(s.Items[at]), options, nil)
+	item := childStep(child, input, options, nil)
 	item.begin.Concurrency, item.isItem = s.Concurrency, true
-	return item
+	return item, err
 }
 
 // A storedOutcome is how an independent item has ended, in the result of its slice. One that has failed has a GID.

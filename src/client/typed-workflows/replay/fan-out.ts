@@ -12,6 +12,7 @@ import { reasonOf } from '../errors.ts';
 import { itemsOf, resultsOfSlice, type Slice, sliceStep, slicesOf } from '../steps/slices.ts';
 import type { Step } from '../steps/steps.ts';
 import { checkInputSync } from '../validation.ts';
+import { canonical } from '../wire.ts';
 import { changedFanOutMessage, hasOtherContent } from './changes.ts';
 import type { FlowHost } from './host.ts';
 
@@ -101,7 +102,11 @@ class SliceWindow {
 
   #stepOf(name: string, slice: Slice): Step {
     const host = this.#host;
-    const [step, row] = [sliceStep(host, name, slice), host.recorded(name)];
+    const row = host.recorded(name);
+    let step = sliceStep(host, name, slice);
+    // A worker in Go records the items with sorted keys.
+    if (row !== undefined && hasOtherContent(step, row))
+      step = sliceStep(host, name, { ...slice, items: (slice.items as string[]).map(canonical) });
     if (row === undefined && this.#firstChanged !== undefined)
       throw new NondeterminismError(host.gid, changedFanOutMessage(this.#firstChanged, name));
     if (row !== undefined && hasOtherContent(step, row)) this.#firstChanged ??= name;
