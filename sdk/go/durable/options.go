@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 	"assent.example/assent/workflow"
 )
 
@@ -137,6 +138,11 @@ type CallIdempotency workflow.Idempotency
 
 func (i CallIdempotency) engine() workflow.Option { return workflow.Idempotency(i) }
 func (CallIdempotency) forCall()                  {}
+
+// UsesKey lets code that is compensated in code take its [IdempotencyKey] without [Idempotency]. If the step then has
+// no result in a rollback, and its compensation makes no barrier call, the rollback waits for an operator, because the
+// provider may have charged.
+func UsesKey() StepOption { return option{core.UsesKey.(workflow.Option)} }
 
 // Service names the URL that a step's code calls, such as https://api.stripe.com. That target is blamed for its
 // errors, and its pauses and limits hold the step.

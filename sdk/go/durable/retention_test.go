@@ -34,8 +34,13 @@ func TestAFinishedGIDIsRemembered(t *testing.T) {
 					t.Fatalf("got %v, want %v", err, want)
 				}
 			}
-			if _, err := w.Start(t.Context(), worker, p.gid, void{}); errors.Is(err, assent.ErrAlreadyEnded) != c.isRemembered {
+			second, err := w.Start(t.Context(), worker, p.gid, void{})
+			if errors.Is(err, assent.ErrAlreadyEnded) != c.isRemembered {
 				t.Fatalf("a second start gives %v", err)
+			}
+			// A workflow that outlives its worker would keep the next scene from skipping time.
+			if !c.isRemembered {
+				must(second.Result(t.Context()))
 			}
 		})
 	}

@@ -77,6 +77,9 @@ func StepName(prefix, id string) string { return workflow.StepName(prefix, id) }
 
 // IdempotencyKey returns the key that the code of a step, a compensation or a cleanup passes to a provider. It is the
 // same in every attempt, and the compensation has another. It panics with any other context.
+//
+// A step that is compensated in code needs [Idempotency] or [UsesKey] for it. Otherwise the calling goroutine ends
+// without the key, and the attempt is retried with an error that says so.
 func IdempotencyKey(ctx context.Context) string { return workflow.IdempotencyKey(ctx) }
 
 // Attempt returns the number of the attempt of a step or its compensation, from 1. It is 0 outside a step.

@@ -91,7 +91,7 @@ func TestKeysFollowFromTheStep(t *testing.T) {
 					return errors.New("lost")
 				}
 				return nil
-			}, durable.CompensateVoid(noteKey), durable.Retry{InitialInterval: time.Millisecond})
+			}, durable.CompensateVoid(noteKey), durable.UsesKey(), durable.Retry{InitialInterval: time.Millisecond})
 			if run == 1 {
 				return void{}, f.ContinueAsNew(2)
 			}

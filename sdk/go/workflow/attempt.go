@@ -41,7 +41,8 @@ type attempt struct {
 	number int
 	key    *handedKey
 	// result is for a compensation: the data of the action's result, or nil.
-	result *string
+	result    *string
+	isInDoubt bool
 	// waited is the time since the run asked for the response that has the key.
 	waited   time.Duration
 	isWaived bool
@@ -57,22 +58,6 @@ func Attempt(ctx context.Context) int {
 		return a.number
 	}
 	return 0
-}
-
-// IdempotencyKey returns the key that the code of a step, a compensation or a cleanup passes to a provider. It is
-// the same in every attempt, and the compensation has another. With [Idempotency] it is the cluster's. Otherwise it
-// is 32 hex digits that follow from the workflow's name, its gid and the step, so it is no secret.
-//
-// It panics with any other context, where an empty key would let the provider charge twice.
-func IdempotencyKey(ctx context.Context) string {
-	a, ok := ctx.Value(attemptKey{}).(*attempt)
-	if !ok {
-		panic("IdempotencyKey needs the context that the code of a step or a compensation gets")
-	}
-	if a.key != nil {
-		return a.key.Key
-	}
-	return stepKey(a.def.name, a.branch.GID, a.branch.BranchID, a.op)
 }
 
 type outcome struct {
@@ -194,6 +179,9 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	err = checkedError(err)
 	if misuse := core.ScopeFrom(ctx).End(); misuse != nil && err == nil {
 		err = usagef("%v", misuse)
+	}
+	if err == nil {
+		err = a.checkDoubt(core.ScopeFrom(ctx).Receipt())
 	}
 	switch {
 	case err == nil:

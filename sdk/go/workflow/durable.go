@@ -13,6 +13,10 @@ func init() {
 			return nil
 		}}
 	}
+	core.UsesKey = option{"UsesKey", forStep, func(s *settings) error {
+		s.usesKey = true
+		return nil
+	}}
 	core.InvalidOption = func(problem string) any { return invalidOption(problem) }
 }
 

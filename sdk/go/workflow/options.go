@@ -54,6 +54,7 @@ type settings struct {
 	service      string
 	isPivot      bool
 	usesBarrier  bool
+	usesKey      bool
 	isReadOnly   bool
 
 	method       string

@@ -295,7 +295,7 @@ func (r *run) compensate(due *openStep) {
 	if due.Resolve {
 		r.start(&attempt{step: s, op: opAction}, due)
 	} else {
-		r.start(&attempt{step: s, op: opRollback, result: r.execution.resultData(s.name)}, due)
+		r.start(&attempt{step: s, op: opRollback, result: r.execution.resultData(s.name), isInDoubt: r.execution.isInDoubt(s.name)}, due)
 	}
 }
 

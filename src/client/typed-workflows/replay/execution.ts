@@ -72,10 +72,11 @@ export class Execution {
     return this.#replayer.unreadSignals.names();
   }
 
-  /** Whether the step is on record with neither a success nor a refusal. */
+  /** Whether the step is on record with neither a refusal nor a result for its compensation. */
   isInDoubt(name: string): boolean {
     const result = this.#journal.results.get(name);
-    return result === undefined || (result.status === 'failed' && isExhaustion(result.data));
+    if (result?.status === 'succeed') return whyUnrecorded(result.data) !== undefined;
+    return result === undefined || isExhaustion(result.data);
   }
 
   /** Queues the result of a step of this run for the function. */

@@ -1,0 +1,54 @@
+package durable_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"assent.example/assent/durable"
+)
+
+func TestAKeyWithoutAProvider(t *testing.T) {
+	scene := scenes(t)
+
+	for name, within := range map[string]func(func()){
+		"the step's goroutine": func(run func()) { run() },
+		"another goroutine": func(run func()) {
+			var group sync.WaitGroup
+			group.Add(1)
+			go func() { defer group.Done(); run() }()
+			group.Wait()
+		},
+	} {
+		scene("is withheld from "+name+" until a deploy declares it", func(t *testing.T, p *program) {
+			charge := func(option durable.StepOption) func(flow) error {
+				return func(f flow) error {
+					return f.Step("pay", func(ctx context.Context) error {
+						within(func() { _ = p.note("%s", durable.IdempotencyKey(ctx)) })
+						return nil
+					}, durable.CompensateVoid(p.does("refund")), option)
+				}
+			}
+			h := p.start(charge(nil))
+			p.await(h, "Give it the option Idempotency")
+			p.expectLedger()
+			p.deploy(define(charge(durable.Idempotency{})))
+			p.node.Skip(time.Hour)
+			p.await(h, "succeed")
+			p.expectLedger(keyOf(p.gid, "pay", "action"))
+		})
+	}
+
+	scene("keeps the rollback of a lost response open", func(t *testing.T, p *program) {
+		h := p.start(func(f flow) error {
+			return f.Step("pay", func(ctx context.Context) error { return errors.New("lost " + durable.IdempotencyKey(ctx)) },
+				durable.CompensateVoid(func(context.Context) error { return nil }), durable.UsesKey(), durable.Retry{MaxAttempts: 1})
+		})
+		p.await(h, "assent txn resolve")
+		if state := must(h.Status(t.Context())).State; state != durable.RollingBack {
+			t.Fatalf("it is %s", state)
+		}
+	})
+}
