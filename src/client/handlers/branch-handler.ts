@@ -3,7 +3,11 @@
 import type { Branch, QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branches/branch-response.ts';
 import { OngoingError, refusalIn, UsageError } from '../core/errors.ts';
+import { earlierTimes, outputAsOf } from '../core/past-validation.ts';
 import { isSchema, type OutputOf, type Schema, typed, validate } from '../core/schema.ts';
+
+/** These must succeed, although a date in their payload may have passed since the first phase. */
+const SECOND_PHASE = new Set(['compensate', 'rollback', 'cancel', 'confirm']);
 
 /** Receives what a handler threw, unless that is a FailureError or an OngoingError. */
 export type ErrorListener = (error: unknown) => void;
@@ -45,6 +49,10 @@ export function branchHandler(first: unknown, second?: unknown): BranchHandler {
         try {
           const validated = await validate(schema, payload);
           if ('value' in validated) return await execute(branch, validated.value);
+          const earlier = SECOND_PHASE.has(branch.op)
+            ? outputAsOf(schema, () => payload, earlierTimes())
+            : undefined;
+          if (earlier !== undefined) return await execute(branch, earlier.value);
           invalid.push(validated.problem);
           return undefined;
         } catch (error) {

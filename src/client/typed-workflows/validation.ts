@@ -5,18 +5,31 @@
 // idempotency key.
 
 import { messageOf, UsageError } from '../core/errors.ts';
+import { outputAsOf } from '../core/past-validation.ts';
 import { isPromise } from '../core/realms.ts';
 import { type Schema, validate, validateSync } from '../core/schema.ts';
 import type { Workflow } from './definition.ts';
 import { fromJson } from './wire.ts';
 
+/** A value that was valid when it was recorded, at `recordedMs`, stays valid. */
+async function validateRecorded(
+  schema: Schema,
+  read: () => unknown,
+  recordedMs: number | undefined,
+): ReturnType<typeof validate> {
+  const today = await validate(schema, read());
+  if ('value' in today || recordedMs === undefined) return today;
+  return outputAsOf(schema, read, [recordedMs]) ?? today;
+}
+
 export async function validateTwice(
   schema: Schema,
   read: () => unknown,
+  recordedMs?: number,
 ): ReturnType<typeof validate> {
-  const first = await validate(schema, read());
+  const first = await validateRecorded(schema, read, recordedMs);
   if ('problem' in first) return first;
-  const second = await validate(schema, read());
+  const second = await validateRecorded(schema, read, recordedMs);
   if ('value' in second && textOf(first.value) === textOf(second.value)) return first;
   return { problem: 'its schema gives another value each time. Make random values in a step' };
 }
@@ -34,9 +47,10 @@ function textOf(value: unknown): string | undefined {
 export async function safeValidate(
   schema: Schema,
   read: () => unknown,
+  recordedMs?: number,
 ): ReturnType<typeof validate> {
   try {
-    return await validate(schema, read());
+    return await validateRecorded(schema, read, recordedMs);
   } catch (error) {
     return { problem: messageOf(error) };
   }

@@ -102,7 +102,10 @@ export class Replayer {
     const { input: schema, name, run } = this.workflow;
     this.inputJson = inputJson;
     const read = (): unknown => readValue(this.workflow, 'the input', inputJson);
-    const input = schema === undefined ? { value: read() } : await validateTwice(schema, read);
+    const input =
+      schema === undefined
+        ? { value: read() }
+        : await validateTwice(schema, read, this.journal.startMs);
     if ('problem' in input)
       throw new UsageError(`the input of workflow ${name} is invalid: ${input.problem}`);
     const execute = async (): Promise<string> =>
@@ -379,7 +382,7 @@ export class Replayer {
     const settling = settlementOf(
       this.workflow,
       requested.step,
-      result,
+      { ...result, recordedMs: this.journal.times.get(name) },
       this.journal.signals.get(name),
     );
     const settlement = isPromise(settling) ? await settling : settling;

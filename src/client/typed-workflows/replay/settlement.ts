@@ -39,7 +39,7 @@ export type Settlement =
 export function settlementOf(
   workflow: Workflow,
   { name, begin, schema, isOptional, isItem }: Step,
-  { status, data }: Result,
+  { status, data, recordedMs }: Result & { readonly recordedMs?: number | undefined },
   signal: string | undefined,
 ): Settlement | Promise<Settlement> {
   if (status === 'failed') {
@@ -64,7 +64,7 @@ export function settlementOf(
       : brokenBy(unrecordedError(name, why));
   const read = (): unknown => readResult(workflow, name, begin.type === 'wait' ? signal : data);
   if (schema === undefined) return unvalidated(read);
-  return safeValidate(schema, read).then((checked) =>
+  return safeValidate(schema, read, recordedMs).then((checked) =>
     'value' in checked
       ? checked
       : brokenBy(
