@@ -3,10 +3,11 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ChildStatement, Statement } from './language.ts';
 import { callBranch } from './lib/branch-call.ts';
-import { instruct, json, OK, REFUSE } from './lib/participants.ts';
+import { gate, instruct, json, OK, REFUSE } from './lib/participants.ts';
+import { payout, payouts, sellerOf } from './lib/payouts.ts';
 import { commandOf } from './lib/sdks.ts';
 import type { Service } from './lib/service.ts';
-import { FAIL, GO, returns, Stage, variable, workflow } from './lib/stage.ts';
+import { FAIL, GO, returns, Stage, safe, variable, workflow } from './lib/stage.ts';
 import { type Sdk, World } from './lib/world.ts';
 
 /** The two write these differently, unless they take care. */
@@ -146,6 +147,38 @@ const CASES: Readonly<Record<string, (s: Stage, other: Service) => Promise<void>
     await run.signal();
     expect([await run.smoothResult()]).toEqual(s.services.payloads('report'));
     expect(s.services.trace).toEqual(['charge', 'wallet', 'pack', 'report', 'undo-wallet']);
+  },
+
+  async 'the other SDK takes over a fan-out of independent items whose window has slid'(s, other) {
+    const [a, c] = [gate(), gate()];
+    const sellers = ['a', 'b', 'c', 'd', 'e'];
+    const workflows = [
+      safe([payouts(sellers, { independent: true, label: 'seller' }), returns('pay')]),
+      payout(s, { a: a.held, b: REFUSE, c: c.held }, { safe: true }),
+    ];
+    const run = await s.start(await s.app(workflows));
+    await s.services.called('transfer', 3);
+    // The first worker only finishes its two calls.
+    const first = run.app.service;
+    run.app.service = other;
+    await run.app.deploy();
+    const closed = run.app.try('close', {}, first);
+    a.open(json('a'));
+    c.open(json('c'));
+    await closed;
+    expect(await s.hurrying(run.result())).toMatchObject([
+      { value: 'a' },
+      { problem: { cause: 'refused', step: 'transfer' } },
+      { value: 'c' },
+      { value: 'd' },
+      { value: 'e' },
+    ]);
+    expect(s.services.to('transfer').map(sellerOf).sort()).toEqual(sellers);
+    for (const [item, seller] of [
+      ['1~item-3', 'd'],
+      ['2~item-4', 'e'],
+    ])
+      expect((await s.node.query(`${s.gid}~pay:${item}`))?.labels).toEqual({ seller });
   },
 
   async "the other's barrier repeats and compensates an action, with its stored result"(s, other) {

@@ -32,8 +32,8 @@ export const BUGS: readonly Bug[] = [
   {
     what: "a later run's steps have the branch ids of the first",
     file: `${CLIENT}/typed-workflows/worker/run.ts`,
-    from: 'attempt(context, { gid, branchId, waitedMs',
-    to: 'attempt(context, { gid, branchId: task.name, waitedMs',
+    from: 'gid, branchId, trace: this.#trace',
+    to: 'gid, branchId: task.name, trace: this.#trace',
     caughtBy:
       'replay: continue-as-new commits, frees the names, and gives branches the number of the run',
     symptom: /charge charge/,
@@ -167,5 +167,29 @@ export const BUGS: readonly Bug[] = [
     to: '}',
     caughtBy: 'workflows: a worker does not resume a workflow that has another callback',
     symptom: /calls: foreign/,
+  },
+  {
+    what: 'the error of an all stands only for the first refusal',
+    file: `${GO}/future.go`,
+    from: 'p.isCovered = true',
+    to: 'p.isCovered = false',
+    caughtBy: 'function: the error of an all stands for each of its refusals',
+    symptom: /the problem of result/,
+  },
+  {
+    what: 'the slice after a stalled one gets all slots',
+    file: `${GO}/fanout.go`,
+    from: 'max(1, free)',
+    to: 'part.Concurrency',
+    caughtBy: 'fan-outs: the next slice gets the slots that a straggler leaves',
+    symptom: /to be undefined/,
+  },
+  {
+    what: "a result's schema is checked against today's clock in a replay",
+    file: `${CLIENT}/typed-workflows/replay/settlement.ts`,
+    from: 'safeValidate(schema, read, recordedMs)',
+    to: 'safeValidate(schema, read)',
+    caughtBy: 'values: an input and a result that have expired block neither a replay nor a refund',
+    symptom: /the workflow is stuck: .*it has expired/,
   },
 ];

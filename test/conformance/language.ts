@@ -39,6 +39,17 @@ export interface Definition {
   readonly retryIntervalMs?: number;
   readonly headers?: Texts;
   readonly changedSteps?: readonly string[];
+  /**
+   * It uses the entry point with safe defaults, and so must its children. Its input and the results
+   * of its calls are `Checked`. Its steps have no `idempotency`, and of a call's options only
+   * `payload`, `result`, `unchecked` and a compensation's `url`.
+   */
+  readonly safe?: true;
+}
+
+/** A value with this field is valid only before that time, in milliseconds. Any other is valid. */
+export interface Checked {
+  readonly validUntil?: number;
 }
 
 interface Awaited {
@@ -84,6 +95,8 @@ export interface CallStatement extends Attempted {
   readonly payload?: Expression;
   /** Whether the response is recorded and returned. */
   readonly result?: boolean;
+  /** In a safe workflow: the result is not `Checked`, and has no type of the service's own. */
+  readonly unchecked?: true;
   readonly method?: 'PUT';
   readonly headers?: Texts;
   readonly encoding?: 'form';
@@ -109,6 +122,8 @@ export interface CodeStatement extends Attempted {
   readonly do: 'code';
   readonly argument?: Expression;
   readonly compensate?: Undo;
+  /** In a safe workflow: it and its compensation report their keys, and it names no provider. */
+  readonly usesKey?: true;
 }
 
 export interface ChildStatement extends Started {
@@ -141,6 +156,10 @@ export type Step =
       readonly workflow: string;
       readonly items: readonly unknown[];
       readonly concurrency: number;
+      /** In a safe workflow. Each result is `{ value }`, or `{ problem }` for a failed item. */
+      readonly independent?: true;
+      /** In a safe workflow: each item is an object, and its child gets this field as a label. */
+      readonly label?: string;
     });
 
 interface Branches {
@@ -153,6 +172,14 @@ export type Statement =
   | (Awaited & { readonly do: 'await' })
   /** The variable gets the name of the first to end. */
   | { readonly do: 'select'; readonly name: string; readonly of: readonly string[] }
+  /** The results of these calls with `result`, or the first error. */
+  | (Awaited & { readonly do: 'all'; readonly of: readonly string[] })
+  /** In Go, `finally` is deferred. */
+  | {
+      readonly do: 'try';
+      readonly body: readonly Statement[];
+      readonly finally: readonly Statement[];
+    }
   /** `now` is in whole milliseconds. */
   | { readonly do: 'now'; readonly name: string }
   | { readonly do: 'random'; readonly name: string }
@@ -162,8 +189,8 @@ export type Statement =
   | (Branches & { readonly do: 'if'; readonly value: Expression; readonly equals: unknown })
   | { readonly do: 'return'; readonly value: Expression }
   | { readonly do: 'continueAsNew'; readonly value: Expression }
-  /** A business failure. */
-  | { readonly do: 'fail'; readonly message: string }
+  /** A business failure. With `joined`, two of them in one error. */
+  | { readonly do: 'fail'; readonly message: string; readonly joined?: true }
   /** Any other error. */
   | { readonly do: 'throw'; readonly message: string };
 
@@ -178,7 +205,7 @@ export interface Deployment {
   readonly handlerUrl: string;
   /** The deadline of a request to the cluster, with its retries. */
   readonly totalTimeoutMs?: number;
-  /** PostgreSQL's URL. */
+  /** A URL that begins with `postgres` or `mysql`. */
   readonly database?: string;
   /** Signs the calls that the program makes. */
   readonly signingKeysFile?: string;
@@ -234,6 +261,8 @@ export interface Commands {
   readonly deploy: Deployment;
   /** Lets running attempts end, and removes the app. */
   readonly close: object;
+  /** Shuts the worker down, and keeps the app. */
+  readonly shutdown: object;
   readonly verify: object;
   /** With `callback` the client starts it, and otherwise the worker. */
   readonly start: Addressed & { input: unknown; labels?: Texts; callback?: string };

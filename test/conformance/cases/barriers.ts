@@ -1,13 +1,14 @@
-// Barriers on PostgreSQL (docs/protocol.md §10.1, docs/client.md).
+// Barriers on PostgreSQL and MariaDB (docs/protocol.md §10.1, docs/client.md).
 
 import { expect } from 'vitest';
 import type { Route } from '../lib/app.ts';
 import { type BranchIds, callBranch } from '../lib/branch-call.ts';
+import type { Dialect } from '../lib/databases.ts';
 import { instruct, OK } from '../lib/participants.ts';
 import { type Case, type Cases, FAIL, type Stage, workflow } from '../lib/stage.ts';
 
-async function bank(s: Stage) {
-  const database = await s.world.database();
+async function bank(s: Stage, dialect?: Dialect) {
+  const database = await s.world.database(dialect);
   const app = await s.app([], { database: database.url });
   const send = (route: Route, op: string, ids: Partial<BranchIds> = {}) =>
     callBranch(app, route, { gid: s.gid, op, ...ids });
@@ -15,9 +16,14 @@ async function bank(s: Stage) {
 }
 
 /** Each of `ops` gets a 200, and those in `done` take effect. */
-function sequence(type: string, ops: readonly string[], done: readonly string[]): Case {
+function sequence(
+  type: string,
+  ops: readonly string[],
+  done: readonly string[],
+  dialect?: Dialect,
+): Case {
   return async (s) => {
-    const { send, effects } = await bank(s);
+    const { send, effects } = await bank(s, dialect);
     for (const op of ops)
       expect(await send('call', op, { trans_type: type })).toMatchObject({ status: 200 });
     expect(await effects()).toEqual(done);
@@ -46,6 +52,26 @@ export const BARRIERS: Cases = {
     ['rollback', 'action'],
     [],
   ),
+
+  'on MariaDB, an empty compensation and the action after it do nothing': sequence(
+    'saga',
+    ['compensate', 'action', 'compensate'],
+    [],
+    'mysql',
+  ),
+
+  async 'on MariaDB, concurrent repeats take effect once, and the compensation gets their result'(
+    s,
+  ) {
+    const { send, effects } = await bank(s, 'mysql');
+    s.services.on('handler', instruct({ return: 'é😀' }), OK);
+    const responses = await Promise.all([1, 2, 3].map(() => send('remember', 'action')));
+    expect(responses.map(({ body }) => JSON.parse(body) as unknown)).toEqual(['é😀', 'é😀', 'é😀']);
+    for (const route of ['undo', 'call'] as const)
+      expect(await send(route, 'compensate')).toMatchObject({ status: 200 });
+    expect(await effects()).toEqual(['action', 'compensate']);
+    expect(s.services.reports('handler')).toEqual([{ argument: {} }, { argument: 'é😀' }]);
+  },
 
   async 'concurrent repeats take effect once, and get one result'(s) {
     const { send, effects } = await bank(s);

@@ -4,6 +4,8 @@ import { CHILDREN } from './children.ts';
 import { CRASHES } from './crashes.ts';
 import { DEPLOYS } from './deploys.ts';
 import { FAILOVER } from './failover.ts';
+import { FAN_OUTS } from './fan-outs.ts';
+import { FUNCTION } from './function.ts';
 import { KEYS } from './keys.ts';
 import { PATTERNS } from './patterns.ts';
 import { PIVOTS } from './pivots.ts';
@@ -12,12 +14,16 @@ import { RESPONSES } from './responses.ts';
 import { ROLLBACKS } from './rollbacks.ts';
 import { SIGNALS } from './signals.ts';
 import { SIGNATURES } from './signatures.ts';
+import { VALUES } from './values.ts';
 import { WORKFLOWS } from './workflows.ts';
 
 /** Those that wait for leases come first, so that the others run meanwhile. */
 const GROUPS = {
   crashes: CRASHES,
   failover: FAILOVER,
+  'fan-outs': FAN_OUTS,
+  function: FUNCTION,
+  values: VALUES,
   patterns: PATTERNS,
   workflows: WORKFLOWS,
   rollbacks: ROLLBACKS,

@@ -13,7 +13,7 @@ import {
 import { expect } from 'vitest';
 import type { App } from '../lib/app.ts';
 import { branchRequest } from '../lib/branch-call.ts';
-import { exchange, type Request } from '../lib/http.ts';
+import { exchange, listen, type Request } from '../lib/http.ts';
 import { type Call, instruct } from '../lib/participants.ts';
 import { type Case, type Cases, GO, type Stage, workflow } from '../lib/stage.ts';
 
@@ -129,6 +129,31 @@ export const SIGNATURES: Cases = {
       { query: { gid: `${s.gid} é&`, op: 'action' } },
       { query: { op: 'compensate' } },
     ]);
+  },
+
+  async "a handler serves the node's calls behind a host that re-encodes and reorders the query"(
+    s,
+  ) {
+    const app = await s.app();
+    const seen: string[][] = [];
+    const host = await listen((request) => {
+      const { pathname, searchParams } = new URL(request.target, app.origin);
+      const pairs = [...searchParams].map((pair) =>
+        pair.map((text) => encodeURIComponent(text).replaceAll('-', '%2d')).join('='),
+      );
+      const target = `${pathname}?${pairs.toReversed().join('&')}`;
+      seen.push([request.target, target]);
+      return exchange(app.origin, { ...request, target });
+    });
+    s.defer(() => host.close());
+    const signature = { audience: host.origin, keysFile: s.world.serviceKeysFile(host.origin) };
+    app.settings = { ...app.settings, signature };
+    await app.deploy();
+    const [gid, url] = [`${s.gid} é&~`, `${host.origin}${app.path('plain')}?note=a+b`];
+    await app.do('saga', { gid, steps: [{ action: url, compensate: url, payload: {} }] });
+    expect(await s.end(gid)).toBe('succeed');
+    expect(s.services.calls).toMatchObject([{ query: { gid, op: 'action' } }]);
+    expect(new Set(seen.flat()).size).toBe(2);
   },
 
   async "a worker serves the node's callbacks, and no others"(s) {

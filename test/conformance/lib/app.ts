@@ -6,7 +6,15 @@ import type { CommandResponse, Commands, Definition, Deployment, Problem } from 
 import { exchange, type Listener, listen, post } from './http.ts';
 import type { Service } from './service.ts';
 
-export type Route = 'callback' | 'plain' | 'call' | 'remember' | 'undo' | 'check-back';
+export type Route =
+  | 'callback'
+  | 'plain'
+  | 'checked'
+  | 'result'
+  | 'call'
+  | 'remember'
+  | 'undo'
+  | 'check-back';
 export type Settings = Omit<Deployment, 'callback' | 'workflows'>;
 
 export class App {

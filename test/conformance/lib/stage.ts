@@ -51,6 +51,11 @@ export function workflow(body: readonly Statement[], more: Partial<Definition> =
   return { name: 'main', body, ...more, signals: { go: {}, ...more.signals } };
 }
 
+/** A `workflow` of the entry point with safe defaults. */
+export function safe(body: readonly Statement[], more: Partial<Definition> = {}): Definition {
+  return workflow(body, { ...more, safe: true });
+}
+
 export class Stage {
   readonly gid = `case-${randomUUID()}`;
   readonly world: World;
@@ -183,8 +188,19 @@ export class Stage {
   // ---- The cluster
 
   /** Replaces `node` with one of its own, whose time the case may skip. */
-  async skipsTime(): Promise<void> {
-    const node = await DevNode.start(this.world.folder, ['--time-skipping']);
+  skipsTime(): Promise<void> {
+    return this.#ownNode('--time-skipping');
+  }
+
+  /** Replaces `node` with one of its own, which records traces. */
+  async traces(): Promise<void> {
+    const collector = await listen(() => Promise.resolve({}));
+    this.defer(() => collector.close());
+    await this.#ownNode(`--tracing.endpoint=${collector.origin}/v1/traces`);
+  }
+
+  async #ownNode(flag: string): Promise<void> {
+    const node = await DevNode.start(this.world.folder, [flag]);
     this.defer(() => node.stop());
     this.node = node;
   }

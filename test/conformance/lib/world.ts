@@ -1,13 +1,11 @@
-// What the cases of a test file share: a node, a database, and a folder.
+// What the cases of a test file share: a node, databases, and a folder.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import pg from 'pg';
 import { initialKeys } from '../../../src/cli/init/signing-keys.ts';
-import { barrierSchema } from '../../../src/client/index.ts';
 import { parseKeys, serviceKeys } from '../../../src/shared/signature/keys.ts';
-import { startPostgreSql } from '../../databases/postgresql.ts';
+import { type Database, type Dialect, startDatabase } from './databases.ts';
 import { DevNode } from './node.ts';
 import { type Command, Service } from './service.ts';
 
@@ -17,20 +15,12 @@ export interface Sdk {
   readonly service: Service;
 }
 
-export interface Database {
-  readonly url: string;
-  /** The ops of the handlers and local transactions that have committed, in their order. */
-  effects(gid: string): Promise<readonly string[]>;
-  /** Deletes the barrier's rows. */
-  prune(gid: string): Promise<unknown>;
-}
-
 export class World {
   readonly folder = mkdtempSync(join(tmpdir(), 'assent-conformance-'));
   readonly #signingKeys = initialKeys('HS256');
   readonly #stops: (() => Promise<void>)[] = [];
   #node: Promise<DevNode> | undefined;
-  #database: Promise<Database> | undefined;
+  readonly #databases: Partial<Record<Dialect, Promise<Database>>> = {};
 
   async sdk(command: Command): Promise<Sdk> {
     const service = await Service.start(command);
@@ -44,9 +34,9 @@ export class World {
     return this.#node;
   }
 
-  database(): Promise<Database> {
-    this.#database ??= this.#startDatabase();
-    return this.#database;
+  database(dialect: Dialect = 'postgres'): Promise<Database> {
+    this.#databases[dialect] ??= this.#startDatabase(dialect);
+    return this.#databases[dialect];
   }
 
   /** The keys with which a service at this origin verifies the node's calls. */
@@ -61,7 +51,7 @@ export class World {
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled([this.#node, this.#database]);
+    await Promise.allSettled([this.#node, ...Object.values(this.#databases)]);
     for (const stop of this.#stops) await stop();
     rmSync(this.folder, { recursive: true, force: true });
   }
@@ -74,28 +64,9 @@ export class World {
     return node;
   }
 
-  async #startDatabase(): Promise<Database> {
-    const server = await startPostgreSql();
-    if (server.kind === 'skipped') throw new Error(`the suite needs PostgreSQL: ${server.reason}`);
-    this.#stops.push(() => server.stop());
-    const query = async (text: string, values: string[] = []) => {
-      const client = new pg.Client({ connectionString: server.url });
-      await client.connect();
-      return client.query<{ op: string }>(text, values).finally(() => client.end());
-    };
-    await query(
-      [
-        ...barrierSchema('postgres'),
-        'CREATE TABLE effect (id SERIAL PRIMARY KEY, gid TEXT, op TEXT)',
-      ].join(';'),
-    );
-    return {
-      url: server.url,
-      prune: (gid) => query('DELETE FROM dtm_barrier.barrier WHERE gid = $1', [gid]),
-      async effects(gid) {
-        const { rows } = await query('SELECT op FROM effect WHERE gid = $1 ORDER BY id', [gid]);
-        return rows.map(({ op }) => op);
-      },
-    };
+  async #startDatabase(dialect: Dialect): Promise<Database> {
+    const database = await startDatabase(dialect);
+    this.#stops.push(() => database.stop());
+    return database;
   }
 }

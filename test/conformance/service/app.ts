@@ -1,20 +1,20 @@
 // One deployment: a client, a worker and the handlers.
 
-import pg from 'pg';
 import {
-  type Barrier,
   type Branch,
   branchHandler,
   DtmClient,
   type ExpressMiddleware,
   expressMiddleware,
-  postgresBarrier,
   type SignatureOptions,
+  typed,
   type Worker,
   type WorkflowHandle,
 } from '../../../src/client/index.ts';
 import type { Commands, Deployment, Status } from '../language.ts';
+import { CHECKED } from './checked.ts';
 import { runCode } from './code.ts';
+import { type Connection, type Database, openDatabase } from './database.ts';
 import { defined } from './defined.ts';
 import { type Workflows, workflowNamed, workflowsOf } from './interpreter.ts';
 import { message, saga, tcc } from './patterns.ts';
@@ -43,10 +43,10 @@ export class App {
   readonly #client: DtmClient;
   readonly #workflows: Workflows;
   readonly #worker: Worker;
-  readonly #pool: pg.Pool;
-  readonly #barrier: Barrier<pg.PoolClient>;
+  readonly #database: Database;
 
   readonly commands: Handlers = {
+    shutdown: () => this.#worker.close(),
     verify: () => this.#worker.verify(),
     start: async ({ workflow: name, input, gid, labels, callback }) => {
       const [workflow, options] = [workflowNamed(name, this.#workflows), defined({ gid, labels })];
@@ -82,7 +82,7 @@ export class App {
     tcc: (given) => tcc(this.#client, given),
     message: (given) =>
       message(this.#client, given, (branch) =>
-        this.#barrier.call(branch, this.#business(branch, null)),
+        this.#database.barrier.call(branch, this.#business(branch, null)),
       ),
   };
 
@@ -98,13 +98,17 @@ export class App {
       verifyCallback: false,
       onError: (error, gid) => console.error(`${gid}: ${String(error)}`),
     });
-    // It connects at its first use.
-    this.#pool = new pg.Pool({ connectionString: deployment.database });
-    const barrier = postgresBarrier<pg.PoolClient>(this.#pool);
-    this.#barrier = barrier;
+    this.#database = openDatabase(deployment.database);
+    const { barrier } = this.#database;
     const routes = {
       '/callback': this.#worker,
       '/plain': branchHandler((branch, payload) => runCode(this.#handlerUrl, branch, payload)),
+      '/checked': branchHandler(CHECKED, (branch, payload) =>
+        runCode(this.#handlerUrl, branch, payload),
+      ),
+      '/result': branchHandler(typed<Commands['result']>(), (_branch, given) =>
+        this.#handle(given).result(),
+      ),
       '/call': branchHandler(async (branch, payload) => {
         await barrier.call(branch, this.#business(branch, payload));
       }),
@@ -123,7 +127,7 @@ export class App {
 
   async close(): Promise<void> {
     await this.#worker.close();
-    await this.#pool.end();
+    await this.#database.close();
   }
 
   #handle({
@@ -138,11 +142,8 @@ export class App {
   }
 
   #business(branch: Branch, argument: unknown) {
-    return async (connection: pg.PoolClient): Promise<unknown> => {
-      await connection.query('INSERT INTO effect (gid, op) VALUES ($1, $2)', [
-        branch.gid,
-        branch.op,
-      ]);
+    return async (connection: Connection): Promise<unknown> => {
+      await this.#database.noteEffect(connection, branch);
       return runCode(this.#handlerUrl, branch, argument);
     };
   }

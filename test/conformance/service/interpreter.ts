@@ -4,9 +4,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import {
   type Branch,
+  createWorkflow,
   defineWorkflow,
   FailureError,
   type Flow,
+  type ItemOutcome,
   type Payload,
   repeatable,
   type StepContext,
@@ -22,6 +24,7 @@ import type {
   Step,
   Undo,
 } from '../language.ts';
+import { CHECKED } from './checked.ts';
 import { runCode } from './code.ts';
 import { defined } from './defined.ts';
 import { problemOf } from './problem.ts';
@@ -47,15 +50,26 @@ function workflowOf(definition: Definition, workflows: Workflows): Workflow {
     const schema = declared.isText === true ? z.string() : typed();
     return [signal, declared.repeatable === true ? repeatable(schema) : schema] as const;
   });
-  return defineWorkflow({
+  const common = {
     name,
-    strict: true,
-    input: typed(),
     signals: Object.fromEntries(signals),
     ...defined({ timeout: timeoutMs, retryInterval: retryIntervalMs, headers, changedSteps }),
-    run: async (flow, input) =>
-      (await new Interpreter(flow, workflows, input).block(body))?.value ?? null,
-  });
+    run: async (flow: unknown, input: unknown) =>
+      (await new Interpreter(flow as Flow, definition, workflows, input).block(body))?.value ??
+      null,
+  };
+  return definition.safe === true
+    ? createWorkflow({ ...common, input: CHECKED, inexactNumbers: 'string' })
+    : defineWorkflow({ ...common, strict: true, input: typed() });
+}
+
+function failureOf({ message, joined }: Extract<Statement, { do: 'fail' }>): Error {
+  const failure = new FailureError(message);
+  return joined === true ? new AggregateError([failure, new FailureError('too')]) : failure;
+}
+
+function outcomeOf(item: ItemOutcome<unknown>): object {
+  return item.status === 'fulfilled' ? { value: item.value } : { problem: problemOf(item.reason) };
 }
 
 function attemptOptionsOf({
@@ -86,11 +100,13 @@ function attemptOptionsOf({
 
 class Interpreter {
   readonly #flow: Flow;
+  readonly #isSafe: boolean;
   readonly #workflows: Workflows;
   readonly #variables: Record<string, unknown>;
   readonly #futures = new Map<string, Promise<unknown>>();
 
-  constructor(flow: Flow, workflows: Workflows, input: unknown) {
+  constructor(flow: Flow, { safe }: Definition, workflows: Workflows, input: unknown) {
+    this.#isSafe = safe === true;
     this.#flow = flow;
     this.#workflows = workflows;
     this.#variables = { input };
@@ -109,7 +125,8 @@ class Interpreter {
     const join = { allBranches: this.#futures.size > 0 };
     if (it.do === 'return') return { value: this.#valueOf(it.value) };
     if (it.do === 'continueAsNew') return flow.continueAsNew(this.#valueOf(it.value), join);
-    if (it.do === 'fail') throw new FailureError(it.message);
+    if (it.do === 'fail') throw failureOf(it);
+    if (it.do === 'try') return this.#try(it.body, it.finally);
     if (it.do === 'throw') throw new Error(it.message);
     if (it.do === 'patched') return this.block(flow.patched(it.id) ? it.yes : it.no);
     if (it.do === 'if')
@@ -120,8 +137,18 @@ class Interpreter {
     else if (it.do === 'random') this.#variables[it.name] = flow.random();
     else if (it.do === 'select') this.#variables[it.name] = await this.#first(it.of);
     else if (it.do === 'await') await this.#await(it, this.#futures.get(it.name)!);
+    else if (it.do === 'all')
+      await this.#await(it, Promise.all(it.of.map((name) => this.#futures.get(name)!)));
     else await this.#take(it);
     return undefined;
+  }
+
+  async #try(body: readonly Statement[], after: readonly Statement[]): Promise<Returned> {
+    try {
+      return await this.block(body);
+    } finally {
+      await this.block(after);
+    }
   }
 
   async #take(step: Step): Promise<void> {
@@ -174,11 +201,28 @@ class Interpreter {
         const child = workflowNamed(it.workflow, this.#workflows);
         return flow.executeChild(it.name, child, this.#valueOf(it.input), options);
       }
-      case 'fanOut': {
-        const child = workflowNamed(it.workflow, this.#workflows);
-        return flow.fanOut(it.name, child, it.items, { concurrency: it.concurrency });
-      }
+      case 'fanOut':
+        return this.#fanOut(it);
     }
+  }
+
+  async #fanOut(it: Extract<Step, { do: 'fanOut' }>): Promise<unknown> {
+    const { name, items, concurrency, label } = it;
+    const child = workflowNamed(it.workflow, this.#workflows);
+    const options = {
+      concurrency,
+      ...(label !== undefined && {
+        labels: (item: unknown) => ({ [label]: String(Reflect.get(item as object, label)) }),
+      }),
+    };
+    if (it.independent !== true) return this.#flow.fanOut(name, child, items, options);
+    const outcomes = await this.#flow.fanOut(name, child, items, { ...options, independent: true });
+    return outcomes.map(outcomeOf);
+  }
+
+  /** A safe step must say that it needs no compensation. */
+  #effectOf({ compensate, pivot, readOnly }: CallStatement | CodeStatement): object {
+    return this.#isSafe && !(compensate ?? pivot ?? readOnly) ? { compensate: false } : {};
   }
 
   #call(it: CallStatement): Promise<unknown> {
@@ -186,6 +230,7 @@ class Interpreter {
     const step = {
       ...this.#requestOf({ url, payload: it.payload }),
       ...attemptOptionsOf(it),
+      ...this.#effectOf(it),
       ...defined({
         method,
         headers,
@@ -202,7 +247,10 @@ class Interpreter {
       }),
     };
     return it.result === true
-      ? this.#flow.call(it.name, { ...step, result: typed() })
+      ? this.#flow.call(it.name, {
+          ...step,
+          result: this.#isSafe && it.unchecked !== true ? CHECKED : typed(),
+        })
       : this.#flow.call(it.name, step);
   }
 
@@ -216,8 +264,16 @@ class Interpreter {
         : undo && this.#requestOf(undo);
     return this.#flow.step(
       it.name,
-      (branch, context) => runCode(it.url, branch, argument, context),
+      it.usesKey === true
+        ? // The SDK looks for the key in the source of a step.
+          (branch, context) =>
+            runCode(it.url, branch, argument, {
+              ...context,
+              ...defined({ idempotencyKey: context.idempotencyKey }),
+            })
+        : (branch, context) => runCode(it.url, branch, argument, context),
       {
+        ...this.#effectOf(it),
         ...attemptOptionsOf(it),
         ...defined({ compensate }),
       },

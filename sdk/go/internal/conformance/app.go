@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 
+	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"assent.example/assent"
 	"assent.example/assent/barrier"
+	"assent.example/assent/durable"
 	"assent.example/assent/signature"
 	"assent.example/assent/workflow"
 )
@@ -23,6 +26,8 @@ type app struct {
 	worker     *workflow.Worker
 	db         *sql.DB
 	barrier    *barrier.Barrier[*sql.Tx]
+	// noteEffect is in the dialect of db.
+	noteEffect string
 	routes     http.Handler
 }
 
@@ -39,11 +44,9 @@ func newApp(d deployment) (a *app, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// It connects at its first use.
-	if a.db, err = sql.Open("pgx", d.Database); err != nil {
+	if err := a.openDatabase(d.Database); err != nil {
 		return nil, err
 	}
-	a.barrier = barrier.Postgres(a.db)
 	a.routes = a.handlers()
 	if s := d.Signature; s != nil {
 		workerKeys := map[string]signature.Keys{}
@@ -62,6 +65,24 @@ func newApp(d deployment) (a *app, err error) {
 	return a, nil
 }
 
+// openDatabase connects at the first use.
+func (a *app) openDatabase(address string) error {
+	u, err := url.Parse(address)
+	if err != nil {
+		return err
+	}
+	driver, newBarrier, values := "pgx", barrier.Postgres, "$1, $2"
+	if u.Scheme == "mysql" {
+		driver, newBarrier, values = "mysql", barrier.MySQL, "?, ?"
+		address = fmt.Sprintf("%s@tcp(%s)%s", u.User, u.Host, u.Path)
+	}
+	if a.db, err = sql.Open(driver, address); err != nil {
+		return err
+	}
+	a.barrier, a.noteEffect = newBarrier(a.db), "INSERT INTO effect (gid, op) VALUES ("+values+")"
+	return nil
+}
+
 func (a *app) close(ctx context.Context) error {
 	return errors.Join(a.worker.Shutdown(ctx), a.db.Close())
 }
@@ -71,6 +92,12 @@ func (a *app) handlers() http.Handler {
 	mux.Handle("/apps/{app}/callback", a.worker)
 	mux.Handle("/apps/{app}/plain", assent.Handler(func(ctx context.Context, payload any) (any, error) {
 		return runCode(ctx, a.handlerURL, object{"argument": payload})
+	}))
+	mux.Handle("/apps/{app}/checked", durable.Handler(durable.Unsigned{}, func(ctx context.Context, payload checked) (any, error) {
+		return runCode(ctx, a.handlerURL, object{"argument": payload})
+	}))
+	mux.Handle("/apps/{app}/result", durable.Handler(durable.Unsigned{}, func(ctx context.Context, c struct{ Workflow, GID string }) (any, error) {
+		return a.program.named(c.Workflow).Handle(workflow.Remote(a.client), c.GID).Result(ctx)
 	}))
 	mux.Handle("/apps/{app}/call", assent.VoidHandler(a.guarded))
 	mux.Handle("/apps/{app}/remember", assent.Handler(func(ctx context.Context, payload any) (any, error) {
@@ -95,7 +122,7 @@ func (a *app) guarded(ctx context.Context, argument any) error {
 
 func (a *app) business(ctx context.Context, tx *sql.Tx, argument any) (any, error) {
 	branch, _ := assent.BranchFrom(ctx)
-	if _, err := tx.ExecContext(ctx, "INSERT INTO effect (gid, op) VALUES ($1, $2)", branch.GID, branch.Op); err != nil {
+	if _, err := tx.ExecContext(ctx, a.noteEffect, branch.GID, branch.Op); err != nil {
 		return nil, err
 	}
 	return runCode(ctx, a.handlerURL, object{"argument": argument})
@@ -108,10 +135,24 @@ func (a *app) execute(ctx context.Context, name string, c command) (any, error) 
 	}
 	w := a.program.named(c.Workflow)
 	handle := w.Handle(host, c.GID)
+	safe := a.program.safe[c.Workflow]
+	if safe != nil {
+		handle = safe.Handle(host, c.GID)
+	}
 	switch name {
+	case "shutdown":
+		return nil, a.worker.Shutdown(ctx)
 	case "verify":
 		return nil, a.worker.Verify(ctx)
 	case "start":
+		if safe != nil {
+			options := []durable.StartOption{durable.Labels(c.Labels)}
+			if c.Callback != "" {
+				options = append(options, durable.Callback(c.Callback))
+			}
+			_, err := safe.Start(ctx, host, c.GID, checked{value: c.Input}, options...)
+			return nil, err
+		}
 		_, err := w.Start(ctx, host, c.GID, c.Input, workflow.Labels(c.Labels), when(c.Callback != "", workflow.Callback(c.Callback)))
 		return nil, err
 	case "signal":

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
 	"assent.example/assent/workflow"
 )
 
@@ -15,12 +16,17 @@ import (
 type program struct {
 	definitions map[string]definition
 	workflows   map[string]*workflow.Workflow[any, any]
+	safe        map[string]*durable.Workflow[checked, any]
 	all         []workflow.Definition
 }
 
 func programOf(definitions []definition) *program {
-	p := &program{definitions: map[string]definition{}, workflows: map[string]*workflow.Workflow[any, any]{}}
+	p := &program{definitions: map[string]definition{}, workflows: map[string]*workflow.Workflow[any, any]{}, safe: map[string]*durable.Workflow[checked, any]{}}
 	for _, d := range definitions {
+		if d.Safe {
+			p.defineSafe(d)
+			continue
+		}
 		options := append(headerOptions(d.Headers), workflow.ChangedSteps(d.ChangedSteps...),
 			when(d.TimeoutMs > 0, workflow.Timeout(d.TimeoutMs.duration())),
 			when(d.RetryIntervalMs > 0, workflow.RetryInterval(d.RetryIntervalMs.duration())))
@@ -80,6 +86,9 @@ func erased[T any](f *workflow.Future[T]) future {
 		if _, isVoid := any(result).(workflow.Void); isVoid || err != nil {
 			return nil, err
 		}
+		if value, isChecked := any(result).(checked); isChecked {
+			return value.value, nil
+		}
 		return result, nil
 	}}
 }
@@ -88,8 +97,10 @@ type interpreter struct {
 	program    *program
 	definition definition
 	flow       *workflow.Flow
-	variables  object
-	futures    map[string]future
+	// safe is the same flow, in a workflow of package durable.
+	safe      *durable.Flow
+	variables object
+	futures   map[string]future
 }
 
 func (in *interpreter) block(statements []statement) (result any, hasReturned bool, err error) {
@@ -113,7 +124,18 @@ func (in *interpreter) execute(s statement) (result any, hasReturned bool, err e
 	case "continueAsNew":
 		err = flow.ContinueAsNew(in.value(s.Value))
 	case "fail":
-		err = assent.Fail("%s", s.Message)
+		if err = assent.Fail("%s", s.Message); s.Joined {
+			err = errors.Join(err, assent.Fail("too"))
+		}
+	case "try":
+		defer func() {
+			if _, _, last := in.block(s.Finally); last != nil {
+				err = last
+			}
+		}()
+		return in.block(s.Body)
+	case "all":
+		err = in.await(s, func() (any, error) { return in.all(s.Of) })
 	case "throw":
 		err = errors.New(s.Message)
 	case "commit":
@@ -132,7 +154,14 @@ func (in *interpreter) execute(s statement) (result any, hasReturned bool, err e
 		in.variables[s.Name] = s.Of[workflow.Select(flow, awaitables...)]
 	case "fanOut":
 		err = in.await(s, func() (any, error) {
-			return workflow.FanOut(flow, s.Name, in.program.named(s.Workflow), s.Items, s.Concurrency)
+			if in.safe != nil {
+				return in.safeFanOut(s)
+			}
+			var items []any
+			for _, item := range s.Items {
+				items = append(items, item.value)
+			}
+			return workflow.FanOut(flow, s.Name, in.program.named(s.Workflow), items, s.Concurrency)
 		})
 	case "closeSignal":
 		err = in.await(s, func() (any, error) { return in.closeSignal(s.Signal) })
@@ -167,7 +196,24 @@ func (in *interpreter) await(s statement, get func() (any, error)) error {
 	return nil
 }
 
+func (in *interpreter) all(names []string) (any, error) {
+	if in.safe != nil {
+		return durable.All(in.safe, typedFutures[checked](in, names)...)
+	}
+	return workflow.All(in.flow, typedFutures[any](in, names)...)
+}
+
+func typedFutures[T any](in *interpreter, names []string) (futures []*workflow.Future[T]) {
+	for _, name := range names {
+		futures = append(futures, in.futures[name].awaitable.(*workflow.Future[T]))
+	}
+	return futures
+}
+
 func (in *interpreter) start(s statement) future {
+	if started, ok := in.startSafe(s); ok {
+		return started
+	}
 	flow := in.flow
 	switch s.Do {
 	case "call":

@@ -21,6 +21,7 @@ type definition struct {
 	RetryIntervalMs millis
 	Headers         map[string]string
 	ChangedSteps    []string
+	Safe            bool
 }
 
 // A statement has the fields of all kinds.
@@ -41,26 +42,30 @@ type statement struct {
 	Idempotency *idempotency
 	Compensate  *target
 	Argument    any
+	UsesKey     bool
 
-	Result, TrustAnyPage bool
-	Method, Encoding     string
-	Headers              map[string]string
-	RefusedBy            []refusal
-	Field                *assent.OutcomeField
+	Result, Unchecked, TrustAnyPage bool
+	Method, Encoding                string
+	Headers                         map[string]string
+	RefusedBy                       []refusal
+	Field                           *assent.OutcomeField
 
 	Workflow, GID, Callback string
 	Input                   any
-	Items                   []any
+	Items                   []checked
 	Concurrency             int
+	Independent             bool
+	Label                   string
 
 	Ms          millis
 	After       any
 	Signal, Key string
 	Of          []string
 
-	ID, Message   string
-	Value, Equals any
-	Yes, No       []statement
+	ID, Message            string
+	Value, Equals          any
+	Yes, No, Body, Finally []statement
+	Joined                 bool
 }
 
 type target struct {

@@ -1,0 +1,67 @@
+// The window of a fan-out, independent items and labels (docs/workflow-protocol.md §10).
+
+import { expect } from 'vitest';
+import type { Definition } from '../language.ts';
+import { gate, json, REFUSE } from '../lib/participants.ts';
+import { payout, payouts, sellerOf } from '../lib/payouts.ts';
+import { type Case, type Cases, FAIL, GO, returns, safe, workflow } from '../lib/stage.ts';
+
+function slides(kind: Partial<Definition>): Case {
+  return async (s) => {
+    const [a, c] = [gate(), gate()];
+    const run = await s.run(
+      workflow([payouts(['a', 'b', 'c', 'd']), GO, returns('pay')], kind),
+      payout(s, { a: a.held, c: c.held }, kind),
+    );
+    await s.services.called('transfer', 3);
+    // The straggler holds one of the two slots, so the second slice has only the other.
+    await s
+      .handle(run.app, `${s.gid}~pay:1`, 'assent.fanOut')
+      .until('waits for its first item', ({ waitingFor }) => waitingFor.includes('item-2'));
+    expect(await s.node.query(`${s.gid}~pay:1~item-3`)).toBeUndefined();
+    c.open(json('c'));
+    await s.services.called('transfer', 4);
+    a.open(json('a'));
+    await run.evict();
+    await run.signal();
+    expect(await run.smoothResult()).toEqual(['a', 'b', 'c', 'd']);
+    expect(s.services.calls.map(sellerOf).sort()).toEqual(['a', 'b', 'c', 'd']);
+  };
+}
+
+export const FAN_OUTS: Cases = {
+  'the next slice gets the slots that a straggler leaves': slides({ safe: true }),
+  'the window also slides in the older entry point': slides({}),
+
+  async 'an independent item fails alone, and each has its outcome and its labels'(s) {
+    const run = await s.run(
+      safe([payouts(['a', 'b', 'c'], { independent: true, label: 'seller' }), GO, returns('pay')]),
+      payout(s, { b: REFUSE }, { safe: true }),
+    );
+    await run.evict();
+    await run.signal();
+    expect(await run.smoothResult()).toMatchObject([
+      { value: 'a' },
+      {
+        problem: {
+          kind: 'workflowFailed',
+          cause: 'refused',
+          step: 'transfer',
+          isOutcomeUnknown: false,
+        },
+      },
+      { value: 'c' },
+    ]);
+    expect(s.services.payloads('undo-transfer')).toEqual([{ seller: 'b' }]);
+    expect((await s.node.query(`${s.gid}~pay:1~item-2`))?.labels).toEqual({ seller: 'c' });
+  },
+
+  async "the parent's rollback undoes the independent items that have succeeded"(s) {
+    const run = await s.run(
+      safe([payouts(['a', 'b', 'c'], { independent: true }), FAIL]),
+      payout(s, { b: REFUSE }, { safe: true }),
+    );
+    expect(await run.failure()).toMatchObject({ cause: 'failed', isOutcomeUnknown: false });
+    expect(s.services.to('undo-transfer').map(sellerOf).sort()).toEqual(['a', 'b', 'c']);
+  },
+};

@@ -1,0 +1,56 @@
+// The databases of barriers, with the table `effect`.
+
+import mysql from 'mysql2/promise';
+import pg from 'pg';
+import { barrierSchema } from '../../../src/client/index.ts';
+import { startMariaDb } from '../../databases/mariadb.ts';
+import { startPostgreSql } from '../../databases/postgresql.ts';
+
+export type Dialect = 'postgres' | 'mysql';
+type Rows = readonly { readonly op: string }[];
+
+export interface Database {
+  readonly url: string;
+  /** The ops of the handlers and local transactions that have committed, in their order. */
+  effects(gid: string): Promise<readonly string[]>;
+  /** Deletes the barrier's rows. */
+  prune(gid: string): Promise<unknown>;
+  stop(): Promise<void>;
+}
+
+async function queryPostgres(url: string, text: string, values: string[]): Promise<Rows> {
+  const client = new pg.Client({ connectionString: url });
+  await client.connect();
+  return (
+    await client.query<Rows[number]>(text.replace('?', '$$1'), values).finally(() => client.end())
+  ).rows;
+}
+
+async function queryMysql(url: string, text: string, values: string[]): Promise<Rows> {
+  const connection = await mysql.createConnection(url);
+  const [rows] = await connection.query(text, values).finally(() => connection.end());
+  return rows as unknown as Rows;
+}
+
+export async function startDatabase(dialect: Dialect): Promise<Database> {
+  const isMysql = dialect === 'mysql';
+  const server = await (isMysql ? startMariaDb() : startPostgreSql());
+  if (server.kind === 'skipped')
+    throw new Error(`the suite needs ${isMysql ? 'MariaDB' : 'PostgreSQL'}: ${server.reason}`);
+  const query = (text: string, ...values: string[]) =>
+    (isMysql ? queryMysql : queryPostgres)(server.url, text, values);
+  try {
+    for (const statement of barrierSchema(dialect)) await query(statement);
+    await query('CREATE TABLE effect (id SERIAL PRIMARY KEY, gid TEXT, op TEXT)');
+  } catch (error) {
+    await server.stop();
+    throw error;
+  }
+  return {
+    url: server.url,
+    stop: () => server.stop(),
+    prune: (gid) => query('DELETE FROM dtm_barrier.barrier WHERE gid = ?', gid),
+    effects: async (gid) =>
+      (await query('SELECT op FROM effect WHERE gid = ? ORDER BY id', gid)).map(({ op }) => op),
+  };
+}
