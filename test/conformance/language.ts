@@ -12,6 +12,7 @@ export interface CodeReport {
   /** A step's `argument`, a handler's payload, or the result that a compensation gets. */
   readonly argument: unknown;
   readonly attempt?: number;
+  /** Only of a step with `idempotency` or `usesKey`, and of its compensation. */
   readonly idempotencyKey?: string;
 }
 

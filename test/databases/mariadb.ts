@@ -43,6 +43,8 @@ export async function startMariaDb(options: readonly string[] = []): Promise<Sql
   await runToEnd(installer, [
     '--no-defaults',
     `--datadir=${data}`,
+    // A server that starts deletes the temporary tables in this folder, also those of another.
+    `--tmpdir=${directory}`,
     '--auth-root-authentication-method=normal',
     '--skip-test-db',
     ...asOwner,
@@ -53,6 +55,7 @@ export async function startMariaDb(options: readonly string[] = []): Promise<Sql
     parameters: [
       '--no-defaults',
       `--datadir=${data}`,
+      `--tmpdir=${directory}`,
       `--socket=${socketPath}`,
       `--port=${port}`,
       '--bind-address=127.0.0.1',

@@ -13,10 +13,11 @@ export async function runCode(
   branch: Branch,
   argument: unknown,
   context?: StepContext,
+  idempotencyKey?: string,
 ): Promise<unknown> {
   const { gid, transactionType, branchId, op } = branch;
   const query = new URLSearchParams({ gid, trans_type: transactionType, branch_id: branchId, op });
-  const { attempt, idempotencyKey, signal = null } = context ?? {};
+  const { attempt, signal = null } = context ?? {};
   const body = JSON.stringify({ argument: argument ?? null, attempt, idempotencyKey });
   const response = await fetch(`${url}?${query.toString()}`, { method: 'POST', body, signal });
   const instruction = (await response.json()) as Instruction;

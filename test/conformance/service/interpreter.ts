@@ -257,27 +257,22 @@ class Interpreter {
   #code(it: CodeStatement): Promise<unknown> {
     const { compensate: undo } = it;
     const argument = this.#valueOf(it.argument);
+    const hasKey = it.usesKey === true || it.idempotency !== undefined;
     const compensate =
       undo?.isCode === true
         ? (branch: Branch, result: unknown, context: StepContext) =>
-            runCode(undo.url, branch, result, context)
+            runCode(undo.url, branch, result, context, hasKey ? context.idempotencyKey : undefined)
         : undo && this.#requestOf(undo);
-    return this.#flow.step(
-      it.name,
-      it.usesKey === true
-        ? // The SDK looks for the key in the source of a step.
-          (branch, context) =>
-            runCode(it.url, branch, argument, {
-              ...context,
-              ...defined({ idempotencyKey: context.idempotencyKey }),
-            })
-        : (branch, context) => runCode(it.url, branch, argument, context),
-      {
-        ...this.#effectOf(it),
-        ...attemptOptionsOf(it),
-        ...defined({ compensate }),
-      },
-    );
+    // The SDK looks for the key in the source of a step, so these are two functions.
+    const execute = hasKey
+      ? (branch: Branch, context: StepContext) =>
+          runCode(it.url, branch, argument, context, context.idempotencyKey)
+      : (branch: Branch, context: StepContext) => runCode(it.url, branch, argument, context);
+    return this.#flow.step(it.name, execute, {
+      ...this.#effectOf(it),
+      ...attemptOptionsOf(it),
+      ...defined({ compensate }),
+    });
   }
 
   #cleanupOf(undo: Undo) {
