@@ -2,7 +2,13 @@
 
 import { Cluster, Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { Branch, FailureError, redisBarrier, serveBranch } from '../../src/client/index.ts';
+import {
+  type Branch,
+  branchFromQuery,
+  FailureError,
+  redisBarrier,
+  serveBranch,
+} from '../../src/client/index.ts';
 import { type Skipped, startRedis, startRedisCluster } from './index.ts';
 import { BANKS, type Bank } from './lib/banks.ts';
 
@@ -51,8 +57,9 @@ const STORES: readonly (readonly [string, () => Promise<Account | Skipped>])[] =
 
 const REFUSAL = new FailureError('no funds');
 let gids = 0;
+/** The cluster retries its refusal, so the barrier stores that only if the handler goes on. */
 const request = (op: string) =>
-  new Branch({ gid: `g${gids}`, transactionType: 'saga', branchId: '01', op });
+  branchFromQuery(`gid=g${gids}&trans_type=saga&branch_id=01&op=${op}&barrier_retried=1`);
 
 function deliver(op: string, handler: (branch: Branch) => Promise<unknown>): Promise<unknown> {
   const branch = request(op);
@@ -243,6 +250,7 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
 
   it.each([
     ['workflow', 'action', 'compensate'],
+    ['saga', 'action', 'compensate'],
     ['tcc', 'try', 'cancel'],
   ])('BS2: blocks a repeat while the fallback of a %s is running', async (type, op, undo) => {
     const repeat = async () =>
@@ -267,7 +275,9 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
   ])(
     'BS2: stores the refusal in a saga whose fallback to a provider %s',
     async (_, charge, status) => {
-      expect((await serve('action', payByCard(true, charge))).status).toBe(status);
+      expect((await serve('action&barrier_retried=1', payByCard(true, charge))).status).toBe(
+        status,
+      );
       expect(
         (
           await serve(
@@ -280,6 +290,13 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
       expect(await moved()).toBe(0);
     },
   );
+
+  it('BS2: runs a refused call again if the cluster retries it', async () => {
+    const retried = 'action&barrier_retried=1';
+    expect((await serve(retried, (branch) => bank.fail(branch, REFUSAL))).status).toBe(409);
+    expect((await serve(retried, payOnce)).status).toBe(200);
+    expect(await moved()).toBe(1);
+  });
 
   it('never refuses a repeat that skips the fallback to a provider', async () => {
     await serveAs(
@@ -309,7 +326,7 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     expect(await moved()).toBe(0);
   });
 
-  it('is the only reason to store a refusal in a saga', async () => {
+  it('is the only reason to store a refusal that is retried', async () => {
     await expect(deliver('action', (branch) => bank.fail(branch, REFUSAL))).rejects.toThrow(
       FailureError,
     );

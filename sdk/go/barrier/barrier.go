@@ -99,11 +99,8 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	if err := settleFailed(ctx, scope, key); err != nil {
 		return err
 	}
-	err = b.settlePivot(ctx, own, b.run(ctx, own, work))
+	err = b.storeFinalRefusal(ctx, own, number, b.run(ctx, own, work))
 	committed = err == nil
-	if branch, _ := core.BranchFrom(ctx); core.IsPivot(branch) && assent.IsFailure(err) {
-		scope.NoteStoredRefusal(number)
-	}
 	// A message's local transaction is never redelivered.
 	if own.op != opMsg {
 		scope.SetFailed(key, b.failure(ctx, own, err))

@@ -15,7 +15,10 @@ const (
 	reasonActionRefused = "action-refused"
 )
 
-var errRefusedBefore = errors.New("was refused in an earlier request")
+var (
+	errRefusedBefore = errors.New("was refused in an earlier request")
+	errCompensated   = errors.New("another request has compensated the same call")
+)
 
 // settleFailed keeps the other failed calls of this request from taking effect in a redelivery, which would
 // do both a call and its fallback. A retry needs none of this: it has the same row.
@@ -36,14 +39,18 @@ func settleFailed(ctx context.Context, scope *core.Scope, own core.BarrierKey) e
 	return nil
 }
 
-// settlePivot stores a pivot's refusal before it is returned, because no compensation will block a delayed
-// attempt. If one has taken effect meanwhile, the error is no refusal.
-func (b *Barrier[Tx]) settlePivot(ctx context.Context, own row, err error) error {
-	if branch, _ := core.BranchFrom(ctx); err == nil || !core.IsPivot(branch) || !assent.IsFailure(err) {
+// storeFinalRefusal stores a refusal before it is returned, so that no other attempt takes effect beside a fallback,
+// or after a pivot's rollback. If one has taken effect meanwhile, the error is no refusal.
+func (b *Barrier[Tx]) storeFinalRefusal(ctx context.Context, own row, number int, err error) error {
+	branch, _ := core.BranchFrom(ctx)
+	if !assent.IsFailure(err) || !core.IsPivot(branch) && !core.StoresRefusalEarly(ctx, branch) {
 		return err
 	}
-	if problem := b.storeRefusal(ctx, own); problem != nil {
-		return fmt.Errorf("barrier: the refusal of a pivot was not stored: %v", problem)
+	switch problem := b.storeRefusal(ctx, own); {
+	case problem == nil:
+		core.ScopeFrom(ctx).NoteStoredRefusal(number)
+	case !errors.Is(problem, errCompensated):
+		return fmt.Errorf("barrier: the refusal was not stored: %v", problem)
 	}
 	return err
 }
@@ -57,7 +64,7 @@ func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error) *core.Fai
 		return &core.FailedBarrier{
 			Err:          err,
 			StoreRefusal: func(ctx context.Context) error { return b.storeRefusal(ctx, own) },
-			MustGoOn:     errors.Is(err, errRefusedBefore) && !core.IsPivot(branch),
+			MustGoOn:     errors.Is(err, errRefusedBefore) && !core.IsPivot(branch) && !core.StoresRefusalEarly(ctx, branch),
 		}
 	}
 	return &core.FailedBarrier{Err: err}
@@ -74,10 +81,13 @@ func (b *Barrier[Tx]) storeRefusal(ctx context.Context, own row) error {
 		}
 		if !isFirst {
 			reason, err := b.table.read(ctx, s, own, "reason")
-			if err == nil && reason != reasonRefused {
-				return errors.New("another request has made or compensated the same call")
+			switch {
+			case err != nil || reason == reasonRefused:
+				return err
+			case origins[reason] == own.op:
+				return errCompensated
 			}
-			return err
+			return errors.New("another request has made the same call")
 		}
 		for op, origin := range origins {
 			if origin != own.op {

@@ -56,5 +56,7 @@ func verified(verifier Verifier, handler http.Handler) http.Handler {
 	if err := checkVerifier(verifier); err != nil {
 		panic(err)
 	}
-	return verifier.Middleware(handler)
+	return verifier.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler.ServeHTTP(w, r.WithContext(core.WithEarlyRefusals(r.Context())))
+	}))
 }

@@ -180,6 +180,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	if misuse := core.ScopeFrom(ctx).End(); misuse != nil && err == nil {
 		err = usagef("%v", misuse)
 	}
+	err = core.ScopeFrom(ctx).Settle(err, assent.IsFailure(err))
 	if err == nil {
 		err = a.checkDoubt(core.ScopeFrom(ctx).Receipt())
 	}

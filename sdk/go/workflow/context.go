@@ -16,7 +16,7 @@ var modulePath = reflect.TypeFor[assent.Client]().PkgPath()
 func runContext(request context.Context, w wire, def *definition) context.Context {
 	ctx := context.Background()
 	if def.isSafe {
-		ctx = inherited{context.WithoutCancel(request)}
+		ctx = core.WithEarlyRefusals(inherited{context.WithoutCancel(request)})
 	}
 	return core.WithTrace(ctx, w.Trace(request))
 }

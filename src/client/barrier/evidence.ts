@@ -13,17 +13,26 @@ export interface BarrierHints {
   readonly ageSeconds: number;
   /** No compensation will block a delayed attempt, so a refusal must. */
   readonly isPivot: boolean;
+  /** The cluster retries this action of a saga after a refusal. */
+  readonly isRetried: boolean;
   /** The record of the action may be that of an earlier workflow with this gid. */
   readonly isReused: boolean;
 }
 
-export const NO_HINTS: BarrierHints = { ids: [], ageSeconds: 0, isPivot: false, isReused: false };
+export const NO_HINTS: BarrierHints = {
+  ids: [],
+  ageSeconds: 0,
+  isPivot: false,
+  isRetried: false,
+  isReused: false,
+};
 
 export function hintsFrom(value: (name: string) => string | undefined): BarrierHints {
   return {
     ids: value('barrier_ids')?.split('.') ?? [],
     ageSeconds: Number(value('barrier_age')) || 0,
     isPivot: value('barrier_pivot') === '1',
+    isRetried: value('barrier_retried') === '1',
     isReused: value('barrier_reused') === '1',
   };
 }

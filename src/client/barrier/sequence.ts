@@ -8,9 +8,9 @@
 //   BS1. A call starts only if no earlier failed call of its request can still take effect. A
 //        refusal (a FailureError) is stored first. After any other error the request fails, and is
 //        redelivered as a whole.
-//   BS2. The refusal of a pivot, of a workflow's step or of a try is stored before the handler sees
-//        it, so no other attempt takes effect. The cluster may retry any other, so that is stored
-//        only if the handler goes on: before its next call, or before it responds.
+//   BS2. The refusal of a step or of a try is stored before the handler sees it, so no other
+//        attempt takes effect. One that the cluster retries, as in a compensation or a message, is
+//        stored only if the handler goes on: before its next call, or before it responds.
 //   BS3. A call that misses a record which it was told to expect fails, and records nothing.
 //   BS4. So does a compensation that would undo something under a reused gid.
 
@@ -112,7 +112,8 @@ function watchPivot(branch: Branch, call: BarrierCall<unknown>, own: BarrierRow)
 /** Whether the cluster takes this refusal for final, and no compensation has blocked the call (BS2). */
 function isStoredAtOnce({ hints, op, transactionType }: Branch, refusal: Error): boolean {
   if (lateActionErrors.has(refusal)) return false;
-  return hints.isPivot || op === 'try' || (op === 'action' && transactionType === 'workflow');
+  if (op === 'action' && transactionType !== 'msg') return !hints.isRetried;
+  return hints.isPivot || op === 'try';
 }
 
 /** Stores a final refusal before it is thrown (BS2). */

@@ -16,9 +16,11 @@ import {
   EMPTY_RECEIPT,
   lastAttempt,
   mayHaveTakenEffect,
+  stepOptionsOf,
   type Transaction,
 } from '../transaction/index.ts';
 import { isCompensation } from './row-kinds.ts';
+import { isPastPivot } from './saga-pivot.ts';
 
 /** A lesser age is not sent, so that ordinary retries have exactly dtm's parameters. */
 const AGE_MS_MIN = 3_600_000;
@@ -42,18 +44,29 @@ export function barrierHintsOf(
   const records = recordsFor(transaction, row);
   const call = transaction.state.branches[row]?.key?.call;
   const isPivot = call?.isPivot === true && call.deduplication !== undefined;
-  if (records === undefined && !isPivot) return undefined;
+  const isRetried = mayRetryRefusal(transaction, row) && !rejectsHints(transaction, row, 0);
+  if (records === undefined && !isPivot && !isRetried) return undefined;
   const { ids = '', sinceMs = nowMs } = records ?? {};
   const oldMs = sinceMs + AGE_MS_MIN;
   const isOld = nowMs >= oldMs && !rejectsHints(transaction, row, oldMs);
   const isReused = mayUndoEarlierWorkflow(transaction, row) && !rejectsHints(transaction, row, 0);
-  if (!isOld && ids === '' && !isPivot && !isReused) return undefined;
-  return {
+  const hints = {
     ...(isOld && { barrier_age: String(Math.ceil((nowMs - sinceMs) / 1_000)) }),
     ...(ids !== '' && { barrier_ids: ids }),
     ...(isPivot && { barrier_pivot: '1' }),
+    ...(isRetried && { barrier_retried: '1' }),
     ...(isReused && { barrier_reused: '1' }),
   };
+  return Object.keys(hints).length === 0 ? undefined : hints;
+}
+
+/** Whether a 409 may not end this action of a saga, so that a barrier must not make it final. */
+function mayRetryRefusal(transaction: Transaction, row: number): boolean {
+  const { type, options, branches } = transaction.definition;
+  if (options.extensions === undefined || type !== 'saga' || branches[row]?.op !== 'action')
+    return false;
+  const rule = stepOptionsOf(transaction.definition, row)?.outcome ?? options.extensions.outcome;
+  return rule?.ongoing?.includes(409) === true || isPastPivot(transaction, row);
 }
 
 /** See execution/gid-reuse.ts GR4. */

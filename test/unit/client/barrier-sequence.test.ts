@@ -89,7 +89,7 @@ it('a repeat does not refuse what its fallback has paid, if the handler catches 
 
 it('a repeat refuses if its fallback is refused too', async () => {
   const { errors, pay, deliver } = bank();
-  errors.push(...['card', 'wallet', 'wallet again'].map((text) => new FailureError(text)));
+  errors.push(...['card', 'wallet'].map((text) => new FailureError(text)));
   const handler = (branch: Branch) => {
     try {
       pay(branch, 'card');
@@ -100,7 +100,7 @@ it('a repeat refuses if its fallback is refused too', async () => {
   await expect(deliver(handler)).rejects.toMatchObject({ code: 'FAILURE', message: 'wallet' });
   await expect(deliver(handler)).rejects.toMatchObject({
     code: 'FAILURE',
-    message: 'wallet again',
+    message: expect.stringContaining('call 02') as string,
   });
 });
 

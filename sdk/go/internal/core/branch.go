@@ -14,6 +14,7 @@ type Branch struct {
 	// These are set by [WithHints].
 	recordedIDs string
 	isPivot     bool
+	isRetried   bool
 	isReused    bool
 }
 

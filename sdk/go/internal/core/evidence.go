@@ -5,6 +5,7 @@ package core
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,7 +22,7 @@ const (
 // WithHints adds the cluster's hints, which parameter returns by name.
 func WithHints(branch Branch, parameter func(name string) string) Branch {
 	branch.recordedIDs, branch.isPivot = parameter("barrier_ids"), parameter("barrier_pivot") == "1"
-	branch.isReused = parameter("barrier_reused") == "1"
+	branch.isRetried, branch.isReused = parameter("barrier_retried") == "1", parameter("barrier_reused") == "1"
 	return branch
 }
 
@@ -33,10 +34,25 @@ func WasRecorded(branch *Branch, barrierID string) bool {
 // IsPivot reports whether a refusal must block delayed attempts, because no compensation will.
 func IsPivot(branch *Branch) bool { return branch.isPivot }
 
+type earlyRefusalsKey struct{}
+
+// WithEarlyRefusals makes barriers store a final refusal before the function sees it. Package durable asks for
+// that. Other programs may reuse the refused call's number for a fallback.
+func WithEarlyRefusals(ctx context.Context) context.Context {
+	return context.WithValue(ctx, earlyRefusalsKey{}, true)
+}
+
+// StoresRefusalEarly reports whether that was asked for, and the cluster will not retry the branch's refusal.
+func StoresRefusalEarly(ctx context.Context, branch *Branch) bool {
+	isFinal := branch.Op == "try" || branch.Op == "action" && branch.TransType != "msg" && !branch.isRetried
+	return isFinal && ctx.Value(earlyRefusalsKey{}) != nil
+}
+
 // IsReused reports whether the record of the action may be that of an earlier workflow with this gid.
 func IsReused(branch *Branch) bool { return branch.isReused }
 
-// NoteStoredRefusal lists a call in the receipt. The cluster trusts a pivot's refusal only then.
+// NoteStoredRefusal lists a call in the receipt. The cluster trusts a pivot's refusal only then. The
+// number stays taken, because its row would refuse a fallback too.
 func (s *Scope) NoteStoredRefusal(number int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -22,7 +23,7 @@ type Scope struct {
 	tries     int
 	// barriers has the numbers that are running or have committed.
 	barriers map[int]bool
-	// refused has the numbers whose refusal is stored for a pivot.
+	// refused has the numbers whose refusal was stored before the function saw it.
 	refused []int
 	// failed has the barrier calls that did not commit, and that a redelivery could still make.
 	failed map[BarrierKey]FailedBarrier
@@ -65,7 +66,7 @@ func (s *Scope) StartBarrier(number int, checkBack func(context.Context) error) 
 	if s.ended {
 		return nil, errEnded
 	}
-	if s.barriers[number] {
+	if s.barriers[number] || slices.Contains(s.refused, number) {
 		return nil, fmt.Errorf("barrier %d of this branch is already used: give each further transaction a number with barrier.Nth", number)
 	}
 	if s.barriers == nil {

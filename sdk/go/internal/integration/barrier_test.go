@@ -18,6 +18,7 @@ import (
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
 	"assent.example/assent/barrier"
+	"assent.example/assent/durable"
 )
 
 func TestBarrier(t *testing.T) {
@@ -51,6 +52,21 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 		}), nil)
 		return undone
 	}
+
+	t.Run("blocks a repeat while the fallback of a durable handler runs", func(t *testing.T) {
+		handler := durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ any) error {
+			is(t, b.Call(ctx, func(Tx) error { return assent.Fail("no funds") }), assent.ErrFailure)
+			is(t, b.Call(delivery(t, "action"), b.book(t.Name(), 5)), assent.ErrFailure)
+			is(t, b.Call(ctx, b.book(t.Name(), 5)), assent.ErrUsage)
+			return b.Call(barrier.Nth(ctx, 2), b.book(t.Name(), 1))
+		})
+		query := url.Values{"gid": {t.Name()}, "trans_type": {"saga"}, "branch_id": {"01"}, "op": {"action"}}
+		response := httptest.NewRecorder()
+		handler.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/?"+query.Encode(), strings.NewReader("{}")))
+		equal(t, response.Code, http.StatusOK)
+		equal(t, response.Header().Get("Assent-Barrier"), "01.02")
+		equal(t, b.balance(t.Name()), 1)
+	})
 
 	t.Run("runs concurrent repeats once", func(t *testing.T) {
 		var wg sync.WaitGroup

@@ -115,12 +115,12 @@ describe.each([
     expect(undone).toEqual(['']);
   });
 
-  it('only the calls of a pivot are marked', async () => {
+  it("a pivot's calls are marked, and in a saga those whose refusal is retried", async () => {
     const at = await world();
     const seen = [hintsAt(at, PAY), hintsAt(at, SHIP)];
     await start(at, true);
     await at.cluster.ended('g');
-    expect(seen).toEqual([['barrier_pivot=1'], ['']]);
+    expect(seen).toEqual([['barrier_pivot=1'], [start === workflow ? '' : 'barrier_retried=1']]);
   });
 });
 
