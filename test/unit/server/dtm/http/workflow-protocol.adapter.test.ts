@@ -106,6 +106,7 @@ describe('docs/workflow-protocol.md', () => {
       canonical(vectors[0]?.given ?? ''),
       Reflect.get(callStep(workflow, 'charge', call).begin, 'fingerprint'),
       stepName('mail', vectors[2]?.given ?? ''),
+      stepKeyOf('order', 'order-7', 'charge', 'action'),
       String(clock.random('order-7 1')),
     ]);
   });
