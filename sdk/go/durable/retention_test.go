@@ -33,6 +33,10 @@ func TestAFinishedGIDIsRemembered(t *testing.T) {
 				} else if time.Now().After(deadline) {
 					t.Fatalf("got %v, want %v", err, want)
 				}
+				// The record may have been deleted only after the last sweep of gids.
+				if !c.isRemembered {
+					p.node.Skip(time.Hour)
+				}
 			}
 			second, err := w.Start(t.Context(), worker, p.gid, void{})
 			if errors.Is(err, assent.ErrAlreadyEnded) != c.isRemembered {
