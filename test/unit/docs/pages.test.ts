@@ -11,6 +11,7 @@ const PAGES = [
   'CONTRIBUTING.md',
   'deploy/helm/assent/README.md',
   'examples/README.md',
+  'examples/marketplace/README.md',
   ...readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => `docs/${name}`),
