@@ -288,6 +288,7 @@ export default defineConfig({
         test: {
           name: 'marketplace',
           include: ['test/marketplace/*.test.ts'],
+          env: LONG_TIMEOUTS,
           ...STEADY,
           fileParallelism: false,
           testTimeout: 10 * HANGS_AFTER_MS,

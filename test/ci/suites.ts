@@ -261,7 +261,8 @@ export const SUITES: readonly Suite[] = [
     seconds: 240,
     vitest: projects('marketplace'),
     files: ['test/marketplace/'],
-    needs: ['build', 'debian', 'orm-packages'],
+    smoke: { env: { ASSENT_MARKETPLACE_ROUNDS: '1' } },
+    needs: ['build', 'debian', 'orm-packages', 'go-wallet'],
   },
   integration('manual', 240, 'operations-pages incident cluster-scripts', {
     load: 'waiting',

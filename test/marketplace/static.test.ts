@@ -4,7 +4,7 @@ import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ROOT } from '../helpers/pattern-pages.ts';
-import { createProject, shell } from './lib/project.ts';
+import { createProject, inGoWallet, shell } from './lib/project.ts';
 
 it('passes the compiler and Oxlint, against the built package', { tags: 'smoke' }, async () => {
   const project = await createProject();
@@ -14,4 +14,8 @@ it('passes the compiler and Oxlint, against the built package', { tags: 'smoke' 
   const env = { ...process.env, PATH: `${join(ROOT, 'node_modules/.bin')}:${process.env['PATH']}` };
   const report = await shell('tsc; oxlint --deny-warnings --format json *.ts', project, env);
   expect(JSON.parse(report)).toMatchObject({ diagnostics: [], number_of_files: 4 });
+});
+
+it('has a wallet in Go that passes gofmt and go vet', { tags: 'smoke' }, async () => {
+  expect(await inGoWallet('gofmt -l .; go vet ./...')).toBe('');
 });

@@ -8,7 +8,7 @@ import { onTestFinished } from 'vitest';
 import { temporaryFolder } from '../../databases/server-process.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
 
-export const EXAMPLE = join(ROOT, 'examples/marketplace');
+const EXAMPLE = join(ROOT, 'examples/marketplace');
 const DRIZZLE = join(ROOT, 'test/orms/node_modules/drizzle-orm');
 
 /** Resolves to what it printed, and fails with the same. */
@@ -19,6 +19,12 @@ export async function shell(script: string, cwd: string, env = process.env): Pro
     throw new Error(stdout + stderr);
   });
   return stdout;
+}
+
+/** In the checkout, because the wallet's go.mod has the SDK's relative path. */
+export function inGoWallet(script: string): Promise<string> {
+  const env = { ...process.env, GOWORK: 'off', GOFLAGS: '-mod=readonly -buildvcs=false' };
+  return shell(script, join(EXAMPLE, 'wallet'), env);
 }
 
 /** Links stand in for the page's `npm install`, which would need a registry. */

@@ -1,0 +1,49 @@
+// Compares Stripe's books with the wallets, and with what the API has told its callers.
+
+import type { MockStripe, Movement } from './stripe.ts';
+import { type Ended, SELLERS } from './traffic.ts';
+
+const sum = (movements: readonly Movement[]): number =>
+  movements.reduce((total, { cents }) => total + cents, 0);
+
+/** For each seller, charges less refunds must equal the wallet plus transfers. */
+export function wrongBalances(
+  stripe: MockStripe,
+  ends: readonly Ended[],
+  wallets: ReadonlyMap<string, number>,
+): readonly string[] {
+  const sellerOf = new Map(ends.map(({ gid, amounts }) => [gid, amounts[0]?.seller]));
+  return SELLERS.flatMap((seller) => {
+    const isOwn = ({ gid }: Movement): boolean => sellerOf.get(gid) === seller;
+    const earned = sum(stripe.charges.filter(isOwn)) - sum(stripe.refunds.filter(isOwn));
+    const paid = sum(stripe.transfers.filter((transfer) => transfer.seller === seller));
+    const wallet = wallets.get(seller) ?? 0;
+    if (wallet >= 0 && earned === wallet + paid) return [];
+    return [`${seller} has earned ${earned}, but has ${wallet} and was paid ${paid}`];
+  });
+}
+
+/** Money must have moved once if the API says so, and otherwise not at all. */
+export function wrongReports(stripe: MockStripe, ends: readonly Ended[]): readonly string[] {
+  const movedBy = (gid: string): number => {
+    const isOwn = (movement: Movement): boolean => movement.gid === gid;
+    const sent = [...stripe.charges, ...stripe.transfers];
+    return sum(sent.filter(isOwn)) - sum(stripe.refunds.filter(isOwn));
+  };
+  return ends.flatMap((end) => {
+    const { kind, gid, amounts, status, effects = [], result, cancellation } = end;
+    const moved = amounts.map((_, at) =>
+      movedBy(kind === 'batch' ? `${gid}~pay:0~item-${at}` : gid),
+    );
+    const isPaid = moved.map((cents) => cents > 0);
+    const hasMoved = isPaid.includes(true);
+    const isRight = [
+      moved.every((cents, at) => cents === 0 || cents === amounts[at]?.cents),
+      kind === 'batch' && status === 'succeed'
+        ? String(result) === String(isPaid.map((paid) => (paid ? 'paid' : 'none')))
+        : hasMoved === (status === 'succeed' || effects.length > 0),
+      cancellation !== (hasMoved ? 'accepted' : 'too_late'),
+    ];
+    return isRight.includes(false) ? [JSON.stringify({ ...end, moved })] : [];
+  });
+}

@@ -1,0 +1,115 @@
+// The marketplace as docs/safe-transactions.md sets it up, on three real nodes and PostgreSQL.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { expect, onTestFinished, vi } from 'vitest';
+import { startPostgreSql } from '../../databases/index.ts';
+import { freePorts } from '../../helpers/free-ports.ts';
+import { LocalCluster } from '../../helpers/local-cluster.ts';
+import { blocksOf } from '../../helpers/pattern-pages.ts';
+import { inGoWallet, shell } from './project.ts';
+import { STRIPE_KEY } from './stripe.ts';
+
+export const WALLETS = ['TypeScript', 'Go'] as const;
+export type Wallet = (typeof WALLETS)[number];
+
+class Service {
+  readonly #spawn: () => ChildProcess;
+  #child: ChildProcess | undefined;
+  #output = '';
+
+  constructor([program = '', ...words]: readonly string[], cwd: string, env: NodeJS.ProcessEnv) {
+    this.#spawn = () => spawn(program, words, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
+    onTestFinished(async () => {
+      await this.#end('SIGKILL');
+    });
+  }
+
+  async start(): Promise<void> {
+    const child = this.#spawn();
+    this.#child = child;
+    this.#output = '';
+    await new Promise<void>((resolve, reject) => {
+      const read = (chunk: Buffer): void => {
+        this.#output = (this.#output + chunk.toString()).slice(-8_192);
+        if (chunk.includes('ready at')) resolve();
+      };
+      child.stdout?.on('data', read);
+      child.stderr?.on('data', read);
+      child.once('close', () => reject(new Error(`a service has ended:\n${this.#output}`)));
+    });
+  }
+
+  async restart(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+    const end = await this.#end(signal);
+    expect(end, this.#output).toEqual(signal === 'SIGTERM' ? [0, null] : [null, signal]);
+    await this.start();
+  }
+
+  /** Undefined if it has ended by itself. */
+  async #end(signal: NodeJS.Signals): Promise<unknown[] | undefined> {
+    const child = this.#child;
+    if (child?.exitCode !== null || child.signalCode !== null) return undefined;
+    const exited = once(child, 'exit');
+    child.kill(signal);
+    return exited;
+  }
+}
+
+function setupOf(page: string): string {
+  const block = blocksOf(page).find(({ comment }) => comment === 'setup');
+  if (block === undefined) throw new Error(`${page} has no setup`);
+  return block.text;
+}
+
+export async function deploy(project: string, wallet: Wallet, stripeUrl: string) {
+  const [database, cluster] = await Promise.all([
+    startPostgreSql(),
+    LocalCluster.create({ nodes: 3 }),
+  ]);
+  onTestFinished(() => cluster.destroy());
+  if (database.kind === 'skipped') throw new Error(database.reason);
+  onTestFinished(() => database.stop());
+  // The nodes inherit it.
+  vi.stubEnv('STRIPE_KEY', STRIPE_KEY);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const [port, walletPort] = await freePorts(2);
+  const env = {
+    ...process.env,
+    PORT: String(port),
+    DATABASE_URL: database.url,
+    STRIPE_URL: stripeUrl,
+    ASSENT_URLS: cluster.nodes.map(({ url }) => url).join(),
+    ...(wallet === 'Go' && {
+      WALLET_PORT: String(walletPort),
+      WALLET_URL: `http://127.0.0.1:${walletPort}`,
+    }),
+  };
+  await shell(setupOf('../safe-transactions.md'), project, env);
+  const services = [new Service([process.execPath, '--import', 'tsx', 'main.ts'], project, env)];
+  if (wallet === 'Go') {
+    await shell(setupOf('../../examples/marketplace/README.md'), project, env);
+    await inGoWallet(`go build -o '${project}/go-wallet'`);
+    services.push(new Service([join(project, 'go-wallet')], project, env));
+  }
+  for (const { settings } of cluster.nodes) {
+    settings['participants.signingKeysFile'] = join(project, 'cluster-keys.json');
+    settings['participants.credentialsFile'] = join(project, 'credentials.yaml');
+  }
+  await cluster.startAll();
+  for (const service of services) await service.start();
+
+  async function balances(): Promise<ReadonlyMap<string, number>> {
+    const rows = await shell(`psql "$DATABASE_URL" -Atc 'TABLE wallets'`, project, env);
+    return new Map([...rows.matchAll(/(\w+)\|(.+)/g)].map((row) => [row[1]!, Number(row[2])]));
+  }
+
+  /** What the unfinished workflows wait for. */
+  async function explain(): Promise<string> {
+    const endpoints = { ...env, ASSENT_ENDPOINTS: env.ASSENT_URLS };
+    const script = 'npx assent txn list --status prepared,aborting; npx assent stuck || true';
+    return shell(script, project, endpoints);
+  }
+  return { explain, url: `http://127.0.0.1:${port}`, cluster, services, balances };
+}
