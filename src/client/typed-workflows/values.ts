@@ -33,15 +33,18 @@ export function readValue(workflow: Workflow, what: string, json = ''): unknown 
 /** As `readValue`. A service may have sent plain text, or a byte order mark. */
 export function readResult(workflow: Workflow, step: string, data = ''): unknown {
   const text = data.replace(/^\uFEFF/, '');
-  const what = `the result of step ${step}`;
-  let value: unknown;
   try {
-    value = readValue(workflow, what, text);
+    return readValue(workflow, `the result of step ${step}`, text);
   } catch (error) {
     if (error instanceof UsageError) throw error;
     return text;
   }
-  return redactionProblem(text) && !redactionProblemOf(value)
-    ? guardRedacted(value, text, what)
+}
+
+/** As `readResult`. Only a response is redacted, so a mark in any other result is ordinary text. */
+export function readResponse(workflow: Workflow, step: string, data = ''): unknown {
+  const value = readResult(workflow, step, data);
+  return redactionProblem(data) && !redactionProblemOf(value)
+    ? guardRedacted(value, data, `the result of step ${step}`)
     : value;
 }

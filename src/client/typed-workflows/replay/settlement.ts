@@ -13,7 +13,7 @@ import {
 import { Unrecorded, unrecordedError, whyUnrecorded } from '../steps/results.ts';
 import type { Step } from '../steps/steps.ts';
 import { safeValidate } from '../validation.ts';
-import { readResult } from '../values.ts';
+import { readResponse, readResult } from '../values.ts';
 import { fromJson } from '../wire.ts';
 import { isListedAsChanged } from './changes.ts';
 import { type Ending, endingOfError } from './ending.ts';
@@ -38,7 +38,7 @@ export type Settlement =
  */
 export function settlementOf(
   workflow: Workflow,
-  { name, begin, schema, isOptional, isItem }: Step,
+  { name, begin, schema, work, isOptional, isItem }: Step,
   { status, data, recordedMs }: Result & { readonly recordedMs?: number | undefined },
   signal: string | undefined,
 ): Settlement | Promise<Settlement> {
@@ -62,7 +62,8 @@ export function settlementOf(
     return isListedAsChanged(workflow, name)
       ? { value: undefined }
       : brokenBy(unrecordedError(name, why));
-  const read = (): unknown => readResult(workflow, name, begin.type === 'wait' ? signal : data);
+  const reader = typeof work?.action === 'object' ? readResponse : readResult;
+  const read = (): unknown => reader(workflow, name, begin.type === 'wait' ? signal : data);
   if (schema === undefined) return unvalidated(read);
   return safeValidate(schema, read, recordedMs).then((checked) =>
     'value' in checked

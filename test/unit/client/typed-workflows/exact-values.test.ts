@@ -59,3 +59,23 @@ it('rounds with a warning under defineWorkflow', async () => {
     [expect.stringContaining('step account was rounded'), 'DtmWarning'],
   ]);
 });
+
+it("reads a customer's text that looks like the mark of a redaction", async () => {
+  const at = await world();
+  const note = '[redacted header x]';
+  const child = defineWorkflow({ name: 'c', run: (flow) => flow.step('a', () => ({ note })) });
+  const workflow = defineWorkflow({
+    name: 'w',
+    signals: { go: z.object({ note: z.string() }) },
+    async run(flow) {
+      const signal = await flow.waitFor('go');
+      await flow.sleep('replay', '1h');
+      return [signal.note, (await flow.executeChild('c', child, undefined)).note];
+    },
+  });
+  const handle = await at.cluster.run(at.deploy(workflow, child).start(workflow, undefined));
+  await at.cluster.run(handle.signal('go', { note }));
+  await at.cluster.skip('2h');
+  expect(at.errors).toEqual([]);
+  expect(await at.cluster.run(handle.result())).toEqual([note, note]);
+});
