@@ -11,7 +11,9 @@ import {
   type BranchProgress,
   EMPTY_RECEIPT,
   keyStateOf,
+  lastAttempt,
   mayHaveTakenEffect,
+  NOT_REPEATED,
   type Transaction,
 } from '../transaction/index.ts';
 import { attemptsOf, hasReceipt } from './barrier-hints.ts';
@@ -45,10 +47,19 @@ export function isUnprovenRefusal(
 
 /** BF2: the rows of the compensations that are due, but must not be sent. */
 export function unprovenCompensations(transaction: Transaction): readonly number[] {
-  const { lineage, branches } = transaction.state;
+  const { lineage, branches, status } = transaction.state;
   if (lineage?.sharesBarrierRows !== true) return [];
-  return stepsOf(transaction).flatMap(({ row, state, undo, isKeyed }) => {
+  const own = stepsOf(transaction).flatMap(({ row, state, undo, isKeyed }) => {
     if ((undo.kind !== 'call' && undo.kind !== 'code') || !undo.isDue || isKeyed) return [];
     return mayHaveEffect(state) && !hasReceipt(branches[row]) ? [undo.row] : [];
   });
+  if (status === 'failed') return own;
+  return [...own, ...branches.flatMap((progress, row) => (wasHeldEarlier(progress) ? [row] : []))];
+}
+
+/** After a continue-as-new, a compensation is without its step, so the earlier verdict stands. */
+function wasHeldEarlier(progress: BranchProgress): boolean {
+  const { status, details, key } = progress;
+  if (status !== 'prepared' || details?.isInherited !== true || key !== undefined) return false;
+  return lastAttempt(progress)?.error?.kind === NOT_REPEATED.kind;
 }

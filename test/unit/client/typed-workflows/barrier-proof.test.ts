@@ -3,7 +3,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { bank, named, withdraw } from './payouts.ts';
-import { S } from './world.ts';
+import { S, undoable } from './world.ts';
 
 type Bank = Awaited<ReturnType<typeof bank>>;
 
@@ -69,4 +69,23 @@ it("BF1: so does a refusal of the rollback's own repeat", async () => {
   await at.cluster.skip('10m');
   expect(await at.operator.obstacle()).toMatchObject({ errorKind: 'outcome_unknown' });
   expect(at.count('/undo-debit')).toBe(0);
+});
+
+it('BF2: a retry releases no compensation that the next run has inherited', async () => {
+  const at = await bank();
+  const optional = { ...undoable('credit'), optional: true, retry: { maxAttempts: 1 } };
+  const plan = named('w', async (flow, input) => {
+    if (input !== null) await flow.sleep('long', '1d');
+    else await flow.call('credit', optional).catch(() => flow.continueAsNew(2));
+  });
+  await at.start(plan);
+  await at.cluster.skip('3d');
+  at.respond(504, '/credit');
+  await at.cluster.skip('1m');
+  await at.start(plan);
+  await at.operator.retry();
+  await at.cluster.skip('1m');
+  expect([at.count('/credit'), at.count('/undo-credit')]).toEqual([2, 0]);
+  await at.operator.resolve('credit', { op: 'compensate' });
+  expect(await at.cluster.ended('g')).toMatchObject({ status: 'succeed' });
 });
