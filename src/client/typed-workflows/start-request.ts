@@ -1,8 +1,10 @@
 // The request that starts a typed workflow. Pure.
 
 import type { CallOptions } from '../coordinator/coordinator.ts';
+import { jsonOf } from '../coordinator/http-response.ts';
 import { checkUrl, type FieldsOf, invalidOption } from '../core/arguments.ts';
 import { durationMs } from '../core/duration.ts';
+import { asciiJson } from '../core/payload.ts';
 import type { TransactionOptions, TransactionRequest } from '../transactions/transaction.ts';
 import type { Workflow } from './definition.ts';
 import { CALLBACK_TIMEOUT_SECONDS } from './worker/serverless.ts';
@@ -33,14 +35,20 @@ export function checkCallback(callback: string): void {
 
 const GID_RETENTION_MS_MIN = 90 * 86_400_000;
 
-/** For a workflow without a parent. A child is covered by its parent's gid. */
+/** For a workflow with a gid of its own. One that is derived is covered by its parent's. */
 export function rootStartRequest(
   ...[workflow, input, options]: Parameters<typeof startRequest>
 ): TransactionRequest {
   if (workflow.hasSafeDefaults !== true || workflow.gidRetention !== undefined)
     return startRequest(workflow, input, options);
-  const retention = JSON.stringify({ gid_retention_ms_min: GID_RETENTION_MS_MIN });
-  const headers = { 'Assent-Options': retention, ...workflow.headers };
+  const [name, own] = Object.entries(workflow.headers ?? {}).find(
+    ([one]) => one.toLowerCase() === 'assent-options',
+  ) ?? ['Assent-Options', '{}'];
+  const fields = jsonOf(own);
+  // The cluster says what is wrong with an invalid header.
+  const merged =
+    fields && JSON.stringify({ gid_retention_ms_min: GID_RETENTION_MS_MIN, ...fields });
+  const headers = { ...workflow.headers, [name]: asciiJson(merged ?? own) };
   return startRequest({ ...workflow, headers }, input, options);
 }
 

@@ -6,7 +6,7 @@ import { transactionBody } from '../../coordinator/http-body.ts';
 import { checkFields, checkObject, type FieldsOf, invalidOption } from '../../core/arguments.ts';
 import { checkGid } from '../../transactions/transaction.ts';
 import { type ChildOptions, checkWorkflow, type Workflow } from '../definition.ts';
-import { checkCallback, startRequest } from '../start-request.ts';
+import { checkCallback, rootStartRequest, startRequest } from '../start-request.ts';
 import { fingerprintOf, type Step } from './steps.ts';
 
 const OPTIONS: FieldsOf<ChildOptions> = { gid: true, labels: true, callback: true, optional: true };
@@ -37,7 +37,9 @@ export function childStep(
   if (typeof isOptional !== 'boolean') throw invalidOption('optional', 'true or false', isOptional);
   const gid = checkGid(options.gid ?? gidOfChild(parent, name));
   const fingerprint = fingerprintOf(parent.workflow, name, 'child', `${child.name} ${input}`);
-  const start = transactionBody(startRequest(child, input, { ...options, gid }));
+  // Another parent can name the same gid, so this parent's does not cover it.
+  const requestOf = options.gid === undefined ? startRequest : rootStartRequest;
+  const start = transactionBody(requestOf(child, input, { ...options, gid }));
   return {
     name,
     begin: { type: 'child', name, fingerprint, start, concurrency: options[SLICE_CONCURRENCY] },

@@ -25,5 +25,7 @@ export function withProviderApplied(options: StepOptions<unknown>): StepOptions<
   const provider = options.provider as Partial<Provider> | null | undefined;
   if (typeof provider?.url !== 'string')
     throw invalidOption('provider', 'a preset such as stripe, or { url }', provider);
-  return { service: provider.url, idempotency: provider.idempotency ?? 'key', ...options };
+  // Nor must an option that is undefined.
+  const { service = provider.url, idempotency = provider.idempotency ?? 'key' } = options;
+  return { ...options, service, idempotency };
 }

@@ -124,6 +124,7 @@ describe('the idempotency key of code', () => {
   it.each([
     [{}, 'aborting', 0],
     [{ provider }, 'failed', 1],
+    [{ provider, idempotency: undefined as never }, 'failed', 1],
   ])('is not rolled back blindly after a lost response: %o', async (options, status, refunds) => {
     const at = await world();
     const seen = { isDown: true, keys: new Set<string>(), refunds: 0 };
@@ -223,6 +224,32 @@ describe('a finished gid', () => {
     await at.cluster.skip('1m');
     expect(at.errors[0]).toContain('was used before');
     expect(at.calls()).not.toContain('action charge');
+  });
+
+  it('is remembered for a child with a gid of its own', async () => {
+    const at = await world();
+    const payout = createWorkflow({
+      name: 'payout',
+      run: (flow) => flow.call('pay', { url: `${S}/pay`, pivot: true, idempotency: 'key' }),
+    });
+    const parent = safe((flow) => flow.executeChild('c', payout, undefined, { gid: 'payout-7' }));
+    const worker = at.deploy(parent, payout);
+    await at.cluster.run((await at.cluster.run(worker.start(parent, undefined))).result());
+    await at.cluster.skip('3d');
+    await at.cluster.skip('1m');
+    await at.cluster.run(worker.start(parent, undefined)).catch(() => undefined);
+    await at.cluster.skip('1m');
+    expect(at.calls()).toEqual(['action pay']);
+  });
+
+  it.each(['Assent-Options', 'assent-options'])('is remembered beside %s', async (header) => {
+    const at = await world();
+    const headers = { [header]: '{"labels":{"team":"a"}}' };
+    await start(at, { ...safe((flow) => flow.sleep('wait', '1h')), headers });
+    expect((await operatorOf(at).read()).definition.options.extensions).toMatchObject({
+      labels: { team: 'a' },
+      gidRetentionMsMin: 90 * 86_400_000,
+    });
   });
 
   it('is remembered for longer if it has used both keys and barriers', async () => {
