@@ -89,3 +89,13 @@ it('BF2: a retry releases no compensation that the next run has inherited', asyn
   await at.operator.resolve('credit', { op: 'compensate' });
   expect(await at.cluster.ended('g')).toMatchObject({ status: 'succeed' });
 });
+
+it('BF1: an attempt that is no longer kept may still arrive', async () => {
+  const at = await bank();
+  const errors = Array.from({ length: 12 }, () => [500, 'none'] as const);
+  respond(at, [...errors, [504], ...errors, [409]]);
+  await at.start(workflow);
+  await at.cluster.skip('3h');
+  expect((await at.cluster.client.query('g'))?.lastError).toContain('may still arrive');
+  expect(at.count('/undo-debit')).toBe(0);
+});

@@ -388,3 +388,19 @@ describe('createRouter', () => {
     expect((await createRouter(routes, { signature: false }).fetch(request())).status).toBe(200);
   });
 });
+
+it('does not undo an exhausted step with an idempotency key blindly', async () => {
+  const at = await world();
+  const workflow = safe((flow) =>
+    flow
+      .step('charge', (_, { idempotencyKey }) => Promise.reject(new Error(idempotencyKey)), {
+        optional: true,
+        retry: { maxAttempts: 1 },
+        compensate: () => undefined,
+      })
+      .catch(() => undefined),
+  );
+  const handle = await start(at, workflow);
+  await at.cluster.skip('1m');
+  expect((await at.cluster.run(handle.status())).error).toContain('may have taken effect');
+});

@@ -152,3 +152,12 @@ it('goes on without results that are too large, once their slice is listed', asy
   at.deploy(version(['pay:0']), report);
   expect([await at.cluster.run(handle.result()), runs]).toEqual([Array(6).fill(null), 6]);
 });
+
+it('gives the items of a later slice their own labels', async () => {
+  const at = await payout((flow, pay) =>
+    flow.fanOut('pay', pay, itemsOf(15), { labels: ({ id }) => ({ seller: `s${id}` }) }),
+  );
+  await at.cluster.run(at.handle.result());
+  const { definition } = await operatorOf(at).read('g~pay:1~item-14');
+  expect(definition.options.extensions?.labels).toEqual({ seller: 's14' });
+});

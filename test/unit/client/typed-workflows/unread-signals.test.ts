@@ -102,3 +102,18 @@ describe.each([
     expect(untaken).toEqual([{ name: 'deposit', count: 1, rejected: 0 }]);
   });
 });
+
+it('a queued signal that the next run takes is not reported', async () => {
+  const at = await world();
+  const workflow = defineWorkflow({
+    name: 'w',
+    input: typed<boolean>(),
+    signals: { deposit: repeatable(typed<unknown>()) },
+    run: (flow, isFirst): Promise<unknown> =>
+      isFirst ? last(flow).then(() => flow.continueAsNew(false)) : flow.waitFor('deposit'),
+  });
+  const handle = await at.cluster.run(at.deploy(workflow).start(workflow, true));
+  await at.cluster.run(handle.signal('deposit', 5));
+  expect(await at.cluster.run(handle.result())).toBe(5);
+  expect((await at.cluster.run(handle.status())).untakenSignals).toBeUndefined();
+});
