@@ -242,6 +242,15 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     expect(await moved()).toBe(0);
   });
 
+  it('stores a bounded number of refusals, however often a compensation is repeated', async () => {
+    await serve('action', (branch) => bank.fail(branch, REFUSAL));
+    for (let repeat = 0; repeat < 6; repeat += 1)
+      expect((await serve('compensate', (branch) => bank.call(branch, -1))).status).toBe(200);
+    const fifthCall = request('action');
+    while (fifthCall.barrierCount < 4) fifthCall.nextBarrierId();
+    expect(await bank.call(fifthCall, 0)).toMatchObject({ kind: 'done' });
+  });
+
   const serveAs = (type: string, op: string, handler: (branch: Branch) => Promise<unknown>) =>
     serveBranch(`gid=g${gids}&trans_type=${type}&branch_id=01&op=${op}`, handler);
   /** Falls back to a provider, which leaves no barrier row. */

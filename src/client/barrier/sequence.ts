@@ -52,7 +52,8 @@ const failuresByBranch = new WeakMap<Branch, Failures>();
 const storedRefusals = new WeakSet<object>();
 /** The barrier ids of a compensation's calls whose action was refused. */
 const refusedActions = new WeakMap<Branch, Set<string>>();
-const BARRIER_ID_MAX = 99;
+/** Each repeat stores one more refusal, and reads the earlier ones. This bounds what it costs. */
+const NEXT_CALLS_MAX = 3;
 
 /** Every barrier call of a handler runs through this. */
 export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
@@ -217,7 +218,7 @@ function requireNextCall(
   branch.calls.checkAtEnd(async () => {
     const last = Number(refused.barrierId);
     if (branch.barrierCount > last) return;
-    for (let next = last + 1; next <= BARRIER_ID_MAX; next += 1) {
+    for (let next = last + 1; next <= last + NEXT_CALLS_MAX; next += 1) {
       const outcome = await call.storeRefusal({
         ...refused,
         barrierId: String(next).padStart(2, '0'),

@@ -51,7 +51,8 @@ export function reportToParent(
   const pivot = pivotStateOf(after.state);
   const hasPivotChanged = pivot !== (before && pivotStateOf(before.state));
   const stragglers = newStragglersOf(before, after);
-  if (!hasEnded && !hasReturned && !hasPivotChanged && stragglers === undefined) return;
+  const hasOutcome = hasEnded || hasReturned;
+  if (!hasOutcome && !hasPivotChanged && stragglers === undefined) return;
   const parent = table.load(lineage.parent.gid);
   if (parent === undefined || isFinal(parent.state.status)) return;
   const join = rowOf(parent, after, 'join');
@@ -59,7 +60,7 @@ export function reportToParent(
   const draft = new WorkflowDraft(parent, { timeMs, term: 0 });
   if (hasPivotChanged) draft.addDetails(join, { pivot });
   if (stragglers !== undefined) noteStall(draft, rowOf(parent, after, 'child'), stragglers);
-  if (hasEnded || hasReturned) report(draft, join, after, table.storesEffects);
+  if (hasOutcome) report(draft, join, after, table.storesEffects);
   table.save(parent, draft.transaction);
 }
 
