@@ -362,6 +362,7 @@ export const WORKFLOW_ROUTES = {
         known: count.optional().describe('The `rows` of the last response.'),
         events: events.optional(),
         generation: generation.optional(),
+        unread,
         knows_generations: flag,
         workflow,
         // The callback URLs that this worker serves. One must be the workflow's.

@@ -323,6 +323,13 @@ describe.each(SERVERS)('on %s', (database, start) => {
       expect(await balances()).toEqual(DEBITED);
     });
 
+    it('does not take a query that never ran for work', async () => {
+      const build = (tx: unknown) => orm.unexecuted?.(tx) ?? { execute() {}, compile() {} };
+      await expect(run(async (tx) => build(tx))).rejects.toThrow('Call its execute()');
+      await expect(run((tx) => Promise.all([take(tx), build(tx)]))).rejects.toThrow(UsageError);
+      await expectNothingHappened();
+    });
+
     it('prunes old rows', async () => {
       await run(take);
       await ledger.query("UPDATE dtm_barrier.barrier SET create_time = '2001-01-01'");

@@ -256,5 +256,7 @@ func (r *run) send(events []*event, known int) (*view, error) {
 	r.seq++
 	r.mustCheckpoint, r.sentAt = false, time.Now()
 	request := checkpointRequest{GID: r.gid, Run: r.id, Seq: r.seq, Known: known, Generation: r.view.Generation, Events: events}
+	// With every checkpoint, because a cancellation or a timeout can end the workflow at any time.
+	request.Unread = r.execution.unreadWaits()
 	return r.wire.checkpoint(r.ctx, request, r.lease()/attemptsPerLease)
 }

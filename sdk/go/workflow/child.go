@@ -44,10 +44,15 @@ func (e *execution) recordedStep(name string) (copied *row) {
 }
 
 func childStep(child *definition, input string, s *settings, decode decoder) *step {
+	newRequest := newStartRequest
+	// Another parent can name the same gid, so this parent's does not cover it.
+	if s.gid != "" {
+		newRequest = newRootRequest
+	}
 	return &step{op: opChild, decode: decode, isOptional: s.isOptional, begin: &event{
 		Type:         opChild,
 		KnowsEffects: true,
 		Fingerprint:  fingerprintOf("child", false, child.name+" "+input),
-		Start:        newStartRequest(child, s.gid, input, s),
+		Start:        newRequest(child, s.gid, input, s),
 	}}
 }

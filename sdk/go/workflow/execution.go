@@ -415,6 +415,5 @@ func (e *execution) conclusion() *ending {
 	if err := e.checkUnreadSignals(); err != nil && e.ending.last.Type == "continue" {
 		return &ending{err: err}
 	}
-	e.ending.last.Unread = e.unreadWaits()
 	return e.ending
 }

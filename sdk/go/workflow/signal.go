@@ -220,14 +220,22 @@ func (e *execution) checkUnreadSignals() error {
 	return nil
 }
 
-// unreadWaits returns the waits that have taken a signal which the function has not looked at.
-func (e *execution) unreadWaits() (names []string) {
+// unreadWaits returns the waits that have taken a signal which the function has not looked at so far.
+// It returns nil if there is nothing to tell.
+func (e *execution) unreadWaits() *[]string {
+	names, hasTaken := []string{}, false
 	for _, s := range e.steps {
-		if result := e.journal.results[s.name]; s.op == opWait && result != nil && result.Status == statusSucceed && !s.promise.isSeen {
-			names = append(names, s.name)
+		if result := e.journal.results[s.name]; s.op == opWait && result != nil && result.Status == statusSucceed {
+			hasTaken = true
+			if !s.promise.isSeen {
+				names = append(names, s.name)
+			}
 		}
 	}
-	return names
+	if !hasTaken || e.ending.isBroken() {
+		return nil
+	}
+	return &names
 }
 
 // Send returns when the signal is durable. It is safe to repeat, for a repeatable signal with a [SignalID].

@@ -70,7 +70,6 @@ type event struct {
 	trace
 
 	Steps     []string `json:"steps,omitempty"`
-	Unread    []string `json:"unread,omitempty"`
 	Result    string   `json:"result,omitempty"`
 	Input     string   `json:"input,omitempty"`
 	Reason    string   `json:"reason,omitempty"`
@@ -246,7 +245,7 @@ func newStartRequest(def *definition, gid, input string, s *settings) *startRequ
 
 const safeGIDRetention = 90 * 24 * time.Hour
 
-// newRootRequest is for a workflow without a parent. A child is covered by its parent's gid.
+// newRootRequest is for a workflow whose gid does not follow from a parent's.
 func newRootRequest(def *definition, gid, input string, s *settings) *startRequest {
 	r := newStartRequest(def, gid, input, s)
 	if def.isSafe && def.gidRetention == 0 {
@@ -265,15 +264,16 @@ func roundUp(d, unit time.Duration) int64 {
 func milliseconds(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
 type checkpointRequest struct {
-	GID              string   `json:"gid"`
-	Run              string   `json:"run"`
-	Seq              int      `json:"seq"`
-	Known            int      `json:"known"`
-	Generation       int      `json:"generation,omitempty"`
-	Events           []*event `json:"events,omitempty"`
-	Workflow         string   `json:"workflow,omitempty"`
-	Callbacks        []string `json:"callbacks,omitempty"`
-	KnowsGenerations bool     `json:"knows_generations,omitempty"`
+	GID              string    `json:"gid"`
+	Run              string    `json:"run"`
+	Seq              int       `json:"seq"`
+	Known            int       `json:"known"`
+	Generation       int       `json:"generation,omitempty"`
+	Events           []*event  `json:"events,omitempty"`
+	Unread           *[]string `json:"unread,omitempty"`
+	Workflow         string    `json:"workflow,omitempty"`
+	Callbacks        []string  `json:"callbacks,omitempty"`
+	KnowsGenerations bool      `json:"knows_generations,omitempty"`
 }
 
 type signalRequest struct {

@@ -33,8 +33,23 @@ export function parseExactJson(
   const rounded: unknown = JSON.parse(text);
   if (inexact === 'round' || !MAY_BE_INEXACT.test(text)) return rounded;
   if (inexact === 'string') return JSON.parse(withInexact(text, (number) => `"${number}"`));
+  return withGuarded(text, what, () => true);
+}
+
+/** Like `parseExactJson`, but only integers are guarded. A long decimal is rounded, and reported. */
+export function parseExactIntegers(text: string, what: string, onRounded: () => void): unknown {
+  const rounded: unknown = JSON.parse(text);
+  if (!MAY_BE_INEXACT.test(text)) return rounded;
+  return withGuarded(text, what, (number) => {
+    const isInteger = /^-?\d+$/.test(number);
+    if (!isInteger) onRounded();
+    return isInteger;
+  });
+}
+
+function withGuarded(text: string, what: string, isGuarded: (number: string) => boolean): unknown {
   // Only an inexact number can be infinite, so that marks them without a clash.
-  const marked = withInexact(text, () => '1e999');
+  const marked = withInexact(text, (number) => (isGuarded(number) ? '1e999' : number));
   const isMarked = (value: unknown): boolean => value === Infinity;
   return guardValues(JSON.parse(marked), what, (value) => (isMarked(value) ? PROBLEM : undefined));
 }

@@ -30,7 +30,8 @@ export function createRouter(routes: Routes, options: RouterOptions): AssentRout
       'createRouter needs the option signature, with the keys of the cluster. To serve unsigned calls, pass signature: false',
     );
   }
-  const { signature, ...rest } = options;
+  const { signature, inexactNumbers = 'throw', ...others } = options;
+  const rest = { ...others, inexactNumbers };
   const checked = signature === false ? rest : { ...rest, signature };
   const router = new Router(routes, checked, { prefix: true });
   return {

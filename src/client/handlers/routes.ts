@@ -7,7 +7,12 @@ import type { QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf } from '../branches/branch-response.ts';
 import { checkFields, checkObject, invalidOption } from '../core/arguments.ts';
 import { messageOf, UsageError } from '../core/errors.ts';
-import { guardUnsafeIntegers, type InexactNumbers, parseExactJson } from '../core/exact-json.ts';
+import {
+  guardUnsafeIntegers,
+  type InexactNumbers,
+  parseExactIntegers,
+  parseExactJson,
+} from '../core/exact-json.ts';
 import {
   type SignatureOptions,
   SignatureVerifier,
@@ -31,7 +36,8 @@ export interface RouteOptions {
   readonly bodyBytesMax?: number;
   /**
    * What a handler gets for a number that JavaScript would round, such as a 64-bit id. Default:
-   * `throw`, so reading that field throws, and the call is retried.
+   * `throw`, so reading that field throws, and the call is retried. Without `createRouter`, that
+   * default holds for integers only, and a long decimal is rounded with a warning.
    */
   readonly inexactNumbers?: InexactNumbers;
   /** Receives what a branch handler threw, unless that is a FailureError or an OngoingError. */
@@ -83,7 +89,8 @@ function isRoute(value: Partial<BranchHandler & CallbackServer> | undefined): bo
 export class Router {
   readonly routes = new Map<string, Route>();
   readonly #bodyBytesMax: number;
-  readonly #inexactNumbers: InexactNumbers;
+  readonly #inexactNumbers: InexactNumbers | undefined;
+  #hasWarned = false;
   readonly #onError: ErrorListener | undefined;
   readonly #verifier: SignatureVerifier | undefined;
 
@@ -101,12 +108,12 @@ export class Router {
       ...adapterOptions,
     } as const;
     checkFields(checkObject(options, 'options'), 'the options of the routes', known);
-    const { bodyBytesMax = BODY_BYTES_MAX, inexactNumbers = 'throw', onError } = options;
+    const { bodyBytesMax = BODY_BYTES_MAX, inexactNumbers, onError } = options;
     if (!Number.isSafeInteger(bodyBytesMax) || bodyBytesMax < 1) {
       throw invalidOption('bodyBytesMax', 'a positive integer', bodyBytesMax);
     }
     this.#bodyBytesMax = bodyBytesMax;
-    if (!['throw', 'string', 'round'].includes(inexactNumbers)) {
+    if (!['throw', 'string', 'round', undefined].includes(inexactNumbers)) {
       throw invalidOption('inexactNumbers', "'throw', 'string' or 'round'", inexactNumbers);
     }
     this.#inexactNumbers = inexactNumbers;
@@ -206,6 +213,18 @@ export class Router {
     if (body.kind === 'parsed')
       return inexact === 'round' ? body.value : guardUnsafeIntegers(body.value, 'the payload');
     const text = body.kind === 'text' ? body.text : UTF8.decode(body.bytes);
-    return text === '' ? undefined : parseExactJson(text, 'the payload', inexact);
+    if (text === '') return undefined;
+    return inexact === undefined
+      ? parseExactIntegers(text, 'the payload', () => this.#warnOfRounding())
+      : parseExactJson(text, 'the payload', inexact);
+  }
+
+  #warnOfRounding(): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    process.emitWarning(
+      'a decimal in a payload was rounded. Set the option inexactNumbers, or use createRouter',
+      'DtmWarning',
+    );
   }
 }

@@ -211,11 +211,12 @@ export interface FanOutOptions<Item = never> {
 
 /**
  * As in `Promise.allSettled`. `reason` is the item's `WorkflowFailedError`. Unless its `outcome` is
- * `none`, steps of the item remain, so a fallback could pay twice.
+ * `none`, steps of the item remain, so a fallback could pay twice. `unknown`: the outcomes of the
+ * item's slice were too large to record, so it may have succeeded.
  */
 export type ItemOutcome<Result> =
   | { readonly status: 'fulfilled'; readonly value: Result }
-  | { readonly status: 'rejected'; readonly reason: DtmError };
+  | { readonly status: 'rejected' | 'unknown'; readonly reason: DtmError };
 
 export type Cleanup =
   | { readonly url: string; readonly payload?: Payload }

@@ -116,8 +116,8 @@ export type WorkflowEvent =
   | { readonly type: 'commit'; readonly steps: readonly string[] }
   | { readonly type: 'started'; readonly now_ms: number }
   | { readonly type: 'exhausted'; readonly name: string; readonly data: string }
-  | { readonly type: 'complete'; readonly result: string; readonly unread?: readonly string[] }
-  | { readonly type: 'continue'; readonly input: string; readonly unread?: readonly string[] }
+  | { readonly type: 'complete'; readonly result: string }
+  | { readonly type: 'continue'; readonly input: string }
   | { readonly type: 'fail'; readonly reason: string }
   | ({
       readonly type: 'error';
@@ -247,6 +247,8 @@ interface Checkpoint {
   /** Each continue-as-new starts the next generation. */
   readonly generation?: number | undefined;
   readonly events: readonly WorkflowEvent[];
+  /** The waits whose signals the function has not read so far. */
+  readonly unread?: readonly string[] | undefined;
   readonly workflow?: string;
   readonly callbacks?: readonly string[];
 }

@@ -162,6 +162,8 @@ export interface Checkpoint {
   readonly knowsGenerations?: true | undefined;
   /** The generation in the response that granted the lease. Undefined: the first. */
   readonly generation?: number | undefined;
+  /** All waits whose signals the function has not read so far. Undefined: no change. */
+  readonly unread?: readonly string[] | undefined;
 }
 
 export interface Signal {

@@ -154,6 +154,7 @@ export function checkpointOf(body: JsonFields, reader: WorkflowReader, gid: stri
     callbacks: body.has('callbacks') ? callbacksOf(body.list('callbacks')) : undefined,
     knowsGenerations: body.isTrue('knows_generations') || undefined,
     generation,
+    unread: body.has('unread') ? (unreadOf(body)?.unread ?? []) : undefined,
   };
 }
 

@@ -38,6 +38,7 @@ export const openKysely: Open = async ({ kind, url, database }, max) => {
     raw: (trx, text) => sql.raw(text).execute(trx),
     outer: db as Transaction<Tables>,
     outerTransaction: (work) => db.transaction().execute(work),
+    unexecuted: (trx) => trx.updateTable('account').set({ balance: 0 }),
     barrierOf: (trx) => kyselyBarrier(trx),
     endings: { transaction: async (trx) => await trx.transaction().execute(async () => undefined) },
     idioms: { withSchema: (trx) => add(trx.withSchema(isPostgres ? 'public' : database), 1, -30) },

@@ -16,6 +16,8 @@ export interface Subject<Tx = unknown> {
   barrierOf(tx: Tx): unknown;
   /** Tries to end the transaction with the handle's own methods. */
   readonly endings?: Readonly<Record<string, (tx: Tx) => PromiseLike<unknown>>>;
+  /** Builds a query that awaiting does not run. */
+  unexecuted?(tx: Tx): unknown;
   /** Each takes 30 from account 1. */
   readonly idioms: Readonly<Record<string, (tx: Tx) => PromiseLike<unknown>>>;
   close(): PromiseLike<unknown>;

@@ -23,6 +23,7 @@ export const openTypeOrm: Open = async ({ kind, url }, poolSize) => {
     nested: (manager, work) => manager.transaction(work),
     outer: source.manager,
     outerTransaction: (work) => source.transaction(work),
+    unexecuted: (manager) => manager.createQueryBuilder().delete().from('account'),
     barrierOf: (manager) => typeormBarrier(manager as never),
     endings: {
       commitTransaction: (manager) => manager.queryRunner!.commitTransaction(),

@@ -7,6 +7,7 @@ import { parseExactJson } from '../../../src/client/core/exact-json.ts';
 import {
   type BranchHandler,
   branchHandler,
+  createRouter,
   expressMiddleware,
   fetchHandler,
   type RouteOptions,
@@ -98,4 +99,21 @@ describe('a handler with a 64-bit id in its payload', () => {
     const origin = await listen(express().use(express.json(), routes));
     expect(await (await fetch(origin + path, request)).text()).toContain(ROUNDED);
   });
+});
+
+it('a long decimal stops a handler of createRouter, and only warns behind an older adapter', async () => {
+  const routes = { '/r': branchHandler(typed<object>(), (_, payload) => ({ ...payload })) };
+  const request = () =>
+    new Request('http://bank/r?gid=g&trans_type=saga&branch_id=01&op=action', {
+      method: 'POST',
+      body: '{"rate":0.33333333333333333333}',
+    });
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  const old = fetchHandler(routes);
+  await old(request());
+  expect(await (await old(request())).json()).toEqual({ rate: 1 / 3 });
+  expect(warn).toHaveBeenCalledOnce();
+  warn.mockRestore();
+  const router = createRouter(routes, { signature: false, onError: vi.fn() });
+  expect((await router.fetch(request())).status).toBe(500);
 });

@@ -1,6 +1,6 @@
 // The barrier's statements in the transaction of an ORM.
 
-import { CommitUnknownError } from '../../core/errors.ts';
+import { CommitUnknownError, UsageError } from '../../core/errors.ts';
 import type { Dialect } from '../guard/statements.ts';
 import {
   checkFoundOnMysql,
@@ -38,6 +38,18 @@ function hasCode(error: unknown, codes: readonly string[]): boolean {
   return unwrap(error).some((inner) => CODES.some((key) => codes.includes(String(inner[key]))));
 }
 
+/** Awaiting a query builder of Kysely or TypeORM runs nothing, so the call would succeed empty. */
+function checkExecuted<T>(result: T): T {
+  const isBuilder = (value: unknown): boolean => {
+    const { execute, compile, getQuery } = Object(value) as Readonly<Record<string, unknown>>;
+    return typeof execute === 'function' && typeof (compile ?? getQuery) === 'function';
+  };
+  if (![result].flat().some(isBuilder)) return result;
+  throw new UsageError(
+    "the barrier's function has returned a query that never ran. Call its execute()",
+  );
+}
+
 export class OrmRows<Handle> implements SqlRows<Handle> {
   readonly connection: Handle;
   readonly #transaction: OrmTransaction<Handle>;
@@ -57,7 +69,7 @@ export class OrmRows<Handle> implements SqlRows<Handle> {
   runGuarded<T>(handler: (handle: Handle) => Promise<T>): Promise<T> {
     // After an error, PostgreSQL itself rejects further statements.
     const isStillOpen = this.#dialect === 'mysql' ? () => this.isStillOpen() : undefined;
-    return this.#gate.run(() => handler(this.connection), isStillOpen);
+    return this.#gate.run(async () => checkExecuted(await handler(this.connection)), isStillOpen);
   }
 
   plainStatements(): PlainStatements {

@@ -158,6 +158,7 @@ export class CommitPoints {
   branchBesidePivot(
     pivot: RequestedStep,
     requested: readonly RequestedStep[],
+    { hasSafeDefaults }: Workflow,
   ): UsageError | undefined {
     const undoable = new Set(
       requested.flatMap(({ step }) =>
@@ -170,6 +171,8 @@ export class CommitPoints {
       if (isDelivered || step === pivot.step) continue;
       if (
         mattersToRollback(step.begin) ||
+        // A branch that reads goes on to act on the result, which may be the pivot's debit.
+        (hasSafeDefaults && step.begin.type === 'step' && step.begin.read_only) ||
         this.#stepsUpTo(step.name).some((name) => others.has(name))
       )
         return new UsageError(

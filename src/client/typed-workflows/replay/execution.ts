@@ -68,8 +68,8 @@ export class Execution {
   }
 
   /** The waits whose signals the function has not read. Call it when the function has ended. */
-  unreadSignals(): readonly string[] {
-    return this.#replayer.unreadSignals.names();
+  unreadSignals(): readonly string[] | undefined {
+    return this.ending?.kind === 'broken' ? undefined : this.#replayer.unreadSignals.names();
   }
 
   /** Whether the step is on record with neither a refusal nor a result for its compensation. */
@@ -296,9 +296,10 @@ export class Execution {
 
   /** Like a commit, a pivot must not follow a refusal that nothing has awaited. */
   #mayBeginPivot(pivot: RequestedStep): boolean {
-    const requested = this.#replayer.steps();
+    const { commits, workflow } = this.#replayer;
     const error =
-      this.#replayer.commits.branchBesidePivot(pivot, requested) ?? this.#replayer.unhandled()[0];
+      commits.branchBesidePivot(pivot, this.#replayer.steps(), workflow) ??
+      this.#replayer.unhandled()[0];
     if (error !== undefined) this.end(endingOfError(error));
     return error === undefined;
   }

@@ -44,10 +44,10 @@ export class UnreadSignals {
     if (this.#current !== undefined) this.#current.hasLedOn = true;
   }
 
-  /** The names of their waits. Call it when the function has ended. */
-  names(): readonly string[] {
+  /** The names of their waits. Undefined if there is nothing to tell. */
+  names(): readonly string[] | undefined {
     const { races } = this;
-    if (!races.isWatching) return [];
+    if (!races.isWatching || this.#taken.length === 0) return undefined;
     const isOnlyRaced = (input: object): boolean =>
       races.listenerCount(input) <= races.droppedCount(input);
     return this.#taken.flatMap(({ name, promise, lostInputs, hasLedOn }) => {

@@ -155,7 +155,7 @@ export function resultsOfSlice(name: string, slice: Slice, values: unknown): unk
   if (!slice.isIndependent) return (values as unknown[] | undefined) ?? slice.items.map(() => null);
   const outcomeOf = (stored: StoredOutcome | undefined): ItemOutcome<unknown> => {
     if (stored === undefined)
-      return { status: 'rejected', reason: unrecordedError(name, 'it is too large') };
+      return { status: 'unknown', reason: unrecordedError(name, 'it is too large') };
     return 'gid' in stored
       ? { status: 'rejected', reason: workflowFailure(stored.gid, stored) }
       : { status: 'fulfilled', value: stored.value };

@@ -384,13 +384,7 @@ export class Run {
   #eventsOf(ending: Ending): readonly WorkflowEvent[] {
     if (ending.kind === 'returned') {
       const { result, nextInput: input } = ending;
-      const names = this.#execution.unreadSignals();
-      const unread = names.length > 0 && { unread: names.slice(-EVENTS_MAX) };
-      return [
-        input === undefined
-          ? { type: 'complete', result, ...unread }
-          : { type: 'continue', input, ...unread },
-      ];
+      return [input === undefined ? { type: 'complete', result } : { type: 'continue', input }];
     }
     if (ending.kind === 'failed')
       return [{ type: 'fail', reason: ending.reason }, this.#suspension()];
@@ -543,7 +537,10 @@ export class Run {
       attemptTimeoutMs: this.#leaseMs / ATTEMPTS_PER_LEASE,
     };
     const generation = this.#view?.generation;
-    return wire.checkpoint(gid, { run: id, seq: this.#seq, known, generation, events }, options);
+    // With every checkpoint, because a cancellation or a timeout can end the workflow at any time.
+    const unread = this.#execution.unreadSignals()?.slice(-EVENTS_MAX);
+    const checkpoint = { run: id, seq: this.#seq, known, generation, events, unread };
+    return wire.checkpoint(gid, checkpoint, options);
   }
 
   #noteSent(atMs = this.#now()): void {

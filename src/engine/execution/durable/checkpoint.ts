@@ -57,7 +57,12 @@ import {
   type Event,
 } from './new-steps.ts';
 import { applyResolutions } from './resolutions.ts';
-import { markUnread, rejectSignal, unreadSignalProblem } from './signal-rejections.ts';
+import {
+  markUnread,
+  rejectSignal,
+  replaceUnread,
+  unreadSignalProblem,
+} from './signal-rejections.ts';
 import { recordTrace } from './stack-traces.ts';
 import { takeNewStall, watchSlice } from './stalled-slices.ts';
 import { recordAttempt, recordStepResult } from './step-results.ts';
@@ -87,6 +92,7 @@ export function recordCheckpoint(
   const draft = new WorkflowDraft(stored, at);
   const unread = unreadSignalProblem(draft, events);
   if (unread !== undefined) return { result: error(unread) };
+  replaceUnread(draft, checkpoint.unread);
   for (const event of events) {
     const problem = record(draft, event);
     if (problem !== undefined) return { result: error(problem) };

@@ -39,3 +39,15 @@ export function markUnread(draft: WorkflowDraft, names: readonly string[] = []):
   for (const name of names)
     if (draft.hasSignal(name)) draft.addDetails(draft.find(name, 'signal'), { isUnread: true });
 }
+
+/** Replaces the marks, because a function that goes on may read such a signal later. */
+export function replaceUnread(draft: WorkflowDraft, names: readonly string[] | undefined): void {
+  if (names === undefined || draft.state.status !== 'prepared') return;
+  const unread = new Set(names);
+  for (const [row, { op, branchId }] of draft.rows.entries()) {
+    if (op !== 'signal') continue;
+    const { isUnread, ...details } = draft.progressOf(row)?.details ?? {};
+    if (unread.has(branchId)) draft.addDetails(row, { isUnread: true });
+    else if (isUnread === true) draft.change(row, { details });
+  }
+}

@@ -11,6 +11,7 @@ import {
   DtmClient,
   defineWorkflow,
   FailureError,
+  type StepContext,
   type StrictFlow,
   typed,
   UnavailableError,
@@ -389,18 +390,40 @@ describe('createRouter', () => {
   });
 });
 
-it('does not undo an exhausted step with an idempotency key blindly', async () => {
+const charge = (_: unknown, context: StepContext) =>
+  Promise.reject(new Error(context.idempotencyKey));
+
+it.each<[string, (branch: unknown, context: StepContext) => Promise<never>, boolean]>([
+  ['names its key', (_, { idempotencyKey }) => Promise.reject(new Error(idempotencyKey)), true],
+  ['passes its context on', (branch, context) => charge(branch, context), true],
+  ['passes the rest on', (branch, { ...rest }) => charge(branch, rest), true],
+  ['is wrapped', (...args) => charge(...args), true],
+  ['is bound', charge.bind(undefined), true],
+  ['takes something else', (_, { attempt }) => Promise.reject(new Error(`${attempt}`)), false],
+  ['takes nothing', () => Promise.reject(new Error('down')), false],
+])('an exhausted step that %s', async (_, action, isInDoubt) => {
   const at = await world();
-  const workflow = safe((flow) =>
-    flow
-      .step('charge', (_, { idempotencyKey }) => Promise.reject(new Error(idempotencyKey)), {
-        optional: true,
-        retry: { maxAttempts: 1 },
-        compensate: () => undefined,
-      })
-      .catch(() => undefined),
-  );
+  const options = { optional: true, retry: { maxAttempts: 1 }, compensate: () => undefined };
+  const workflow = safe((flow) => flow.step('charge', action, options).catch(() => undefined));
   const handle = await start(at, workflow);
   await at.cluster.skip('1m');
-  expect((await at.cluster.run(handle.status())).error).toContain('may have taken effect');
+  const { error = '' } = await at.cluster.run(handle.status());
+  expect(error.includes('may have taken effect')).toBe(isInDoubt);
+});
+
+it('does not begin a pivot beside a branch that reads before it debits', async () => {
+  const at = await world();
+  const workflow = safe(async (flow) => {
+    await flow.sleep('first', '1s');
+    await Promise.all([
+      flow
+        .step('look', () => 1, { readOnly: true })
+        .then(() => flow.call('debit', undoable('debit'))),
+      flow.call('pay', { url: `${S}/pay`, pivot: true }),
+    ]);
+  });
+  await start(at, workflow);
+  await at.cluster.skip('1m');
+  expect(at.errors[0]).toContain('the pivot pay would run beside step look');
+  expect(at.calls()).toEqual([]);
 });

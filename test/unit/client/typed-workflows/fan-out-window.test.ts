@@ -128,30 +128,36 @@ it.each([
   await expect(started).rejects.toThrow('the labels of item 0');
 });
 
-it('goes on without results that are too large, once their slice is listed', async () => {
-  const at = await world();
-  let runs = 0;
-  const report = createWorkflow({
-    name: 'report',
-    input: typed<number>(),
-    run: (flow) =>
-      flow.step('pay', () => (runs += 1), { compensate: false }).then(() => 's'.repeat(900_000)),
-  });
-  const version = (changedSteps: string[]) =>
-    createWorkflow({
-      name: 'w',
-      changedSteps,
-      run: (flow) => flow.fanOut('pay', report, [1, 2, 3, 4, 5, 6]),
+it.each([
+  [false, null],
+  [true, expect.objectContaining({ status: 'unknown' })],
+])(
+  'goes on without results that are too large, once their slice is listed (independent: %s)',
+  async (independent, each) => {
+    const at = await world();
+    let runs = 0;
+    const report = createWorkflow({
+      name: 'report',
+      input: typed<number>(),
+      run: (flow) =>
+        flow.step('pay', () => (runs += 1), { compensate: false }).then(() => 's'.repeat(900_000)),
     });
-  const first = version([]);
-  const handle = await at.cluster.run(
-    at.deploy(first, report).start(first, undefined, { gid: 'g' }),
-  );
-  await at.cluster.skip('5s');
-  expect(at.errors[0]).toMatch(/step pay:0 has succeeded .* List it in changedSteps/);
-  at.deploy(version(['pay:0']), report);
-  expect([await at.cluster.run(handle.result()), runs]).toEqual([Array(6).fill(null), 6]);
-});
+    const version = (changedSteps: string[]) =>
+      createWorkflow({
+        name: 'w',
+        changedSteps,
+        run: (flow) => flow.fanOut('pay', report, [1, 2, 3, 4, 5, 6], { independent } as object),
+      });
+    const first = version([]);
+    const handle = await at.cluster.run(
+      at.deploy(first, report).start(first, undefined, { gid: 'g' }),
+    );
+    await at.cluster.skip('5s');
+    expect(at.errors[0]).toMatch(/step pay:0 has succeeded .* List it in changedSteps/);
+    at.deploy(version(['pay:0']), report);
+    expect([await at.cluster.run(handle.result()), runs]).toEqual([Array(6).fill(each), 6]);
+  },
+);
 
 it('gives the items of a later slice their own labels', async () => {
   const at = await payout((flow, pay) =>

@@ -1,7 +1,14 @@
 // A signal that a wait takes after it has lost a race is reported. One that the function reads is not.
 
 import { describe, expect, it } from 'vitest';
-import { defineWorkflow, type Flow, repeatable, typed } from '../../../../src/client/index.ts';
+import {
+  defineWorkflow,
+  FailureError,
+  type Flow,
+  repeatable,
+  typed,
+  WorkflowFailedError,
+} from '../../../../src/client/index.ts';
 import { world } from './world.ts';
 
 type Program = (flow: Flow, wait: () => Promise<unknown>) => Promise<unknown>;
@@ -95,6 +102,34 @@ describe.each([
 
   it.each(Object.entries(READ))('is not reported after %s', async (_, program) => {
     expect(await untakenAfter(program)).toBeUndefined();
+  });
+
+  it.each([
+    ['fails', 'fail', 1],
+    ['is cancelled', 'cancel', 1],
+    ['is cancelled after it has read the signal', 'read', undefined],
+  ] as const)('with a workflow that %s', async (_, how, count) => {
+    const at = await world();
+    const workflow = defineWorkflow({
+      name: 'w',
+      signals: { deposit: schema },
+      async run(flow): Promise<void> {
+        const waiting = flow.waitFor('deposit');
+        await Promise.race([waiting, timer(flow)]);
+        await flow.sleep('long', '1h');
+        if (how === 'fail') throw new FailureError('too late');
+        if (how === 'read') await waiting;
+        await flow.sleep('last', '1d');
+      },
+    });
+    const started = at.deploy(workflow).start(workflow, undefined, { gid: 'g' });
+    const handle = await at.cluster.run(started);
+    await at.cluster.skip('10m');
+    await at.cluster.run(handle.signal('deposit', { cents: 5 }));
+    await at.cluster.skip('2h');
+    if (how !== 'fail') await at.cluster.run(handle.cancel());
+    await expect(at.cluster.run(handle.result())).rejects.toThrow(WorkflowFailedError);
+    expect((await at.cluster.run(handle.status())).untakenSignals?.[0]?.count).toBe(count);
   });
 
   it('stays reported after continueAsNew', async () => {
