@@ -49,3 +49,26 @@ func TestAFinishedGIDIsRemembered(t *testing.T) {
 		})
 	}
 }
+
+func TestAChildWithItsOwnGIDIsRemembered(t *testing.T) {
+	scenes(t, "--retention.finishedMs", "86400000", "--retention.purgeIntervalMs", "100")("for 90 days", func(t *testing.T, p *program) {
+		child := durable.Define("child", func(f flow, _ void) (void, error) {
+			return void{}, f.Step("pay", p.does("pay"), durable.CompensateVoid(p.does("unpay")))
+		})
+		gid := p.gid + "-payment"
+		w := define(func(f flow) error {
+			_, err := durable.Child(f, "child", child, void{}, durable.GID(gid))
+			return err
+		})
+		worker := p.deploy(w, child)
+		must(must(w.Start(t.Context(), worker, p.gid, void{})).Result(t.Context()))
+		p.node.Skip(89 * 24 * time.Hour)
+		for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+			if _, err := child.Handle(worker, gid).Result(t.Context()); errors.Is(err, assent.ErrAlreadyEnded) {
+				return
+			} else if time.Now().After(deadline) {
+				t.Fatalf("got %v, want ErrAlreadyEnded", err)
+			}
+		}
+	})
+}

@@ -168,6 +168,20 @@ export const FUNCTION: Cases = {
     expect((await run.status()).untakenSignals).toMatchObject([{ name: 'plan', count: 1 }]);
   },
 
+  async 'a signal whose wait has lost a race is reported after a cancellation too'(s) {
+    const signals = { plan: {} };
+    const body = [PLAN, TIMER, RACE, s.call('remind'), GO, s.call('ship')];
+    s.services.on('ship', NEVER);
+    const run = await s.run(safe(body, { signals }));
+    await s.services.called('remind');
+    await run.signal('plan', 'pro');
+    await run.signal();
+    await s.services.called('ship');
+    await run.cancel();
+    await run.failure();
+    expect((await run.status()).untakenSignals).toMatchObject([{ name: 'plan', count: 1 }]);
+  },
+
   async 'code has one key in all attempts, and its compensation another'(s) {
     s.services.on('charge', instruct({ throw: 'lost' }), OK);
     const run = await s.run(safe([s.code('charge', { usesKey: true }), GO, FAIL]));

@@ -99,3 +99,15 @@ it('BF1: an attempt that is no longer kept may still arrive', async () => {
   expect((await at.cluster.client.query('g'))?.lastError).toContain('may still arrive');
   expect(at.count('/undo-debit')).toBe(0);
 });
+
+it("BF1: so may an attempt of a saga's earlier leader, which is not on record", async () => {
+  const at = await bank();
+  at.respond(425);
+  await saga(at);
+  await at.cluster.skip('1m');
+  await at.cluster.crashLeader();
+  at.respond(409);
+  await at.cluster.skip('10m');
+  expect((await at.cluster.client.query('g'))?.lastError).toContain('may still arrive');
+  expect(at.count('/undo-debit')).toBe(0);
+});
