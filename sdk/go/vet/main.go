@@ -1,4 +1,4 @@
-// Command assent-vet finds code that a workflow cannot replay.
+// Command assent-vet finds code that a workflow cannot replay, and work that escapes a barrier.
 //
 //	go install -C "$ASSENT/sdk/go/vet"
 //	go vet -vettool="$(which assent-vet)" ./...

@@ -12,17 +12,19 @@ import (
 
 const ignoreComment = "//assent:ignore"
 
-// Analyzer checks the workflow code of the packages durable and workflow.
+// Analyzer checks the workflow code of the packages durable and workflow, and the calls of barriers.
 var Analyzer = &analysis.Analyzer{
 	Name: "workflowcheck",
-	Doc: `find code that a workflow cannot replay
+	Doc: `find code that a workflow cannot replay, and work that escapes a barrier
 
 Workflow code is a function with a *Flow as a parameter, the closures in it, and
 the functions of its package that it calls. The code of steps and compensations
 is not. The analyzer reports ranges over maps whose order matters, clocks, random
-numbers, goroutines, deferred steps, and compensations that use a named result or
-what a deferred call has closed. The comment ` + ignoreComment + ` silences its own
-line and the next.`,
+numbers, goroutines, deferred steps, dropped errors of steps, steps that assign
+to the function's variables, and compensations that use a named result or what a
+deferred call has closed. In any code, it reports a barrier whose error is dropped,
+or whose function uses a database handle from outside. The comment
+` + ignoreComment + ` silences its own line and the next.`,
 	Run: run,
 }
 
@@ -30,14 +32,34 @@ type checker struct {
 	*analysis.Pass
 	// bodies has the package's functions, and the variables that are defined as a closure.
 	bodies map[types.Object]*ast.BlockStmt
+	// parameters has those of each body's function.
+	parameters map[*ast.BlockStmt]*ast.FieldList
+	// results has the calls whose result is assigned to a variable.
+	results map[types.Object][]*ast.CallExpr
 	// outside has the bodies that the SDK runs as a step or a compensation.
 	outside map[*ast.BlockStmt]bool
 	visited map[*ast.BlockStmt]bool
 	silent  map[token.Position]bool
+	// reported keeps code that is reached twice from being reported twice.
+	reported map[finding]bool
+}
+
+type finding struct {
+	at     token.Pos
+	format string
 }
 
 func run(pass *analysis.Pass) (any, error) {
-	c := &checker{pass, map[types.Object]*ast.BlockStmt{}, map[*ast.BlockStmt]bool{}, map[*ast.BlockStmt]bool{}, map[token.Position]bool{}}
+	c := &checker{
+		Pass:       pass,
+		bodies:     map[types.Object]*ast.BlockStmt{},
+		parameters: map[*ast.BlockStmt]*ast.FieldList{},
+		results:    map[types.Object][]*ast.CallExpr{},
+		outside:    map[*ast.BlockStmt]bool{},
+		visited:    map[*ast.BlockStmt]bool{},
+		silent:     map[token.Position]bool{},
+		reported:   map[finding]bool{},
+	}
 	if isSDK(pass.Pkg) {
 		return nil, nil
 	}
@@ -49,7 +71,12 @@ func run(pass *analysis.Pass) (any, error) {
 			if signature, body := functionOf(node); body != nil && c.hasParameter(signature, isFlow) {
 				c.checkBody(body)
 				c.checkCompensations(signature, body)
+				c.checkAssignments(body)
 			}
+			if call, ok := node.(*ast.CallExpr); ok && c.callsBarrier(call) {
+				c.checkBarrier(call)
+			}
+			c.checkBarrierErrors(node)
 		}
 	}
 	return nil, nil
@@ -66,23 +93,27 @@ func (c *checker) index(file *ast.File) {
 	}
 	define := func(name, value ast.Expr) {
 		id, isName := name.(*ast.Ident)
-		if closure, ok := value.(*ast.FuncLit); ok && isName && id.Name != "_" {
-			c.bodies[c.TypesInfo.ObjectOf(id)] = closure.Body
+		if !isName || id.Name == "_" {
+			return
+		}
+		switch variable := c.TypesInfo.ObjectOf(id); value := value.(type) {
+		case *ast.FuncLit:
+			c.bodies[variable] = value.Body
+		case *ast.CallExpr:
+			c.results[variable] = append(c.results[variable], value)
 		}
 	}
 	for node := range ast.Preorder(file) {
+		targets, values := assignmentOf(node)
+		for i, value := range values {
+			define(targets[i], value)
+		}
 		switch node := node.(type) {
 		case *ast.FuncDecl:
 			c.bodies[c.TypesInfo.Defs[node.Name]] = node.Body
-		case *ast.AssignStmt:
-			for i, value := range node.Rhs {
-				define(node.Lhs[i], value)
-			}
-		case *ast.ValueSpec:
-			for i, value := range node.Values {
-				define(node.Names[i], value)
-			}
+			c.parameters[node.Body] = node.Type.Params
 		case *ast.FuncLit:
+			c.parameters[node.Body] = node.Type.Params
 			// Workflow code has no context, and the code of a step always has one.
 			c.outside[node.Body] = c.hasParameter(node.Type, isContext)
 		}
@@ -90,7 +121,9 @@ func (c *checker) index(file *ast.File) {
 }
 
 func (c *checker) report(node ast.Node, format string, args ...any) {
-	if at := c.Fset.Position(node.Pos()); !c.silent[token.Position{Filename: at.Filename, Line: at.Line}] {
+	at, found := c.Fset.Position(node.Pos()), finding{node.Pos(), format}
+	if !c.silent[token.Position{Filename: at.Filename, Line: at.Line}] && !c.reported[found] {
+		c.reported[found] = true
 		c.Reportf(node.Pos(), format, args...)
 	}
 }
@@ -111,6 +144,7 @@ func (c *checker) checkBody(body *ast.BlockStmt) {
 	}
 	c.visited[body] = true
 	c.inspect(body, func(node ast.Node) bool {
+		c.checkStepErrors(node)
 		switch node := node.(type) {
 		case *ast.FuncLit:
 			c.checkBody(node.Body)

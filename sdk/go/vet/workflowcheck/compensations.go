@@ -43,13 +43,7 @@ func (c *checker) compensationIn(call *ast.CallExpr) *ast.BlockStmt {
 	if callee == nil || !isSDK(callee.Pkg()) || !(strings.HasPrefix(callee.Name(), "Compensate") || callee.Name() == "OnRollback") {
 		return nil
 	}
-	switch code := call.Args[len(call.Args)-1].(type) {
-	case *ast.FuncLit:
-		return code.Body
-	case *ast.Ident:
-		return c.bodies[c.TypesInfo.Uses[code]]
-	}
-	return nil
+	return c.bodyOf(call.Args[len(call.Args)-1])
 }
 
 // reportUses accepts an error, which tells a compensation the reason of the rollback.

@@ -28,6 +28,13 @@ func namedOf(t types.Type) *types.TypeName {
 	return nil
 }
 
+func fullNameOf(t types.Type) string {
+	if name := namedOf(t); name != nil {
+		return name.Pkg().Path() + "." + name.Name()
+	}
+	return ""
+}
+
 func isFlow(t types.Type) bool {
 	name := namedOf(t)
 	return name != nil && name.Name() == "Flow" && isSDK(name.Pkg())
@@ -75,6 +82,38 @@ func functionOf(node ast.Node) (*ast.FuncType, *ast.BlockStmt) {
 	return nil, nil
 }
 
+// assignmentOf returns both sides of an assignment or of a declaration of variables.
+func assignmentOf(node ast.Node) (targets, values []ast.Expr) {
+	switch node := node.(type) {
+	case *ast.AssignStmt:
+		return node.Lhs, node.Rhs
+	case *ast.ValueSpec:
+		for _, name := range node.Names {
+			targets = append(targets, name)
+		}
+		return targets, node.Values
+	}
+	return nil, nil
+}
+
+// bodyOf returns the body of a closure, or of a function or method of this package, or nil.
+func (c *checker) bodyOf(function ast.Expr) *ast.BlockStmt {
+	switch function := ast.Unparen(function).(type) {
+	case *ast.FuncLit:
+		return function.Body
+	case *ast.Ident:
+		return c.bodies[c.TypesInfo.Uses[function]]
+	case *ast.SelectorExpr:
+		return c.bodyOf(function.Sel)
+	}
+	return nil
+}
+
+// isDeclaredIn holds for the parameters, results and local variables of the body's function, but not for its receiver.
+func (c *checker) isDeclaredIn(variable types.Object, body *ast.BlockStmt) bool {
+	return c.parameters[body].Pos() <= variable.Pos() && variable.Pos() < body.End()
+}
+
 func (c *checker) hasParameter(signature *ast.FuncType, matches func(types.Type) bool) bool {
 	return slices.ContainsFunc(signature.Params.List, func(field *ast.Field) bool { return matches(c.TypesInfo.TypeOf(field.Type)) })
 }
@@ -98,6 +137,10 @@ func (c *checker) calls(expr ast.Expr, path string, names ...string) bool {
 	return callee != nil && callee.Pkg() != nil && callee.Pkg().Path() == path && (names == nil || slices.Contains(names, callee.Name()))
 }
 
+func (c *checker) callsSDK(expr ast.Expr, names ...string) bool {
+	return c.calls(expr, sdk+"/durable", names...) || c.calls(expr, sdk+"/workflow", names...)
+}
+
 func (c *checker) passesFlow(call *ast.CallExpr) bool {
 	operands := call.Args
 	if method, ok := ast.Unparen(call.Fun).(*ast.SelectorExpr); ok {
@@ -114,6 +157,11 @@ func (c *checker) variableOf(expr ast.Expr) types.Object {
 			return variable
 		}
 	case *ast.SelectorExpr:
+		if c.TypesInfo.Selections[expr] == nil { // It begins with a package's name.
+			return c.variableOf(expr.Sel)
+		}
+		return c.variableOf(expr.X)
+	case *ast.StarExpr:
 		return c.variableOf(expr.X)
 	case *ast.IndexExpr:
 		return c.variableOf(expr.X)

@@ -2,6 +2,16 @@ module shop
 
 go 1.25.0
 
-require assent.example/assent v0.0.0
+require (
+	assent.example/assent v0.0.0
+	github.com/jackc/pgx/v5 v5.0.0
+	github.com/jmoiron/sqlx v0.0.0
+	gorm.io/gorm v0.0.0
+)
 
-replace assent.example/assent => ../../..
+replace (
+	assent.example/assent => ../../..
+	github.com/jackc/pgx/v5 => ./stubs/pgx
+	github.com/jmoiron/sqlx => ./stubs/sqlx
+	gorm.io/gorm => ./stubs/gorm
+)

@@ -37,12 +37,13 @@ func right(flow *durable.Flow, shares map[string]int) (total int, err error) {
 
 	code := func(ctx context.Context) (time.Time, error) {
 		go time.Sleep(time.Second)
+		var names []string
 		for seller := range shares {
-			sellers = append(sellers, seller)
+			names = append(names, seller)
 		}
 		return stamp(ctx)
 	}
-	_, _ = durable.Step(flow, "named", stamp, durable.ReadOnly{})
+	_, err = durable.Step(flow, "named", stamp, durable.ReadOnly{})
 	_, err = durable.Step(flow, "closure", code, durable.Compensate(func(_ context.Context, at *time.Time) error {
 		time.Sleep(time.Since(*at) * time.Duration(len(sellers)))
 		return nil

@@ -61,10 +61,10 @@ func goroutines(flow *durable.Flow) {
 func deferred(flow *workflow.Flow, other *durable.Flow) (err error) {
 	defer func() { // want "a deferred step"
 		if err != nil {
-			_ = flow.Step("refund", pay)
+			err = flow.Step("refund", pay)
 		}
 	}()
-	undo := func() { _ = paySeller(other, "undo") }
+	undo := func() { err = paySeller(other, "undo") }
 	defer undo() // want "a deferred step"
 	return nil
 }

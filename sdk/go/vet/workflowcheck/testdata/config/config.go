@@ -1,0 +1,5 @@
+package config
+
+import "database/sql"
+
+var DB *sql.DB

@@ -1,0 +1,5 @@
+package shop
+
+import "assent.example/assent/durable"
+
+func droppedInATest(flow *durable.Flow) { _ = paySeller(flow, "a") }

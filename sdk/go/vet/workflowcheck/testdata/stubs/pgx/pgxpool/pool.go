@@ -1,0 +1,5 @@
+package pgxpool
+
+type Pool struct{}
+
+func (*Pool) Exec(string) error { return nil }

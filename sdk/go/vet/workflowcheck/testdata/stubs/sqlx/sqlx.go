@@ -1,0 +1,7 @@
+package sqlx
+
+import "database/sql"
+
+type DB struct{ *sql.DB }
+
+func (*DB) Rebind(query string) string { return query }
