@@ -48,10 +48,21 @@ describe('the barrier on MongoDB', () => {
   it('takes the row back when the business fails', async () => {
     const failing = barrier.call(branch('action'), async (session) => {
       await add(-30)(session);
+      throw new Error('down');
+    });
+    await expect(failing).rejects.toThrow('down');
+    expect(mongo.committed.size).toBe(0);
+    expect(mongo.open.size).toBe(0);
+  });
+
+  it('keeps a refusal, but none of its work', async () => {
+    const refused = barrier.call(branch('action'), async (session) => {
+      await add(-30)(session);
       throw new FailureError('poor');
     });
-    await expect(failing).rejects.toThrow('poor');
-    expect(mongo.committed.size).toBe(0);
+    await expect(refused).rejects.toThrow('poor');
+    await expect(barrier.call(branch('action'), add(-30))).rejects.toThrow(FailureError);
+    expect(mongo.balance('a')).toBe(0);
     expect(mongo.open.size).toBe(0);
   });
 
