@@ -164,9 +164,8 @@ describe.each([
     expect(await left()).toEqual(['stands', 'recent']);
   });
 
-  it.skipIf(name === 'PostgreSQL')(
-    'keeps a gid that only the collation takes for an unknown one',
-    async () => {
+  if (name !== 'PostgreSQL')
+    it('keeps a gid that only the collation takes for an unknown one', async () => {
       await ledger.query(
         `ALTER TABLE ${TABLE} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci`,
       );
@@ -174,6 +173,5 @@ describe.each([
       await recordOld('OPEN');
       await viewer.pruneBarrier(ledger.barrier, { clusterId });
       expect(await left()).toEqual(['open']);
-    },
-  );
+    });
 });

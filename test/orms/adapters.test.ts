@@ -209,20 +209,21 @@ describe.each(SERVERS)('on %s', (database, start) => {
       }
     });
 
-    it.skipIf(name === 'Kysely')('pays a fallback once after a nested rollback', async () => {
-      const pay: Handler = async (tx) => {
-        await attempt(() => orm.nested?.(tx, refuse)).catch(ignore);
-        await attempt(() =>
-          orm.nested?.(tx, async (nested) => await orm.raw(nested, 'nonsense')),
-        ).catch(ignore);
-        await orm.nested?.(tx, async (nested) => await orm.add(nested, 2, -30));
-      };
-      expect([await run(pay), await run(pay)]).toMatchObject([
-        { kind: 'done' },
-        { kind: 'skipped' },
-      ]);
-      expect(await balances()).toEqual([100, 70, 100]);
-    });
+    if (name !== 'Kysely')
+      it('pays a fallback once after a nested rollback', async () => {
+        const pay: Handler = async (tx) => {
+          await attempt(() => orm.nested?.(tx, refuse)).catch(ignore);
+          await attempt(() =>
+            orm.nested?.(tx, async (nested) => await orm.raw(nested, 'nonsense')),
+          ).catch(ignore);
+          await orm.nested?.(tx, async (nested) => await orm.add(nested, 2, -30));
+        };
+        expect([await run(pay), await run(pay)]).toMatchObject([
+          { kind: 'done' },
+          { kind: 'skipped' },
+        ]);
+        expect(await balances()).toEqual([100, 70, 100]);
+      });
 
     it('rolls back a handler that tries to end the transaction (OG2)', async () => {
       const statements = [
@@ -367,9 +368,8 @@ describe.each(SERVERS)('on %s', (database, start) => {
       expect(await balances()).toEqual(isPostgres ? UNTOUCHED : DEBITED);
     });
 
-    it.skipIf(isPostgres)(
-      'never skips the repeat of a call that a procedure has half committed',
-      async () => {
+    if (!isPostgres)
+      it('never skips the repeat of a call that a procedure has half committed', async () => {
         const half: Handler = async (tx) => {
           await take(tx);
           await orm.raw(tx, 'CALL settle()');
@@ -381,21 +381,21 @@ describe.each(SERVERS)('on %s', (database, start) => {
           'has committed a part',
         );
         expect(await balances()).toEqual(DEBITED);
-      },
-    );
+      });
 
-    it.skipIf(isPostgres && name === 'Kysely')('discards a read-only connection', async () => {
-      const one = await open(server, 1);
-      onTestFinished(async () => void (await one.close()));
-      const call = (): Promise<unknown> =>
-        one.barrier().call(branch(), async (tx) => await one.add(tx, 1, -30));
-      await one.raw(
-        one.outer,
-        `SET SESSION ${isPostgres ? 'CHARACTERISTICS AS' : ''} TRANSACTION READ ONLY`,
-      );
-      await expect(call()).rejects.toThrow();
-      expect(await call()).toMatchObject({ kind: 'done' });
-      expect(await balances()).toEqual(DEBITED);
-    });
+    if (!isPostgres || name !== 'Kysely')
+      it('discards a read-only connection', async () => {
+        const one = await open(server, 1);
+        onTestFinished(async () => void (await one.close()));
+        const call = (): Promise<unknown> =>
+          one.barrier().call(branch(), async (tx) => await one.add(tx, 1, -30));
+        await one.raw(
+          one.outer,
+          `SET SESSION ${isPostgres ? 'CHARACTERISTICS AS' : ''} TRANSACTION READ ONLY`,
+        );
+        await expect(call()).rejects.toThrow();
+        expect(await call()).toMatchObject({ kind: 'done' });
+        expect(await balances()).toEqual(DEBITED);
+      });
   });
 });

@@ -299,10 +299,11 @@ describe('protobuf', () => {
 });
 
 describe('the module', () => {
-  it('imports nothing but itself, the platform, and grpc-js when it is used', () => {
-    const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../../src/client');
+  it('imports nothing but itself, src/shared, the platform, and grpc-js when it is used', () => {
+    const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../../src');
+    const isOwn = (path: string) => ['client', 'shared'].some((one) => path.startsWith(one + sep));
     const foreign = readdirSync(root, { recursive: true, encoding: 'utf8' })
-      .filter((name) => name.endsWith('.ts') && !name.startsWith(`dist${sep}`))
+      .filter((name) => isOwn(name) && name.endsWith('.ts') && !name.includes(`${sep}dist${sep}`))
       .flatMap((name) => {
         const text = readFileSync(join(root, name), 'utf8');
         // What has types alone is gone when it runs.
@@ -313,7 +314,7 @@ describe('the module', () => {
           .filter((source) => !source.startsWith('node:'))
           .filter((source) => {
             if (!source.startsWith('.')) return true;
-            return !resolve(root, dirname(name), source).startsWith(root + sep);
+            return !isOwn(join(dirname(name), source));
           });
       });
     expect(new Set(foreign)).toEqual(new Set(['@grpc/grpc-js']));
