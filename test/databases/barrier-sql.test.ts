@@ -122,11 +122,22 @@ describe.each([
   it('takes the row back when the business fails, so that a repeat runs', async () => {
     const failing = bench.barrier.call(branch('action', gid), async (teller) => {
       await add(-30)(teller);
-      throw new FailureError('poor');
+      throw new Error('down');
     });
-    await expect(failing).rejects.toThrow('poor');
+    await expect(failing).rejects.toThrow('down');
     expect(await balance()).toBe(100);
     expect((await bench.barrier.call(branch('action', gid), add(-30))).kind).toBe('done');
+  });
+
+  it('keeps a refusal, but none of its work', async () => {
+    const refused = bench.barrier.call(branch('action', gid), async (teller) => {
+      await add(-30)(teller);
+      throw new FailureError('poor');
+    });
+    await expect(refused).rejects.toThrow('poor');
+    const repeat = bench.barrier.call(branch('action', gid), add(-30));
+    await expect(repeat).rejects.toThrow('was refused in an earlier request');
+    expect(await balance()).toBe(100);
   });
 
   it('counts the uses within one request', async () => {

@@ -62,9 +62,9 @@ it('takes the row back when the business fails, or tries to wait', () => {
   const failing = () =>
     barrier.call(branch('action'), (connection) => {
       add(-30)(connection);
-      throw new FailureError('poor');
+      throw new Error('down');
     });
-  expect(failing).toThrow('poor');
+  expect(failing).toThrow('down');
   const waiting = () => barrier.call(branch('action'), () => Promise.resolve());
   expect(waiting).toThrow('must not return a promise');
   expect(database.inTransaction).toBe(false);

@@ -69,12 +69,12 @@ describe('the barrier on Redis', () => {
     expect(await balance()).toBe(0);
   });
 
-  it('fails, and leaves no trace, when the amount does not suffice or there is no account', async () => {
+  it('refuses, and changes nothing, when the amount does not suffice or there is no account', async () => {
     const poor = barrier.adjust(branch('action', gid), 'account', -31);
     await expect(poor).rejects.toBeInstanceOf(FailureError);
-    const nobody = barrier.adjust(branch('action', gid), 'nobody', 1);
+    const nobody = barrier.adjust(branch('action', `${gid}n`), 'nobody', 1);
     await expect(nobody).rejects.toBeInstanceOf(FailureError);
-    expect(await redis.exists(`${gid}-01-action-01`)).toBe(0);
+    expect([await balance(), await redis.exists('nobody')]).toEqual([30, 0]);
   });
 
   it('compensates what was done, and nothing else', async () => {
