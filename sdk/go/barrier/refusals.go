@@ -13,6 +13,7 @@ import (
 const (
 	reasonRefused       = "refused"
 	reasonActionRefused = "action-refused"
+	reasonWentOn        = "went-on"
 )
 
 var (
@@ -61,13 +62,40 @@ func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error) *core.Fai
 		return nil
 	case assent.IsFailure(err):
 		branch, _ := core.BranchFrom(ctx)
+		// A refusal that is stored early does not show that a function has gone on after it.
+		isEarly := core.IsPivot(branch) || core.StoresRefusalEarly(ctx, branch)
 		return &core.FailedBarrier{
-			Err:          err,
-			StoreRefusal: func(ctx context.Context) error { return b.storeRefusal(ctx, own) },
-			MustGoOn:     errors.Is(err, errRefusedBefore) && !core.IsPivot(branch) && !core.StoresRefusalEarly(ctx, branch),
+			Err: err,
+			StoreRefusal: func(ctx context.Context) error {
+				problem := b.storeRefusal(ctx, own)
+				if problem == nil && isEarly {
+					_, problem = b.storeSequel(ctx, own, reasonWentOn)
+				}
+				return problem
+			},
+			MustGoOn: func(ctx context.Context) (bool, error) {
+				if isRepeat := errors.Is(err, errRefusedBefore); !isRepeat || !isEarly {
+					return isRepeat, nil
+				}
+				reason, problem := b.storeSequel(ctx, own, reasonRefused)
+				return reason == reasonWentOn, problem
+			},
 		}
 	}
 	return &core.FailedBarrier{Err: err}
+}
+
+// storeSequel records whether a request went on after a refusal, and returns what the first one has recorded.
+func (b *Barrier[Tx]) storeSequel(ctx context.Context, own row, reason string) (first string, err error) {
+	own.barrierID, own.reason = own.barrierID+"-on", reason
+	err = b.alone(ctx, func(s session) error {
+		isFirst, err := b.table.insert(ctx, s, own)
+		if first = reason; err == nil && !isFirst {
+			first, err = b.table.read(ctx, s, own, "reason")
+		}
+		return err
+	})
+	return first, err
 }
 
 // storeRefusal also inserts the rows of the ops that undo the call, so that every client skips them.

@@ -42,8 +42,8 @@ type FailedBarrier struct {
 	Err error
 	// StoreRefusal keeps the call from ever taking effect. It is nil unless Err is a refusal.
 	StoreRefusal func(context.Context) error
-	// MustGoOn says that an earlier request got this refusal, and did not end with it.
-	MustGoOn bool
+	// MustGoOn reports whether an earlier request got this refusal, and did not end with it. It is nil unless Err is a refusal.
+	MustGoOn func(context.Context) (bool, error)
 }
 
 // Local is what a message's sender needs to know about its barrier calls.
@@ -162,17 +162,25 @@ const settleTimeout = 10 * time.Second
 // Settle follows [Scope.End], and returns the error with which to respond. A function that has gone on after a
 // refusal may have paid in another way, so no repeat may make the refused call, or end with its refusal.
 func (s *Scope) Settle(err error, isFailure bool) error {
-	for key, call := range s.Failed() {
+	failed := s.Failed()
+	if len(failed) == 0 {
+		return err
+	}
+	// Also if the caller has given up, as its repeat is on the way.
+	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
+	defer cancel()
+	for key, call := range failed {
 		_, hasNext := s.barriers[key.Number+1]
 		switch {
-		case isFailure && call.MustGoOn && !hasNext && errors.Is(err, call.Err):
-			return fmt.Errorf("%v, which went on. Its repeat must too: test the error with assent.IsFailure", call.Err)
+		case isFailure && call.MustGoOn != nil && !hasNext && errors.Is(err, call.Err):
+			switch mustGoOn, problem := call.MustGoOn(ctx); {
+			case problem != nil:
+				return fmt.Errorf("the refusal of transaction %d was not checked: %v", key.Number, problem)
+			case mustGoOn:
+				return fmt.Errorf("%v, which went on. Its repeat must too: test the error with assent.IsFailure", call.Err)
+			}
 		case !isFailure && call.StoreRefusal != nil:
-			// Also if the caller has given up, as its repeat is on the way.
-			ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
-			problem := call.StoreRefusal(ctx)
-			cancel()
-			if problem != nil {
+			if problem := call.StoreRefusal(ctx); problem != nil {
 				return errors.Join(err, fmt.Errorf("the refusal of transaction %d was not stored: %v", key.Number, problem))
 			}
 		}
