@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-24a5f4e1
+  name: assent-record-b5cdeef7
   namespace: assent
 spec:
   backoffLimit: 20
