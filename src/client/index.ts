@@ -78,7 +78,11 @@ export type {
   WorkflowCall,
   WorkflowRun,
 } from './dtm-workflows/run.ts';
-export { type BranchHandler, branchHandler } from './handlers/branch-handler.ts';
+export {
+  type BranchHandler,
+  type BranchHandlerOptions,
+  branchHandler,
+} from './handlers/branch-handler.ts';
 export { type AssentRouter, createRouter, type RouterOptions } from './handlers/create-router.ts';
 export { type ExpressMiddleware, expressMiddleware } from './handlers/express.ts';
 export { fastifyPlugin } from './handlers/fastify.ts';

@@ -296,6 +296,15 @@ describe.each(SERVERS)('on %s', (database, start) => {
       expect(await balances()).toEqual([70, 130, 100]);
     });
 
+    it('rolls back after an error of a helper that was not awaited', async () => {
+      const helper = async (tx: unknown) => {
+        await take(tx);
+        throw new Error('insufficient funds');
+      };
+      await expect(run(async (tx) => void helper(tx))).rejects.toThrow('insufficient funds');
+      await expectNothingHappened();
+    });
+
     it('rejects the handle after its call, also within the next (OG1)', async () => {
       let kept: unknown;
       await run(async (tx) => {

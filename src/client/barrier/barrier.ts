@@ -2,6 +2,7 @@
 // for databases with asynchronous transactions.
 
 import type { Branch } from '../branches/branch.ts';
+import { PromiseScope, unscoped } from '../core/promise-scope.ts';
 import { announceCommit } from './commit-channel.ts';
 import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
 import {
@@ -60,13 +61,31 @@ export interface OpenCall<Connection> extends BarrierRows {
   readonly rows: ResultRows<Connection>;
 }
 
+/** Fails with an error that the handler has not awaited, such as the refusal of a helper function. */
 async function runHandler<Connection, T>(
   rows: ResultRows<Connection>,
   handler: (connection: Connection) => Promise<T>,
 ): Promise<T> {
-  const value = await (rows.runGuarded?.(handler) ?? handler(rows.connection));
-  announceCommit();
-  return value;
+  const promises = new PromiseScope(reportUnhandled);
+  const watched = (connection: Connection): Promise<T> =>
+    promises.run(async () => await handler(connection));
+  try {
+    const value = await (rows.runGuarded?.(watched) ?? watched(rows.connection));
+    for (const error of promises.unhandled()) throw error;
+    announceCommit();
+    return value;
+  } finally {
+    promises.close();
+  }
+}
+
+function reportUnhandled(error: unknown): void {
+  unscoped(
+    () =>
+      void Promise.resolve().then(() => {
+        throw error;
+      }),
+  );
 }
 
 export abstract class TransactionalBarrier<Connection> implements Barrier<Connection> {

@@ -82,6 +82,12 @@ export function failureIn(error: unknown, depth = 0): FailureError | undefined {
   return failures.includes(undefined) ? undefined : failures[0];
 }
 
+/** The FailureError that the application has wrapped as a `cause`. Our own errors mean what they say. */
+export function wrappedFailureIn(error: unknown, depth = 0): FailureError | undefined {
+  if (!isError(error) || error instanceof DtmError || depth === NESTING_MAX) return undefined;
+  return failureIn(error.cause) ?? wrappedFailureIn(error.cause, depth + 1);
+}
+
 /**
  * As `failureIn`, for the error of a handler or a step. A failure that has left effects, such as that
  * of a partly committed workflow, is no refusal: the caller's fallback would repeat them.

@@ -2,7 +2,9 @@
 
 import type { Branch, QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branches/branch-response.ts';
+import { checkFields, checkObject, flagOf } from '../core/arguments.ts';
 import { OngoingError, refusalIn, UsageError } from '../core/errors.ts';
+import { ignoresArgument } from '../core/function-source.ts';
 import { earlierTimes, outputAsOf } from '../core/past-validation.ts';
 import { isSchema, type OutputOf, type Schema, typed, validate } from '../core/schema.ts';
 
@@ -12,7 +14,14 @@ const SECOND_PHASE = new Set(['compensate', 'rollback', 'cancel', 'confirm']);
 /** Receives what a handler threw, unless that is a FailureError or an OngoingError. */
 export type ErrorListener = (error: unknown) => void;
 
+export interface BranchHandlerOptions {
+  /** Says that the handler is safe to repeat without a barrier, as one that only reads is. */
+  readonly idempotent?: boolean;
+}
+
 export interface BranchHandler {
+  /** Set if the source shows that the handler cannot use a barrier. @internal */
+  readonly unguarded?: { readonly isIdempotent: boolean };
   /** `payload` is the parsed JSON body, or undefined if there is none. It does not reject. */
   serve(query: QuerySource, payload: unknown, onError?: ErrorListener): Promise<BranchHttpAnswer>;
 }
@@ -29,12 +38,15 @@ export function badRequest(status: number, message: string): BranchHttpAnswer {
 export function branchHandler<Payload extends Schema>(
   payload: Payload,
   execute: (branch: Branch, payload: OutputOf<Payload>) => unknown,
+  options?: BranchHandlerOptions,
 ): BranchHandler;
 export function branchHandler(
   execute: (branch: Branch, payload: unknown) => unknown,
+  options?: BranchHandlerOptions,
 ): BranchHandler;
-export function branchHandler(first: unknown, second?: unknown): BranchHandler {
-  const [schema, handler] = second === undefined ? [typed(), first] : [first, second];
+export function branchHandler(...given: readonly unknown[]): BranchHandler {
+  const [schema, handler, options = {}] =
+    typeof given[1] === 'function' ? given : [typed(), ...given];
   // ArkType's schemas are functions too.
   if (!isSchema(schema) || typeof handler !== 'function' || isSchema(handler)) {
     throw new UsageError(
@@ -42,7 +54,11 @@ export function branchHandler(first: unknown, second?: unknown): BranchHandler {
     );
   }
   const execute = handler as (branch: Branch, payload: unknown) => unknown;
+  const fields = checkObject(options, 'the options of branchHandler');
+  checkFields(fields, 'the options of branchHandler', { idempotent: true });
+  const isIdempotent = flagOf(fields['idempotent'], 'idempotent');
   return {
+    ...(ignoresArgument(execute, 0) && { unguarded: { isIdempotent } }),
     async serve(query, payload, onError) {
       const invalid: string[] = [];
       const response = await serveBranch(query, async (branch) => {

@@ -18,6 +18,8 @@ import {
   type Workflow,
   type WorkflowDefinition,
 } from './definition.ts';
+import { lostVariableProblem } from './steps/code-review.ts';
+import { lostVariableIn } from './steps/outer-variables.ts';
 
 const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
   name: true,
@@ -76,5 +78,11 @@ export function checkedDefinition<Declared extends Signals>(
       definition.inexactNumbers,
     );
   checkStringMap(definition.headers, 'headers');
+  const lost = lostVariableIn(run);
+  if (lost !== undefined) {
+    const message = `workflow ${name}: ${lostVariableProblem(lost)}`;
+    if (isAlwaysStrict) throw new UsageError(message);
+    process.emitWarning(message, 'DtmWarning');
+  }
   return { ...definition };
 }

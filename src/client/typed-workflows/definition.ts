@@ -153,6 +153,8 @@ export interface StepOptions<Result> extends EffectOptions {
   readonly service?: string;
   /** The provider to which the code passes `idempotencyKey`. It sets `service` and `idempotency`. */
   readonly provider?: Provider;
+  /** Says that the code is safe to repeat without a barrier and without `idempotencyKey`. */
+  readonly idempotent?: boolean;
   readonly retry?: RetryPolicy;
   /**
    * When `retry.maxAttempts` are used up, the step throws a `StepExhaustedError` that you can

@@ -1,6 +1,6 @@
 // How a workflow's function has ended, and which error decides that. Pure.
 
-import { failureIn } from '../../core/errors.ts';
+import { failureIn, wrappedFailureIn } from '../../core/errors.ts';
 import type { PromiseScope } from '../../core/promise-scope.ts';
 import { reasonOf } from '../errors.ts';
 import type { RequestedStep } from './requested-step.ts';
@@ -23,7 +23,7 @@ export type Ending =
   | { readonly kind: 'broken'; readonly error: unknown };
 
 export function endingOfError(error: unknown): Ending {
-  const failure = failureIn(error);
+  const failure = failureIn(error) ?? wrappedFailureIn(error);
   return failure === undefined
     ? { kind: 'broken', error }
     : { kind: 'failed', reason: reasonOf(failure) };
@@ -40,5 +40,5 @@ export function unhandledIn(
   for (const { refusal, promise } of requested)
     if (refusal !== undefined && !promise.isAwaited) return [refusal];
   const errors = promises.unhandled();
-  return [...errors.filter((error) => failureIn(error) === undefined), ...errors];
+  return [...errors.filter((error) => endingOfError(error).kind === 'broken'), ...errors];
 }

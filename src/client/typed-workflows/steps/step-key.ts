@@ -3,14 +3,11 @@
 
 import { createHash } from 'node:crypto';
 import { UsageError } from '../../core/errors.ts';
+import { ignoresArgument } from '../../core/function-source.ts';
 import type { Code, Work } from './steps.ts';
 
 /** Alipay's and WeChat Pay's order numbers take 32 letters and digits. */
 const KEY_CHARS = 32;
-/** As in `(...args) =>`, which wrappers use. */
-const REST_PARAMETER = /^[^()=]*\([^()]*\.\.\./;
-/** As in `(branch, { attempt, signal }) =>`. */
-const PICKS_FROM_CONTEXT = /^[^()=]*\(\s*[\w$]+\s*,\s*\{[\w$\s,:]*\}\s*,?\s*\)/;
 
 /** Providers have seen these keys, so their derivation must never change. */
 export function stepKeyOf(workflow: string, gid: string, branchId: string, op: string): string {
@@ -21,9 +18,11 @@ export function stepKeyOf(workflow: string, gid: string, branchId: string, op: s
 /**
  * Wraps the compensation of a step without a result. If the step passes its key to a provider that
  * it has not named, nothing has asked whether it took effect, and only a barrier would know.
+ * The attempt may have crashed, so only the source can tell whether the step sees its key.
  */
 export function withDoubtChecked({ action }: Work, compensate: Code): Code {
-  if (typeof action !== 'function' || !mayUseKey(action)) return compensate;
+  if (typeof action !== 'function' || ignoresArgument(action, 1, 'idempotencyKey'))
+    return compensate;
   return async (branch, context) => {
     await compensate(branch, context);
     if (branch.barrierCount > 0) return;
@@ -31,15 +30,4 @@ export function withDoubtChecked({ action }: Work, compensate: Code): Code {
       `the step has no result, but may have taken effect under its idempotency key. Check that at the provider, and use "assent txn resolve". With the option provider, a rollback finds that out by itself`,
     );
   };
-}
-
-/**
- * Whether the code can see its key: it names it, or takes the whole context, which it may pass on.
- * The attempt that would know may have crashed, so only the source can tell.
- */
-function mayUseKey(action: (...args: never[]) => unknown): boolean {
-  const source = String(action);
-  if (source.includes('idempotencyKey') || source.includes('[native code]')) return true;
-  if (action.length < 2) return REST_PARAMETER.test(source);
-  return !PICKS_FROM_CONTEXT.test(source);
 }

@@ -7,6 +7,7 @@ import {
   checkObject,
   checkStringMap,
   type FieldsOf,
+  flagOf,
   invalidOption,
 } from '../../core/arguments.ts';
 import { type Duration, durationMs } from '../../core/duration.ts';
@@ -55,6 +56,7 @@ export interface Work {
     | undefined;
   readonly retries: Retries;
   readonly isOptional?: boolean;
+  readonly isIdempotent?: boolean;
   /** The timeout of an attempt. Undefined means the client's timeout for calls. */
   readonly timeoutMs: number | undefined;
 }
@@ -106,6 +108,7 @@ const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
   readOnly: true,
   service: true,
   provider: true,
+  idempotent: true,
   timeout: true,
 };
 const COMPENSATION_FIELDS: FieldsOf<CompensationOptions> = {
@@ -279,6 +282,7 @@ export function codeStep(
       compensate: isCode ? compensate : undefined,
       retries: retry === undefined ? DEFAULT_RETRIES : retriesOf(retry),
       isOptional: isOptional(options),
+      isIdempotent: flagOf(options.idempotent, 'idempotent'),
       timeoutMs: timeoutMsOf(timeout),
     },
   };

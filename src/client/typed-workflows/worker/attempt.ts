@@ -3,14 +3,15 @@
 
 import { createHash } from 'node:crypto';
 import { retryAfterMsOf } from '../../../shared/responses/retry-after.ts';
-import { EMPTY_RECEIPT, hintsFrom, receiptOf } from '../../barrier/evidence.ts';
+import { EMPTY_RECEIPT, hintsFrom, receiptOf, UNGUARDED_RECEIPT } from '../../barrier/evidence.ts';
 import { Branch } from '../../branches/branch.ts';
 import type { Context } from '../../context.ts';
 import { AttemptError } from '../../coordinator/failover.ts';
-import { messageOf, OngoingError, refusalIn } from '../../core/errors.ts';
+import { messageOf, OngoingError, refusalIn, wrappedFailureIn } from '../../core/errors.ts';
 import { isError } from '../../core/realms.ts';
 import { CredentialsError } from '../../credentials/credential.ts';
 import type { Refusal } from '../errors.ts';
+import { type CodeFacts, KEY_IGNORED } from '../steps/code-review.ts';
 import { recordOfBody, recordOfValue } from '../steps/results.ts';
 import { stepKeyOf } from '../steps/step-key.ts';
 import type { Code, HttpCall, Retries, Work } from '../steps/steps.ts';
@@ -42,6 +43,7 @@ export interface Task {
   readonly action: HttpCall | Code;
   readonly work: Work;
   readonly keepsBody: boolean;
+  readonly facts?: CodeFacts | undefined;
   readonly barrierHints?: Readonly<Record<string, string>> | undefined;
   readonly hasCompensation?: boolean;
   readonly isPivot?: boolean;
@@ -79,6 +81,7 @@ const JITTER = 0.1;
 const FIRST_ATTEMPT_ONLY_STATUSES = [400, 403, 404, 405, 410, 412, 421, 422];
 const ONLY_FIRST_ATTEMPT =
   ', which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")';
+const WRAPPED_REFUSAL = ' (to refuse the step, throw the FailureError itself, not as a cause)';
 const KEY_EXPIRED = "was not sent, because its idempotency key has expired by this worker's clock";
 const OTHER_ROUTE =
   'was not sent, because its idempotency key is on record with another method, origin or path than the code has. Deploy the earlier code, or list the step in changedSteps to repeat the recorded call';
@@ -170,7 +173,8 @@ async function runCode(
   const branch = new Branch({ gid, transactionType: 'workflow', branchId, op });
   branch.hints = hintsFrom((name) => barrierHints?.[name]);
   const outcome = await outcomeOfCode(context, code, task, branch, signal);
-  return { receipt: receiptOf(branch.recorded), ...outcome };
+  const isUnguarded = outcome.kind === 'done' && task.hasCompensation && task.facts?.ignoresBranch;
+  return { receipt: isUnguarded ? UNGUARDED_RECEIPT : receiptOf(branch.recorded), ...outcome };
 }
 
 async function outcomeOfCode(
@@ -201,7 +205,7 @@ async function outcomeOfCode(
     return {
       kind: 'unknown',
       errorKind: 'exception',
-      detail: thrownText(error),
+      detail: `${thrownText(error)}${wrappedFailureIn(error) ? WRAPPED_REFUSAL : ''}`,
       trace: traceOf(error),
     };
   }
@@ -212,8 +216,11 @@ export function thrownText(error: unknown): string {
 }
 
 /** Why a call with an idempotency key must not be sent, or undefined. */
-function whyNotSent({ key, action, isListedAsChanged, waitedMs }: Task): string | undefined {
+function whyNotSent(task: Task): string | undefined {
+  const { key, action, isListedAsChanged, waitedMs, facts, work } = task;
   if (key === undefined) return undefined;
+  if (task.number > 1 && facts?.ignoresKey === true && work.isIdempotent !== true)
+    return `was not repeated, because ${KEY_IGNORED}. First check at the provider whether it has taken effect, and record that with "assent txn resolve"`;
   if (waitedMs >= key.expires_in_ms) return KEY_EXPIRED;
   if (key.request === undefined || typeof action === 'function' || isListedAsChanged === true)
     return undefined;

@@ -3,6 +3,7 @@
 
 import type { Workflow } from '../definition.ts';
 import { isListedAsChanged } from '../replay/changes.ts';
+import { reviewCode } from '../steps/code-review.ts';
 import { isPivot } from '../steps/pivots.ts';
 import { withDoubtChecked } from '../steps/step-key.ts';
 import type { Code, Step, Work } from '../steps/steps.ts';
@@ -19,16 +20,21 @@ export function actionTask(
   open: OpenStep,
 ): StepTask {
   const isInput = begin.type === 'step' && begin.compensation?.inputs !== undefined;
+  const hasCompensation = begin.type === 'step' && begin.compensation !== undefined;
+  const { action, isIdempotent = false } = work;
+  const kind = { hasKey: open.idempotency !== undefined, hasCompensation, isIdempotent };
+  const isReviewed = workflow.hasSafeDefaults === true && typeof action === 'function';
   return {
     name,
     op: 'action',
     number: open.attempts + 1,
-    action: work.action,
+    action,
+    facts: isReviewed ? reviewCode(name, action, kind) : undefined,
     work,
     keepsBody: schema !== undefined || isInput,
     key: open.idempotency,
     barrierHints: open.barrier_hints,
-    hasCompensation: begin.type === 'step' && begin.compensation !== undefined,
+    hasCompensation,
     isPivot: isPivot(begin),
     isListedAsChanged: isListedAsChanged(workflow, name),
   };
