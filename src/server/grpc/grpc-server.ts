@@ -7,6 +7,7 @@ import { type AddressInfo, createServer, type Server as NetServer, type Socket }
 import { systemClock, systemRandom } from '../../base/system.ts';
 import { NO_ROUTE, ruleOf } from '../access/index.ts';
 import { Http2Stream } from '../http2/index.ts';
+import { acceptInBatches } from '../listener/accept-batch.ts';
 import type { RouteRule } from '../listener/access-control.ts';
 import type { AdmissionLimits } from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
@@ -127,6 +128,7 @@ export class GrpcServer {
   async listen(address: { readonly host: string; readonly port: number }): Promise<AddressInfo> {
     this.#listener.listen(address.port, address.host, BACKLOG);
     await once(this.#listener, 'listening');
+    acceptInBatches(this.#listener, this.#portDeps.limits.connectionsMax);
     const bound = this.#listener.address();
     if (bound === null || typeof bound === 'string') throw new Error('not bound to a port');
     return bound;

@@ -11,6 +11,7 @@ import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
 import { TimeSlicedQueue } from '../../base/time-sliced-queue.ts';
 import { HEADERS_MAX, hasBranchCallQuery, NO_ROUTE, ruleOf } from '../access/index.ts';
+import { acceptInBatches } from '../listener/accept-batch.ts';
 import type { Permit } from '../listener/access-control.ts';
 import { Admission, type AdmissionLimits, OverloadedError } from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
@@ -138,6 +139,7 @@ export class ApiServer {
     const host = address.host === 'localhost' ? '127.0.0.1' : address.host;
     if (this.#ioThreads !== undefined) return this.#listenIn(this.#ioThreads, host, address.port);
     await this.#app.listen({ host, port: address.port, backlog: BACKLOG });
+    acceptInBatches(this.#app.server, this.#limits.connectionsMax);
     const bound = this.#app.server.address();
     if (bound === null || typeof bound === 'string') throw new Error('not bound to a port');
     return bound;
