@@ -8,10 +8,14 @@ import { HEAD, TAIL } from './program.ts';
 
 export const ROOT = join(import.meta.dirname, '../..');
 
+/** It needs a small part of the engine, whose index files name all of it. */
+const MERGE_THREAD = 'server/merging/thread-main.ts';
+
 /** A module in src/, and its entry point in dist/. The bundle is program.cjs beside that. */
 const PROGRAMS = {
   'server/main.ts': 'server/main.js',
   'server/threads/socket-thread.ts': 'server/threads/socket-thread.js',
+  [MERGE_THREAD]: 'server/merging/thread-main.js',
   'cli/main.ts': 'cli/main.js',
 } as const;
 
@@ -122,7 +126,14 @@ async function bundleProgram(source: string, entry: string): Promise<readonly st
     footer: { js: TAIL },
     define: { 'import.meta.url': '__bundleUrl' },
     external: ['msgpackr-extract', ...DRIVERS],
-    plugins: [ownPlaces(bundle), levelBinding, lazyUndici, englishZod, unmappedLibraries],
+    plugins: [
+      ownPlaces(bundle),
+      ...(source === MERGE_THREAD ? [withoutSideEffects] : []),
+      levelBinding,
+      lazyUndici,
+      englishZod,
+      unmappedLibraries,
+    ],
     // Names stay as they are, so that stack traces can be read without the map.
     minifyWhitespace: true,
     minifySyntax: true,

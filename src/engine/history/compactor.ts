@@ -11,20 +11,27 @@ import { HistoryDamage } from './errors.ts';
 import type { History } from './history.ts';
 import type { HistoryFile } from './history-file.ts';
 import { historyPath } from './history-file.ts';
-import { mergeInto } from './merge.ts';
-import { chooseMerge } from './merge-policy.ts';
+import { mergeInto, transactionCountOf } from './merge.ts';
+import type { Merger } from './merge-job.ts';
+import { chooseMerge, staggered } from './merge-policy.ts';
 import { type RepairDeps, repairFile } from './repair.ts';
 
 export interface CompactorDeps extends Omit<RepairDeps, 'fetch' | 'pause'> {
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly fatal: Fatal;
+  /** Absent: merges run on this thread. */
+  readonly merger?: Merger | undefined;
+  /** This node's place among the voters, from 0. */
+  rank(): number;
   spaceLow(): boolean;
   /** Called at the start of each attempt to repair the file. */
   fetcherFor(damaged: DamagedFile): RepairDeps['fetch'];
 }
 
 const MERGE_RETRY_MS = 10_000;
+/** A merge below both sizes takes a few milliseconds, and is not worth the memory of a thread. */
+const SMALL_MERGE = { transactions: 256, bytes: 256 * 1024 };
 const REPAIR_RETRY_MS_MIN = 100;
 const REPAIR_RETRY_MS_MAX = 5_000;
 /** Failing repairs take at most a tenth of the time, but are retried at least every minute. */
@@ -63,6 +70,7 @@ export class Compactor {
     this.#isStopped = true;
     this.#cancelRetry?.();
     this.#abortFetch?.();
+    this.#deps.merger?.cancel();
     await this.#running;
   }
 
@@ -138,16 +146,15 @@ export class Compactor {
   async #merge(): Promise<boolean> {
     const history = this.#history;
     const { folder } = history;
+    const config = staggered(folder.config, this.#deps.rank());
     const choose = (bytesMax?: number) =>
-      chooseMerge(history.healthyFiles, this.#deps.nowMs(), folder.config, bytesMax);
+      chooseMerge(history.healthyFiles, this.#deps.nowMs(), config, bytesMax);
     if (choose().length === 0 || this.#deps.spaceLow()) return false;
     const inputs = choose((await folder.files.freeBytes(folder.directory)) / 2);
     if (inputs.length === 0) return false;
     const { watermarkMs, ...view } = history.view(inputs);
     try {
-      const count = inputs.reduce((sum, { index }) => sum + index.transactionCount, 0);
-      const merge = { inputs, watermarkMs, pause: () => this.#yieldToEventLoop() };
-      const output = await folder.write(count, (writer) => mergeInto(writer, merge, folder.config));
+      const output = await this.#writeMerged(inputs, watermarkMs);
       // Compare with each input, not with their sum: inputs may share records after a repair. An
       // input with records that expire by `watermarkMs` is exempt, because the merge drops those.
       const isFullyMerged = ({ index }: HistoryFile): boolean =>
@@ -164,6 +171,30 @@ export class Compactor {
     } finally {
       await view.close();
     }
+  }
+
+  /**
+   * Whatever the merger fails at is repeated here. So only this thread decides whether an input is
+   * damaged, and a merger that is starved of CPU does not let files pile up.
+   */
+  async #writeMerged(inputs: readonly HistoryFile[], watermarkMs: number): Promise<HistoryFile> {
+    const { merger } = this.#deps;
+    const { folder } = this.#history;
+    const { directory, config } = folder;
+    const count = transactionCountOf(inputs);
+    const entries = inputs.map(({ entry }) => entry);
+    const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
+    const isSmall = count < SMALL_MERGE.transactions && bytes < SMALL_MERGE.bytes;
+    if (!isSmall && merger?.isAvailable === true) {
+      const job = { directory, inputs: entries, watermarkMs, config };
+      const output = await folder.writeElsewhere(async (outputNumber) =>
+        this.#isStopped ? undefined : await merger.merge({ ...job, outputNumber }),
+      );
+      if (output !== undefined) return output;
+      await this.#yieldToEventLoop();
+    }
+    const merge = { inputs, watermarkMs, pause: () => this.#yieldToEventLoop() };
+    return folder.write(count, (writer) => mergeInto(writer, merge, config));
   }
 
   /**

@@ -3,8 +3,9 @@
 
 import type { FileHandle } from '../log/index.ts';
 import type { HistoryConfig } from './config.ts';
+import type { FileEntry } from './file-index.ts';
 import { FileWriter } from './file-writer.ts';
-import { fileNumberOf, type HistoryFile, type HistoryFiles, historyPath } from './history-file.ts';
+import { fileNumberOf, HistoryFile, type HistoryFiles, historyPath } from './history-file.ts';
 import { divideByExpiry, type Pair, writeRecords } from './records.ts';
 
 export class HistoryFolder {
@@ -60,6 +61,26 @@ export class HistoryFolder {
       await handle.close().catch(() => undefined);
       await this.remove(handle.path);
       throw error;
+    }
+  }
+
+  /**
+   * Like `write`, but `fill` writes the empty file through a handle of its own. If that yields no
+   * file that can be opened, the result is undefined, and the file is removed.
+   */
+  async writeElsewhere(
+    fill: (number: number) => Promise<FileEntry | undefined>,
+  ): Promise<HistoryFile | undefined> {
+    const { handle, number } = await this.create();
+    let file: HistoryFile | undefined;
+    try {
+      await handle.close();
+      const entry = await fill(number);
+      if (entry !== undefined)
+        file = await HistoryFile.open(this.files, this.directory, entry).catch(() => undefined);
+      return file;
+    } finally {
+      if (file === undefined) await this.remove(handle.path);
     }
   }
 

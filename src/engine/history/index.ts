@@ -4,6 +4,7 @@ export { Compactor } from './compactor.ts';
 export { DEFAULT_HISTORY_CONFIG, type HistoryConfig } from './config.ts';
 export type { DamagedFile } from './damage.ts';
 export { HistoryDamage, isOutOfResources } from './errors.ts';
+export type { FileEntry } from './file-index.ts';
 export { HistoryFolder } from './folder.ts';
 export {
   EMPTY_MANIFEST,
@@ -15,6 +16,7 @@ export {
   type PageBounds,
 } from './history.ts';
 export type { HistoryFiles } from './history-file.ts';
+export { type MergeJob, type Merger, runMergeJob } from './merge-job.ts';
 export { backlogCount, stableFiles } from './merge-policy.ts';
 export { HistoryReceiver, indexBlocksOf, isPieceKey, pieceKeyAt, piecesOf } from './pieces.ts';
 export { byKey, indexPairsOf, type Pair } from './records.ts';

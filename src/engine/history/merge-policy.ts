@@ -43,6 +43,14 @@ export function bucketEndMs(expiryMs: number, nowMs: number, config: HistoryConf
   return startOf(widthMs) + widthMs;
 }
 
+/**
+ * Each voter merges at a different number of files, so that their merges, and above all the large
+ * ones, do not coincide. MP1 holds for any `mergeCount`.
+ */
+export function staggered(config: HistoryConfig, rank: number): HistoryConfig {
+  return { ...config, mergeCount: config.mergeCount + rank };
+}
+
 /** The files to merge next, or none. They have at most `bytesMax` together. */
 export function chooseMerge<File extends Mergeable>(
   files: readonly File[],

@@ -16,6 +16,10 @@ export interface Merge {
   readonly pause: () => Promise<void>;
 }
 
+export function transactionCountOf(files: readonly HistoryFile[]): number {
+  return files.reduce((sum, { index }) => sum + index.transactionCount, 0);
+}
+
 /** @throws {HistoryDamage}, and what writing throws */
 export async function mergeInto(
   writer: FileWriter,

@@ -9,6 +9,7 @@
 
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
 import { assertThat } from '../../raft/index.ts';
+import type { Merger } from '../history/index.ts';
 import {
   type Files,
   type FlushMark,
@@ -42,6 +43,8 @@ import { dropOversizedEntry } from './oversized-entries.ts';
 export interface StorageDeps {
   readonly files: Files;
   readonly kvOpener: KvOpener;
+  /** Merges history files off the main thread. */
+  readonly merger?: Merger;
   readonly clock: Clock;
   readonly fatal: Fatal;
   readonly logger: Logger;
@@ -269,6 +272,8 @@ function storeDeps(
     clock,
     logger: logger,
     fatal,
+    nodeId: opened().identity.nodeId,
+    merger: deps.merger,
     durableIndex: () => Math.min(opened().log.stats().lastIndex, node.durableIndex()),
     recordFlushMark: async (mark: FlushMark) => {
       await opened().log.flushMark(mark);

@@ -35,6 +35,7 @@ import type { Overlay } from './overlay.ts';
 import type { FlushMark, KvOperation } from './ports.ts';
 import type { ShadowSums } from './shadow-sums.ts';
 import type { SharedKv } from './shared-kv.ts';
+import { flushDelayMs, type Slot } from './stagger.ts';
 import type { StateLayers } from './state-layers.ts';
 
 export interface FlusherDeps {
@@ -55,6 +56,7 @@ export interface FlusherComponents {
   /** Checksums under separate keys, which reveal a stale value. */
   readonly sums: ShadowSums;
   readonly history: History;
+  readonly slot: () => Slot;
   readonly onFlushed: () => void;
   /** The position of the scrub (the background corruption check), if it has moved. */
   readonly takeScrubPosition: () => Uint8Array | undefined;
@@ -168,7 +170,9 @@ export class Flusher {
     if (this.#components.layers.activeBytes >= this.#config.flushBytes) {
       this.#start();
     } else if (this.#running === undefined && this.#cancelTimer === undefined) {
-      this.#cancelTimer = this.#deps.clock.after(this.#config.flushIntervalMs, () => {
+      const { slot, apply } = this.#components;
+      const delayMs = flushDelayMs(slot(), apply.appliedTimeMs, this.#config.flushIntervalMs);
+      this.#cancelTimer = this.#deps.clock.after(delayMs, () => {
         this.#cancelTimer = undefined;
         this.#urgent = true;
         this.#start();

@@ -4,7 +4,7 @@
 // background check for corruption) and the readers.
 
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { Configuration } from '../../raft/index.ts';
+import type { Configuration, NodeId } from '../../raft/index.ts';
 import {
   backlogCount,
   Compactor,
@@ -13,6 +13,7 @@ import {
   type History,
   type HistoryMetrics,
   HistoryScrub,
+  type Merger,
   type RecordPage,
 } from '../history/index.ts';
 import {
@@ -36,6 +37,7 @@ import { Scrub, type ScrubMetrics } from './scrub.ts';
 import type { ShadowSums } from './shadow-sums.ts';
 import { SharedKv } from './shared-kv.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
+import { type Slot, slotOf } from './stagger.ts';
 import { StateDigest } from './state-digest.ts';
 import { StateLayers } from './state-layers.ts';
 import { LayeredReader } from './state-reader.ts';
@@ -51,6 +53,8 @@ export type FetchHistory = (range: KeyRange, index: number) => Promise<RecordPag
 export interface GenerationDeps extends FlusherDeps, ReadFailures {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly nodeId?: NodeId | undefined;
+  readonly merger?: Merger | undefined;
   readonly fetchHistory: FetchHistory;
   readonly onLostRecord: (record: LostRecord) => void;
 }
@@ -149,7 +153,8 @@ export class Generation {
       { clock: deps.clock, onUnreadable },
       config,
     );
-    this.#compactor = this.#makeCompactor(deps);
+    const slot = (): Slot => slotOf(deps.nodeId, this.#apply.configuration);
+    this.#compactor = this.#makeCompactor(deps, slot);
     this.#flusher = new Flusher(
       deps,
       {
@@ -159,6 +164,7 @@ export class Generation {
         flushLog: this.#flushLog,
         sums: start.sums,
         history: start.history,
+        slot,
         onFlushed: () => this.#wakeHistory(),
         takeScrubPosition: () => this.#scrub.takePosition(),
       },
@@ -189,11 +195,14 @@ export class Generation {
     };
   }
 
-  #makeCompactor({ clock, logger, fatal, fetchHistory }: GenerationDeps): Compactor {
+  #makeCompactor(deps: GenerationDeps, slot: () => Slot): Compactor {
+    const { clock, logger, fatal, merger, fetchHistory } = deps;
     return new Compactor(this.#history, {
       clock,
       logger,
       fatal,
+      merger,
+      rank: () => slot().rank,
       nowMs: () => this.#apply.appliedTimeMs,
       watermarkMs: () => this.#layers.watermarkMs,
       spaceLow: this.#spaceLow,

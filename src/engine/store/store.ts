@@ -14,7 +14,9 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
+import type { NodeId } from '../../raft/index.ts';
 import { assertThat, type Configuration, type SnapshotMeta } from '../../raft/index.ts';
+import type { Merger } from '../history/index.ts';
 import {
   EMPTY_MANIFEST,
   History,
@@ -47,6 +49,10 @@ export interface StoreDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly fatal: Fatal;
+  /** Staggers flushes and merges among the voters. Absent: they are not staggered. */
+  readonly nodeId?: NodeId;
+  /** Merges history files off the main thread. */
+  readonly merger?: Merger | undefined;
   /** Last index that this node's own log holds durably. */
   durableIndex(): number;
   /** True while the disk has no space for a flush: flushes wait. */
@@ -443,6 +449,8 @@ function generationDeps(deps: StoreDeps, generation: number): GenerationDeps {
     clock: deps.clock,
     logger: deps.logger,
     fatal: deps.fatal,
+    nodeId: deps.nodeId,
+    merger: deps.merger,
     durableIndex: () => deps.durableIndex(),
     spaceLow: () => deps.spaceLow(),
     recordFlushMark: (mark: FlushMark) => deps.recordFlushMark(mark),

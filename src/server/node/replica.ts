@@ -44,6 +44,7 @@ import { callsMaxOf, processLimits } from '../listener/open-files.ts';
 import { loggedRaftObserver } from '../logging/raft-log.ts';
 import { StuckTransactions } from '../logging/stuck-transactions.ts';
 import { TransactionLog } from '../logging/transaction-log.ts';
+import { MergeThread } from '../merging/merge-thread.ts';
 import type { Metrics } from '../metrics/index.ts';
 import { metricsObserver } from '../metrics/observer.ts';
 import { GrpcCaller } from '../participants/grpc/caller.ts';
@@ -151,6 +152,7 @@ class ProcessReplica implements Replica {
       {
         files: withFlushDelay(new NodeFiles(), config.log.injectedFlushDelayMs),
         kvOpener: new LevelKvOpener(settings.store, logger.of('storage')),
+        merger: new MergeThread({ clock: systemClock, logger: logger.of('storage') }),
         clock,
         random: systemRandom,
         fatal,
