@@ -45,6 +45,8 @@ export interface StorageDeps {
   readonly kvOpener: KvOpener;
   /** Merges history files off the main thread. */
   readonly merger?: Merger;
+  /** Whether this node flushes and merges at other times than the other voters. */
+  readonly isStaggered?: boolean;
   readonly clock: Clock;
   readonly fatal: Fatal;
   readonly logger: Logger;
@@ -272,7 +274,7 @@ function storeDeps(
     clock,
     logger: logger,
     fatal,
-    nodeId: opened().identity.nodeId,
+    ...(deps.isStaggered === true && { nodeId: opened().identity.nodeId }),
     merger: deps.merger,
     durableIndex: () => Math.min(opened().log.stats().lastIndex, node.durableIndex()),
     recordFlushMark: async (mark: FlushMark) => {

@@ -152,6 +152,7 @@ class ProcessReplica implements Replica {
       {
         files: withFlushDelay(new NodeFiles(), config.log.injectedFlushDelayMs),
         kvOpener: new LevelKvOpener(settings.store, logger.of('storage')),
+        isStaggered: true,
         merger: new MergeThread({ clock: systemClock, logger: logger.of('storage') }),
         clock,
         random: systemRandom,
