@@ -17,6 +17,8 @@ func Respond(w http.ResponseWriter, err error) {
 		core.WriteFields(w, http.StatusConflict, map[string]string{"dtm_result": "FAILURE", "message": core.WithoutReservedWords(err.Error())})
 	case errors.Is(err, ErrOngoing):
 		core.WriteFields(w, http.StatusTooEarly, map[string]string{"dtm_result": "ONGOING", "message": core.WithoutReservedWords(err.Error())})
+	case errors.Is(err, ErrFailure) && !errors.Is(err, ErrOutcomeUnknown):
+		respondError(w, http.StatusInternalServerError, core.MixedRefusal+err.Error())
 	default:
 		respondError(w, http.StatusInternalServerError, err.Error())
 	}

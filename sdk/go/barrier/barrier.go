@@ -31,7 +31,8 @@ type Barrier[Tx any] struct {
 	database any
 	begin    func(context.Context) (Tx, session, error)
 	// invalid is the error of an option, which every call returns.
-	invalid error
+	invalid  error
+	isStrict bool
 }
 
 // Call runs fn at most once for the branch and op, in one transaction with the barrier's rows. It commits
@@ -96,10 +97,14 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	defer func() { end(committed) }()
 
 	key := core.BarrierKey{Database: b.database, Table: b.table.name, Number: number}
+	if err := checkHandled(scope, key); err != nil {
+		return err
+	}
 	if err := settleFailed(ctx, scope, key); err != nil {
 		return err
 	}
 	err = b.storeFinalRefusal(ctx, own, number, b.run(ctx, own, work))
+	err = b.tracked(err)
 	committed = err == nil
 	// A message's local transaction is never redelivered.
 	if own.op != opMsg {
@@ -123,7 +128,7 @@ func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) err
 	}()
 	entered := entry{session: s, own: own}
 	if entered.skips, err = b.enter(ctx, s, own); err != nil {
-		return err
+		return ownError(err)
 	}
 	if err := s.run(ctx, b.table.mark()); err != nil {
 		return databaseError(err)
@@ -150,7 +155,7 @@ func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) err
 	case probe != nil:
 		// If a procedure has committed the row, no repeat would run the later statements.
 		isPartial = err != nil || id > 0 && b.table.hasID(ctx, s, own, id) && s.commit(ctx) != nil
-		return fmt.Errorf("%w: barrier: %v", assent.ErrOutcomeUnknown, errors.Join(probe, err))
+		return ownError(fmt.Errorf("%w: barrier: %v", assent.ErrOutcomeUnknown, errors.Join(probe, err)))
 	}
 	if err := s.commit(ctx); err != nil {
 		return fmt.Errorf("%w: the commit failed: %w", assent.ErrOutcomeUnknown, databaseError(err))
@@ -275,7 +280,7 @@ func databaseError(err error) error {
 		return nil
 	case errors.Is(err, assent.ErrFailure):
 		// A driver may return the cause of a cancelled context, which is no refusal by this branch.
-		return fmt.Errorf("barrier: %v", err)
+		return ownError(fmt.Errorf("barrier: %v", err))
 	}
-	return fmt.Errorf("barrier: %w", err)
+	return ownError(fmt.Errorf("barrier: %w", err))
 }

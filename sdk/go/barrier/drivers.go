@@ -19,6 +19,7 @@ type Option func(*options)
 type options struct {
 	table     string
 	isolation sql.IsolationLevel
+	isStrict  bool
 }
 
 // WithTable names the table, with or without a schema. Default: dtm_barrier.barrier.
@@ -36,7 +37,7 @@ func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(c
 		table: table{o.table, isMySQL},
 		begin: func(ctx context.Context) (Tx, session, error) { return begin(ctx, o.isolation) },
 	}
-	b.database = b
+	b.database, b.isStrict = b, o.isStrict
 	if reflect.ValueOf(database).Comparable() {
 		b.database = database
 	}

@@ -52,6 +52,10 @@ func (f *Flow) Patched(id string) bool { return f.engine().Patched(id) }
 // nothing.
 func (f *Flow) Commit() error { return f.engine().Commit() }
 
+// Handled says that the function goes on after this error on purpose, as with a fallback. The error may be wrapped or
+// joined. It is needed only with [StrictErrors], and records nothing.
+func (f *Flow) Handled(err error) { f.engine().Handled(err) }
+
 // OnRollback registers code that runs at the end of a rollback, also past commit points and in later runs. It is
 // retried until it succeeds.
 func (f *Flow) OnRollback(name string, code func(context.Context) error) {

@@ -90,6 +90,11 @@ func GIDRetention(d time.Duration) DefineOption { return option{workflow.GIDRete
 // removed a field. They do not stop older workflows. Their results must still be valid.
 func ChangedSteps(names ...string) DefineOption { return option{workflow.ChangedSteps(names...)} }
 
+// StrictErrors keeps a dropped error from counting as a success. Once the function has got the error of a step or a
+// child that is not [Optional], it must return, or pass the error to [Flow.Handled]. If it comes to a new step, a commit
+// point or a successful end instead, the workflow is rolled back with that error.
+func StrictErrors() DefineOption { return option{workflow.StrictErrors()} }
+
 // Header adds a header to a call, or to every call, compensation and callback of a workflow. Headers may be stored,
 // so put secrets into the client's credentials.
 func Header(name, value string) interface {

@@ -74,7 +74,7 @@ func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.Una
 	ctx = assent.WithBranch(verified.Context(), branch)
 	scope := core.ScopeFrom(ctx)
 	defer func() {
-		if misuse := scope.End(); err == nil && misuse != nil {
+		if misuse := scope.EndChecked(); err == nil && misuse != nil {
 			err = fmt.Errorf("%w: %v", assent.ErrUsage, misuse)
 		}
 		err = statusOf(scope.Settle(err, assent.IsFailure(err)))
@@ -126,6 +126,8 @@ func statusOf(err error) error {
 		return status.Error(codes.Aborted, text+" FAILURE")
 	case errors.Is(err, assent.ErrOngoing):
 		return status.Error(codes.FailedPrecondition, text+" ONGOING")
+	case errors.Is(err, assent.ErrFailure) && !errors.Is(err, assent.ErrOutcomeUnknown):
+		return status.Error(codes.Unknown, core.MixedRefusal+text)
 	case code == codes.Aborted || code == codes.FailedPrecondition:
 		return status.Error(codes.Unknown, text+" (to refuse, return assent.Fail)")
 	default:

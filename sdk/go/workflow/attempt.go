@@ -177,8 +177,12 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 		err = stray
 	}
 	err = checkedError(err)
-	if misuse := core.ScopeFrom(ctx).End(); misuse != nil && err == nil {
+	if misuse := core.ScopeFrom(ctx).EndChecked(); misuse != nil && err == nil {
 		err = usagef("%v", misuse)
+	}
+	// What is joined with the refusal of a step without an effect cannot hide one.
+	if a.step.begin.ReadOnly && isMixedRefusal(err) {
+		err = assent.Fail("%w", err)
 	}
 	err = core.ScopeFrom(ctx).Settle(err, assent.IsFailure(err))
 	if err == nil {
@@ -192,6 +196,8 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 		end = &outcome{Response: core.Response{Verdict: core.Failure, Body: err.Error()}}
 	case errors.Is(err, assent.ErrOngoing):
 		end = &outcome{Response: core.Response{Verdict: core.Ongoing, Body: err.Error()}}
+	case a.op == opAction && isMixedRefusal(err):
+		end = &outcome{Response: core.Response{Detail: errorDetail(fmt.Errorf("%s%w", core.MixedRefusal, err)), ErrorKind: errorKind(err)}, trace: traceOf(err, source)}
 	default:
 		end = &outcome{Response: core.Response{Detail: errorDetail(err), ErrorKind: errorKind(err)}, trace: traceOf(err, source)}
 	}

@@ -1,12 +1,12 @@
 package workflow
 
 import (
-	"bytes"
 	"runtime"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"assent.example/assent/internal/core"
 )
 
 // How long the function may run between two steps. The lease is not renewed meanwhile. It is counted in
@@ -33,7 +33,7 @@ type coroutine struct {
 func newCoroutine(body func()) *coroutine {
 	c := &coroutine{resumed: make(chan struct{}), yielded: make(chan struct{}, 1)}
 	go func() {
-		c.id.Store(goroutineID())
+		c.id.Store(core.GoroutineID())
 		if _, ok := <-c.resumed; !ok {
 			return
 		}
@@ -76,7 +76,7 @@ func (c *coroutine) close() {
 // noteProgress is for bounded work of the SDK itself, which a busy machine must not turn into an error.
 func (c *coroutine) noteProgress() { c.hasProgressed.Store(true) }
 
-func (c *coroutine) isCurrent() bool { return goroutineID() == c.id.Load() }
+func (c *coroutine) isCurrent() bool { return core.GoroutineID() == c.id.Load() }
 
 // inside runs a call of the function into the SDK.
 func (c *coroutine) inside(call func()) {
@@ -104,17 +104,4 @@ func (c *coroutine) yield() {
 	case c.yielded <- struct{}{}:
 	default:
 	}
-}
-
-// goroutineID reads the header of a stack trace, "goroutine 7 [running]:". Go has no other way to tell
-// the function's goroutine from one that it has started.
-func goroutineID() uint64 {
-	var buffer [40]byte
-	_, rest, _ := bytes.Cut(buffer[:runtime.Stack(buffer[:], false)], []byte(" "))
-	digits, _, _ := bytes.Cut(rest, []byte(" "))
-	id, err := strconv.ParseUint(string(digits), 10, 64)
-	if err != nil {
-		panic("assent: this Go runtime has an unknown format of stack traces")
-	}
-	return id
 }

@@ -37,7 +37,8 @@ type definition struct {
 	header        map[string]string
 	changedSteps  []string
 	// isSafe says that package durable has defined it.
-	isSafe bool
+	isSafe          bool
+	hasStrictErrors bool
 	// logger is that of the last worker with this workflow, and warned has the kinds of warnings that it has got.
 	logger atomic.Pointer[slog.Logger]
 	warned sync.Map
@@ -49,7 +50,7 @@ func (d *definition) isWaived(name string) bool { return slices.Contains(d.chang
 
 // Define makes a workflow of a function. The name is stored with each workflow, so it must stay the same.
 //
-// Options: [Timeout], [RetryInterval], [GIDRetention], [Header], [ChangedSteps].
+// Options: [Timeout], [RetryInterval], [GIDRetention], [Header], [ChangedSteps], [StrictErrors].
 //
 // Deprecated: Use durable.Define, whose steps must say what a rollback does about them. It resumes the workflows
 // that this one has begun.
@@ -79,7 +80,7 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 			return continuation(next, err)
 		}
 		if err != nil {
-			return endingBy(err)
+			return flow.e.endingOfReturn(err)
 		}
 		if text, err = encode(result); err == nil {
 			err = w.def.checkOpaque(result)
@@ -121,15 +122,16 @@ func Declare[In, Out any](name string, options ...Option) *Workflow[In, Out] {
 		err = usagef("workflow %s: %v", name, err)
 	}
 	def := &definition{
-		name:          name,
-		isSafe:        s.isSafe,
-		source:        s.source,
-		timeout:       s.timeout,
-		retryInterval: s.retryInterval,
-		gidRetention:  s.gidRetention,
-		header:        s.header,
-		changedSteps:  s.changedSteps,
-		err:           cmp.Or(checkName(name, "the name of a workflow"), err),
+		name:            name,
+		isSafe:          s.isSafe,
+		hasStrictErrors: s.hasStrictErrors,
+		source:          s.source,
+		timeout:         s.timeout,
+		retryInterval:   s.retryInterval,
+		gidRetention:    s.gidRetention,
+		header:          s.header,
+		changedSteps:    s.changedSteps,
+		err:             cmp.Or(checkName(name, "the name of a workflow"), err),
 	}
 	def.encodeInput = func(input any) (string, error) { return encodeInput[In](def, input) }
 	return &Workflow[In, Out]{def}

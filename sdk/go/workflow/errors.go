@@ -182,6 +182,12 @@ func checkedError(err error) error {
 	return err
 }
 
+// isMixedRefusal reports whether only an error that is joined with it keeps err from being a refusal.
+func isMixedRefusal(err error) bool {
+	return errors.Is(err, assent.ErrFailure) && !assent.IsFailure(err) &&
+		!errors.Is(err, assent.ErrOutcomeUnknown) && !errors.Is(err, assent.ErrOngoing) && !errors.Is(err, assent.ErrUsage)
+}
+
 var errInvalidInput = errors.Join(assent.ErrInvalidInput, assent.ErrUsage)
 
 func invalidf(format string, args ...any) error {

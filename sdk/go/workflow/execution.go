@@ -9,6 +9,7 @@ package workflow
 //     take it for a refusal and fall back to another payment.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -354,7 +355,7 @@ func (e *execution) beginNewSteps(b *batch) bool {
 		e.end(&ending{err: err})
 		return false
 	}
-	if err := e.checkPivot(); err != nil {
+	if err := cmp.Or(e.dropped(), e.checkPivot()); err != nil {
 		e.end(endingBy(err))
 		return false
 	}
@@ -393,7 +394,7 @@ func (e *execution) unhandled() error {
 			return s.promise.err
 		}
 	}
-	return nil
+	return e.dropped()
 }
 
 // conclusion is the ending once no step is running.

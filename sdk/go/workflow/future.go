@@ -14,6 +14,8 @@ type promise struct {
 	// isSeen says that the function knows that it is settled, and isRead that it has got the error.
 	isSeen bool
 	isRead bool
+	// isHandled says that the function has passed the error to Handled.
+	isHandled bool
 	// isCovered says that All has returned an error, which stands for this one's too.
 	isCovered bool
 	// hasLost says that a Select has returned another future.

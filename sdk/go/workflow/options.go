@@ -37,14 +37,15 @@ const (
 type settings struct {
 	use use
 
-	timeout       time.Duration
-	deadline      time.Time
-	retryInterval time.Duration
-	gidRetention  time.Duration
-	changedSteps  []string
-	isSafe        bool
-	source        any
-	header        map[string]string
+	timeout         time.Duration
+	deadline        time.Time
+	retryInterval   time.Duration
+	gidRetention    time.Duration
+	changedSteps    []string
+	hasStrictErrors bool
+	isSafe          bool
+	source          any
+	header          map[string]string
 
 	retry        Retry
 	isOptional   bool

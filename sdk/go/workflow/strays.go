@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"strconv"
 	"sync"
+
+	"assent.example/assent/internal/core"
 )
 
 type strays struct {
@@ -18,7 +20,7 @@ type strays struct {
 
 // watch is called by an attempt's goroutine. end returns why the attempt must not count, or nil.
 func (s *strays) watch() (end func() error) {
-	id := goroutineID()
+	id := core.GoroutineID()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.attempts == nil {
@@ -37,7 +39,7 @@ func (s *strays) watch() (end func() error) {
 // note blames the attempt that the calling goroutine runs, or was started by. Go does not tell further ancestors,
 // and a pool works for anybody, so any other goroutine counts against all running attempts.
 func (s *strays) note(err error) {
-	owners := []uint64{goroutineID(), parentGoroutineID()}
+	owners := []uint64{core.GoroutineID(), parentGoroutineID()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, id := range owners {

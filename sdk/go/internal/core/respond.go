@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// MixedRefusal goes before the text of such an error, so that it survives truncation.
+const MixedRefusal = `assent.Fail joined with another error, which may hide an effect, so it is retried. To refuse, return assent.Fail("%w", err): `
+
 var reservedWords = strings.NewReplacer("FAILURE", "failure", "ONGOING", "ongoing")
 
 // WithoutReservedWords keeps the cluster from taking a message for a result (docs/protocol.md §4.4).

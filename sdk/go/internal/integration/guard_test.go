@@ -25,6 +25,8 @@ func mentions(t *testing.T, err error, text string) {
 
 // testGuard has the mistakes of ordinary code, for every library.
 func testGuard[Tx any](t *testing.T, b bank[Tx]) {
+	testDroppedErrors(t, b)
+
 	t.Run("books nothing behind a swallowed deadlock", func(t *testing.T) {
 		must(b.db.Exec("DROP TABLE IF EXISTS locks"))
 		must(b.db.Exec("CREATE TABLE locks (id INT PRIMARY KEY, n INT)"))

@@ -88,6 +88,42 @@ func TestTheIdiomsOfORMs(t *testing.T) {
 			equal(t, b.balance(t.Name()), 10)
 		})
 
+		t.Run("a write through the outer handle fails on "+kind, func(t *testing.T) {
+			insert := "INSERT INTO ledger VALUES ('" + t.Name() + "', 1)"
+			own := func() *gorm.DB { return db.Model(&booking{}).Where("gid = ?", t.Name()) }
+			is(t, create(t, db, 100), nil)
+			for _, mistake := range []func() error{
+				func() error { return create(t, db, 1) },
+				func() error { return own().Update("amount", 1).Error },
+				func() error { return own().Delete(&booking{}).Error },
+				func() error { return db.Exec("/* debit */ " + insert).Error },
+				func() error { return db.Raw(insert + " RETURNING amount").Scan(new(int)).Error },
+				func() error { return db.Transaction(func(tx *gorm.DB) error { return create(t, tx, 1) }) },
+			} {
+				err := gormbarrier.New(db).Call(delivery(t, "action"), func(tx *gorm.DB) error {
+					is(t, mistake(), assent.ErrUsage)
+					return create(t, tx, 10)
+				})
+				mentions(t, err, "outer *gorm.DB")
+			}
+			is(t, create(t, db, 100), nil)
+			equal(t, b.balance(t.Name()), 200)
+		})
+
+		t.Run("the outer handle reads, and serves other work on "+kind, func(t *testing.T) {
+			is(t, gormbarrier.New(db).Call(delivery(t, "action"), func(tx *gorm.DB) error {
+				beside := make(chan error)
+				go func() { beside <- create(t, db, 1) }()
+				return errors.Join(<-beside,
+					db.Limit(1).Find(&[]booking{}).Error,
+					db.Raw("WITH one AS (SELECT 1) SELECT * FROM one").Scan(new(int)).Error,
+					create(t, gormbarrier.Outside(db), 10),
+					gormbarrier.New(db).Call(delivery(t, "try"), b.book(t.Name(), 100)),
+					create(t, tx.Session(&gorm.Session{PrepareStmt: true}), 1000))
+			}), nil)
+			equal(t, b.balance(t.Name()), 1111)
+		})
+
 		t.Run("a transaction makes no barrier on "+kind, func(t *testing.T) {
 			is(t, db.Transaction(func(tx *gorm.DB) error { return gormbarrier.New(tx).Call(delivery(t, "action"), nil) }), assent.ErrUsage)
 		})

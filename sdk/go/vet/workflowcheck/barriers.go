@@ -57,6 +57,9 @@ func (c *checker) checkBarrier(call *ast.CallExpr) {
 		case *ast.KeyValueExpr:
 			accepted[node.Key] = true
 		case *ast.CallExpr:
+			if c.calls(node, sdk+"/barrier/gormbarrier", "Outside") {
+				return false
+			}
 			// A nested barrier's function is checked on its own. GORM only takes the text of a subquery.
 			for _, argument := range node.Args {
 				_, isClosure := argument.(*ast.FuncLit)

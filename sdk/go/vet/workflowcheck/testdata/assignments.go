@@ -36,3 +36,12 @@ func (s *store) assignsItsOwn(flow *durable.Flow, id int) (int, error) {
 		return cents, err
 	}, durable.ReadOnly{})
 }
+
+func assignsInANamedClosure(flow *durable.Flow) (int, error) {
+	var cents int
+	code := func(ctx context.Context) (err error) {
+		cents, err = quote(ctx) // want "assigns to cents"
+		return err
+	}
+	return cents, flow.Step("quote", code, durable.ReadOnly{})
+}

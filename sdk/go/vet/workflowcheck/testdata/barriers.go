@@ -10,6 +10,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/barrier"
+	"assent.example/assent/barrier/gormbarrier"
 	"shop/config"
 )
 
@@ -77,6 +78,7 @@ func ownSession(ctx context.Context, b *barrier.Barrier[*gorm.DB], db *gorm.DB) 
 	var session *gorm.DB
 	return b.Call(ctx, func(tx *gorm.DB) error {
 		local := tx.Where("id IN (?)", db.Where(""))
+		gormbarrier.Outside(db).Delete(1)
 		session = local.Where("")
 		return session.Delete(1).Error
 	})

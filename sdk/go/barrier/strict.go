@@ -1,0 +1,48 @@
+package barrier
+
+import (
+	"errors"
+
+	"assent.example/assent"
+	"assent.example/assent/internal/core"
+)
+
+// WithStrictErrors keeps a dropped error from counting as a success. After a call has failed, also with a refusal,
+// the handler or step must return an error, retry the call, or pass its error to [Handled]. Otherwise any other
+// barrier call gets assent.ErrUsage, and so does a return of nil.
+//
+// The errors of such a barrier are wrapped, so test them with [errors.Is] and [errors.As].
+func WithStrictErrors() Option { return func(o *options) { o.isStrict = true } }
+
+// Handled says that the function goes on after this error of a barrier call on purpose, as with a fallback. It is
+// needed only with [WithStrictErrors]. It has no effect on an error that calls for a repeat, such as a deadlock.
+func Handled(err error) {
+	if strict := (*core.StrictError)(nil); errors.As(err, &strict) {
+		strict.IsHandled.Store(true)
+	}
+}
+
+func (b *Barrier[Tx]) tracked(err error) error {
+	if err == nil || !b.isStrict {
+		return err
+	}
+	return &core.StrictError{Err: err}
+}
+
+// checkHandled lets a call begin if no other has an error that was dropped.
+func checkHandled(scope *core.Scope, own core.BarrierKey) error {
+	for key, call := range scope.Failed() {
+		if err := call.CheckHandled(key.Number); err != nil && key != own {
+			return usagef("%v", err)
+		}
+	}
+	return nil
+}
+
+// ownError marks an error that is neither the function's nor an outcome of the call.
+func ownError(err error) error {
+	if err == nil || err == ErrDuplicate || assent.IsFailure(err) {
+		return err
+	}
+	return &core.BarrierError{Err: err}
+}

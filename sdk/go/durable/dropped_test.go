@@ -1,0 +1,110 @@
+package durable_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"assent.example/assent"
+	"assent.example/assent/durable"
+)
+
+var errDeclined = errors.New("declined")
+
+func refuse(context.Context) error { return assent.Fail("no funds") }
+
+func refuseJoined(context.Context) error {
+	return fmt.Errorf("card: %w", errors.Join(errDeclined, assent.Fail("no funds")))
+}
+
+func TestStrictErrors(t *testing.T) {
+	scene := scenes(t)
+	// The function after a refused debit.
+	start := func(p *program, rest func(flow, error) error, options ...durable.DefineOption) *durable.Handle[void] {
+		w := define(func(f flow) error {
+			if err := f.Step("hold", p.does("hold"), durable.CompensateVoid(p.does("release"))); err != nil {
+				return err
+			}
+			return rest(f, f.Step("debit", refuse, durable.NoCompensation{}))
+		}, options...)
+		return must(w.Start(p.t.Context(), p.deploy(w), p.gid, void{}))
+	}
+	pay := func(p *program, f flow) error { return f.Step("pay", p.does("pay"), durable.Pivot{}) }
+
+	for name, rest := range map[string]func(*program, flow, error) error{
+		"a pivot": func(p *program, f flow, _ error) error { return pay(p, f) },
+		"another step": func(p *program, f flow, _ error) error {
+			return f.Step("mail", p.does("mail"), durable.NoCompensation{})
+		},
+		"a commit":      func(_ *program, f flow, _ error) error { return f.Commit() },
+		"a success":     func(*program, flow, error) error { return nil },
+		"the next run":  func(_ *program, f flow, _ error) error { return f.ContinueAsNew(void{}) },
+		"only its text": func(_ *program, _ flow, err error) error { return fmt.Errorf("fee: %v", err) },
+		"another error as handled": func(p *program, f flow, _ error) error {
+			f.Handled(assent.ErrFailure)
+			return pay(p, f)
+		},
+	} {
+		scene("a refusal rolls back instead of "+name, func(t *testing.T, p *program) {
+			_, err := start(p, func(f flow, err error) error { return rest(p, f, err) }, durable.StrictErrors()).Result(t.Context())
+			if failed := (*durable.FailedError)(nil); !errors.As(err, &failed) || failed.Step != "debit" {
+				t.Fatalf("got %v", err)
+			}
+			p.expectLedger("hold", "release")
+		})
+	}
+
+	scene("a handled refusal allows a fallback, also in a replay", func(t *testing.T, p *program) {
+		h := start(p, func(f flow, err error) error {
+			f.Handled(fmt.Errorf("wallet: %w", err))
+			if _, err := proceed.Wait(f); err != nil {
+				return err
+			}
+			return pay(p, f)
+		}, durable.StrictErrors())
+		p.await(h, "proceed")
+		check(proceed.Send(t.Context(), h, void{}))
+		must(h.Result(t.Context()))
+		p.expectLedger("hold", "pay")
+	})
+
+	scene("an optional step may fail", func(t *testing.T, p *program) {
+		must(start(p, func(f flow, err error) error {
+			f.Handled(err)
+			_ = f.Step("mail", refuse, durable.NoCompensation{}, durable.Optional(), durable.Retry{MaxAttempts: 1})
+			return pay(p, f)
+		}, durable.StrictErrors()).Result(t.Context()))
+		p.expectLedger("hold", "pay")
+	})
+
+	scene("without the option, a fallback needs no call", func(t *testing.T, p *program) {
+		must(start(p, func(f flow, _ error) error { return pay(p, f) }).Result(t.Context()))
+		p.expectLedger("hold", "pay")
+	})
+
+	scene("without the option, a refusal's text stops the workflow with advice", func(t *testing.T, p *program) {
+		p.await(start(p, func(_ flow, err error) error { return fmt.Errorf("fee: %v", err) }), "wrap that with %w instead of %v: fee: step debit was refused")
+		p.expectLedger("hold")
+	})
+}
+
+func TestJoinedRefusals(t *testing.T) {
+	scene := scenes(t)
+	const advice = `To refuse, return assent.Fail("%w", err): card: declined`
+	scene("code with an effect is retried, with advice", func(t *testing.T, p *program) {
+		p.await(p.start(func(f flow) error { return f.Step("card", refuseJoined, durable.CompensateVoid(p.does("refund"))) }), advice)
+		p.expectLedger()
+	})
+	scene("so is a handler", func(t *testing.T, p *program) {
+		p.mux.Handle("/card", durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ any) error { return refuseJoined(ctx) }))
+		p.await(p.start(func(f flow) error { return f.Call("card", p.url+"/card", nil, durable.NoCompensation{}) }), "To refuse, return assent.Fail")
+	})
+	scene("code without an effect is refused", func(t *testing.T, p *program) {
+		_, err := p.start(func(f flow) error { return f.Step("check", refuseJoined, durable.ReadOnly{}) }).Result(t.Context())
+		if !assent.IsFailure(err) || !strings.Contains(err.Error(), "step check was refused") {
+			t.Fatalf("got %v", err)
+		}
+	})
+}

@@ -1,0 +1,3 @@
+module assent.example/assent/barrier/gormbarrier
+
+go 1.25.0
