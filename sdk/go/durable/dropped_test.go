@@ -85,14 +85,14 @@ func TestStrictErrors(t *testing.T) {
 	})
 
 	scene("without the option, a refusal's text stops the workflow with advice", func(t *testing.T, p *program) {
-		p.await(start(p, func(_ flow, err error) error { return fmt.Errorf("fee: %v", err) }), "wrap that with %w instead of %v: fee: step debit was refused")
+		p.await(start(p, func(_ flow, err error) error { return fmt.Errorf("fee: %v", err) }), "use %w, not %v, for that of step debit: fee: step debit was refused")
 		p.expectLedger("hold")
 	})
 }
 
 func TestJoinedRefusals(t *testing.T) {
 	scene := scenes(t)
-	const advice = `To refuse, return assent.Fail("%w", err): card: declined`
+	const advice = `To refuse, return assent.Fail("%w", err). It is retried, because its other part may hide an effect: card: declined`
 	scene("code with an effect is retried, with advice", func(t *testing.T, p *program) {
 		p.await(p.start(func(f flow) error { return f.Step("card", refuseJoined, durable.CompensateVoid(p.does("refund"))) }), advice)
 		p.expectLedger()

@@ -70,7 +70,7 @@ func (e *execution) endingOfReturn(err error) *ending {
 			if e.def.hasStrictErrors && !p.isHandled {
 				end = endingBy(fmt.Errorf("%s: %w", strings.TrimSuffix(text, ": "+p.err.Error()), p.err))
 			} else {
-				end = &ending{err: fmt.Errorf("an error with only the text of step %s's. To roll back, wrap that with %%w instead of %%v: %w", s.name, err)}
+				end = &ending{err: fmt.Errorf("a step's error as text. To roll back, use %%w, not %%v, for that of step %s: %w", s.name, err)}
 			}
 			return
 		}

@@ -369,7 +369,12 @@ const explain = command({
     view.wrapped(explained.sentence),
     PERMANENT_ERROR.test(explained.obstacle?.errorKind ?? '') &&
       `The URL is ${explained.url ?? ''}`,
-    view.next(suggestedCommands(explained, explained.url)),
+    view.next({
+      ...(explained.obstacle?.errorKind === 'exception' && {
+        'See the error': `txn show ${operand(explained.gid)}`,
+      }),
+      ...suggestedCommands(explained, explained.url),
+    }),
   ],
 });
 

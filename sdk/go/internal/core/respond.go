@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// MixedRefusal goes before the text of such an error, so that it survives truncation.
-const MixedRefusal = `assent.Fail joined with another error, which may hide an effect, so it is retried. To refuse, return assent.Fail("%w", err): `
+// MixedRefusal goes before the text of a refusal that is joined with another error. The advice comes first, because
+// "assent stuck" shows only about 60 characters.
+const MixedRefusal = `a joined error. To refuse, return assent.Fail("%w", err). It is retried, because its other part may hide an effect: `
 
 var reservedWords = strings.NewReplacer("FAILURE", "failure", "ONGOING", "ongoing")
 
