@@ -123,18 +123,23 @@ func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) err
 	defer func() {
 		s.end(ctx, err)
 		if isPartial && id > 0 {
-			err = errors.Join(err, b.markIncomplete(ctx, id))
+			if problem := b.markIncomplete(ctx, own, id); problem != nil {
+				err = errors.Join(err, problem)
+			}
 		}
 	}()
 	entered := entry{session: s, own: own}
 	if entered.skips, err = b.enter(ctx, s, own); err != nil {
 		return ownError(err)
 	}
-	if err := s.run(ctx, b.table.mark()); err != nil {
+	marked, err := b.table.mark(ctx, s)
+	if err != nil {
 		return databaseError(err)
 	}
+	if !entered.skips {
+		id = marked
+	}
 	if !entered.skips && s.confine != nil {
-		id = s.insertedID()
 		if err := s.confine(ctx); err != nil {
 			return databaseError(err)
 		}
@@ -154,7 +159,7 @@ func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) err
 		return err
 	case probe != nil:
 		// If a procedure has committed the row, no repeat would run the later statements.
-		isPartial = err != nil || id > 0 && b.table.hasID(ctx, s, own, id) && s.commit(ctx) != nil
+		isPartial = err != nil || id > 0 && b.table.isMySQL && b.table.hasID(ctx, s, own, id) && s.commit(ctx) != nil
 		return ownError(fmt.Errorf("%w: barrier: %v", assent.ErrOutcomeUnknown, errors.Join(probe, err)))
 	}
 	if err := s.commit(ctx); err != nil {
@@ -164,10 +169,10 @@ func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) err
 }
 
 // markIncomplete makes repeats fail if the row of a failed call was committed, with a part of its effect.
-func (b *Barrier[Tx]) markIncomplete(ctx context.Context, id int64) error {
+func (b *Barrier[Tx]) markIncomplete(ctx context.Context, own row, id int64) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 	defer cancel()
-	return b.alone(ctx, func(s session) error { return b.table.markIncomplete(ctx, s, id) })
+	return b.alone(ctx, func(s session) error { return b.table.markIncomplete(ctx, s, own, id) })
 }
 
 // enter inserts the rows, starting with that of the op which the call undoes.

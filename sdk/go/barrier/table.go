@@ -1,11 +1,13 @@
 package barrier
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -90,8 +92,12 @@ func (t table) insert(ctx context.Context, s session, r row) (bool, error) {
 	}
 	query, args := t.bind(format, r.transType, r.gid, r.branchID, r.op, r.barrierID, r.reason)
 	count, err := s.exec(ctx, query, args...)
-	if err != nil || count == 1 || !t.isMySQL {
+	if err != nil || count == 1 {
 		return count == 1, databaseError(err)
+	}
+	if !t.isMySQL {
+		reason, err := t.read(ctx, s, r, "reason")
+		return false, cmp.Or(err, t.checkComplete(r, reason))
 	}
 	// dtm's own script makes a table that ignores case, where the step Pay would skip pay.
 	found, err := t.read(ctx, s, r, "HEX(CONVERT(CONCAT(reason, '/', gid, ' ', branch_id) USING utf8mb4))")
@@ -100,11 +106,15 @@ func (t table) insert(ctx context.Context, s session, r row) (bool, error) {
 	if given := r.gid + " " + r.branchID; err == nil && stored != given {
 		err = usagef("the collation of %[1]s takes %[2]q for %[3]q. Run: ALTER TABLE %[1]s CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin", t.name, given, stored)
 	}
-	if err == nil && strings.HasPrefix(reason, reasonIncomplete) {
-		err = usagef("a statement, such as a stored procedure, has committed a part of the %[1]s of branch %[2]s of %[3]s. Undo that part and delete its row in %[4]s, or complete it and set the row's reason to '%[1]s'",
-			r.op, r.branchID, r.gid, t.name)
+	return false, cmp.Or(err, t.checkComplete(r, reason))
+}
+
+func (t table) checkComplete(r row, reason string) error {
+	if !strings.HasPrefix(reason, reasonIncomplete) {
+		return nil
 	}
-	return false, err
+	return usagef("a statement, such as COMMIT or a stored procedure, has committed a part of the %[1]s of branch %[2]s of %[3]s. Undo that part and delete its row in %[4]s, or complete it and set the row's reason to '%[1]s'",
+		r.op, r.branchID, r.gid, t.name)
 }
 
 // hasID compares ids, because a duplicate request may have inserted the row after a rollback.
@@ -113,11 +123,16 @@ func (t table) hasID(ctx context.Context, s session, r row, id int64) bool {
 	return err == nil && found == fmt.Sprint(id)
 }
 
-// markIncomplete reads first, because the row is usually gone, and the update needs a privilege.
-func (t table) markIncomplete(ctx context.Context, s session, id int64) error {
-	count, err := s.text(ctx, fmt.Sprintf("SELECT COUNT(*) FROM %s WHERE id = %d", t.name, id))
+// markIncomplete reads first, because the row is usually gone, and the update needs a privilege. The id is that of
+// [table.mark], so a row that a duplicate request has inserted stays as it is.
+func (t table) markIncomplete(ctx context.Context, s session, r row, id int64) error {
+	where, args := fmt.Sprintf(" WHERE id = %d", id), []any(nil)
+	if !t.isMySQL {
+		where, args = t.bind(whereKey+" AND xmin::text = %s", r.gid, r.branchID, r.op, r.barrierID, fmt.Sprint(id))
+	}
+	count, err := s.text(ctx, "SELECT COUNT(*) FROM "+t.name+where, args...)
 	if err == nil && count != "0" {
-		err = s.run(ctx, fmt.Sprintf("UPDATE %s SET reason = '%s' WHERE id = %d", t.name, reasonIncomplete, id))
+		_, err = s.exec(ctx, "UPDATE "+t.name+" SET reason = '"+reasonIncomplete+"'"+where, args...)
 	}
 	return databaseError(err)
 }
@@ -154,13 +169,17 @@ func (t table) resultType() string {
 	return "TEXT"
 }
 
-// mark returns a statement whose effect ends with the transaction. In PostgreSQL, a savepoint would cost a
-// subtransaction.
-func (t table) mark() string {
+// mark runs a statement whose effect ends with the transaction. In PostgreSQL, a savepoint would cost a
+// subtransaction. It returns what identifies the row that was inserted last: its id on MySQL, and its xmin on PostgreSQL.
+func (t table) mark(ctx context.Context, s session) (int64, error) {
 	if t.isMySQL {
-		return "SAVEPOINT assent_barrier"
+		return s.insertedID(), s.run(ctx, "SAVEPOINT assent_barrier")
 	}
-	return "SET LOCAL assent.barrier = 'open'"
+	xmin, err := s.text(ctx, "SELECT (txid_current() % 4294967296)::text FROM set_config('assent.barrier', 'open', true)")
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(xmin, 10, 64)
 }
 
 // checkMark returns nil if the marked transaction can still commit, and errAborted if it can only roll back.

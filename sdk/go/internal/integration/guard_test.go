@@ -113,18 +113,30 @@ func testGuard[Tx any](t *testing.T, b bank[Tx]) {
 		equal(t, b.balance(t.Name()), 0)
 	})
 
-	if b.kind == "postgresql" {
-		return
+	t.Run("repeats a call that has rolled itself back", func(t *testing.T) {
+		is(t, b.Call(delivery(t, "action"), func(tx Tx) error {
+			is(t, errors.Join(b.book(t.Name(), 1)(tx), b.exec(tx, "ROLLBACK")), nil)
+			// The row of this duplicate is complete.
+			is(t, b.Call(delivery(t, "action"), b.book(t.Name(), 10)), nil)
+			return io.EOF
+		}), io.EOF)
+		is(t, b.Call(delivery(t, "action"), b.book(t.Name(), 100)), nil)
+		equal(t, b.balance(t.Name()), 10)
+	})
+
+	commit := "COMMIT"
+	if b.kind != "postgresql" {
+		commit = "CALL settle()"
+		must(b.db.Exec("DROP PROCEDURE IF EXISTS settle"))
+		must(b.db.Exec("CREATE PROCEDURE settle() COMMIT"))
 	}
-	must(b.db.Exec("DROP PROCEDURE IF EXISTS settle"))
-	must(b.db.Exec("CREATE PROCEDURE settle() COMMIT"))
 	around := func(t *testing.T, result error) error {
 		return b.Call(delivery(t, "action"), func(tx Tx) error {
-			return errors.Join(b.book(t.Name(), 1)(tx), b.exec(tx, "CALL settle()"), b.book(t.Name(), 10)(tx), result)
+			return errors.Join(b.book(t.Name(), 1)(tx), b.exec(tx, commit), b.book(t.Name(), 10)(tx), result)
 		})
 	}
 
-	t.Run("books once around a procedure that commits", func(t *testing.T) {
+	t.Run("books once around a statement that commits", func(t *testing.T) {
 		is(t, around(t, nil), assent.ErrOutcomeUnknown)
 		is(t, around(t, nil), nil)
 		equal(t, b.balance(t.Name()), 11)
@@ -134,6 +146,7 @@ func testGuard[Tx any](t *testing.T, b bank[Tx]) {
 		is(t, around(t, io.EOF), io.EOF)
 		mentions(t, around(t, nil), "has committed a part")
 		mentions(t, b.Call(delivery(t, "compensate"), nil), "has committed a part")
-		equal(t, b.balance(t.Name()), 1)
+		// PostgreSQL commits each later statement by itself.
+		equal(t, b.balance(t.Name()), map[bool]int{true: 11, false: 1}[b.kind == "postgresql"])
 	})
 }
