@@ -5,12 +5,15 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished }
 import {
   type Barrier,
   Branch,
+  branchHandler,
   CommitUnknownError,
   DuplicateError,
   FailureError,
+  fetchHandler,
   serveBranch,
   UsageError,
 } from '../../src/client/index.ts';
+import { startCluster, type TestCluster } from '../../src/testing/index.ts';
 import { type SqlServer, startMariaDb, startMySql, startPostgreSql } from '../databases/index.ts';
 import { fakeCluster } from '../databases/lib/fake-cluster.ts';
 import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
@@ -168,6 +171,68 @@ describe.each(SERVERS)('on %s', (database, start) => {
       await expect(barrier.queryPrepared(branch('msg', '2'))).rejects.toThrow(FailureError);
       await expect(barrier.call(branch('msg', '2'), take)).rejects.toThrow(DuplicateError);
       expect(await balances()).toEqual(DEBITED);
+    });
+
+    describe('a two-phase message', () => {
+      let cluster: TestCluster;
+      let received: unknown[];
+
+      beforeEach(async () => {
+        gid = randomUUID();
+        received = [];
+        const shop = fetchHandler({
+          '/receive': branchHandler((_, payload) => void received.push(payload)),
+          '/check-back': branchHandler((own) => barrier.queryPrepared(own)),
+        });
+        cluster = await startCluster({ services: { 'http://shop': shop } });
+        return () => cluster.close();
+      });
+
+      const send = (business: (own: Branch) => Promise<unknown>): Promise<unknown> =>
+        cluster.client
+          .msg({ gid })
+          .add({ action: 'http://shop/receive', payload: { amount: 30 } })
+          .doAndSubmit('http://shop/check-back', business);
+
+      async function expectDelivery(isDue: boolean): Promise<void> {
+        expect(await cluster.ended(gid)).toMatchObject({ status: isDue ? 'succeed' : 'failed' });
+        expect(received).toEqual(isDue ? [{ amount: 30 }] : []);
+        expect(await balances()).toEqual(isDue ? DEBITED : UNTOUCHED);
+      }
+
+      it('is delivered after the commit', async () => {
+        await cluster.run(send((own) => barrier.call(own, take)));
+        await expectDelivery(true);
+      });
+
+      it('is not delivered after a refusal', async () => {
+        const sent = cluster.run(send((own) => barrier.call(own, refuse)));
+        await expect(sent).rejects.toThrow(FailureError);
+        await expectDelivery(false);
+      });
+
+      it('is not delivered after an error', async () => {
+        const broken: Handler = (tx) => take(tx).then(() => orm.raw(tx, 'nonsense'));
+        await expect(cluster.run(send((own) => barrier.call(own, broken)))).rejects.toThrow(
+          /syntax|nonsense/,
+        );
+        await expectDelivery(false);
+      });
+
+      it.each([
+        ['after', true],
+        ['before', false],
+      ])('is settled by the check-back if its sender stops %s the commit', async (_, commits) => {
+        const stopped = latch();
+        void send(async (own) => {
+          if (commits) await barrier.call(own, take);
+          stopped.open();
+          await cluster.waitFor(latch().opened);
+        }).catch(ignore);
+        await cluster.run(stopped.opened);
+        await expectDelivery(commits);
+        expect(cluster.calls[0]).toMatchObject({ from: 'cluster', url: 'http://shop/check-back' });
+      });
     });
 
     it('keeps a refusal for the repeat, and lists its calls in the receipt', async () => {
@@ -392,19 +457,18 @@ describe.each(SERVERS)('on %s', (database, start) => {
         expect(await balances()).toEqual(DEBITED);
       });
 
-    if (!isPostgres || name !== 'Kysely')
-      it('discards a read-only connection', async () => {
-        const one = await open(server, 1);
-        onTestFinished(async () => void (await one.close()));
-        const call = (): Promise<unknown> =>
-          one.barrier().call(branch(), async (tx) => await one.add(tx, 1, -30));
-        await one.raw(
-          one.outer,
-          `SET SESSION ${isPostgres ? 'CHARACTERISTICS AS' : ''} TRANSACTION READ ONLY`,
-        );
-        await expect(call()).rejects.toThrow();
-        expect(await call()).toMatchObject({ kind: 'done' });
-        expect(await balances()).toEqual(DEBITED);
-      });
+    it('discards a read-only connection', async () => {
+      const one = await open(server, 1);
+      onTestFinished(async () => void (await one.close()));
+      const call = (): Promise<unknown> =>
+        one.barrier().call(branch(), async (tx) => await one.add(tx, 1, -30));
+      await one.raw(
+        one.outer,
+        `SET SESSION ${isPostgres ? 'CHARACTERISTICS AS' : ''} TRANSACTION READ ONLY`,
+      );
+      await expect(call()).rejects.toThrow();
+      expect(await call()).toMatchObject({ kind: 'done' });
+      expect(await balances()).toEqual(DEBITED);
+    });
   });
 });

@@ -5,6 +5,7 @@ import type { Barrier } from '../barrier.ts';
 import type { IsolationLevel, OrmAdapter, OrmBarrierOptions, StatementGate } from './adapter.ts';
 import { OrmBarrier } from './barrier.ts';
 import { dialectOf, forbidOuterUse, textOf, wrap } from './hooks.ts';
+import { isReadOnlyError } from './rows.ts';
 
 interface TransactionBuilder<Transaction> {
   setIsolationLevel(level: IsolationLevel): TransactionBuilder<Transaction>;
@@ -58,6 +59,19 @@ function compiled(sql: string): object {
   return { sql, parameters: [], query, queryId: { queryId: 'barrier' } };
 }
 
+/**
+ * Kysely discards a connection of pg only if its rollback fails, so the next statement, which is that
+ * rollback, runs and then reports a failure. A version without that rule gets a clean connection back.
+ */
+function discardAtRollback(connection: Connection, cause: unknown): void {
+  const send = connection.executeQuery.bind(connection);
+  connection.executeQuery = async (query) => {
+    connection.executeQuery = send;
+    await send(query);
+    throw cause;
+  };
+}
+
 export function kyselyBarrier<Transaction>(
   db: KyselyInstance<Transaction>,
   options: OrmBarrierOptions = {},
@@ -91,6 +105,10 @@ export function kyselyBarrier<Transaction>(
             execute: async (sql) =>
               Number((await connection.executeQuery(compiled(sql))).numAffectedRows),
             query: async (sql) => (await connection.executeQuery(compiled(sql))).rows,
+          }).catch((error: unknown) => {
+            if (dialect === 'postgres' && isReadOnlyError(error))
+              discardAtRollback(connection, error);
+            throw error;
           });
         },
       );

@@ -38,6 +38,11 @@ function hasCode(error: unknown, codes: readonly string[]): boolean {
   return unwrap(error).some((inner) => CODES.some((key) => codes.includes(String(inner[key]))));
 }
 
+/** Whether the connection may lead to a primary that was demoted. */
+export function isReadOnlyError(error: unknown): boolean {
+  return hasCode(error, READ_ONLY_CODES);
+}
+
 /** Awaiting a query builder of Kysely or TypeORM runs nothing, so the call would succeed empty. */
 function checkExecuted<T>(result: T): T {
   const isBuilder = (value: unknown): boolean => {
@@ -142,7 +147,7 @@ export class OrmRows<Handle> implements SqlRows<Handle> {
 
   /** Ends the session from within, because few ORMs can discard a connection. */
   async disconnectIfReadOnly(error: unknown): Promise<void> {
-    if (!hasCode(error, READ_ONLY_CODES)) return;
+    if (!isReadOnlyError(error)) return;
     try {
       if (this.#dialect === 'mysql') await this.#transaction.execute('KILL CONNECTION_ID()');
       else {
