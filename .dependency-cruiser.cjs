@@ -41,6 +41,7 @@ const ORDER = [
   'server/tls',
   'server/http2',
   'server/threads',
+  'server/merging',
   'server/network',
   'server/peer',
   'server/participants',
