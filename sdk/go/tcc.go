@@ -75,6 +75,7 @@ func (c *Client) RunTCC(ctx context.Context, gid string, options TxOptions, fn f
 
 // within waits for the calls that fn has left running, so that nothing is decided before they end.
 func within(scope *core.Scope, fn func() error) (err error) {
+	scope.Watch()
 	defer func() {
 		if misuse := scope.EndChecked(); err == nil && misuse != nil {
 			err = usagef("%v", misuse)

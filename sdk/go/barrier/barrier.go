@@ -103,7 +103,7 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	if err := settleFailed(ctx, scope, key); err != nil {
 		return err
 	}
-	err = b.storeFinalRefusal(ctx, own, number, b.run(ctx, own, work))
+	err = b.storeFinalRefusal(ctx, own, number, b.runMarked(ctx, own, key, work))
 	err = b.tracked(err)
 	committed = err == nil
 	// A message's local transaction is never redelivered.
@@ -113,7 +113,7 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	return err
 }
 
-func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) error) (err error) {
+func (b *Barrier[Tx]) run(ctx context.Context, own row, claim *row, work func(Tx, entry) error) (err error) {
 	tx, s, err := b.begin(ctx)
 	if err != nil {
 		return databaseError(err)
@@ -129,7 +129,7 @@ func (b *Barrier[Tx]) run(ctx context.Context, own row, work func(Tx, entry) err
 		}
 	}()
 	entered := entry{session: s, own: own}
-	if entered.skips, err = b.enter(ctx, s, own); err != nil {
+	if entered.skips, err = b.enter(ctx, s, own, claim); err != nil {
 		return ownError(err)
 	}
 	marked, err := b.table.mark(ctx, s)
@@ -175,12 +175,19 @@ func (b *Barrier[Tx]) markIncomplete(ctx context.Context, own row, id int64) err
 	return b.alone(ctx, func(s session) error { return b.table.markIncomplete(ctx, s, own, id) })
 }
 
-// enter inserts the rows, starting with that of the op which the call undoes.
-func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row) (skips bool, err error) {
+// enter inserts the rows, starting with that of the op which the call undoes. The call does not run if the
+// row claim exists (pending.go).
+func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row, claim *row) (skips bool, err error) {
 	isEmpty := false
 	origin, undoes := own.origin()
 	if undoes {
 		if isEmpty, err = b.table.insert(ctx, s, origin); err != nil {
+			return false, err
+		}
+	}
+	isClaimed := true
+	if claim != nil {
+		if isClaimed, err = b.table.insert(ctx, s, *claim); err != nil {
 			return false, err
 		}
 	}
@@ -199,6 +206,9 @@ func (b *Barrier[Tx]) enter(ctx context.Context, s session, own row) (skips bool
 	}
 	if err == nil && !isFirst {
 		err = b.checkRefused(ctx, s, own)
+	}
+	if err == nil && isFirst && !isEmpty && !isClaimed {
+		return false, errClaimTaken
 	}
 	return isEmpty || !isFirst, err
 }

@@ -19,6 +19,7 @@ const (
 var (
 	errRefusedBefore = errors.New("was refused in an earlier request")
 	errCompensated   = errors.New("another request has compensated the same call")
+	errMade          = errors.New("another request has made the same call")
 )
 
 // settleFailed keeps the other failed calls of this request from taking effect in a redelivery, which would
@@ -40,11 +41,16 @@ func settleFailed(ctx context.Context, scope *core.Scope, own core.BarrierKey) e
 	return nil
 }
 
+// storesAtOnce reports whether a refusal is stored before the function sees it.
+func storesAtOnce(ctx context.Context) bool {
+	branch, _ := core.BranchFrom(ctx)
+	return core.IsPivot(branch) || core.StoresRefusalEarly(ctx, branch)
+}
+
 // storeFinalRefusal stores a refusal before it is returned, so that no other attempt takes effect beside a fallback,
 // or after a pivot's rollback. If one has taken effect meanwhile, the error is no refusal.
 func (b *Barrier[Tx]) storeFinalRefusal(ctx context.Context, own row, number int, err error) error {
-	branch, _ := core.BranchFrom(ctx)
-	if !assent.IsFailure(err) || !core.IsPivot(branch) && !core.StoresRefusalEarly(ctx, branch) {
+	if !assent.IsFailure(err) || !storesAtOnce(ctx) {
 		return err
 	}
 	switch problem := b.storeRefusal(ctx, own); {
@@ -61,9 +67,8 @@ func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error) *core.Fai
 	case err == nil:
 		return nil
 	case assent.IsFailure(err):
-		branch, _ := core.BranchFrom(ctx)
 		// A refusal that is stored early does not show that a function has gone on after it.
-		isEarly := core.IsPivot(branch) || core.StoresRefusalEarly(ctx, branch)
+		isEarly := storesAtOnce(ctx)
 		return &core.FailedBarrier{
 			Err: err,
 			StoreRefusal: func(ctx context.Context) error {
@@ -88,10 +93,15 @@ func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error) *core.Fai
 // storeSequel records whether a request went on after a refusal, and returns what the first one has recorded.
 func (b *Barrier[Tx]) storeSequel(ctx context.Context, own row, reason string) (first string, err error) {
 	own.barrierID, own.reason = own.barrierID+"-on", reason
+	return b.storeNote(ctx, own)
+}
+
+// storeNote inserts a row about a call, and returns the reason of the request that was first.
+func (b *Barrier[Tx]) storeNote(ctx context.Context, note row) (first string, err error) {
 	err = b.alone(ctx, func(s session) error {
-		isFirst, err := b.table.insert(ctx, s, own)
-		if first = reason; err == nil && !isFirst {
-			first, err = b.table.read(ctx, s, own, "reason")
+		isFirst, err := b.table.insert(ctx, s, note)
+		if first = note.reason; err == nil && !isFirst {
+			first, err = b.table.readIfPresent(ctx, s, note)
 		}
 		return err
 	})
@@ -115,7 +125,7 @@ func (b *Barrier[Tx]) storeRefusal(ctx context.Context, own row) error {
 			case origins[reason] == own.op:
 				return errCompensated
 			}
-			return errors.New("another request has made the same call")
+			return errMade
 		}
 		for op, origin := range origins {
 			if origin != own.op {
@@ -134,7 +144,7 @@ func (b *Barrier[Tx]) storeRefusal(ctx context.Context, own row) error {
 func (b *Barrier[Tx]) checkRefused(ctx context.Context, s session, own row) error {
 	reason, err := b.table.read(ctx, s, own, "reason")
 	if err == nil && reason == reasonRefused {
-		return assent.Fail("barrier call %s of the %s of branch %s of %s %w", own.barrierID, own.op, own.branchID, own.gid, errRefusedBefore)
+		return assent.Fail("%s %w", own.name(), errRefusedBefore)
 	}
 	return err
 }

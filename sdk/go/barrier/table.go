@@ -45,6 +45,10 @@ func (r row) origin() (row, bool) {
 	return r, r.op != ""
 }
 
+func (r row) name() string {
+	return fmt.Sprintf("barrier call %s of the %s of branch %s of %s", r.barrierID, r.op, r.branchID, r.gid)
+}
+
 // A table has the statements of one dialect.
 type table struct {
 	name    string
@@ -146,6 +150,18 @@ func (t table) read(ctx context.Context, s session, r row, expression string) (s
 	}
 	value, err := s.text(ctx, query, args...)
 	return value, t.explain(err)
+}
+
+// readIfPresent returns the row's reason, which is empty if the row is missing.
+func (t table) readIfPresent(ctx context.Context, s session, r row) (string, error) {
+	return t.read(ctx, s, r, "COALESCE(MAX(reason), '')")
+}
+
+// remove deletes the row if it has this reason.
+func (t table) remove(ctx context.Context, s session, r row) error {
+	query, args := t.bind("DELETE FROM "+t.name+whereKey+" AND reason = %s", r.gid, r.branchID, r.op, r.barrierID, r.reason)
+	_, err := s.exec(ctx, query, args...)
+	return databaseError(err)
 }
 
 func (t table) storeResult(ctx context.Context, s session, r row, text string) error {

@@ -73,6 +73,7 @@ func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.Una
 	}
 	ctx = assent.WithBranch(verified.Context(), branch)
 	scope := core.ScopeFrom(ctx)
+	scope.Watch()
 	defer func() {
 		if misuse := scope.EndChecked(); err == nil && misuse != nil {
 			err = fmt.Errorf("%w: %v", assent.ErrUsage, misuse)

@@ -164,6 +164,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 		ended <- *end
 	}()
 	ctx = context.WithValue(core.WithBranch(ctx, &a.branch), attemptKey{}, a)
+	core.ScopeFrom(ctx).Watch()
 	var data string
 	var err error
 	if a.op == opAction {

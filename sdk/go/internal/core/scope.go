@@ -27,7 +27,11 @@ type Scope struct {
 	refused []int
 	// failed has the barrier calls that did not commit, and that a redelivery could still make.
 	failed map[BarrierKey]FailedBarrier
-	local  Local
+	// refusals counts those of each call, and pending has the ones with a marker.
+	refusals  map[BarrierKey]int
+	pending   []PendingRefusal
+	isWatched bool
+	local     Local
 }
 
 // A BarrierKey identifies a barrier call's row within a branch.
@@ -44,6 +48,13 @@ type FailedBarrier struct {
 	StoreRefusal func(context.Context) error
 	// MustGoOn reports whether an earlier request got this refusal, and did not end with it. It is nil unless Err is a refusal.
 	MustGoOn func(context.Context) (bool, error)
+}
+
+// A PendingRefusal refuses the repeats of a call until a request ends with a refusal.
+type PendingRefusal struct {
+	// Check fails if the function may have missed a fallback that an earlier request took.
+	Check   func() error
+	Release func(context.Context)
 }
 
 // Local is what a message's sender needs to know about its barrier calls.
@@ -108,6 +119,40 @@ func (s *Scope) Failed() map[BarrierKey]FailedBarrier {
 	return maps.Clone(s.failed)
 }
 
+// Watch promises a call of [Scope.Settle].
+func (s *Scope) Watch() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isWatched = true
+}
+
+// IsWatched reports whether [Scope.Watch] was called.
+func (s *Scope) IsWatched() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.isWatched
+}
+
+// NoteRefusal counts a refusal of the call. Pending is nil if it has no marker.
+func (s *Scope) NoteRefusal(key BarrierKey, pending *PendingRefusal) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.refusals == nil {
+		s.refusals = map[BarrierKey]int{}
+	}
+	s.refusals[key]++
+	if pending != nil {
+		s.pending = append(s.pending, *pending)
+	}
+}
+
+// Refusals returns how often [Scope.NoteRefusal] was called for the call.
+func (s *Scope) Refusals(key BarrierKey) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.refusals[key]
+}
+
 // StartTry numbers a TCC branch, from 1.
 func (s *Scope) StartTry() (number int, end func(error), err error) {
 	s.mu.Lock()
@@ -163,8 +208,18 @@ const settleTimeout = 10 * time.Second
 // refusal may have paid in another way, so no repeat may make the refused call, or end with its refusal.
 func (s *Scope) Settle(err error, isFailure bool) error {
 	failed := s.Failed()
-	if len(failed) == 0 {
+	var pending []PendingRefusal
+	if isFailure {
+		pending = s.pending
+	}
+	if len(failed) == 0 && len(pending) == 0 {
 		return err
+	}
+	// First, because the tests of err below would count as the function's.
+	for _, refusal := range pending {
+		if problem := refusal.Check(); problem != nil {
+			return problem
+		}
 	}
 	// Also if the caller has given up, as its repeat is on the way.
 	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
@@ -184,6 +239,9 @@ func (s *Scope) Settle(err error, isFailure bool) error {
 				return errors.Join(err, fmt.Errorf("the refusal of transaction %d was not stored: %v", key.Number, problem))
 			}
 		}
+	}
+	for _, refusal := range pending {
+		refusal.Release(ctx)
 	}
 	return err
 }

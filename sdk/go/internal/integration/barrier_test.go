@@ -41,6 +41,7 @@ type receipt struct {
 func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 	testGuard(t, b)
 	testPrune(t, b)
+	testFallbacks(t, b)
 	paid := receipt{7, "é 😀 '\\ %s"}
 	remember := func(t *testing.T, r receipt) (receipt, error) {
 		return barrier.Remember(delivery(t, "action"), b.Barrier, func(tx Tx) (receipt, error) { return r, b.book(t.Name(), 5)(tx) })
