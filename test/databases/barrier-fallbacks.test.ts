@@ -1,4 +1,4 @@
-// Fallbacks after a refusal, pivots and lost records, on every database (sequence.ts BS1, BS2, BS3).
+// Fallbacks after a refusal, pivots and lost records, on every database (sequence.ts, pending.ts).
 
 import { Cluster, Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -12,7 +12,7 @@ import {
 import { type Skipped, startRedis, startRedisCluster } from './index.ts';
 import { BANKS, type Bank } from './lib/banks.ts';
 
-type Account = Pick<Bank, 'kind' | 'call' | 'fail' | 'balance' | 'prune' | 'close'>;
+type Account = Pick<Bank, 'kind' | 'call' | 'fail' | 'balance' | 'prune' | 'sql' | 'close'>;
 
 async function onRedis(redis: Redis | Cluster, stop: () => Promise<void>): Promise<Account> {
   const barrier = redisBarrier(redis);
@@ -220,7 +220,8 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
   ])('does not run if %s meanwhile', async (_, op, amount) => {
     const slow = deliver('action', async (branch) => {
       await bank.fail(branch, REFUSAL).catch(() => undefined);
-      await deliver(op, (other) => bank.call(other, 1));
+      // Outside a handler, a call ignores a pending refusal, as those of older barriers do.
+      await bank.call(request(op), 1);
       await bank.call(branch, 10).catch(() => undefined);
     });
     await expect(slow).rejects.toThrow('another request has made or compensated the same call');
@@ -334,6 +335,138 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
       expect((await serveAs('workflow', 'action', handler)).status).toBe(409);
     expect(await moved()).toBe(0);
   });
+
+  type Handler = (branch: Branch) => Promise<unknown>;
+  class NoFunds extends FailureError {}
+  const refuseWith = (error: Error) => (branch: Branch) => bank.fail(branch, error);
+  /** Resolves when the handler has got its refusal. The request never ends. */
+  const crashAfter = (type: string, op: string, refuse: Handler) =>
+    new Promise<void>((resolve) => {
+      void serveAs(type, op, (branch) => refuse(branch).catch(() => new Promise(() => resolve())));
+    });
+  /** Repeats the request, as the cluster does. */
+  const statuses = async (type: string, op: string, ...handlers: Handler[]) => {
+    const all: number[] = [];
+    for (const handler of handlers) all.push((await serveAs(type, op, handler)).status);
+    return all;
+  };
+  const orCard = (type: typeof FailureError) => (branch: Branch) =>
+    payOnce(branch).catch((error: unknown) => {
+      if (!(error instanceof type)) throw error;
+      return 'card';
+    });
+
+  describe.each([
+    ['msg', 'action'],
+    ['saga', 'action&barrier_retried=1'],
+    ['saga', 'compensate'],
+    ['tcc', 'confirm'],
+    ['tcc', 'cancel'],
+  ])('in a %s with %s', (type, op) => {
+    beforeEach(async () => {
+      const origin = { compensate: 'action', cancel: 'try' }[op];
+      if (origin !== undefined) await serveAs(type, origin, (branch) => bank.call(branch, 0));
+    });
+
+    it('BM1: takes the fallback again after a crash in it', async () => {
+      const refuse = refuseWith(REFUSAL);
+      expect(await statuses(type, op, refuse, refuse)).toEqual([409, 409]);
+      await crashAfter(type, op, refuse);
+      for (let repeat = 0; repeat < 2; repeat += 1)
+        expect((await serveAs(type, op, orCard(FailureError))).body).toContain('card');
+      expect(await moved()).toBe(0);
+    });
+
+    it('BM2: runs the call of a handler without a fallback after a crash', async () => {
+      await crashAfter(type, op, refuseWith(new NoFunds()));
+      expect(await statuses(type, op, payOnce, payOnce, payOnce)).toEqual([409, 200, 200]);
+      expect(await moved()).toBe(1);
+    });
+  });
+
+  it('BM1: pays once if duplicates race and every fallback crashes', async () => {
+    for (let round = 0; round < 5; round += 1) {
+      gids += 1;
+      const start = await moved();
+      let cards = 0;
+      const race = (isRefused: boolean) =>
+        new Promise((resolve) => {
+          const crash = (error: unknown) => {
+            if (!(error instanceof FailureError)) throw error;
+            cards = 1;
+            return new Promise(() => resolve(undefined));
+          };
+          const pay = isRefused ? refuseWith(REFUSAL) : payOnce;
+          void serveAs('msg', 'action', (branch) => pay(branch).catch(crash)).then(resolve);
+        });
+      await Promise.all([true, false, true].map(race));
+      await race(false);
+      expect((await moved()) - start + cards).toBe(1);
+    }
+  });
+
+  it('BM2: runs the call after refused duplicates, and after a declined fallback', async () => {
+    const refuse = refuseWith(new NoFunds());
+    await Promise.all([1, 2, 3].map(() => serveAs('msg', 'action', refuse)));
+    await crashAfter('msg', 'action', refuse);
+    const decline = (branch: Branch) =>
+      orCard(FailureError)(branch).then(() => Promise.reject(new FailureError('declined')));
+    expect(await statuses('msg', 'action', decline, payOnce)).toEqual([409, 200]);
+    expect(await moved()).toBe(1);
+  });
+
+  it('BM2: leaves no refusal behind for a handler whose end it does not see', async () => {
+    await expect(bank.fail(request('action'), REFUSAL)).rejects.toThrow(FailureError);
+    await bank.call(request('action'), 1);
+    expect(await moved()).toBe(1);
+  });
+
+  it('stores the refusal if the fallback has failed with effects', async () => {
+    const partly = Object.assign(new FailureError('partly paid'), { outcome: 'unknown' });
+    await serveAs(
+      'msg',
+      'action',
+      payByCard(true, () => Promise.reject(partly)),
+    );
+    expect(await statuses('msg', 'action', payOnce, payOnce)).toEqual([500, 500]);
+    expect(await moved()).toBe(0);
+  });
+
+  // On Redis, the barrier itself makes the error.
+  if (!name.startsWith('Redis')) {
+    const byName: Handler = (branch) =>
+      payOnce(branch).catch((error: unknown) => {
+        if ((error as Error).name !== 'NoFunds') throw new FailureError('not paid');
+      });
+
+    it.each(['saga', 'msg'])('BM3: refuses no %s whose repeat misses a subclass', async (type) => {
+      await crashAfter(type, 'action', refuseWith(new NoFunds()));
+      for (const handler of [orCard(NoFunds), byName, orCard(NoFunds)])
+        expect(await serveAs(type, 'action', handler)).toMatchObject({
+          status: 500,
+          body: expect.stringMatching(/catch FailureError itself.*01-pending/) as string,
+        });
+      expect((await serveAs(type, 'action', orCard(FailureError))).body).toContain('card');
+      expect(await moved()).toBe(0);
+    });
+
+    it('BM3: refuses a step whose subclass nobody has caught', async () => {
+      await crashAfter('saga', 'action', refuseWith(new NoFunds()));
+      expect(await statuses('saga', 'action', payOnce, payOnce)).toEqual([409, 409]);
+      gids += 1;
+      const [refuse, repeat] = [refuseWith(new NoFunds()), orCard(class extends FailureError {})];
+      expect(await statuses('saga', 'action', refuse, repeat)).toEqual([409, 409]);
+    });
+  }
+
+  if (/^(PostgreSQL|MariaDB|MySQL)$/.test(name)) {
+    it('keeps no row of a message that is refused again and again', async () => {
+      const refuse = refuseWith(new NoFunds());
+      await statuses('msg', 'action', refuse, refuse, refuse);
+      const select = `SELECT barrier_id FROM dtm_barrier.barrier WHERE gid = 'g${gids}'`;
+      expect(await bank.sql?.(select)).toEqual([]);
+    });
+  }
 
   it('is the only reason to store a refusal that is retried', async () => {
     await expect(deliver('action', (branch) => bank.fail(branch, REFUSAL))).rejects.toThrow(

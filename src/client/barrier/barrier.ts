@@ -104,6 +104,12 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
    */
   protected abstract storeRefusal(own: BarrierRow): Promise<RefusalOutcome>;
 
+  /** The row's reason, or undefined. */
+  protected abstract readRow(row: BarrierRow): Promise<unknown>;
+
+  /** Deletes the row if it has this reason. */
+  protected abstract removeRow(row: BarrierRow): Promise<void>;
+
   call<T>(
     branch: Branch,
     business: (connection: Connection) => Promise<T>,
@@ -147,6 +153,8 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
         await runInSequence(branch, {
           transact: (rows) => this.transact(branch, rows, work),
           storeRefusal: (own) => this.storeRefusal(own),
+          read: (row) => this.readRow(row),
+          remove: (row) => this.removeRow(row),
           checkBack: () => this.queryPrepared(branch),
         }),
     );

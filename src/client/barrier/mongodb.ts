@@ -7,6 +7,7 @@ import type { Branch } from '../branches/branch.ts';
 import { CommitUnknownError, messageOf } from '../core/errors.ts';
 import { isError } from '../core/realms.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
+import { ClaimTakenError } from './pending.ts';
 import type { StoredRow } from './results.ts';
 import {
   abortsMessage,
@@ -36,6 +37,7 @@ export interface MongoCollection {
   findOne(filter: object, options?: object): Promise<unknown>;
   insertOne(document: object, options?: object): Promise<unknown>;
   updateOne(filter: object, update: object, options?: object): Promise<unknown>;
+  deleteOne?(filter: object, options?: object): Promise<unknown>;
   createIndex(
     keys: Readonly<Record<string, 1>>,
     options?: { readonly unique: boolean; readonly name: string },
@@ -142,6 +144,17 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
     });
   }
 
+  protected readRow(row: BarrierRow): Promise<unknown> {
+    return this.#inTransaction(
+      async (session) => (await this.#rowsIn(session).readStored(row))?.reason,
+    );
+  }
+
+  protected async removeRow(row: BarrierRow): Promise<void> {
+    if (this.#collection.deleteOne === undefined) throw new Error('the driver has no deleteOne');
+    await this.#collection.deleteOne({ ...keyOf(row), reason: row.reason }, DURABLE);
+  }
+
   /** If `work` throws, ending the session aborts the transaction. */
   async #inTransaction<T>(work: (session: Session) => Promise<T>): Promise<T> {
     await this.#ensureIndex();
@@ -188,16 +201,19 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   async #run<T>(
     session: Session,
     branch: Branch,
-    { origin, own }: BarrierRows,
+    { origin, own, claim }: BarrierRows,
     work: (call: OpenCall<Session>) => Promise<T>,
   ): Promise<T> {
     try {
       const rows = this.#rowsIn(session);
       const originInserted = origin !== undefined && (await this.#insert(origin, session));
+      const isTaken = claim !== undefined && !(await this.#insert(claim, session));
       const inserted = { origin: originInserted, own: await this.#insert(own, session) };
       checkAgainstHints(branch, { origin, own }, inserted);
       if (!inserted.own) checkFoundRow(branch, own, (await rows.readStored(own))?.reason);
-      return await work({ origin, own, why: skipReason(branch.op, inserted), rows });
+      const why = skipReason(branch.op, inserted);
+      if (why === undefined && isTaken) throw new ClaimTakenError();
+      return await work({ origin, own, why, rows });
     } catch (error) {
       // Ending the session also aborts, and only the first error matters.
       const wasOpen = await session.abortTransaction().then(

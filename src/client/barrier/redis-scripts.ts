@@ -53,19 +53,22 @@ export const RESULT_PREFIX = 'op:';
  * KEYS[2] is the account, KEYS[3] this call's barrier key, and for a compensation KEYS[4] is the
  * barrier key of the op that it undoes (dtm's "origin"). ARGV[3] is the amount, ARGV[4] its
  * negative, and ARGV[5] is non-empty if the result is to be stored. ARGV[6] is non-empty if one of
- * the barrier keys must exist.
+ * the barrier keys must exist. If ARGV[7] is non-empty, a last key marks a pending refusal.
  */
 export const ADJUST = `${PRELUDE}
+local markerAt = ARGV[7] ~= '' and #KEYS
+local undoes = KEYS[4] and markerAt ~= 4
 local own = redis.call('GET', KEYS[3])
-local origin = KEYS[4] and redis.call('GET', KEYS[4])
+local origin = undoes and redis.call('GET', KEYS[4])
 if string.find(own or origin or '', '^${POINTER_PREFIX}') then return 'CROSSSLOT' end
 if own then return 'REPEATED' end
 if ARGV[6] ~= '' and not origin then return 'LOST' end
-if KEYS[4] and (not origin or origin == 'rollback') then
+if undoes and (not origin or origin == 'rollback') then
   if not origin then remember(KEYS[4], 'rollback') end
   remember(KEYS[3], 'op')
   return 'EMPTY'
 end
+if markerAt and redis.call('EXISTS', KEYS[markerAt]) == 1 then return 'PENDING' end
 local balance = redis.call('GET', KEYS[2])
 if balance == false or balance + ARGV[3] < 0 then return 'FAILURE' end
 local changed = redis.call('INCRBY', KEYS[2], ARGV[3])
@@ -74,6 +77,13 @@ local isRecorded, problem = pcall(remember, KEYS[3], value)
 if isRecorded then return changed end
 redis.call('INCRBY', KEYS[2], ARGV[4])
 return redis.error_reply(type(problem) == 'table' and problem.err or problem)
+`;
+
+/** Deletes KEYS[2] if it has the value ARGV[3]. */
+export const DELETE_IF_EQUAL = `
+if redis.call('GET', KEYS[2]) ~= ARGV[3] then return 0 end
+redis.call('ZREM', KEYS[1], KEYS[2])
+return redis.call('DEL', KEYS[2])
 `;
 
 /**

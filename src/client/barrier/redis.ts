@@ -15,8 +15,10 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, messageOf, UsageError } from '../core/errors.ts';
+import { ClaimTakenError, isMarker } from './pending.ts';
 import {
   ADJUST,
+  DELETE_IF_EQUAL,
   EVICTION_REPLY_PREFIX,
   POINTER_PREFIX,
   RESULT_PREFIX,
@@ -31,11 +33,11 @@ import {
   type BarrierRow,
   type BarrierRows,
   checkBackRow,
+  isNote,
   REFUSED,
   type RefusalOutcome,
   ROLLBACK,
   skipReason,
-  WENT_ON,
 } from './rules.ts';
 import { checkFoundRow, lostRecordError, reusedGidError, runInSequence } from './sequence.ts';
 
@@ -90,8 +92,9 @@ function argumentsOf({
   amount,
   storesResult,
   needsRecord,
+  claim,
 }: Adjustment): readonly (string | number)[] {
-  return [amount, -amount, storesResult ? 'yes' : '', needsRecord ? 'yes' : ''];
+  return [amount, -amount, storesResult ? 'yes' : '', needsRecord ? 'yes' : '', claim ? 'yes' : ''];
 }
 
 /** Undefined if the value is not a pointer. */
@@ -128,7 +131,7 @@ export class RedisBarrier {
    * zero.
    */
   adjust(branch: Branch, key: string, amount: number): Promise<BarrierResult<number>> {
-    return this.#start(branch, (rows) =>
+    return this.#start(branch, key, (rows) =>
       this.#adjust(branch, { key, amount, storesResult: false, ...rows }),
     );
   }
@@ -138,7 +141,7 @@ export class RedisBarrier {
    * after its compensation throws a FailureError. An empty compensation returns undefined.
    */
   remember(branch: Branch, key: string, amount: number): Promise<number | undefined> {
-    return this.#start(branch, async (rows) => {
+    return this.#start(branch, key, async (rows) => {
       const adjusted = await this.#adjust(branch, { key, amount, storesResult: true, ...rows });
       if (adjusted.kind === 'done') return adjusted.value;
       const found = String(
@@ -164,6 +167,7 @@ export class RedisBarrier {
     if (reply === 'LOST') throw lostRecordError(branch, call);
     // A compensation's own record can outlive those of the action's later calls.
     if (needsRecord && (origin === undefined || reply !== 'REPEATED')) this.#unexpired.add(branch);
+    if (reply === 'PENDING') throw new ClaimTakenError();
     if (reply === 'FAILURE') throw new FailureError(`the amount at ${key} does not suffice`);
     const inserted = { own: reply !== 'REPEATED', origin: reply === 'EMPTY' };
     const why = skipReason(own.op, inserted);
@@ -187,14 +191,36 @@ export class RedisBarrier {
   }
 
   /** The refusal's key is written first, and counts only once the call's own key is `rollback`. */
-  async #storeRefusal({ hints }: Branch, own: BarrierRow): Promise<RefusalOutcome> {
+  async #storeRefusal(
+    { hints }: Branch,
+    own: BarrierRow,
+    amountKey: string,
+  ): Promise<RefusalOutcome> {
     const set = (key: string, value: string) =>
       this.#onServerOrCluster(() => this.#setIfAbsent(key, value));
-    const wasRefused = own.reason !== WENT_ON && (await set(refusalKeyOf(own), REFUSED)) !== null;
-    const found = await set(keyOf(own), own.reason === WENT_ON ? WENT_ON : ROLLBACK);
+    if (isNote(own)) {
+      const found = await set(this.#noteKeyOf(own, amountKey), own.reason);
+      return found === null ? 'stored' : { found };
+    }
+    const wasRefused = (await set(refusalKeyOf(own), REFUSED)) !== null;
+    const found = await set(keyOf(own), ROLLBACK);
     if (found === null) return 'stored';
     // A pivot has no compensation, so only a refusal can have written that value.
     return { found: found === ROLLBACK && (hints.isPivot || wasRefused) ? REFUSED : found };
+  }
+
+  /** On a cluster a marker is in the amount's slot, so that the script which adjusts can read it. */
+  #noteKeyOf(note: BarrierRow, amountKey: string): string {
+    const [name, slot] = [keyOf(note), this.#slotOf(amountKey)];
+    const isMoved = this.#isCluster && isMarker(note) && this.#slotOf(name) !== slot;
+    return isMoved ? keyInSlot(slot, name) : name;
+  }
+
+  async #read(row: BarrierRow, amountKey: string): Promise<unknown> {
+    const found = await this.#onServerOrCluster(() =>
+      this.#setIfAbsent(this.#noteKeyOf(row, amountKey), ''),
+    );
+    return found === ROLLBACK && (await this.#isRefused(row)) ? REFUSED : (found ?? undefined);
   }
 
   async #isRefused(row: BarrierRow): Promise<boolean> {
@@ -214,13 +240,17 @@ export class RedisBarrier {
     }
   }
 
-  #start<T>(branch: Branch, transact: (rows: BarrierRows) => Promise<T>): Promise<T> {
+  #start<T>(branch: Branch, key: string, transact: (rows: BarrierRows) => Promise<T>): Promise<T> {
     return branch.calls.start(
       BARRIER_CALL,
       async () =>
         await runInSequence(branch, {
           transact,
-          storeRefusal: (own) => this.#storeRefusal(branch, own),
+          storeRefusal: (own) => this.#storeRefusal(branch, own, key),
+          read: (row) => this.#read(row, key),
+          remove: async (row) => {
+            await this.#eval(DELETE_IF_EQUAL, [this.#noteKeyOf(row, key)], [row.reason]);
+          },
           checkBack: () => this.queryPrepared(branch),
         }),
     );
@@ -238,13 +268,13 @@ export class RedisBarrier {
   }
 
   #adjustOnSingleServer(adjustment: Adjustment): Promise<unknown> {
-    const { key, own, origin } = adjustment;
-    const rows = origin === undefined ? [own] : [own, origin];
+    const { key, own, origin, claim } = adjustment;
+    const rows = [own, origin, claim].filter((row) => row !== undefined);
     return this.#eval(ADJUST, [key, ...rows.map(keyOf)], argumentsOf(adjustment));
   }
 
   async #adjustInCluster({ needsRecord, ...adjustment }: Adjustment): Promise<unknown> {
-    const { key, own, origin } = adjustment;
+    const { key, own, origin, claim } = adjustment;
     const name = keyOf(own);
     // The compensated op may have changed an amount in another slot, so block that op with a
     // separate script first.
@@ -266,9 +296,10 @@ export class RedisBarrier {
     const storedSlot = found === null ? slot : slotIn(found);
     if (storedSlot === undefined) return 'REPEATED';
     if (storedSlot === slot) {
+      const marker = claim === undefined ? [] : [this.#noteKeyOf(claim, key)];
       return await this.#eval(
         ADJUST,
-        [key, isSameSlot ? name : keyInSlot(slot, name)],
+        [key, isSameSlot ? name : keyInSlot(slot, name), ...marker],
         argumentsOf(adjustment),
       );
     }

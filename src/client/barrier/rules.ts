@@ -81,6 +81,8 @@ export interface BarrierRows {
   /** The row of the op that the call undoes. It is inserted first. */
   readonly origin: BarrierRow | undefined;
   readonly own: BarrierRow;
+  /** Inserted just before `own`. If it exists, the call must not run (pending.ts). */
+  readonly claim?: BarrierRow | undefined;
 }
 
 export function barrierRows(branch: Branch): BarrierRows {
@@ -97,15 +99,45 @@ export function barrierRows(branch: Branch): BarrierRows {
   return { own, origin: originOp === undefined ? undefined : { ...own, op: originOp } };
 }
 
+export function nameOf({ barrierId, op, branchId, gid }: BarrierRow): string {
+  return `barrier call ${barrierId} of the ${op} of branch ${branchId} of ${gid}`;
+}
+
+/** A row about a call, under an id that no call has. */
+export function noteOf(call: BarrierRow, suffix: string, reason: string): BarrierRow {
+  return { ...call, barrierId: `${call.barrierId}-${suffix}`, reason };
+}
+
+export function isNote({ barrierId }: BarrierRow): boolean {
+  return barrierId.includes('-');
+}
+
 /** What storing a refusal has found in the call's row. */
 export type RefusalOutcome = 'stored' | { readonly found: unknown };
 
+export function checkStored(outcome: RefusalOutcome): void {
+  if (outcome === 'stored' || outcome.found === REFUSED) return;
+  throw new Error('another request has made or compensated the same call');
+}
+
+/** A failure that has left effects is none. */
+export function isRefusal(error: unknown): error is FailureError {
+  return error instanceof FailureError && error.outcome === 'none';
+}
+
+/** Whether the cluster takes a refusal of this branch for final. It retries the others. */
+export function isFinalRefusal({ hints, op, transactionType }: Branch): boolean {
+  if (op === 'action' && transactionType !== 'msg') return !hints.isRetried;
+  return hints.isPivot || op === 'try';
+}
+
 /**
  * The rows that store a refusal: the call's own, and one for each op that could undo it. With
- * these, even a barrier library that does not know the two reasons skips the compensation.
+ * these, even a barrier library that does not know the two reasons skips the compensation. A note
+ * is stored as it is.
  */
 export function refusalRows(own: BarrierRow): readonly [BarrierRow, ...BarrierRow[]] {
-  if (own.reason === WENT_ON) return [own];
+  if (isNote(own)) return [own];
   const undoing = UNDOING_OPS.filter((op) => originOf(op) === own.op);
   return [
     { ...own, reason: REFUSED },

@@ -10,50 +10,68 @@
 //        redelivered as a whole.
 //   BS2. The refusal of a step or of a try is stored before the handler sees it, so no other
 //        attempt takes effect. One that the cluster retries, as in a compensation or a message, is
-//        stored only if the handler goes on: before its next call, or before it responds.
+//        stored only if the handler goes on: before its next call, or before it responds. Until
+//        then it is pending (pending.ts).
 //   BS3. A call that misses a record which it was told to expect fails, and records nothing.
 //   BS4. So does a compensation that would undo something under a reused gid.
 
 import type { Branch } from '../branches/branch.ts';
-import { FailureError, messageOf, refusalIn, UsageError } from '../core/errors.ts';
+import { FailureError, messageOf, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
+import { requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
+import {
+  checkNotRun,
+  markPending,
+  type Refusal,
+  type RowStore,
+  runUnlessPending,
+  storedRefusal,
+} from './pending.ts';
 import { lateActionErrors } from './results.ts';
 import {
   ACTION_REFUSED,
   type BarrierRow,
   type BarrierRows,
   barrierRows,
+  checkStored,
   type InsertResult,
-  originOf,
+  isFinalRefusal,
+  isRefusal,
+  MSG_OP,
+  nameOf,
   REFUSED,
   type RefusalOutcome,
-  WENT_ON,
 } from './rules.ts';
+import { kindOf } from './stand-in.ts';
+import { type Awaitable, runSteps, type Steps, wait } from './steps.ts';
 
-export interface BarrierCall<T> {
+export interface BarrierCall<T> extends RowStore {
   transact(rows: BarrierRows): T;
-  /** Stores a refusal in this row, which blocks the call, unless another request was first. */
-  storeRefusal(own: BarrierRow): RefusalOutcome | Promise<RefusalOutcome>;
   checkBack(): unknown;
   /** Set if `transact` returns no promise, so that the call cannot wait. */
   readonly isSynchronous?: true;
 }
 
-interface Failures {
+/** What the earlier calls of a request have left. */
+interface Sequence {
   /** The first error that was not a refusal. */
   error?: { readonly cause: unknown };
   /** One function for each refusal that is not stored yet, which stores it. */
-  readonly unstored: (() => RefusalOutcome | Promise<RefusalOutcome>)[];
+  readonly unstored: (() => Awaitable<RefusalOutcome>)[];
   /** Settles when the refusals that were taken from `unstored` are stored. */
   storing?: Promise<void>;
+  /** The barrier ids of a compensation's calls whose action was refused. */
+  readonly refusedActions: Set<string>;
 }
 
-const failuresByBranch = new WeakMap<Branch, Failures>();
+const sequences = new WeakMap<Branch, Sequence>();
 const storedRefusals = new WeakSet<object>();
-/** The barrier ids of a compensation's calls whose action was refused. */
-const refusedActions = new WeakMap<Branch, Set<string>>();
-/** Each repeat stores one more refusal, and reads the earlier ones. This bounds what it costs. */
-const NEXT_CALLS_MAX = 3;
+
+function sequenceOf(branch: Branch): Sequence {
+  const sequence = sequences.get(branch) ?? { unstored: [], refusedActions: new Set() };
+  sequences.set(branch, sequence);
+  return sequence;
+}
 
 /** Every barrier call of a handler runs through this. */
 export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
@@ -65,74 +83,83 @@ export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
       () => call.checkBack(),
     );
   }
-  const failures = failuresByBranch.get(branch);
-  if (failures?.error !== undefined)
-    throw failRequest(branch, earlierFailureError(failures.error.cause));
-  const rows = barrierRows(branch);
-  const record = (error: unknown): void => {
-    recordFailure(branch, error, () => call.storeRefusal(rows.own));
-    // The cluster trusts a pivot's refusal only if the receipt shows that it is stored (BS2).
-    if (branch.hints.isPivot && isRefusal(error)) branch.recorded.push(rows.own.barrierId);
-  };
+  const { error } = sequenceOf(branch);
+  if (error !== undefined) throw failRequest(branch, earlierFailureError(error.cause));
+  return runSteps(run(branch, call, barrierRows(branch))) as T;
+}
+
+function* run(branch: Branch, call: BarrierCall<unknown>, rows: BarrierRows): Steps<unknown> {
+  const sequence = sequenceOf(branch);
+  const { origin, own } = rows;
+  let outcome: { readonly value: unknown } | Refusal;
   try {
-    const storing = failures && storeRefusals(branch, failures);
+    const storing = storeRefusals(branch);
     if (storing !== undefined && call.isSynchronous) throw failRequest(branch, cannotWaitError());
-    const transact = (): T => transactOrRefuse(branch, call, rows);
-    const result = storing === undefined ? transact() : (storing.then(transact) as T);
-    const committed = (): void => {
-      const { origin, own } = rows;
-      branch.recorded.push(own.barrierId);
-      if (branch.hints.isPivot) watchPivot(branch, call, own);
-      if (origin === undefined || refusedActions.get(branch)?.has(own.barrierId) !== true) return;
-      // Without a further barrier call, the work of the action's next call would never be undone.
-      const problem = `the action went on to another barrier call after its call ${own.barrierId} was refused. The ${own.op} must make one barrier call for each, in the same order`;
-      requireNextCall(branch, call, origin, problem);
-    };
-    if (isPromise(result)) result.then(committed, record);
-    else committed();
-    return result;
+    yield* wait(storing);
+    outcome = yield* transactOrRefuse(branch, call, rows);
   } catch (error) {
-    record(error);
+    sequence.error ??= { cause: error };
     throw error;
   }
-}
-
-function isRefusal(error: unknown): error is FailureError {
-  return error instanceof FailureError && refusalIn(error) !== undefined;
-}
-
-/** A refusal after this call is outside the barrier, so it must block a delayed attempt's next call. */
-function watchPivot(branch: Branch, call: BarrierCall<unknown>, own: BarrierRow): void {
-  const next = Number(own.barrierId) + 1;
-  branch.calls.checkAtEnd(async (failure) => {
-    if (failure === undefined || branch.barrierCount >= next) return;
-    checkStored(await call.storeRefusal({ ...own, barrierId: String(next).padStart(2, '0') }));
-  });
-}
-
-/** Whether the cluster takes this refusal for final, and no compensation has blocked the call (BS2). */
-function isStoredAtOnce({ hints, op, transactionType }: Branch, refusal: Error): boolean {
-  if (lateActionErrors.has(refusal)) return false;
-  if (op === 'action' && transactionType !== 'msg') return !hints.isRetried;
-  return hints.isPivot || op === 'try';
-}
-
-/** Stores a final refusal before it is thrown (BS2). */
-function transactOrRefuse<T>(branch: Branch, call: BarrierCall<T>, rows: BarrierRows): T {
-  const failed = (error: unknown): Promise<never> => {
-    if (!isRefusal(error)) throw error;
-    watchFallback(branch, call, rows.own, error);
-    if (storedRefusals.has(error) || !isStoredAtOnce(branch, error)) throw error;
-    const storing = storeRefusals(branch, { unstored: [() => call.storeRefusal(rows.own)] });
-    if (storing === undefined) throw error;
-    return storing.then(() => Promise.reject(error));
-  };
-  try {
-    const result = call.transact(rows);
-    return isPromise(result) ? (result.catch(failed) as T) : result;
-  } catch (error) {
-    return failed(error) as T;
+  if ('error' in outcome) {
+    // The cluster trusts a pivot's refusal only if the receipt shows that it is stored (BS2).
+    if (branch.hints.isPivot) branch.recorded.push(own.barrierId);
+    throw outcome.error;
   }
+  branch.recorded.push(own.barrierId);
+  if (branch.hints.isPivot) watchPivot(branch, call, own);
+  if (origin !== undefined && sequence.refusedActions.has(own.barrierId)) {
+    // Without a further barrier call, the work of the action's next call would never be undone.
+    const problem = `the action went on to another barrier call after its call ${own.barrierId} was refused. The ${own.op} must make one barrier call for each, in the same order`;
+    requireNextCall(branch, call, origin, problem);
+  }
+  return outcome.value;
+}
+
+/** Returns a refusal only once the handler may see it (BS2). */
+function* transactOrRefuse(
+  branch: Branch,
+  call: BarrierCall<unknown>,
+  rows: BarrierRows,
+): Steps<{ readonly value: unknown } | Refusal> {
+  const { own } = rows;
+  const isFinal = isFinalRefusal(branch);
+  // Only the end of a handler releases a marker.
+  const mayMark = branch.calls.isRunning && own.op !== MSG_OP;
+  const store = () => call.storeRefusal(own);
+  let refusal: Refusal;
+  let isRepeat = false;
+  try {
+    if (isFinal || !mayMark) return { value: yield* wait(call.transact(rows)) };
+    const outcome = yield* runUnlessPending(call, rows, (claimed) => call.transact(claimed));
+    if ('value' in outcome) return outcome;
+    refusal = outcome;
+    sequenceOf(branch).unstored.push(store);
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    refusal = { error, marker: undefined, isInDoubt: () => false };
+    isRepeat = storedRefusals.has(error);
+    const isLate = lateActionErrors.has(error);
+    try {
+      if (isRepeat) {
+        if (mayMark) refusal = yield* storedRefusal(call, own, error);
+      } else if (isFinal && !isLate) {
+        // Every repeat gets this refusal, so the marker only has to say how the error differs.
+        if (mayMark && kindOf(error) !== '') refusal = yield* markPending(call, own, error);
+        checkStored(yield* wait(store()));
+      } else {
+        if (mayMark && !isLate) {
+          refusal = yield* markPending(call, own, error);
+          yield* checkNotRun(call, own);
+        }
+        sequenceOf(branch).unstored.push(store);
+      }
+    } catch (problem) {
+      throw notStoredError(branch, problem);
+    }
+  }
+  watchFallback(branch, call, { own, refusal, isRepeat, store: () => storeRefusals(branch) });
+  return refusal;
 }
 
 /** Throws if the rows that the call has found cannot be trusted, which rolls it back (BS3, BS4). */
@@ -164,111 +191,43 @@ export function lostRecordError(branch: Branch, { origin, own }: BarrierRows): E
 
 /** Handles a stored refusal, for a call whose row already existed with this `reason`. */
 export function checkFoundRow(branch: Branch, own: BarrierRow, reason: unknown): void {
-  const { op, barrierId, branchId, gid } = own;
-  if (reason === ACTION_REFUSED) {
-    refusedActions.set(branch, (refusedActions.get(branch) ?? new Set<string>()).add(barrierId));
-  }
+  if (reason === ACTION_REFUSED) sequenceOf(branch).refusedActions.add(own.barrierId);
   if (reason !== REFUSED) return;
-  const error = new FailureError(
-    `barrier call ${barrierId} of the ${op} of branch ${branchId} of ${gid} was refused in an earlier request`,
-  );
+  const error = new FailureError(`${nameOf(own)} was refused in an earlier request`);
   storedRefusals.add(error);
   throw error;
 }
 
-/**
- * A repeat must go on after a refusal if an earlier request did. Otherwise a handler that catches
- * only its own FailureError subclass would refuse a request whose fallback has taken effect.
- */
-function watchFallback(
-  branch: Branch,
-  call: BarrierCall<unknown>,
-  own: BarrierRow,
-  refusal: Error,
-): void {
-  const isLast = (): boolean => branch.barrierCount <= Number(own.barrierId);
-  // A fallback to a provider leaves no row of its own. The first request to end decides this one.
-  const fallback = { ...own, barrierId: `${own.barrierId}-on` };
-  branch.calls.unlessFailure(async () => {
-    if (!isLast()) return;
-    const failures = failuresByBranch.get(branch);
-    if (failures !== undefined) await storeRefusals(branch, failures);
-    await call.storeRefusal({ ...fallback, reason: WENT_ON });
-  });
-  if (!storedRefusals.has(refusal)) return;
-  const problem = `${refusal.message}, which went on. Its repeat must too: catch FailureError itself`;
-  requireNextCall(branch, call, own, problem);
-  branch.calls.checkAtEnd(async (failure) => {
-    if (failure !== refusal || !isLast()) return;
-    const outcome = await call.storeRefusal(fallback);
-    if (outcome !== 'stored' && outcome.found === WENT_ON) throw new UsageError(problem);
-  });
-}
-
-/**
- * If the handler succeeds or refuses without a call after the refused one, this blocks the next
- * call of other requests, and fails the request if one has taken effect.
- */
-function requireNextCall(
-  branch: Branch,
-  call: BarrierCall<unknown>,
-  refused: BarrierRow,
-  problem: string,
-): void {
-  branch.calls.checkAtEnd(async () => {
-    const last = Number(refused.barrierId);
-    if (branch.barrierCount > last) return;
-    for (let next = last + 1; next <= last + NEXT_CALLS_MAX; next += 1) {
-      const outcome = await call.storeRefusal({
-        ...refused,
-        barrierId: String(next).padStart(2, '0'),
-      });
-      if (outcome === 'stored') return;
-      const isBlocked =
-        outcome.found !== refused.op && originOf(String(outcome.found)) !== undefined;
-      if (outcome.found !== REFUSED && !isBlocked) throw new UsageError(problem);
-    }
-  });
-}
-
-function recordFailure(branch: Branch, error: unknown, store: Failures['unstored'][number]): void {
-  const failures = failuresByBranch.get(branch) ?? { unstored: [] };
-  failuresByBranch.set(branch, failures);
-  if (!isRefusal(error)) failures.error ??= { cause: error };
-  else if (!storedRefusals.has(error) && !isStoredAtOnce(branch, error))
-    failures.unstored.push(store);
-}
-
 /** Undefined if nothing is left to wait for. */
-function storeRefusals(branch: Branch, failures: Failures): Promise<void> | undefined {
+function storeRefusals(branch: Branch): Promise<void> | undefined {
+  const sequence = sequenceOf(branch);
   const fail = (error: unknown): never => {
-    const message = `the refusal of a barrier call was not stored: ${messageOf(error)}`;
-    throw failRequest(branch, new Error(message, { cause: error }));
+    throw notStoredError(branch, error);
   };
-  for (const store of failures.unstored.splice(0)) {
+  for (const store of sequence.unstored.splice(0)) {
     try {
       const stored = store();
-      if (isPromise(stored)) waitFor(failures, stored.then(checkStored).catch(fail));
+      if (isPromise(stored)) waitFor(sequence, stored.then(checkStored).catch(fail));
       else checkStored(stored);
     } catch (error) {
       fail(error);
     }
   }
-  return failures.storing;
+  return sequence.storing;
 }
 
-function waitFor(failures: Failures, stored: Promise<void>): void {
-  const storing = Promise.all([failures.storing, stored]).then(() => {
-    if (failures.storing === storing) delete failures.storing;
+function waitFor(sequence: Sequence, stored: Promise<void>): void {
+  const storing = Promise.all([sequence.storing, stored]).then(() => {
+    if (sequence.storing === storing) delete sequence.storing;
   });
   // A synchronous call does not wait for it.
   storing.catch(() => undefined);
-  failures.storing = storing;
+  sequence.storing = storing;
 }
 
-function checkStored(outcome: RefusalOutcome): void {
-  if (outcome === 'stored' || outcome.found === REFUSED) return;
-  throw new Error('another request has made or compensated the same call');
+function notStoredError(branch: Branch, cause: unknown): Error {
+  const message = `the refusal of a barrier call was not stored: ${messageOf(cause)}`;
+  return failRequest(branch, new Error(message, { cause }));
 }
 
 function failRequest(branch: Branch, error: Error): Error {

@@ -6,6 +6,8 @@ import type { Branch } from '../branches/branch.ts';
 import { CommitUnknownError } from '../core/errors.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import type { Dialect } from './guard/statements.ts';
+import { literal, literalStatements } from './literals.ts';
+import { ClaimTakenError } from './pending.ts';
 import {
   abortsMessage,
   type BarrierRow,
@@ -68,11 +70,12 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
 
   protected async transact<T>(
     branch: Branch,
-    { origin, own }: BarrierRows,
+    { origin, own, claim }: BarrierRows,
     work: (call: OpenCall<Connection>) => Promise<T>,
   ): Promise<T> {
     return await this.inTransaction(async (session) => {
       const originInserted = origin !== undefined && (await session.insert(origin));
+      const isTaken = claim !== undefined && !(await session.insert(claim));
       const inserted = { origin: originInserted, own: await session.insert(own) };
       checkAgainstHints(branch, { origin, own }, inserted);
       if (origin !== undefined && !inserted.origin) await session.checkDuplicate?.(origin);
@@ -81,6 +84,7 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
         checkFoundRow(branch, own, await session.readReason(own));
       }
       const why = skipReason(branch.op, inserted);
+      if (why === undefined && isTaken) throw new ClaimTakenError();
       if (why === undefined) await session.mark?.(own);
       try {
         return await work({ origin, own, why, rows: session });
@@ -97,6 +101,18 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
       if (!(await session.insert(refused))) return { found: await session.readReason(own) };
       for (const row of undoing) await session.insert(row);
       return 'stored';
+    });
+  }
+
+  protected readRow(row: BarrierRow): Promise<unknown> {
+    return this.inTransaction((session) => session.readReason(row));
+  }
+
+  protected async removeRow(row: BarrierRow): Promise<void> {
+    await this.withTable((table) => {
+      const { key } = literalStatements(table.dialect, table.name, row);
+      const reason = literal(table.dialect, row.reason);
+      return table.execute(`DELETE FROM ${table.name} WHERE ${key} AND reason = ${reason}`);
     });
   }
 }

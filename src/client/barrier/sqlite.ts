@@ -5,6 +5,7 @@
 import type { Branch } from '../branches/branch.ts';
 import { UsageError } from '../core/errors.ts';
 import { announceCommit } from './commit-channel.ts';
+import { ClaimTakenError } from './pending.ts';
 import {
   parseResult,
   resultText,
@@ -104,6 +105,8 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     return runInSequence(branch, {
       transact: (rows) => this.#inTransaction(branch, rows, work),
       storeRefusal: (own) => this.#storeRefusal(own),
+      read: (row) => this.#readReason(row),
+      remove: (row) => this.#remove(row),
       checkBack: () => this.queryPrepared(branch),
       isSynchronous: true,
     });
@@ -133,15 +136,17 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   }
 
   /** `own` is this call's barrier row. For a compensation, `origin` is the row of its action. */
-  #inTransaction<T>(branch: Branch, { origin, own }: BarrierRows, work: Work<T>): T {
+  #inTransaction<T>(branch: Branch, { origin, own, claim }: BarrierRows, work: Work<T>): T {
     this.#begin();
     try {
       this.#database.exec(`SAVEPOINT ${SAVEPOINT}`);
       const originInserted = origin !== undefined && this.#insert(origin);
+      const isTaken = claim !== undefined && !this.#insert(claim);
       const inserted = { origin: originInserted, own: this.#insert(own) };
       checkAgainstHints(branch, { origin, own }, inserted);
       if (!inserted.own) checkFoundRow(branch, own, this.#readReason(own));
       const why = skipReason(branch.op, inserted);
+      if (why === undefined && isTaken) throw new ClaimTakenError();
       const result = work(why, { origin, own });
       if (why === undefined) announceCommit();
       if (!this.#isStillOpen()) throw endedEarlyError();
@@ -193,6 +198,11 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
   #readReason(row: BarrierRow): unknown {
     const select = this.#database.prepare(this.#statements.selectReason);
     return (select.get(...keyValues(row)) as StoredRow | undefined)?.reason;
+  }
+
+  #remove(row: BarrierRow): void {
+    const remove = `DELETE FROM ${this.#table} WHERE ${this.#statements.key} AND reason = ?`;
+    this.#database.prepare(remove).run(...keyValues(row), row.reason);
   }
 
   #insert(row: BarrierRow): boolean {

@@ -48,6 +48,11 @@ export class CallTracker {
   readonly #checks: ((failure?: Error) => unknown)[] = [];
   readonly #unlessFailure: (() => unknown)[] = [];
 
+  /** Whether a function is running in `within`, so that its end will be seen. */
+  get isRunning(): boolean {
+    return this.#state === 'running';
+  }
+
   /**
    * Starts a call that the enclosing function must await. With `mustSucceed`, catching its failure
    * does not let the function succeed.

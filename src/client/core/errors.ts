@@ -46,6 +46,9 @@ export abstract class DtmError extends Error {
   }
 }
 
+/** A value's method with this key is called when `instanceof` tests it for an error's subclass. */
+export const ON_SUBCLASS_TEST = Symbol.for('assent.onSubclassTest');
+
 /**
  * Makes `instanceof` for this class, but not for its subclasses, also accept what `alsoMatches`
  * accepts.
@@ -53,6 +56,9 @@ export abstract class DtmError extends Error {
 export function extendInstanceOf(type: object, alsoMatches: (value: unknown) => boolean): void {
   Object.defineProperty(type, Symbol.hasInstance, {
     value(this: object, value: unknown): boolean {
+      const onTest: unknown =
+        this !== type && isError(value) && Reflect.get(value, ON_SUBCLASS_TEST);
+      if (typeof onTest === 'function') Reflect.apply(onTest, value, []);
       const isOwn = Function.prototype[Symbol.hasInstance].call(this, value);
       return isOwn || (this === type && alsoMatches(value));
     },

@@ -4,8 +4,29 @@
 import type { BarrierRow } from '../../../src/client/barrier/rules.ts';
 import { SqlBarrier, type SqlSession } from '../../../src/client/barrier/sql-barrier.ts';
 
+function keyOf({ gid, branchId, op, barrierId }: BarrierRow): string {
+  return `${gid} ${branchId} ${op} ${barrierId}`;
+}
+
+class MemoryBarrier extends SqlBarrier<undefined> {
+  readonly #rows: () => Map<string, string>;
+
+  constructor(session: () => SqlSession<undefined>, rows: () => Map<string, string>) {
+    super(() => Promise.resolve(session()));
+    this.#rows = rows;
+  }
+
+  protected override removeRow(row: BarrierRow): Promise<void> {
+    if (this.#rows().get(keyOf(row)) === row.reason) this.#rows().delete(keyOf(row));
+    return Promise.resolve();
+  }
+}
+
 export class BarrierTable {
-  readonly barrier = new SqlBarrier(() => Promise.resolve(this.#session()));
+  readonly barrier: SqlBarrier<undefined> = new MemoryBarrier(
+    () => this.#session(),
+    () => this.#rows,
+  );
   /** The `reason` of each row. */
   #rows = new Map<string, string>();
   #lostRows = new Map<string, string>();
@@ -22,8 +43,6 @@ export class BarrierTable {
 
   #session(): SqlSession<undefined> {
     const rows = new Map(this.#rows);
-    const keyOf = ({ gid, branchId, op, barrierId }: BarrierRow) =>
-      `${gid} ${branchId} ${op} ${barrierId}`;
     const session: Partial<SqlSession<undefined>> = {
       begin: () => Promise.resolve(),
       insert: (row) => {

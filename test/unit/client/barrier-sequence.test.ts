@@ -1,10 +1,11 @@
 import Database from 'libsql';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import {
   Branch,
   barrierSchema,
   branchFromQuery,
   FailureError,
+  serveBranch,
   sqliteBarrier,
 } from '../../../src/client/index.ts';
 
@@ -17,6 +18,7 @@ function bank() {
   return {
     errors,
     barrier,
+    database,
     paid: () => database.prepare('SELECT item FROM paid ORDER BY item').raw().all().flat(),
     /** Fails with the next of `errors`, if there is one. */
     pay: (branch: Branch, item: string) =>
@@ -144,4 +146,21 @@ it.each([
   const { pay, paid } = bank();
   pay(branchFromQuery(query), 'a');
   expect(paid()).toEqual(['a']);
+});
+
+it('BM2: a refusal does not become final if rows cannot be deleted', async () => {
+  const { errors, pay, paid, database } = bank();
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  database.exec(
+    "CREATE TRIGGER keep BEFORE DELETE ON barrier BEGIN SELECT RAISE(ABORT, 'no'); END",
+  );
+  const deliver = async () =>
+    (await serveBranch('gid=g&trans_type=msg&branch_id=01&op=action', async (b) => pay(b, 'a')))
+      .status;
+  errors.push(new FailureError(), new FailureError(), new FailureError());
+  for (const status of [409, 409, 409, 200, 200]) expect(await deliver()).toBe(status);
+  expect(paid()).toEqual(['a']);
+  expect(database.prepare('SELECT barrier_id FROM barrier').all()).toHaveLength(3);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('DELETE'), 'DtmBarrierWarning']]);
+  warn.mockRestore();
 });
