@@ -150,6 +150,7 @@ export function setupsIn(cache: string): readonly Setup[] {
       'sdk/go/internal/integration',
       'sdk/go/vet',
     ),
+    goModules('go-framework-modules', 'test/interop/go-frameworks'),
     goModules('go-wallet', 'examples/marketplace/wallet'),
     goModules('go-peers', 'test/interop/go', 'test/interop/grpc-go', 'test/fuzz/go'),
     goModules('dtm', 'bench/dtm'),

@@ -192,6 +192,16 @@ export const SUITES: readonly Suite[] = [
     coveredBy: 'go-test',
   },
   {
+    // go-zero takes minutes to build.
+    name: 'go-frameworks',
+    lane: 'system',
+    seconds: 240,
+    command: 'npm run --silent test:go-frameworks',
+    needs: ['build', 'debian', 'go-framework-modules'],
+    env: LONG_TIMEOUTS,
+    coveredBy: 'go-test',
+  },
+  {
     name: 'console',
     lane: 'cluster',
     seconds: 300,
