@@ -112,6 +112,19 @@ describe.each(SERVERS)('on %s', (database, start) => {
     });
     afterAll(() => orm.close());
 
+    it('refuses the repeat of a crashed refusal once, and then runs it (BM1, BM2)', async () => {
+      const retried = query('action', { barrier_retried: '1' });
+      const deliver = async (handler: Handler): Promise<number> =>
+        (await serveBranch(retried, (own) => barrier.call(own, handler))).status;
+      expect(await deliver(refuse)).toBe(409);
+      await new Promise<void>((crashed) => {
+        const crash = () => new Promise<never>(() => crashed());
+        void serveBranch(retried, (own) => barrier.call(own, refuse).catch(crash));
+      });
+      for (const status of [409, 200, 200]) expect(await deliver(take)).toBe(status);
+      expect(await balances()).toEqual(DEBITED);
+    });
+
     it('runs one of more concurrent repeats than the pool has connections', async () => {
       const results = await Promise.all(
         Array.from({ length: 3 * CONNECTIONS }, () => barrier.call(branch(), take)),
