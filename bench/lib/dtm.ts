@@ -12,6 +12,13 @@ const MODULE = join(import.meta.dirname, '../dtm');
 /** A dtm program to measure instead. */
 const GIVEN_BINARY = process.env['ASSENT_BENCH_DTM'];
 
+/** MariaDB's defaults would refuse dtm's 500 connections, and read the indexes from disk. */
+export const MARIADB_OPTIONS = [
+  '--max-connections=1000',
+  '--innodb-buffer-pool-size=2G',
+  '--innodb-log-file-size=1G',
+];
+
 export type DtmStore = 'bolt' | 'redis' | 'redis-always';
 
 export interface RunningDtm {

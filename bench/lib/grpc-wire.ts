@@ -21,6 +21,7 @@ const METHODS: Readonly<Record<Route, string>> = {
 };
 const PREFIX_BYTES = 5;
 const ABORTED = '10';
+const UNAVAILABLE = '14';
 /** Field 1, a string: the gid in both kinds of request. */
 const GID_TAG = 0x0a;
 /** A gid's length is one byte of its encoding below this. */
@@ -42,6 +43,7 @@ const SERVICE = loadSync(PROTO, { keepCase: true })['dtmgimp.Dtm'] as unknown as
 >;
 
 export class GrpcWire implements Wire {
+  refusalCount = 0;
   readonly #common: Headers;
   readonly #sessions: ClientSession[];
   /** Calls that wait for a stream, as in every gRPC library. */
@@ -138,6 +140,7 @@ export class GrpcWire implements Wire {
         },
         end: (trailers) => {
           const status = trailers?.['grpc-status'];
+          if (status === UNAVAILABLE) this.refusalCount += 1;
           isOk =
             expected === 'failure'
               ? status === ABORTED

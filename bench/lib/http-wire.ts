@@ -9,6 +9,7 @@ import type { Body, BranchCall, Expected, Route, Send, Wire } from './wire.ts';
 const PREFIX = '/api/dtmsvr';
 const PAYLOAD = '{"amount":30,"account":"a1"}';
 const STATUS_LINES = { success: 'HTTP/1.1 200 ', failure: 'HTTP/1.1 409 ' };
+const REFUSAL = /^HTTP\/1\.1 503 .*\r\nretry-after:/is;
 const CLOSES = /\r\nconnection: *close/i;
 /** Without a limit, requests that wait for a handshake would start ever more of them. */
 const HANDSHAKES_MAX = 2;
@@ -27,6 +28,7 @@ interface Connection {
 }
 
 export class HttpWire implements Wire {
+  refusalCount = 0;
   readonly #url: URL;
   readonly #connectionsMax: number;
   readonly #all = new Set<Connection>();
@@ -86,6 +88,7 @@ export class HttpWire implements Wire {
 
   #connect(): Connection {
     const responses = new HttpMessages((head) => {
+      if (REFUSAL.test(head)) this.refusalCount += 1;
       connection.done?.(head);
       connection.done = undefined;
       if (CLOSES.test(head)) socket.destroy();

@@ -29,6 +29,8 @@ export type Expected = 'success' | 'failure';
 
 /** The connections to one server or to one participant. Whatever can be encoded once is, beforehand. */
 export interface Wire {
+  /** The responses that have refused a request for load. */
+  readonly refusalCount: number;
   toServer(route: Route, body: Body, expected?: Expected): Send;
   toBranch(call: BranchCall): Send;
   close(): Promise<void>;

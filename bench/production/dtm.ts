@@ -3,19 +3,12 @@
 import { Redis } from 'ioredis';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { startMariaDb } from '../../test/databases/index.ts';
-import { dtmMysqlSchema, startDtmServer, startRedis } from '../lib/dtm.ts';
+import { dtmMysqlSchema, MARIADB_OPTIONS, startDtmServer, startRedis } from '../lib/dtm.ts';
 import type { Deployment, Stage } from './stage.ts';
 
 /** It is run once and then copied, because a million sagas would take an hour. */
 const TEMPLATE = 'template';
 const COPIES_AT_ONCE = 20_000;
-
-/** MariaDB's defaults would refuse dtm's 500 connections, and read the indexes from disk. */
-const MARIADB_OPTIONS = [
-  '--max-connections=1000',
-  '--innodb-buffer-pool-size=2G',
-  '--innodb-log-file-size=1G',
-];
 
 const REDIS_COPY = `for n = tonumber(ARGV[1]), tonumber(ARGV[2]) do
   local gid = redis.sha1hex(n)
