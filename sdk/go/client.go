@@ -63,6 +63,7 @@ type Client struct {
 	endpoints []string
 	// current is the index of the endpoint that responded last, or of the next one to try.
 	current  atomic.Int64
+	retries  retryBudget
 	cluster  *http.Client
 	services *http.Client
 	token    *secret.Value[string]

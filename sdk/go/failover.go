@@ -52,13 +52,14 @@ func (c *Client) send(ctx context.Context, method string, request core.Request, 
 	giveUp := started.Add(c.options.TotalTimeout)
 	count := len(c.endpoints)
 	misses := make([]miss, count)
-	unknown := false
+	unknown, wasShed := false, false
 	route := request.Route
 	for tried := 1; ctx.Err() == nil; tried++ {
 		at, asked := int(c.current.Load()), time.Now()
 		timeout := min(c.options.AttemptTimeout, cmp.Or(request.AttemptTimeout, c.options.AttemptTimeout), time.Until(giveUp))
 		err := c.attempt(ctx, timeout, method, addressOf(c.endpoints[at], route), body, reply)
 		if err == nil {
+			c.retries.succeeded(wasShed)
 			return nil
 		}
 		route = cmp.Or(request.RetryRoute, route)
@@ -78,19 +79,36 @@ func (c *Client) send(ctx context.Context, method string, request core.Request, 
 			// Concurrent failures at one endpoint advance only once.
 			c.current.CompareAndSwap(int64(at), int64((at+1)%count))
 		}
-		var pause time.Duration
-		if tried%count == 0 {
-			pause = c.backoff(tried / count)
-		}
+		wasShed = err.Code == "OVERLOADED"
 		// A node without a leader waits for one before it responds, so a shorter attempt would be cut off.
-		if ctx.Err() == nil && time.Until(giveUp) <= pause+max(lastAttemptMin, misses[c.current.Load()].took) {
+		if !c.waitForRetry(ctx, tried, wasShed, giveUp.Add(-max(lastAttemptMin, misses[c.current.Load()].took))) {
 			message := fmt.Sprintf("no endpoint responded in %d attempts and %v", tried, time.Since(started).Round(time.Millisecond))
 			return &Error{Status: err.Status, Code: err.Code, Message: message + c.describe(misses), kind: ErrUnavailable, unknown: unknown}
 		}
-		sleep(ctx, pause)
 	}
 	// Not the context's cause, which may be a business failure.
 	return &Error{Message: ctx.Err().Error() + c.describe(misses), kind: ctx.Err(), unknown: unknown}
+}
+
+// waitForRetry returns false if the retry could not begin in time. After an overload it waits even before the
+// next endpoint, which has the same leader.
+func (c *Client) waitForRetry(ctx context.Context, tried int, wasShed bool, latest time.Time) bool {
+	for ctx.Err() == nil {
+		var pause time.Duration
+		if wasShed {
+			pause = overloadPause/2 + rand.N(overloadPause)
+		} else if tried%len(c.endpoints) == 0 {
+			pause = c.backoff(tried / len(c.endpoints))
+		}
+		if time.Until(latest) <= pause {
+			return false
+		}
+		sleep(ctx, pause)
+		if !wasShed || c.retries.tryTake(time.Now()) {
+			break
+		}
+	}
+	return true
 }
 
 func addressOf(endpoint, route string) string {

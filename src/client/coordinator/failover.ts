@@ -6,6 +6,7 @@
 
 import { type Clock, pause } from '../core/clock.ts';
 import { CancelledError, type Outcome, UnavailableError, UsageError } from '../core/errors.ts';
+import { RetryBudget } from './retry-budget.ts';
 
 export interface FailoverOptions {
   readonly endpoints: readonly string[];
@@ -31,6 +32,9 @@ const LAST_ATTEMPT_MS_MIN = 200;
 /** Truncates each endpoint's response in the error message. */
 const RESPONSE_CHARS_MAX = 300;
 
+/** The mean wait after an overload, which is what the nodes ask for with Retry-After. */
+const OVERLOAD_PAUSE_MS = 1_000;
+
 const IDLE_CONTROLLERS_MAX = 256;
 
 /** A retryable failure of one attempt: another endpoint may succeed. */
@@ -44,6 +48,13 @@ export class AttemptError extends Error {
     super(message, cause === undefined ? undefined : { cause });
     this.outcome = outcome;
     this.isResponse = isResponse;
+  }
+}
+
+/** The cluster has shed the request. Another node has the same leader, so the retry waits. */
+export class OverloadError extends AttemptError {
+  constructor(message: string, outcome: Outcome) {
+    super(message, outcome, undefined, true);
   }
 }
 
@@ -76,6 +87,7 @@ export class Failover {
   readonly #deps: FailoverDeps;
   /** Controllers are reused, because on Node 20 a new signal costs a fifth of a request. */
   readonly #idleControllers: AbortController[] = [];
+  readonly #budget = new RetryBudget();
   #current = 0;
 
   constructor(options: FailoverOptions, deps: FailoverDeps) {
@@ -99,25 +111,28 @@ export class Failover {
       releasesSignal = false,
     }: RunOptions = {},
   ): Promise<T> {
-    const { endpoints, totalTimeoutMs } = this.#options;
+    const { totalTimeoutMs } = this.#options;
     const { clock } = this.#deps;
     const startedAtMs = clock.nowMs();
     const deadlineMs = startedAtMs + totalTimeoutMs;
     const lastFailures = new Map<string, LastFailure>();
     let outcome: Outcome = 'none';
+    let wasShed = false;
     for (let attemptCount = 1; ; attemptCount += 1) {
       throwIfCancelled(signal, outcome);
       const remainingMs = Math.min(attemptTimeoutMs, Math.max(1, deadlineMs - clock.nowMs()));
       const endpoint = this.current;
       const requestedAtMs = clock.nowMs();
       try {
-        return await this.#runAttempt(attempt, {
+        const result = await this.#runAttempt(attempt, {
           endpoint,
           remainingMs,
           outcome,
           signal,
           releasesSignal,
         });
+        this.#budget.succeeded(wasShed);
+        return result;
       } catch (error) {
         if (!(error instanceof AttemptError)) throw error;
         // A response is more informative than a later connection error.
@@ -130,22 +145,40 @@ export class Failover {
         throwIfCancelled(signal, outcome);
         // Concurrent failures at one endpoint advance only once.
         if (this.current === endpoint) this.#current += 1;
-        const pauseMs = attemptCount % endpoints.length === 0 ? this.#backoffMs(attemptCount) : 0;
         // Gives up if less time is left than the next endpoint's last response took. A node without
         // a leader waits for one before it responds, so a shorter attempt would be cut off.
         const neededMs = Math.max(
           LAST_ATTEMPT_MS_MIN,
           lastFailures.get(this.current)?.latencyMs ?? 0,
         );
-        if (clock.nowMs() + pauseMs + neededMs >= deadlineMs) {
-          const elapsedMs = Math.round(clock.nowMs() - startedAtMs);
-          const after = `${attemptCount} attempts in ${elapsedMs} ms (totalTimeoutMs is ${totalTimeoutMs})`;
-          const message = `no endpoint responded in ${after}: ${failuresText(lastFailures)}`;
-          throw new UnavailableError(message, outcome, error);
-        }
-        await pause(clock, pauseMs, signal);
+        wasShed = error instanceof OverloadError;
+        const waits = { attemptCount, wasShed, untilMs: deadlineMs - neededMs, signal };
+        if (await this.#waitForRetry(waits)) continue;
+        const elapsedMs = Math.round(clock.nowMs() - startedAtMs);
+        const after = `${attemptCount} attempts in ${elapsedMs} ms (totalTimeoutMs is ${totalTimeoutMs})`;
+        const message = `no endpoint responded in ${after}: ${failuresText(lastFailures)}`;
+        throw new UnavailableError(message, outcome, error);
       }
     }
+  }
+
+  /** False if the retry could not begin before `untilMs`. */
+  async #waitForRetry(request: {
+    readonly attemptCount: number;
+    readonly wasShed: boolean;
+    readonly untilMs: number;
+    readonly signal: AbortSignal | undefined;
+  }): Promise<boolean> {
+    const { attemptCount, wasShed, untilMs, signal } = request;
+    const { clock, random } = this.#deps;
+    do {
+      const pauseMs = wasShed
+        ? (0.5 + random()) * OVERLOAD_PAUSE_MS
+        : this.#backoffMs(attemptCount);
+      if (clock.nowMs() + pauseMs >= untilMs) return false;
+      await pause(clock, pauseMs, signal);
+    } while (wasShed && signal?.aborted !== true && !this.#budget.tryTake(clock.nowMs()));
+    return true;
   }
 
   async #runAttempt<T>(
@@ -185,9 +218,10 @@ export class Failover {
     }
   }
 
-  /** Exponential backoff with equal jitter, so that clients do not retry in lockstep. */
+  /** Exponential backoff after each round, with equal jitter, so that clients do not retry in lockstep. */
   #backoffMs(attemptCount: number): number {
     const { endpoints, pauseMs, pauseMsMax } = this.#options;
+    if (attemptCount % endpoints.length !== 0) return 0;
     const rounds = Math.min(Math.floor(attemptCount / endpoints.length) - 1, 20);
     const fullMs = Math.min(pauseMsMax, pauseMs * 2 ** rounds);
     return fullMs / 2 + (this.#deps.random() * fullMs) / 2;

@@ -20,7 +20,13 @@ import type {
   Subscription,
   WorkflowRecord,
 } from './coordinator.ts';
-import { AttemptError, Failover, type FailoverDeps, type FailoverOptions } from './failover.ts';
+import {
+  AttemptError,
+  Failover,
+  type FailoverDeps,
+  type FailoverOptions,
+  OverloadError,
+} from './failover.ts';
 import type { GrpcChannels, GrpcResponse } from './grpc-channels.ts';
 import {
   parseGid,
@@ -221,6 +227,7 @@ export class GrpcCoordinator implements Coordinator {
           const hint = details.includes('Protocol error') ? HTTP_PORT_HINT : '';
           const isResponse = result.assentCode !== undefined;
           const message = `${endpoint} ${name}: ${hint}${details}`;
+          if (result.assentCode === 'OVERLOADED') throw new OverloadError(message, outcome);
           throw new AttemptError(message, outcome, undefined, isResponse);
         }
         if (isInvalid(result, waitsForResult))

@@ -13,7 +13,7 @@ import {
   RefusedError,
 } from '../core/errors.ts';
 import { isJsonObject } from '../transactions/transaction-record.ts';
-import { AttemptError } from './failover.ts';
+import { AttemptError, OverloadError } from './failover.ts';
 
 export interface HttpResponse {
   readonly status: number;
@@ -144,6 +144,7 @@ export function successText(response: HttpResponse, request: string, earlier: Ou
   if (status === 409 || status === 200) throw new RefusedError(message, earlier);
   const outcome = retryableOutcome(status, code);
   if (outcome !== undefined) {
+    if (code === 'OVERLOADED') throw new OverloadError(`${status}: ${message}`, outcome);
     throw new AttemptError(`${status}: ${message}`, outcome, undefined, true);
   }
   const ending = status === 500 ? ENDINGS.get(code) : undefined;
