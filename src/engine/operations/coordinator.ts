@@ -8,6 +8,8 @@ import { ADMIN_VERSION, type AppliedEntry, type OperationRequest } from '../comm
 import { IncompleteTransactionError, type RememberedGid, type TopicPage } from '../state/index.ts';
 import { isHistoryDamaged, isStateDamaged, StoreError } from '../store/index.ts';
 import { headerOptionsOf, type Transaction } from '../transaction/index.ts';
+import type { AdmissionStatus } from './admission-queue.ts';
+import { AdmittedOperations } from './admitted-operations.ts';
 import {
   type ComparisonHandler,
   type ForwardHandler,
@@ -49,6 +51,8 @@ export interface CoordinatorConfig extends OperationsConfig {
   readonly waitGraceMs: number;
   readonly requestTimeoutMs: number;
   readonly readTimeoutMs: number;
+  /** Whether new transactions pass the admission queue, which needs turns that take real time. */
+  readonly shedsLoad?: boolean;
 }
 
 export interface CoordinatorDeps {
@@ -72,6 +76,8 @@ export interface CoordinatorDeps {
    */
   readonly supportsLeases: () => boolean;
   readonly isAtLeast: (clusterVersion: number) => boolean;
+  /** Whether this node's applied state has the transaction. */
+  readonly isStored?: (gid: string) => boolean;
   readonly onLateResult: LateResultHandler;
   readonly onComparisonResponse: ComparisonHandler;
   readonly onRpc: ForwardHandler;
@@ -82,6 +88,7 @@ export class LocalCoordinator implements Coordinator {
   readonly #config: CoordinatorConfig;
   readonly #operations: OpenOperations;
   readonly #waits: Waits;
+  readonly #admission: AdmittedOperations | undefined;
 
   constructor(
     self: { readonly nodeId: number; readonly bootId: number },
@@ -97,9 +104,16 @@ export class LocalCoordinator implements Coordinator {
       deps.logTimeNowMs,
       self.nodeId,
     );
+    const { clock, consensus, isStored = () => false } = deps;
+    this.#admission = config.shedsLoad
+      ? new AdmittedOperations({ clock, consensus, isStored })
+      : undefined;
+    const propose = this.#admission?.forwarded(config.waitLeaderMs);
     serveForwarding(
       deps.forward,
-      deps.consensus,
+      propose
+        ? { propose, notifyOnCommit: (peer, index) => consensus.notifyOnCommit(peer, index) }
+        : consensus,
       deps.onLateResult,
       deps.onComparisonResponse,
       deps.onRpc,
@@ -127,6 +141,10 @@ export class LocalCoordinator implements Coordinator {
     };
   }
 
+  admission(): AdmissionStatus | undefined {
+    return this.#admission?.status();
+  }
+
   leadershipChanged(): void {
     this.#operations.leadershipChanged();
     this.#waits.leadershipChanged(this.#deps.consensus.leadership().leaderId !== undefined);
@@ -145,7 +163,17 @@ export class LocalCoordinator implements Coordinator {
     this.#waits.applied(entry);
   }
 
-  execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
+  execute(
+    request: OperationRequest,
+    timeoutMs: number,
+    isGone?: () => boolean,
+  ): Promise<OperationOutcome> {
+    const run = (remainingMs: number): Promise<OperationOutcome> =>
+      this.#execute(request, remainingMs);
+    return this.#admission?.execute(request, timeoutMs, isGone, run) ?? run(timeoutMs);
+  }
+
+  #execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     if (request.kind === 'forceStop') return this.repair(request, timeoutMs);
     if (
       'transaction' in request &&
@@ -185,7 +213,7 @@ export class LocalCoordinator implements Coordinator {
     const read = await this.readNewest(async () => this.#deps.supportsLeases());
     if (read.kind === 'refused') return read;
     const transaction = { ...request.transaction, workflowRun: undefined };
-    return this.execute(read.value ? request : { ...request, transaction }, timeoutMs);
+    return this.#execute(read.value ? request : { ...request, transaction }, timeoutMs);
   }
 
   /**
@@ -200,7 +228,7 @@ export class LocalCoordinator implements Coordinator {
   ): Promise<OperationOutcome> {
     const read = await this.readNewest(async () => isUpgraded());
     if (read.kind === 'refused') return read;
-    if (read.value) return this.execute(request, timeoutMs);
+    if (read.value) return this.#execute(request, timeoutMs);
     return { kind: 'applied', result: { kind: 'error', message } };
   }
 

@@ -128,7 +128,7 @@ export type ComparisonHandler = (from: NodeId, response: ComparisonResponse) => 
 
 export function serveForwarding(
   forward: ForwardTransport,
-  consensus: Consensus,
+  consensus: Pick<Consensus, 'propose' | 'notifyOnCommit'>,
   onLateResult: LateResultHandler,
   onComparisonResponse: ComparisonHandler,
   onRpc: ForwardHandler,

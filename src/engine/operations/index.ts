@@ -1,4 +1,5 @@
 export { Admin } from './admin.ts';
+export type { AdmissionStatus } from './admission-queue.ts';
 export {
   type CoordinatorConfig,
   LocalCoordinator,

@@ -40,6 +40,9 @@ interface OpenOperation {
   maybeAppended: boolean;
 }
 
+/** A refusal says nothing about earlier requests. */
+export const IS_OVERLOADED =
+  'is overloaded, and has not executed this request. An earlier one with its gid may have been executed, so retry with the same gid';
 const SWEEP_MS = 25;
 const QUARANTINED =
   'this cluster was restored from older data, and changes nothing until an operator releases its quarantine; see GET /v1/quarantine';
@@ -316,7 +319,7 @@ export class OpenOperations {
     operation.state = 'waiting';
     if (operation.maybeAppended) return;
     if (reply.reason === 'overloaded') {
-      this.#finish(operation.seq, refused('OVERLOADED', 'the leader is overloaded'));
+      this.#finish(operation.seq, refused('OVERLOADED', `the leader ${IS_OVERLOADED}`));
     } else if (reply.reason === 'admissionClosed') {
       this.#finish(
         operation.seq,
@@ -388,7 +391,7 @@ export class OpenOperations {
  * (`progress`). A client whose branch, abort or workflow end was refused could only wait for the
  * timeout (docs/architecture.md §Transactions, priorities).
  */
-function priorityOf(request: OperationRequest): Priority {
+export function priorityOf(request: OperationRequest): Priority {
   switch (request.kind) {
     case 'abort':
     case 'forceStop':

@@ -88,7 +88,12 @@ export type Read<T> =
 export type ReadOutcome<T> = Read<T> | { readonly kind: 'badPosition' };
 
 export interface Coordinator {
-  execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome>;
+  /** A new transaction that has had to queue is not started once `isGone` says that its client has left. */
+  execute(
+    request: OperationRequest,
+    timeoutMs: number,
+    isGone?: () => boolean,
+  ): Promise<OperationOutcome>;
   /** Waits, across leader changes, until the transaction ends or is idle, or for the timeout. */
   waitResult(gid: string): Promise<WaitOutcome>;
   /** A linearizable read, confirmed by Raft's ReadIndex. */

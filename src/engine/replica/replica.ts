@@ -45,7 +45,7 @@ import {
   type TransactionObserver,
   type TransactionSource,
 } from '../scheduler/index.ts';
-import { COPY_QUARANTINE_VERSION } from '../state/index.ts';
+import { COPY_QUARANTINE_VERSION, definitionKey } from '../state/index.ts';
 import {
   isHistoryDamaged,
   isStateDamaged,
@@ -384,6 +384,7 @@ export class LocalReplica {
         supportsLeases: () => clusterVersionOf(this.store.apply.configuration) >= INTEGRITY_VERSION,
         isAtLeast: (version) => this.admin.isAtLeast(version),
         isQuarantined: () => this.quarantine.isActive,
+        isStored: (gid) => this.store.apply.hasDefinition(definitionKey(gid)),
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
         onComparisonResponse: (from, response) => this.comparison.onResponse(from, response),
         onRpc: (_from, request, reply) => void this.rpc.serve(request, reply),

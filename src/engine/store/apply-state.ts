@@ -29,6 +29,8 @@ import type { VerifyingReader } from './verifying-reader.ts';
 
 /** What entries are applied to: for each entry its changes, and then `commitBatch`. */
 export interface ApplyTarget extends MutableState {
+  /** Whether a definition is stored, as far as memory knows. It reads no disk, and never throws. */
+  hasDefinition(key: Key): boolean;
   /**
    * Counts the memory of a log entry of this size. The values that are put next are views into its
    * buffer, and keep it in memory.
@@ -62,7 +64,7 @@ export class ApplyState implements ApplyTarget {
   readonly #layers: StateLayers;
   readonly #sharedKv: SharedKv;
   readonly #reader: VerifyingReader;
-  readonly #records: Pick<RecordFilter, 'mayHave'>;
+  readonly #records: Pick<RecordFilter, 'mayHave' | 'mustHave'>;
   readonly #lost: LostRecords;
   readonly #history: HistoryReader;
   readonly #overlayBytesMax: number;
@@ -80,7 +82,7 @@ export class ApplyState implements ApplyTarget {
       readonly layers: StateLayers;
       readonly sharedKv: SharedKv;
       readonly reader: VerifyingReader;
-      readonly records: Pick<RecordFilter, 'mayHave'>;
+      readonly records: Pick<RecordFilter, 'mayHave' | 'mustHave'>;
       readonly lost: LostRecords;
       readonly history: HistoryReader;
     },
@@ -130,6 +132,11 @@ export class ApplyState implements ApplyTarget {
     if (known !== undefined) return known.value;
     this.#lost.requireNotBlocked(key);
     return this.#records.mayHave(key) ? this.#read(key) : undefined;
+  }
+
+  hasDefinition(key: Key): boolean {
+    const known = this.#layers.lookup(key);
+    return known === undefined ? this.#records.mustHave(key) : known.value !== undefined;
   }
 
   countEntryBytes(bytes: number): void {

@@ -177,7 +177,7 @@ export class Generation {
     this.#wakeHistory();
   }
 
-  #filtersByKey(): Pick<RecordFilter, 'add' | 'delete' | 'mayHave'> {
+  #filtersByKey(): Pick<RecordFilter, 'add' | 'delete' | 'mayHave' | 'mustHave'> {
     // Many clusters have no tombstones, so their filter is filled on its first use.
     let usesTombstones = false;
     const filterOf = (key: Key): RecordFilter => {
@@ -192,6 +192,7 @@ export class Generation {
       add: (key) => filterOf(key).add(key),
       delete: (key) => filterOf(key).delete(key),
       mayHave: (key) => filterOf(key).mayHave(key),
+      mustHave: (key) => this.#records.mustHave(key),
     };
   }
 

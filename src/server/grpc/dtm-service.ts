@@ -44,6 +44,8 @@ interface Route extends UnaryMethod {
 
 /** Responds to a client. Both methods do nothing if the call has ended. */
 export interface Responder {
+  /** The client has cancelled the call, or its deadline has passed. */
+  readonly isGone: boolean;
   succeed(message: Buffer): void;
   fail(status: CallStatus): void;
 }
@@ -56,7 +58,7 @@ interface ActiveCall {
   readonly startedMs: number;
 }
 
-type UnadmittedRequest = Omit<GrpcRequest, 'ticket'>;
+type UnadmittedRequest = Omit<GrpcRequest, 'ticket' | 'call'>;
 
 const NO_BYTES = Buffer.alloc(0);
 /** The methods that take a DtmRequest, whose field 3 is a nested message (proto/dtmgimp.proto). */
@@ -186,7 +188,11 @@ export class DtmService {
     };
     if (!hasCapacity) finish(TOO_MANY_BYTES);
     else if (problem !== undefined) finish(invalidReply(problem));
-    else this.#pipeline.enqueue({ method, message, headers, permit, ticket }, finish);
+    else
+      this.#pipeline.enqueue(
+        { method, message, headers, permit, ticket, call: active.call },
+        finish,
+      );
   }
 
   #respond(active: ActiveCall, { method, message }: UnadmittedRequest, reply: Reply<object>): void {

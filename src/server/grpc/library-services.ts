@@ -102,10 +102,14 @@ export class LibraryServices {
     this.#server.forceShutdown();
   }
 
-  readonly #serveDtm: handleUnaryCall<Buffer, Buffer> = ({ metadata, request }, respond) => {
+  readonly #serveDtm: handleUnaryCall<Buffer, Buffer> = (served, respond) => {
+    const { metadata, request } = served;
     const call = this.#calls.get(metadata);
     assert(call !== undefined, 'a call has bypassed its interceptor');
     this.#dtm.serveMessage(call.head, call.permit, request, {
+      get isGone(): boolean {
+        return served.cancelled;
+      },
       succeed: (message) => respond(null, message),
       fail: (status) => respond(libraryStatus(status)),
     });

@@ -24,6 +24,7 @@ export interface GrpcRequest extends PermittedRequest {
   readonly message: never;
   readonly headers: Headers;
   readonly ticket: Ticket;
+  readonly call: { readonly isGone: boolean };
 }
 
 export function grpcProtocol(logger: Logger): Protocol<CallHead, GrpcRequest, Reply<object>> {
@@ -36,6 +37,7 @@ export function grpcProtocol(logger: Logger): Protocol<CallHead, GrpcRequest, Re
       sendStatus(stream, { code: ERROR_CODES[code].grpc, message, errorCode: code, retryAfterMs });
     },
     isStandalone: () => false,
+    isGone: ({ call }) => call.isGone,
     header: ({ headers }, name) => headers[name] ?? '',
     handle: ({ method, message, ticket }, engine) => method.handle(engine, message, ticket),
     report: (wrapped, { method }, reply) => wrapped.onGrpcResponse(method.name, reply),

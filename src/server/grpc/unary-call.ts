@@ -54,6 +54,10 @@ export class UnaryCall implements StreamReader {
     this.#transfer = new Transfer(stream, host, method.priority, false);
   }
 
+  get isGone(): boolean {
+    return this.#stream.isClosed;
+  }
+
   /** `serve` may run at once. The headers have passed `checkHeaders`. */
   begin(): void {
     const timeoutMs = timeoutMsOf(this.#headers);

@@ -39,6 +39,7 @@ export function httpProtocol(
       send(exchange, errorResponse(refusal.code, refusal.message, refusal), closes);
     },
     isStandalone: ({ route }) => route.standalone,
+    isGone: ({ exchange }) => exchange.request.socket.destroyed,
     header: ({ exchange }, name) => exchange.request.headers[name],
     handle: ({ route, exchange, body, permit, ticket, isOverloaded, reserveBytes }, coordinator) =>
       route.handle({

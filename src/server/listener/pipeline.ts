@@ -20,6 +20,7 @@ import type {
   Verdict,
 } from './access-control.ts';
 import { Admission, type AdmissionLimits, OverloadedError } from './admission.ts';
+import { ClientCoordinator } from './client-coordinator.ts';
 import { InvalidRequestError } from './errors.ts';
 import { type ErrorReply, errorReply, invalidReply, RETRY_LATER } from './reply.ts';
 import type { RequestWrapper, WrappedRequest } from './request-wrapper.ts';
@@ -51,6 +52,8 @@ export interface Protocol<RawRequest, Request, Response> {
   refuse(raw: RawRequest, refusal: Refusal): void;
   /** Whether the request is served without the engine, and so also during startup. */
   isStandalone(request: Request): boolean;
+  /** Whether the client has disconnected, or cancelled the request. */
+  isGone(request: Request): boolean;
   header(request: Request, name: string): unknown;
   handle(request: Request, engine: Coordinator): Promise<Response> | Response;
   report(wrapped: WrappedRequest, request: Request, response: Response): void;
@@ -111,7 +114,8 @@ export class RequestPipeline<RawRequest, Request extends PermittedRequest, Respo
       this.#deps.coordinator() ?? (protocol.isStandalone(request) ? NO_ENGINE : undefined);
     if (coordinator === undefined) return protocol.fromError(health.draining ? DRAINING : STARTING);
     try {
-      const engine = authorizer.engineFor(request.permit, coordinator);
+      const own = new ClientCoordinator(coordinator, () => protocol.isGone(request));
+      const engine = authorizer.engineFor(request.permit, own);
       const wrapped = wrapRequest?.(engine, (name) => protocol.header(request, name));
       const response = await protocol.handle(request, wrapped ?? engine);
       if (wrapped !== undefined) protocol.report(wrapped, request, response);

@@ -40,8 +40,8 @@ export class TransactionLog implements TransactionObserver {
   /** Wraps the coordinator so that its requests and responses are logged. */
   wrapCoordinator(inner: Coordinator): Coordinator {
     return {
-      execute: (request, timeoutMs) => {
-        const outcome = inner.execute(request, timeoutMs);
+      execute: (request, timeoutMs, isGone) => {
+        const outcome = inner.execute(request, timeoutMs, isGone);
         return this.#isAnyLogged() ? this.#requested(request, outcome) : outcome;
       },
       waitResult: (gid) =>

@@ -3,6 +3,7 @@
 
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { AlertStats } from '../../engine/alerts/index.ts';
+import type { AdmissionStatus } from '../../engine/operations/index.ts';
 import type { CallWait, TargetStats } from '../../engine/targets/index.ts';
 import { CLUSTER_VERSION_MAX, clusterVersionOf, type RaftStatus } from '../../raft/index.ts';
 import type {
@@ -226,6 +227,30 @@ const OPERATIONS: readonly Metric<OperationsStatus>[] = [
     (status) => +status.sessionOpen,
   ),
 ];
+const ADMISSION: readonly Metric<AdmissionStatus>[] = [
+  metric(
+    'admission_queued',
+    'New transactions that wait for the node to have capacity.',
+    (queue) => queue.queued,
+  ),
+  metric(
+    'admission_delay_seconds',
+    'How long the oldest of them has waited.',
+    (queue) => queue.delayMs / 1_000,
+  ),
+  metric(
+    'admission_shedding',
+    '1 while the node is overloaded, and refuses new transactions.',
+    (queue) => +queue.isShedding,
+  ),
+];
+const ADMISSION_TOTALS: readonly Metric<AdmissionStatus>[] = [
+  metric(
+    'admission_shed_total',
+    'New transactions refused because of an overload.',
+    (queue) => queue.shedCount,
+  ),
+];
 const TARGETS: readonly Metric<TargetStats>[] = [
   metric('targets_paused', 'Paused targets.', (targets) => targets.pausedCount),
   metric(
@@ -440,6 +465,8 @@ export function registerNodeMetrics(registry: Registry, source: NodeStatusSource
   counters(registry, STORE_TOTALS, () => source.store());
   gauges(registry, SCHEDULER, () => source.scheduler());
   gauges(registry, OPERATIONS, () => source.operations());
+  gauges(registry, ADMISSION, () => source.operations()?.admission);
+  counters(registry, ADMISSION_TOTALS, () => source.operations()?.admission);
   gauges(registry, TARGETS, () => source.targetStats());
   gauges(registry, ALERTS, () => source.alerts());
   alertResults(registry, source);

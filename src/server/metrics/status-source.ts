@@ -3,6 +3,7 @@
 // open yet.
 
 import type { AlertStats } from '../../engine/alerts/index.ts';
+import type { AdmissionStatus } from '../../engine/operations/index.ts';
 import type { CallWait, TargetStats, TargetStatus } from '../../engine/targets/index.ts';
 import type { RaftStatus, RecoveringInfo } from '../../raft/index.ts';
 
@@ -100,6 +101,7 @@ export interface OperationsStatus {
   readonly waits: number;
   /** Whether the cluster accepts requests from this node. */
   readonly sessionOpen: boolean;
+  readonly admission?: AdmissionStatus | undefined;
 }
 
 export interface NodeStatusSource {

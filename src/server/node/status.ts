@@ -147,7 +147,8 @@ export class ReplicaStatus implements NodeStatusSource {
   }
 
   operations(): OperationsStatus | undefined {
-    return this.#opened?.replica.coordinator.counts();
+    const coordinator = this.#opened?.replica.coordinator;
+    return coordinator && { ...coordinator.counts(), admission: coordinator.admission() };
   }
 
   peers(): readonly PeerLinkStatus[] {

@@ -1,0 +1,183 @@
+// Admission control by queueing delay (architecture.md P8).
+//
+// A node starts only as many new transactions in each turn of its event loop as keep the turns short.
+// All other work runs in every turn, so accepted transactions, Raft and operators come first, and an
+// overload forms one queue, here. A slow disk, network or service makes no turn long, and limits nothing.
+//
+// Invariants
+//   AQ1. A queue that drains is absorbed: a burst, or the backlog after a failover. Only one that keeps
+//        growing, or stays long, is an overload. Then it is kept short, and the excess is refused at once.
+//   AQ2. Each client has its own queue, and they are served round robin, so a flood sheds only itself.
+//   AQ3. `done` runs exactly once for each request.
+//
+// Sources: Nichols and Jacobson, "Controlling Queue Delay" (CoDel); CockroachDB's admission control.
+
+import type { Clock } from '../../base/ports.ts';
+
+export type AdmissionVerdict = 'admitted' | 'shed';
+
+export interface Applicant {
+  /** Such as the name of a token. */
+  readonly client: string;
+  readonly waitMsMax: number;
+  readonly done: (verdict: AdmissionVerdict, waitedMs: number) => void;
+}
+
+export interface AdmissionStatus {
+  readonly queued: number;
+  /** How long the oldest request has waited. */
+  readonly delayMs: number;
+  readonly isShedding: boolean;
+  readonly shedCount: number;
+}
+
+interface Waiter extends Applicant {
+  readonly sinceMs: number;
+}
+
+/** Shorter turns would batch less. A saga takes about ten of them. */
+const TURN_MS_TARGET = 20;
+const PER_TURN = { min: 4, max: 64, decrease: 0.8 };
+const WINDOW_MS = 200;
+/** The queue grows in a window if this many times as many requests arrive as are admitted. */
+const GROWTH_FACTOR = 1.1;
+/** The signs of an overload: so many windows in a row, and then this delay. */
+const GROWING = { windows: 4, delayMs: 300 };
+const STANDING = { windows: 20, delayMs: 1_000 };
+/** The delay of a queue while it sheds. */
+const SHEDDING_DELAY_MS = 100;
+/** The overload has ended after so many windows without a refusal. */
+const CALM_WINDOWS = 5;
+
+/** Decides from the counts of each window whether the queue is an overload (AQ1). */
+class OverloadDetector {
+  isShedding = false;
+  /** The queue length that is served within `SHEDDING_DELAY_MS`. */
+  lengthMax = PER_TURN.max;
+  window = { arrived: 0, admitted: 0, shed: 0 };
+  #startMs = Number.NEGATIVE_INFINITY;
+  #growing = 0;
+  #standing = 0;
+  #calm = 0;
+
+  observe(nowMs: number, delayMs: number): void {
+    const elapsedMs = nowMs - this.#startMs;
+    if (elapsedMs < WINDOW_MS) return;
+    const { arrived, admitted, shed } = this.window;
+    this.#growing = arrived > GROWTH_FACTOR * admitted ? this.#growing + 1 : 0;
+    this.#standing = delayMs > STANDING.delayMs && arrived > 0 ? this.#standing + 1 : 0;
+    this.#calm = shed === 0 ? this.#calm + elapsedMs / WINDOW_MS : 0;
+    const isGrowing = this.#growing >= GROWING.windows && delayMs > GROWING.delayMs;
+    const isOverloaded = isGrowing || this.#standing >= STANDING.windows;
+    if (isOverloaded) this.#calm = 0;
+    const wasIdle = elapsedMs > CALM_WINDOWS * WINDOW_MS && delayMs === 0;
+    this.isShedding = isOverloaded || (this.isShedding && this.#calm < CALM_WINDOWS && !wasIdle);
+    this.lengthMax = Math.max(PER_TURN.max, (admitted * SHEDDING_DELAY_MS) / elapsedMs);
+    this.window = { arrived: 0, admitted: 0, shed: 0 };
+    this.#startMs = nowMs;
+  }
+}
+
+export class AdmissionQueue {
+  readonly #clock: Pick<Clock, 'monotonicMs' | 'defer'>;
+  /** By client, the one to serve next first. None is empty. */
+  readonly #queues = new Map<string, Set<Waiter>>();
+  readonly #detector = new OverloadDetector();
+  #queued = 0;
+  #shedCount = 0;
+  #perTurn = PER_TURN.max;
+  #admittedInTurn = 0;
+  /** Undefined while nothing has been admitted in this turn. */
+  #turnStartMs: number | undefined;
+
+  constructor(clock: Pick<Clock, 'monotonicMs' | 'defer'>) {
+    this.#clock = clock;
+  }
+
+  /** Admits a request that need not wait. After false, the caller may `enqueue` it. */
+  tryAdmit(): boolean {
+    if (this.#queued > 0 || this.#admittedInTurn >= this.#perTurn) return false;
+    this.#detector.window.arrived += 1;
+    this.#countAdmission();
+    return true;
+  }
+
+  enqueue(applicant: Applicant): void {
+    const queue = this.#queues.get(applicant.client) ?? new Set();
+    const { isShedding, lengthMax, window } = this.#detector;
+    window.arrived += 1;
+    if (isShedding && queue.size >= lengthMax / Math.max(1, this.#queues.size)) {
+      this.#shed(applicant, 0);
+      return;
+    }
+    queue.add({ ...applicant, sinceMs: this.#clock.monotonicMs() });
+    this.#queues.set(applicant.client, queue);
+    this.#queued += 1;
+    this.#beginTurn();
+  }
+
+  status(): AdmissionStatus {
+    const nowMs = this.#clock.monotonicMs();
+    const delayMs = this.#delayMs(nowMs);
+    this.#detector.observe(nowMs, delayMs);
+    const { isShedding } = this.#detector;
+    return { queued: this.#queued, delayMs, isShedding, shedCount: this.#shedCount };
+  }
+
+  #delayMs(nowMs: number): number {
+    let sinceMs = nowMs;
+    for (const [oldest] of this.#queues.values())
+      sinceMs = Math.min(sinceMs, oldest?.sinceMs ?? nowMs);
+    return nowMs - sinceMs;
+  }
+
+  #countAdmission(): void {
+    this.#admittedInTurn += 1;
+    this.#detector.window.admitted += 1;
+    this.#beginTurn();
+  }
+
+  #beginTurn(): void {
+    if (this.#turnStartMs !== undefined) return;
+    this.#turnStartMs = this.#clock.monotonicMs();
+    this.#clock.defer(() => this.#endTurn());
+  }
+
+  #endTurn(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const isLong = nowMs - (this.#turnStartMs ?? nowMs) > TURN_MS_TARGET;
+    const wanted = isLong ? this.#perTurn * PER_TURN.decrease : this.#perTurn + 1;
+    this.#perTurn = Math.min(PER_TURN.max, Math.max(PER_TURN.min, wanted));
+    this.#turnStartMs = undefined;
+    this.#admittedInTurn = 0;
+    this.#detector.observe(nowMs, this.#delayMs(nowMs));
+    // A client that is put back comes up again in this loop, after the others (AQ2).
+    for (const [client, queue] of this.#queues) {
+      if (this.#admittedInTurn >= this.#perTurn) break;
+      this.#queues.delete(client);
+      this.#serveNext(queue, nowMs);
+      if (queue.size > 0) this.#queues.set(client, queue);
+    }
+  }
+
+  #serveNext(queue: Set<Waiter>, nowMs: number): void {
+    const limitMs = this.#detector.isShedding ? GROWING.delayMs : Number.POSITIVE_INFINITY;
+    for (const waiter of queue) {
+      const waitedMs = nowMs - waiter.sinceMs;
+      queue.delete(waiter);
+      this.#queued -= 1;
+      if (waitedMs <= Math.min(limitMs, waiter.waitMsMax)) {
+        this.#countAdmission();
+        waiter.done('admitted', waitedMs);
+        return;
+      }
+      this.#shed(waiter, waitedMs);
+    }
+  }
+
+  #shed({ done }: Applicant, waitedMs: number): void {
+    this.#shedCount += 1;
+    this.#detector.window.shed += 1;
+    done('shed', waitedMs);
+  }
+}

@@ -1,0 +1,94 @@
+// Sends new transactions through the node's admission queue: those of its own clients, and on the leader
+// those that followers forward.
+//
+// Invariant: a request for a transaction that exists is never queued or shed, such as the submit of a
+// prepared message, or the callback of a workflow.
+
+import type { Clock } from '../../base/ports.ts';
+import type { ProposeResult } from '../../raft/index.ts';
+import type { Command, OperationRequest } from '../commands/index.ts';
+import { AdmissionQueue, type AdmissionStatus } from './admission-queue.ts';
+import { IS_OVERLOADED, priorityOf } from './open-operations.ts';
+import type { Consensus, OperationOutcome } from './types.ts';
+
+export interface AdmissionDeps {
+  readonly clock: Clock;
+  readonly consensus: Consensus;
+  /** Whether this node's applied state has the transaction. */
+  readonly isStored: (gid: string) => boolean;
+}
+
+/** The rest of an operation's timeout is for its commit. */
+const WAIT_FRACTION = 0.5;
+const SHED: OperationOutcome = {
+  kind: 'refused',
+  code: 'OVERLOADED',
+  message: `this node ${IS_OVERLOADED}`,
+  retryAfterMs: 1_000,
+};
+
+export class AdmittedOperations {
+  readonly #deps: AdmissionDeps;
+  readonly #queue: AdmissionQueue;
+
+  constructor(deps: AdmissionDeps) {
+    this.#deps = deps;
+    this.#queue = new AdmissionQueue(deps.clock);
+  }
+
+  status(): AdmissionStatus {
+    return this.#queue.status();
+  }
+
+  /** `run` gets what is left of the timeout. It is not called for a client that has gone meanwhile. */
+  execute(
+    request: OperationRequest,
+    timeoutMs: number,
+    isGone: (() => boolean) | undefined,
+    run: (remainingMs: number) => Promise<OperationOutcome>,
+  ): Promise<OperationOutcome> {
+    if (this.#passes(request)) return run(timeoutMs);
+    return new Promise((resolve) => {
+      this.#queue.enqueue({
+        client: clientOf(request),
+        waitMsMax: WAIT_FRACTION * timeoutMs,
+        done: (verdict, waitedMs) =>
+          resolve(verdict === 'shed' || isGone?.() === true ? SHED : run(timeoutMs - waitedMs)),
+      });
+    });
+  }
+
+  /** For the commands of followers, whose operations time out after `timeoutMs`. */
+  forwarded(timeoutMs: number): Consensus['propose'] {
+    const { consensus } = this.#deps;
+    return (command: Command, priority, done: (result: ProposeResult) => void) => {
+      const propose = (): void => consensus.propose(command, priority, done);
+      if (
+        command.kind !== 'operation' ||
+        !consensus.leadership().isLeader ||
+        this.#passes(command.request)
+      ) {
+        propose();
+        return;
+      }
+      this.#queue.enqueue({
+        client: clientOf(command.request),
+        waitMsMax: WAIT_FRACTION * timeoutMs,
+        done: (verdict) => {
+          const { term, leaderId } = consensus.leadership();
+          if (verdict === 'admitted') propose();
+          else done({ accepted: false, reason: 'overloaded', term, leaderId });
+        },
+      });
+    };
+  }
+
+  #passes(request: OperationRequest): boolean {
+    if (!('transaction' in request) || priorityOf(request) !== 'admission') return true;
+    return this.#queue.tryAdmit() || this.#deps.isStored(request.transaction.gid);
+  }
+}
+
+function clientOf({ requester }: OperationRequest): string {
+  return requester?.actor.name ?? '';
+}

@@ -1,0 +1,179 @@
+// Admission control on a model of an event loop, in which each admitted request makes a turn longer.
+
+import { describe, expect, it } from 'vitest';
+import { AdmissionQueue } from '../../../../src/engine/operations/admission-queue.ts';
+import { AdmittedOperations } from '../../../../src/engine/operations/admitted-operations.ts';
+
+const CAPACITY = 2_000;
+
+function node() {
+  let nowMs = 0;
+  let deferred: (() => void)[] = [];
+  const clock = { monotonicMs: () => nowMs, defer: (run: () => void) => deferred.push(run) };
+  const queue = new AdmissionQueue(clock);
+  const ended: { client: string; isShed: boolean; waitedMs: number }[] = [];
+  const turnsMs: number[] = [];
+  let workMs = 0;
+  const end = (client: string, isShed: boolean, waitedMs: number) => {
+    ended.push({ client, isShed, waitedMs });
+    if (!isShed) workMs += 1000 / CAPACITY;
+  };
+  const arrive = (client = '') => {
+    if (queue.tryAdmit()) return end(client, false, 0);
+    queue.enqueue({
+      client,
+      waitMsMax: 2_500,
+      done: (verdict, ms) => end(client, verdict === 'shed', ms),
+    });
+  };
+  const turn = () => {
+    turnsMs.push(Math.max(0.1, workMs));
+    nowMs += Math.max(0.1, workMs);
+    workMs = 0;
+    const due = deferred;
+    deferred = [];
+    for (const run of due) run();
+  };
+  /** Offers each client's requests a second. */
+  const offer = (seconds: number, rates: Record<string, number>) => {
+    const [startMs, from, sent] = [nowMs, ended.length, new Map<string, number>()];
+    while (nowMs < startMs + 1000 * seconds) {
+      for (const [client, rate] of Object.entries(rates)) {
+        const due = Math.floor(((nowMs - startMs) * rate) / 1000);
+        for (let count = sent.get(client) ?? 0; count < due; count += 1) arrive(client);
+        sent.set(client, due);
+      }
+      turn();
+    }
+    return ended.slice(from);
+  };
+  const freeze = (ms: number) => (workMs += ms);
+  return { clock, queue, ended, turnsMs, arrive, turn, offer, freeze };
+}
+
+describe('an overload', () => {
+  it.each([1.05, 1.3, 2, 3, 10])(
+    'of %f times the capacity is shed, and what is admitted is fast',
+    (factor) => {
+      const { offer, queue, turnsMs } = node();
+      offer(factor < 1.1 ? 30 : 3, { flood: factor * CAPACITY });
+      turnsMs.length = 0;
+      const admitted = offer(10, { flood: factor * CAPACITY }).filter(({ isShed }) => !isShed);
+      expect(admitted.length).toBeGreaterThan(0.95 * 10 * CAPACITY);
+      expect(admitted.filter(({ waitedMs }) => waitedMs > 300)).toEqual([]);
+      expect(Math.max(...turnsMs)).toBeLessThan(25);
+      expect(queue.status().isShedding).toBe(true);
+    },
+  );
+
+  it('ends with the load, so that the next burst is absorbed', () => {
+    const { offer, arrive, queue } = node();
+    offer(5, { flood: 3 * CAPACITY });
+    offer(2, {});
+    expect(queue.status()).toMatchObject({ queued: 0, isShedding: false });
+    for (let count = 0; count < CAPACITY; count += 1) arrive();
+    expect(offer(2, {}).filter(({ isShed }) => isShed)).toEqual([]);
+  });
+
+  it('sheds only the client that causes it (AQ2)', () => {
+    const others = node()
+      .offer(10, { flood: 5 * CAPACITY, shop: 0.3 * CAPACITY })
+      .filter(({ client }) => client === 'shop');
+    expect(others.length).toBeGreaterThan(2.9 * CAPACITY);
+    expect(others.filter(({ isShed, waitedMs }) => isShed || waitedMs > 100)).toEqual([]);
+  });
+});
+
+describe('what drains is absorbed (AQ1)', () => {
+  it.each([
+    [
+      'half a second at three times the capacity',
+      (at: ReturnType<typeof node>) => at.offer(0.5, { a: 3 * CAPACITY }),
+    ],
+    [
+      'the backlog of a leader that was frozen for 2 s',
+      (at: ReturnType<typeof node>) => at.freeze(2_000),
+    ],
+  ])('%s', (_, disturb) => {
+    const at = node();
+    at.offer(1, { a: 0.7 * CAPACITY });
+    disturb(at);
+    at.offer(10, { a: 0.7 * CAPACITY });
+    expect(at.queue.status()).toMatchObject({ queued: 0, shedCount: 0 });
+  });
+
+  it('a closed loop with many clients', () => {
+    const { arrive, turn, ended, queue } = node();
+    for (let sent = 0; ended.length < 20 * CAPACITY; turn())
+      for (; sent < ended.length + 1_500; sent += 1) arrive();
+    expect(queue.status().shedCount).toBe(0);
+  });
+
+  it('until a request has waited too long', () => {
+    const { arrive, offer, ended } = node();
+    for (let count = 0; count < 4 * CAPACITY; count += 1) arrive();
+    offer(5, {});
+    expect(ended).toHaveLength(4 * CAPACITY);
+    expect(ended.filter(({ isShed, waitedMs }) => isShed !== waitedMs > 2_500)).toEqual([]);
+  });
+});
+
+describe('on a busy node', () => {
+  const submit = (gid: string, type = 'saga') =>
+    ({ kind: 'submit', transaction: { gid, type } }) as never;
+
+  function busy() {
+    const { clock, turn, freeze } = node();
+    const started: unknown[] = [];
+    const consensus = {
+      leadership: () => ({ isLeader: true, term: 3, leaderId: 1 }),
+      propose: (command: unknown) => started.push(command),
+    };
+    const operations = new AdmittedOperations({
+      clock,
+      consensus,
+      isStored: (gid: string) => gid === 'prepared',
+    } as never);
+    const execute = (request: never, isGone = false) =>
+      operations.execute(
+        request,
+        5_000,
+        () => isGone,
+        async () => {
+          started.push(request);
+          return { kind: 'unknown', message: '' };
+        },
+      );
+    while (operations.status().queued === 0) void execute(submit('flood'));
+    started.length = 0;
+    return { operations, execute, started, turn, freeze };
+  }
+
+  it('only new transactions wait', () => {
+    const { execute, started } = busy();
+    const later = [submit('prepared', 'msg'), submit('t', 'tcc'), { kind: 'abort' } as never];
+    for (const request of [submit('new'), ...later]) void execute(request);
+    expect(started).toEqual(later);
+  });
+
+  it('the transaction of a client that has gone is not started', async () => {
+    const { execute, started, turn } = busy();
+    const outcome = execute(submit('gone'), true);
+    turn();
+    expect(await outcome).toMatchObject({ kind: 'refused', code: 'OVERLOADED' });
+    expect(started).toEqual([submit('flood')]);
+  });
+
+  it("a follower's transaction waits too, and is refused without being proposed", () => {
+    const { operations, started, turn, freeze } = busy();
+    const replies: unknown[] = [];
+    const command = { kind: 'operation', request: submit('forwarded') } as never;
+    operations.forwarded(5_000)(command, 'admission', (reply) => replies.push(reply));
+    freeze(3_000);
+    turn();
+    expect([started, replies]).toEqual([
+      [],
+      [{ accepted: false, reason: 'overloaded', term: 3, leaderId: 1 }],
+    ]);
+  });
+});
