@@ -56,7 +56,7 @@ export function branchHandler(...given: readonly unknown[]): BranchHandler {
   const execute = handler as (branch: Branch, payload: unknown) => unknown;
   const fields = checkObject(options, 'the options of branchHandler');
   checkFields(fields, 'the options of branchHandler', { idempotent: true });
-  const isIdempotent = flagOf(fields['idempotent'], 'idempotent');
+  const isIdempotent = flagOf(fields['idempotent'], 'idempotent') === true;
   return {
     ...(ignoresArgument(execute, 0) && { unguarded: { isIdempotent } }),
     async serve(query, payload, onError) {

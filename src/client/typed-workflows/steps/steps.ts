@@ -282,7 +282,7 @@ export function codeStep(
       compensate: isCode ? compensate : undefined,
       retries: retry === undefined ? DEFAULT_RETRIES : retriesOf(retry),
       isOptional: isOptional(options),
-      isIdempotent: flagOf(options.idempotent, 'idempotent'),
+      isIdempotent: flagOf(options.idempotent, 'idempotent') === true,
       timeoutMs: timeoutMsOf(timeout),
     },
   };
