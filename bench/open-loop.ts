@@ -4,7 +4,9 @@
 //   npm run bench -- open-loop
 //   npm run bench -- open-loop --systems assent --rates 6000,9000 --seconds 60 --protocol grpc
 
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
+import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startListener, stopProcess } from '../test/helpers/processes.ts';
@@ -21,6 +23,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '25' },
     protocol: { type: 'string', default: 'http' },
+    pin: { type: 'boolean', default: false },
     reference: { type: 'string' },
     pictures: { type: 'string' },
   },
@@ -37,6 +40,14 @@ function countOf(option: string, text: string): number {
   const count = Number(text);
   if (Number.isSafeInteger(count) && count > 0) return count;
   throw new Error(`--${option}: "${text}" is not a whole number above 0`);
+}
+
+/** With --pin, the generator and the service get the last core, and the systems the others. */
+function pin(pid: number | undefined, isSystem: boolean): void {
+  const last = cpus().length - 1;
+  const cores = isSystem ? `0-${last - 1}` : String(last);
+  if (values.pin)
+    execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', cores, String(pid)]);
 }
 
 const { protocol } = values;
@@ -58,6 +69,9 @@ try {
     running.set(name, system);
     await warmUp(await system.target(), load);
   }
+  for (const pid of [process.pid, service.child.pid]) pin(pid, false);
+  for (const system of running.values())
+    for (const { pid } of (await system.target()).workers) pin(pid, true);
   for (const perSecond of rates) {
     for (let round = 0; round < rounds; round += 1) {
       for (const [name, system] of running) {

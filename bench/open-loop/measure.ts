@@ -92,7 +92,8 @@ async function offer(
   let [sent, ended] = [0, 0];
   for (let dueMs = performance.now(); dueMs < endMs; sent += 1) {
     const startMs = dueMs;
-    if (startMs > performance.now()) await delay(startMs - performance.now());
+    const waitMs = startMs - performance.now();
+    if (waitMs > 0) await delay(waitMs);
     void send(sent).then((isOk) => {
       const tookMs = performance.now() - startMs;
       ended += 1;

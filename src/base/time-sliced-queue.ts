@@ -3,8 +3,9 @@
 // cold node: a leader would miss its heartbeats and be replaced.
 
 import type { Clock } from './ports.ts';
+import { SliceLength } from './slice-length.ts';
 
-const SLICE_MS_MAX = 5;
+const SLICE_MS = 5;
 
 export class TimeSlicedQueue {
   readonly #clock: Clock;
@@ -12,6 +13,7 @@ export class TimeSlicedQueue {
   #startedAtMs: number | undefined;
   /** Waiting requests, in arrival order. */
   readonly #waiting: (() => void)[] = [];
+  readonly #slice = new SliceLength(SLICE_MS);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -29,7 +31,7 @@ export class TimeSlicedQueue {
       this.#startedAtMs = nowMs;
       this.#clock.defer(() => this.#runNextSlice());
     }
-    return nowMs - this.#startedAtMs >= SLICE_MS_MAX;
+    return nowMs - this.#startedAtMs >= this.#slice.ms;
   }
 
   #runNextSlice(): void {
@@ -40,5 +42,6 @@ export class TimeSlicedQueue {
       count += 1;
     }
     this.#waiting.splice(0, count);
+    this.#slice.ended(this.#waiting.length);
   }
 }

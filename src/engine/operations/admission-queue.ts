@@ -37,7 +37,7 @@ interface Waiter extends Applicant {
 
 /** Shorter turns would batch less. A saga takes about ten of them. */
 const TURN_MS_TARGET = 20;
-const PER_TURN = { min: 4, max: 64, decrease: 0.8 };
+const PER_TURN = { min: 4, first: 16, max: 64, decrease: 0.8 };
 const WINDOW_MS = 200;
 /** The queue grows in a window if this many times as many requests arrive as are admitted. */
 const GROWTH_FACTOR = 1.1;
@@ -85,7 +85,7 @@ export class AdmissionQueue {
   readonly #detector = new OverloadDetector();
   #queued = 0;
   #shedCount = 0;
-  #perTurn = PER_TURN.max;
+  #perTurn = PER_TURN.first;
   #admittedInTurn = 0;
   /** Undefined while nothing has been admitted in this turn. */
   #turnStartMs: number | undefined;
@@ -146,7 +146,10 @@ export class AdmissionQueue {
   #endTurn(): void {
     const nowMs = this.#clock.monotonicMs();
     const isLong = nowMs - (this.#turnStartMs ?? nowMs) > TURN_MS_TARGET;
-    const wanted = isLong ? this.#perTurn * PER_TURN.decrease : this.#perTurn + 1;
+    // The limit rises only while it is reached, or an overload would begin with a flood.
+    const wanted = isLong
+      ? this.#perTurn * PER_TURN.decrease
+      : this.#perTurn + Math.min(1, this.#queued);
     this.#perTurn = Math.min(PER_TURN.max, Math.max(PER_TURN.min, wanted));
     this.#turnStartMs = undefined;
     this.#admittedInTurn = 0;

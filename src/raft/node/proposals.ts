@@ -26,6 +26,7 @@
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { Priority } from '../../base/priority.ts';
+import { SliceLength } from '../../base/slice-length.ts';
 import type { DropReason, LogIndex, ProposeResult } from '../core/index.ts';
 import type { RaftObserver } from './status.ts';
 
@@ -76,7 +77,7 @@ export interface ProposalsDeps<Command> {
     /** How long a command of the admission queue may wait. */
     readonly admissionWaitMsMax: number;
     readonly largeCommandBytesMin: number;
-    /** The time limit of one `flush`. The remaining commands go into the next write. */
+    /** The time limit of one `flush`, unless the queues grow. The remaining commands go into the next write. */
     readonly appendSliceMsMax: number;
   };
 }
@@ -101,6 +102,7 @@ export class Proposals<Command> {
   };
   /** The large commands of the admission queue. */
   readonly #large: Queue<Command> = { proposals: [], bytes: 0 };
+  readonly #slice: SliceLength;
   #lastLargeIndex: LogIndex = 0;
   /** When the last large entry was appended; undefined once it is committed. */
   #lastLargeAtMs: number | undefined;
@@ -115,6 +117,7 @@ export class Proposals<Command> {
 
   constructor(deps: ProposalsDeps<Command>) {
     this.#deps = deps;
+    this.#slice = new SliceLength(deps.limits.appendSliceMsMax);
   }
 
   depth(priority: Priority): { readonly commands: number; readonly bytes: number } {
@@ -175,7 +178,7 @@ export class Proposals<Command> {
    */
   flush(): void {
     if (this.empty || !this.#deps.isReady()) return;
-    const { clock, limits } = this.#deps;
+    const { clock } = this.#deps;
     const startedMs = clock.monotonicMs();
     if (this.#isLargeNext) this.#appendLarge();
     this.#isLargeNext = false;
@@ -191,7 +194,8 @@ export class Proposals<Command> {
         return;
       }
       waiting = waiting.slice(count);
-      if (waiting.length > 0 && clock.monotonicMs() - startedMs >= limits.appendSliceMsMax) {
+      if (waiting.length > 0 && clock.monotonicMs() - startedMs >= this.#slice.ms) {
+        this.#slice.ended(waiting.length);
         this.#isAdmissionNext = !isAdmissionFirst && waiting.at(-1)?.priority === 'admission';
         this.#putBack(waiting);
         this.schedule();
@@ -199,6 +203,7 @@ export class Proposals<Command> {
         return;
       }
     }
+    this.#slice.ended(0);
     this.#appendLarge();
   }
 

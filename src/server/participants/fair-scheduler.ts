@@ -3,8 +3,9 @@
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
+import { SliceLength } from '../../base/slice-length.ts';
 
-const SLICE_MS_MAX = 2;
+const SLICE_MS = 2;
 
 /** A task that does its work piece by piece. */
 export interface PacedTask {
@@ -19,8 +20,10 @@ export class FairScheduler {
   /** When work began in this event loop iteration. */
   #startedAtMs: number | undefined;
   #chosen: PacedTask | undefined;
+  #waitingCount = 0;
   /** Waiting tasks by target. Targets and their tasks are in FIFO order. */
   readonly #waiting = new Map<string, PacedTask[]>();
+  readonly #slice = new SliceLength(SLICE_MS);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -43,6 +46,7 @@ export class FairScheduler {
 
   #wait(task: PacedTask): void {
     task.isWaiting = true;
+    this.#waitingCount += 1;
     const others = this.#waiting.get(task.target);
     if (others === undefined) {
       this.#waiting.set(task.target, [task]);
@@ -57,7 +61,7 @@ export class FairScheduler {
       this.#startedAtMs = nowMs;
       this.#clock.defer(() => this.#runNextSlice());
     }
-    return nowMs - this.#startedAtMs >= SLICE_MS_MAX;
+    return nowMs - this.#startedAtMs >= this.#slice.ms;
   }
 
   #runNextSlice(): void {
@@ -68,10 +72,12 @@ export class FairScheduler {
         return;
       }
       task.isWaiting = false;
+      this.#waitingCount -= 1;
       this.#chosen = task;
       task.proceed();
       this.#chosen = undefined;
     }
+    this.#slice.ended(this.#waitingCount);
   }
 
   #takeFirst(): PacedTask | undefined {
