@@ -1,9 +1,10 @@
 import { expect, it, vi } from 'vitest';
+import { ClientCoordinator } from '../../../../src/server/listener/client-coordinator.ts';
 import { RequestPipeline } from '../../../../src/server/listener/pipeline.ts';
 
-function pipelineOf(authorizer: object, protocol: object) {
+function pipelineOf(authorizer: object, protocol: object, engine = {}) {
   const limits = { inflightRequestsMax: 1, inflightBytesMax: 1 };
-  const deps = { authorizer, coordinator: () => 'the engine' };
+  const deps = { authorizer, coordinator: () => engine };
   return new RequestPipeline(limits, deps as never, protocol as never);
 }
 
@@ -12,8 +13,16 @@ it('RP1: a handler gets only the engine that the permit allows, and its outcome 
   const authorizer = { engineFor: vi.fn(() => 'restricted'), onResponse: vi.fn() };
   const protocol = { handle: (_: unknown, engine: unknown) => engine, codeOf: () => 'CODE' };
   expect(await pipelineOf(authorizer, protocol).execute({ permit })).toBe('restricted');
-  expect(authorizer.engineFor).toHaveBeenCalledWith(permit, 'the engine');
+  expect(authorizer.engineFor).toHaveBeenCalledWith(permit, expect.any(ClientCoordinator));
   expect(authorizer.onResponse).toHaveBeenCalledWith(permit, 'CODE');
+});
+
+it('the engine can ask whether the client of a request has gone', async () => {
+  const authorizer = { engineFor: (_: unknown, engine: unknown) => engine, onResponse: vi.fn() };
+  const engine = { execute: (_: unknown, __: number, isGone: () => boolean) => isGone() };
+  const handle = (_: unknown, given: { execute: () => unknown }) => given.execute();
+  const pipeline = pipelineOf(authorizer, { handle, isGone: () => true, codeOf: vi.fn() }, engine);
+  expect(await pipeline.execute({ permit: {} as never })).toBe(true);
 });
 
 it.each([
