@@ -45,7 +45,7 @@ export interface Sample extends Served {
 const CLIENT_TIMEOUT_MS = 5_000;
 const HTTP_CONNECTIONS_MAX = 4_000;
 const GRPC_CONNECTIONS = 16;
-const WARMUP = { clients: 200, measureMs: 10_000 };
+const WARMUP = { clients: 200, measureMs: 40_000 };
 const RECOVERY = { afterMs: 5_000, perSecond: 150, seconds: 2, round: 0 };
 
 async function withClients<T>(

@@ -19,7 +19,7 @@ export interface AdmissionDeps {
 }
 
 /** The rest of an operation's timeout is for its commit. */
-const WAIT_FRACTION = 0.5;
+const WAIT_FRACTION = 0.8;
 const SHED: OperationOutcome = {
   kind: 'refused',
   code: 'OVERLOADED',

@@ -101,7 +101,7 @@ export function replicaConfig(config: Config): ReplicaConfig {
       waitGraceMs: WAIT_GRACE_MS,
       requestTimeoutMs: transactions.requestTimeoutMs,
       readTimeoutMs: api.operationTimeoutMs,
-      shedsLoad: true,
+      shedsLoad: api.admissionControl,
     },
   };
 }

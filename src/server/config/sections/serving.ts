@@ -83,6 +83,10 @@ export const SERVING_SECTIONS = {
       600_000,
       'How long a request waits for a leader and a quorum. After that it is rejected, or its outcome is unknown. A new transaction is rejected if the leader has not started on it after 80 % of this time.',
     ),
+    admissionControl: flag(
+      true,
+      'Queues new transactions while the node is busy, and rejects them with 503 once the queue keeps growing. Without it, an overload delays all requests.',
+    ),
     receiveTimeoutMs: ms(30_000, 100, HOUR_MS, 'Timeout for receiving a request.'),
     headersTimeoutMs: ms(
       10_000,

@@ -169,7 +169,7 @@ describe('on a busy node', () => {
     const replies: unknown[] = [];
     const command = { kind: 'operation', request: submit('forwarded') } as never;
     operations.forwarded(5_000)(command, 'admission', (reply) => replies.push(reply));
-    freeze(3_000);
+    freeze(4_500);
     turn();
     expect([started, replies]).toEqual([
       [],

@@ -46,6 +46,7 @@ export const API_PROOFS: Proofs = {
       expect(bounds).toMatchObject([{ bytesMax: 65_537 }, { bytesMax: 65_537 }]);
     },
   },
+  'api.admissionControl': { value: 'false', reaches: { 'replica.coordinator.shedsLoad': false } },
   'api.inflightRequestsMax': number(2_001, 'replica.coordinator.openOperationsMax'),
   'api.waitingRequestsMax': {
     shows: async () => {
