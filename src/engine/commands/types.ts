@@ -9,6 +9,7 @@ import type {
   Decision,
   KeyChanges,
   OperationResult,
+  OwnCallsOf,
   RegisterRequest,
   Signal,
   Transaction,
@@ -243,6 +244,8 @@ export interface CommandEntry {
   readonly clusterVersion?: number | undefined;
   /** The target services that are at their limit of unfinished transactions. Absent: none. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
+  /** What the leader's own calls use of a target's limits. Absent: nothing. */
+  readonly ownCallsOf?: OwnCallsOf | undefined;
   /** Present in a leader's first entry, on a change, and while cluster time is far ahead. */
   readonly clockCheck?: ClockCheck | undefined;
   /** To be recorded before the commands run. */

@@ -8,6 +8,7 @@ import {
   type RequestOutcome,
 } from '../patterns/index.ts';
 import { gidProblem, type MutableState, rememberedIn, tombstoneIn } from '../state/index.ts';
+import type { OwnCallsOf } from '../transaction/index.ts';
 import {
   calledTargetOf,
   error,
@@ -49,6 +50,8 @@ export interface OperationContext {
   readonly clusterVersion?: number | undefined;
   /** The target services that have too many unfinished transactions to accept more. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
+  /** What the leader's own calls use of a target's limits. */
+  readonly ownCallsOf?: OwnCallsOf | undefined;
   /** Who requests the operation, for those of dtm's protocol. Absent: not known. */
   readonly actor?: Actor | undefined;
 }

@@ -29,7 +29,13 @@ export { gidsOf, runOperation } from './operations.ts';
 export { guardPatterns, isParked, PatternFault, parkedUntilMs, unparked } from './parking.ts';
 export { gidAt, lengthOf, type Queue, shift } from './permits/queue.ts';
 export { setThrottle, throttleOf } from './permits/rows.ts';
-export { LIMITER_STATES, PERMIT_QUEUES, StepLimiter } from './permits/step-limiter.ts';
+export {
+  LIMITER_STATES,
+  limitedPrefixesOf,
+  PERMIT_QUEUES,
+  StepLimiter,
+  stepUsageOf,
+} from './permits/step-limiter.ts';
 export { decodeResult, encodeResult, Sessions, sessionBootOf } from './sessions.ts';
 export {
   allRulesOf,

@@ -238,7 +238,7 @@ export class Execution {
     if (admission.kind === 'repeat') this.#operations.push({ opId, result: admission.result });
     if (admission.kind !== 'run') return;
     const { state, table, topics, patterns, timeMs, aheadOfWallMs, term } = this.#context;
-    const { index, behindMs = 0, fullTargets, clusterVersion } = this.#position;
+    const { index, behindMs = 0, fullTargets, ownCallsOf, clusterVersion } = this.#position;
     const context = {
       state,
       table,
@@ -251,6 +251,7 @@ export class Execution {
       index,
       opId,
       fullTargets,
+      ownCallsOf,
       clusterVersion,
       actor: request.requester?.actor,
     };

@@ -25,7 +25,7 @@ export function engineTasks({
   targets,
   alerts,
 }: EngineTasksDeps): readonly LeaderTask[] {
-  const permits: LeaderTask = { start: (leader) => new PermitTask(leader) };
+  const permits: LeaderTask = { start: (leader) => new PermitTask(leader, scheduler.throttle) };
   return [
     taskOf(scheduler),
     ...retention,

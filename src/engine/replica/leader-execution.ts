@@ -26,7 +26,10 @@ import {
   IncompleteTransactionError,
   type Key,
   type MutableState,
+  type ReadableState,
 } from '../state/index.ts';
+import type { TargetThrottle } from '../targets/index.ts';
+import type { OwnCalls } from '../transaction/index.ts';
 import { type Change, encodeEffects, sizeOf } from './effects.ts';
 
 export interface LeaderExecutionLimits {
@@ -41,6 +44,8 @@ export interface LeaderExecutionLimits {
    */
   readonly outageConfirmationMs?: number | undefined;
 }
+
+type Throttle = Pick<TargetThrottle, 'ownCalls' | 'stepsChanged'>;
 
 const OUTAGE_CONFIRMATION_MS = 120_000;
 
@@ -59,6 +64,8 @@ export class LeaderExecution implements EntryBuilder<Command> {
   readonly #read: (key: Key) => Uint8Array | undefined;
   /** The target services that are at their limit of unfinished transactions. */
   readonly #fullTargets: (() => ReadonlySet<string> | undefined) | undefined;
+  /** The leader's own calls, which share the limits of targets with workflow steps. */
+  readonly #throttle: (() => Throttle) | undefined;
   /** A hook for tests. */
   readonly #executed: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
   readonly #isQuarantined: (() => boolean) | undefined;
@@ -83,6 +90,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
       /** The applied state of this node. */
       readonly read: (key: Key) => Uint8Array | undefined;
       readonly fullTargets?: () => ReadonlySet<string> | undefined;
+      readonly throttle?: () => Throttle;
       readonly isQuarantined?: () => boolean;
       readonly clusterVersion?: () => number;
       readonly executed?: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
@@ -93,11 +101,17 @@ export class LeaderExecution implements EntryBuilder<Command> {
     this.#clock = deps.clock;
     this.#read = deps.read;
     this.#fullTargets = deps.fullTargets;
+    this.#throttle = deps.throttle;
     this.#isQuarantined = deps.isQuarantined;
     this.#clusterVersion = deps.clusterVersion;
     this.#executed = deps.executed;
     this.#limits = limits;
     this.#view = new LeaderView(deps.read);
+  }
+
+  /** The state after all that this leader has executed, committed or not. */
+  get state(): ReadableState {
+    return this.#view;
   }
 
   /** The first entry of this node's own term has been applied (LE1). */
@@ -136,6 +150,13 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const copied = this.#copied;
     this.#copied = undefined;
     const isQuarantined = this.#isQuarantined?.();
+    // Each target is read once, so that the entry is a function of its position and commands.
+    let ownCalls: Map<string, OwnCalls | undefined> | undefined;
+    const ownCallsOf = (target: string): OwnCalls | undefined => {
+      ownCalls ??= new Map();
+      if (!ownCalls.has(target)) ownCalls.set(target, this.#throttle?.().ownCalls(target));
+      return ownCalls.get(target);
+    };
     const position = {
       index,
       term,
@@ -144,6 +165,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
       aheadOfWallUntilMs: clockSkew?.aheadOfWallUntilMs || undefined,
       behindMs: clockSkew?.behindMs ?? 0,
       fullTargets,
+      ownCallsOf,
       timeJump,
       clockCheck,
       copied,
@@ -163,6 +185,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const content = encodeEffects(changes, applied);
     this.#unapplied.push({ applied, changes, bytes: content.length });
     this.#unappliedBytes += content.length;
+    for (const target of ownCalls?.keys() ?? []) this.#throttle?.().stepsChanged(target);
     this.#executed?.({ ...position, commands: commands.slice(0, includedCount) }, applied);
     return { content: [content], includedCount };
   }
@@ -208,7 +231,8 @@ export class LeaderExecution implements EntryBuilder<Command> {
 // The state on which a leader executes: the applied state, overlaid with the changes of the
 // leader's own unapplied entries.
 //
-// Nobody else reads it: clients, the scheduler and flushes see only what is committed and applied.
+// Clients, the scheduler and flushes see only what is committed and applied. The one other reader is
+// the throttle, which must count a permit as soon as it is granted (targets/shared-budget.ts).
 //
 // Invariants
 //   LV1. The changes of an entry stay in the view until this node has applied the entry. If they

@@ -449,6 +449,7 @@ export class LocalReplica {
         clock: this.#deps.clock,
         read: (key) => this.store.apply.get(key),
         fullTargets: () => this.scheduler.backlog.fullTargets(),
+        throttle: () => this.scheduler.throttle,
         isQuarantined: () =>
           this.quarantine.isActive && this.admin.isAtLeast(COPY_QUARANTINE_VERSION),
         clusterVersion: () => this.admin.clusterVersion,
@@ -481,6 +482,7 @@ export class LocalReplica {
       admin: this.admin,
       rpc: this.rpc,
       throttle: () => this.scheduler.throttle,
+      executedState: () => this.#execution.state,
     });
   }
 

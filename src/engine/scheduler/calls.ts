@@ -22,7 +22,12 @@
 //       So a change of leader puts no queued call in doubt.
 
 import type { Cancel } from '../../base/ports.ts';
-import { barrierHintsOf, keyMayHaveExpired, type Pattern } from '../patterns/index.ts';
+import {
+  barrierHintsOf,
+  CALLBACK_ROW,
+  keyMayHaveExpired,
+  type Pattern,
+} from '../patterns/index.ts';
 import type { BranchCall, CallOutcome, Route, TargetThrottle } from '../targets/index.ts';
 import type { BranchResult } from '../transaction/index.ts';
 import {
@@ -172,6 +177,7 @@ export class Calls {
     if (!this.#hasCapacity(run, target)) return undefined;
     const isRetry = followsOverload(run.transaction, row);
     const route = this.#throttle.routeOf(target, path, isRetry, nowMs);
+    route.isForCallbacks = row === CALLBACK_ROW && run.transaction.definition.type === 'workflow';
     if (!this.#isAdmitted(run, route, nowMs)) return undefined;
     this.#charge(run, target);
     const url = run.transaction.definition.branches[row]?.url;

@@ -103,6 +103,7 @@ export class Scheduler {
         clock: deps.clock,
         nowMs: deps.logTimeNowMs,
         records: () => deps.targets.records(),
+        steps: (target) => deps.targets.stepsOf(target),
         wake: (gid) => this.#wake(gid),
         reachabilityChanged: () => deps.targets.reachabilityChanged(),
       },

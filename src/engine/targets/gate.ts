@@ -2,13 +2,14 @@
 // prefixes, with the counters that enforce them. Pure: the time is passed in.
 
 import type { CallRules } from '../execution/index.ts';
+import { BURST_MS } from '../transaction/index.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
-/** The bucket holds this much time's worth of extra tokens, to make up for late timers. */
-const BURST_MS = 50;
 
 /** Enforces an operator's pause and limits for one target service or path prefix. */
 export class Gate {
+  /** Empty for the whole target. */
+  readonly prefix: string;
   rules: CallRules;
   inflight = 0;
   /** The capacity reserved for queued calls that were woken, and have not started yet. */
@@ -16,9 +17,21 @@ export class Gate {
   readonly rate = new TokenBucket();
   /** Paces the backlog after a pause or an outage, so that it does not flood the service. */
   readonly release = new TokenBucket();
+  /** The theoretical arrival time after the last call, counting steps too (shared-budget.ts). */
+  arrivalMs = 0;
+  /** The same for the cluster's calls alone, at the half of the rate that they can claim. */
+  halfRateArrivalMs = 0;
+  /** Whether the cluster has started a call since a workflow step last held capacity. */
+  isStepsTurn = false;
 
-  constructor(rules: CallRules) {
+  constructor(rules: CallRules, prefix = '') {
     this.rules = rules;
+    this.prefix = prefix;
+  }
+
+  /** The interval between two calls. 0: there is no rate limit. */
+  get intervalMs(): number {
+    return 1_000 / (this.rules.limits.callsPerSecond ?? NEVER);
   }
 
   get pausedUntilMs(): number {

@@ -7,6 +7,8 @@ import { wakeQueuedWorkflows } from '../admin/index.ts';
 import { CLUSTER_ACTOR } from '../commands/index.ts';
 import { LIMITER_STATES, PERMIT_QUEUES, StepLimiter, TARGETS } from '../execution/index.ts';
 import type { Admin } from '../operations/index.ts';
+import type { OwnCallsOf } from '../transaction/index.ts';
+import type { TargetThrottle } from './throttle.ts';
 
 interface PermitTaskDeps {
   readonly term: number;
@@ -15,6 +17,8 @@ interface PermitTaskDeps {
   readonly admin: Pick<Admin, 'state' | 'propose'>;
   readonly watch: (collection: { readonly name: string }, listener: () => void) => void;
 }
+
+type Throttle = Pick<TargetThrottle, 'ownCalls' | 'onCapacityForSteps'>;
 
 const TARGETS_PER_COMMAND_MAX = 16;
 /** The minimum delay between polls, which bounds the rate of commands and reads. */
@@ -29,12 +33,15 @@ const POLL_MS_MAX = 1_000;
 /** The leader's task that wakes workflows queued for a service's rate or concurrency limit. */
 export class PermitTask {
   readonly #deps: PermitTaskDeps;
+  readonly #throttle: Throttle;
   #cancel: Cancel | undefined;
   #state: 'idle' | 'soon' | 'proposing' | 'stopped' = 'idle';
   /** The targets in round-robin order. */
   #targets: readonly string[] = [];
 
-  constructor(deps: PermitTaskDeps) {
+  constructor(deps: PermitTaskDeps, throttle: Throttle) {
+    this.#throttle = throttle;
+    throttle.onCapacityForSteps = () => this.#pollSoon();
     this.#deps = deps;
     deps.watch(PERMIT_QUEUES, () => {
       const withQueues = new Set(PERMIT_QUEUES.names(deps.admin.state));
@@ -49,6 +56,7 @@ export class PermitTask {
 
   stop(): void {
     this.#state = 'stopped';
+    this.#throttle.onCapacityForSteps = undefined;
     this.#cancel?.();
   }
 
@@ -66,10 +74,11 @@ export class PermitTask {
   #poll(): void {
     const { admin, nowMs, term } = this.#deps;
     const timeMs = Math.floor(nowMs());
+    const ownCallsOf: OwnCallsOf = (target) => this.#throttle.ownCalls(target);
     const ready: string[] = [];
     let nextMs = timeMs + POLL_MS_MAX;
     for (const target of this.#targets) {
-      const limiter = new StepLimiter(admin.state, target, { timeMs, term });
+      const limiter = new StepLimiter(admin.state, target, { timeMs, term, ownCallsOf });
       if (limiter.isOfEarlierTerm || limiter.nextQueue() !== undefined) ready.push(target);
       else nextMs = Math.min(nextMs, limiter.nextChangeMs());
       if (ready.length === TARGETS_PER_COMMAND_MAX) break;

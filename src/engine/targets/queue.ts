@@ -13,10 +13,12 @@
 import type { GidQueue } from '../../base/unique-queue.ts';
 import type { ReachabilityChange } from '../admin/index.ts';
 import type { TargetRecord } from '../execution/index.ts';
+import type { OwnCalls, StepUsage } from '../transaction/index.ts';
 import type { Gate } from './gate.ts';
 import { Health } from './health.ts';
 import type { RouteQueue, WaitLimit } from './route-queue.ts';
 import { RouteTable } from './route-table.ts';
+import { SharedBudget } from './shared-budget.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const UNLIMITED = Number.POSITIVE_INFINITY;
@@ -52,11 +54,13 @@ interface TargetQueueConfig {
   /** The interval between the probe calls to a target that is down. */
   readonly probeIntervalMs: () => number;
   readonly routeNamesMax: () => number;
+  readonly steps?: () => StepUsage | undefined;
 }
 
 export class TargetQueue {
   readonly health = new Health();
   readonly routes: RouteTable<TargetQueue>;
+  readonly budget: SharedBudget;
   /** `rulesVersion` of ./throttle.ts when this target's pause or limits last changed. */
   rulesVersion = 0;
   /** Whether the replicated state has the target as down. */
@@ -79,6 +83,7 @@ export class TargetQueue {
     this.#record = record;
     this.#config = config;
     this.routes = new RouteTable<TargetQueue>(this, record, config.routeNamesMax);
+    this.budget = new SharedBudget(this.routes, () => config.steps?.());
     this.#isDown = record.downSinceMs !== null;
     this.#downMs = record.downSinceMs ?? 0;
     this.isRecordedDown = this.#isDown;
@@ -108,6 +113,13 @@ export class TargetQueue {
   setRecord(record: TargetRecord, nowMs: number): void {
     this.#record = record;
     this.routes.setRecord(record, nowMs);
+    this.budget.readSteps();
+  }
+
+  /** What workflow steps must leave of the operator's limits. */
+  ownCalls(nowMs: number): OwnCalls {
+    const waiting = [...this.#waitingRoutes].filter((route) => this.#needsOnlyBudget(route, nowMs));
+    return this.budget.ownCalls(waiting, nowMs);
   }
 
   /** Returns infinity if the route has no adaptive limit. */
@@ -130,6 +142,7 @@ export class TargetQueue {
     if (isNew && this.#waitingCount > 0 && this.#mustQueue(route, gid, isPaced)) return false;
     if (this.#waitMs(route, isNew, isPaced, nowMs) > 0) return false;
     for (const gate of route.gates) if (gate.rules.limits.callsPerSecond !== null) gate.rate.take();
+    this.budget.take(route, nowMs);
     if (isPaced) route.releasingGate?.release.take();
     if (this.#isDown) this.#probeAtMs = nowMs + this.#config.probeIntervalMs();
     return true;
@@ -170,7 +183,7 @@ export class TargetQueue {
 
   /** Returns infinity if no transaction can be woken until something else happens. */
   nextWakeInMs(nowMs: number): number {
-    let wakeInMs = NEVER;
+    let wakeInMs = this.budget.nextChangeInMs(nowMs);
     for (const route of this.#waitingRoutes)
       wakeInMs = Math.min(wakeInMs, this.#nextWakeOfRouteInMs(route, nowMs));
     return wakeInMs;
@@ -218,6 +231,20 @@ export class TargetQueue {
     return (
       callsPerTargetMax < TARGET_SHARE * callsMax && 2 * (this.inflight + 1) > callsPerTargetMax
     );
+  }
+
+  /** Whether nothing but a rate or concurrency limit holds back the route's next call. */
+  #needsOnlyBudget(route: Route, nowMs: number): boolean {
+    if (route.gates.some(({ pausedUntilMs }) => pausedUntilMs > nowMs)) return false;
+    if (this.#isDown && this.#probeAtMs > nowMs) return false;
+    if (this.#config.limits.adaptiveConcurrency && route.adaptiveHeadroom(true) < 1) return false;
+    const gate = route.limitQueue.size > 0 ? undefined : route.releasingGate;
+    return gate === undefined || this.#releaseWaitMs(gate, 1, nowMs) === 0;
+  }
+
+  #releaseWaitMs(gate: Gate, count: number, nowMs: number): number {
+    const perSecond = gate.rules.limits.releasePerSecond ?? this.#config.limits.releasePerSecond;
+    return gate.release.waitMs(count, perSecond, nowMs);
   }
 
   #isBacklog(route: Route, sinceMs: number, nowMs: number): boolean {
@@ -281,7 +308,8 @@ export class TargetQueue {
     const count = countAt(this.routes.gate);
     if (this.#isDown && (count > 1 || this.#probeAtMs > nowMs))
       return this.#heldBy('circuit', count > 1 ? NEVER : this.#probeAtMs - nowMs);
-    let waitMs = 0;
+    if (!this.budget.hasSlot(route, isNew, nowMs)) return this.#heldBy('concurrency', NEVER);
+    let waitMs = this.budget.rateWaitMs(route, isNew, nowMs);
     for (const gate of route.gates) {
       const { callsPerSecond, concurrency } = gate.rules.limits;
       if (gate.inflight + countAt(gate) > (concurrency ?? UNLIMITED))
@@ -296,8 +324,7 @@ export class TargetQueue {
       return this.#heldBy('connections', NEVER);
     const gate = isPaced ? route.releasingGate : undefined;
     if (waitMs > 0 || gate === undefined) return this.#heldBy('rate', waitMs);
-    const perSecond = gate.rules.limits.releasePerSecond ?? this.#config.limits.releasePerSecond;
-    return this.#heldBy('release', gate.release.waitMs(countAt(gate), perSecond, nowMs));
+    return this.#heldBy('release', this.#releaseWaitMs(gate, countAt(gate), nowMs));
   }
 
   #fitsNode(calls: number, routeCalls: number): boolean {

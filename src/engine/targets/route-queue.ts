@@ -56,6 +56,8 @@ export class RouteQueue<Target> {
    */
   gates: readonly Gate[];
   inflight = 0;
+  /** Whether its calls make a worker run a typed workflow (shared-budget.ts SB4). */
+  isForCallbacks = false;
   /** The gids that built up during a pause or an outage. They drain at the release rate. */
   readonly backlog = new GidQueue();
   /** The gids that wait only for a rate or concurrency limit. */

@@ -38,6 +38,11 @@ export class RouteTable<Target> {
     ]);
   }
 
+  /** The gates of the target and of its path prefixes, the shortest first. */
+  get gates(): readonly Gate[] {
+    return [this.gate, ...this.#pathGates.values()];
+  }
+
   get nameCount(): number {
     return Math.max(this.#names.count, this.#byName.size);
   }
@@ -70,7 +75,7 @@ export class RouteTable<Target> {
     this.gate.rules = record;
     this.#pathGates = new Map(
       paths.map((rules) => {
-        const gate = this.#pathGates.get(rules.path) ?? new Gate(rules);
+        const gate = this.#pathGates.get(rules.path) ?? new Gate(rules, rules.path);
         return [rules.path, Object.assign(gate, { rules, inflight: 0, reservedCount: 0 })];
       }),
     );

@@ -8,11 +8,15 @@ import { CLUSTER_ACTOR } from '../commands/index.ts';
 import {
   allRulesOf,
   type CallRules,
+  limitedPrefixesOf,
+  stepUsageOf,
   TARGETS,
   type TargetRecord,
   targetAsOf,
 } from '../execution/index.ts';
 import type { Admin, PeerRpc } from '../operations/index.ts';
+import type { ReadableState } from '../state/index.ts';
+import type { StepUsage } from '../transaction/index.ts';
 import type { ParticipantCaller, TargetAddresses } from './caller-port.ts';
 import {
   type CallWait,
@@ -35,6 +39,8 @@ interface TargetsDeps {
   readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
   readonly rpc: Pick<PeerRpc, 'handleAsLeader' | 'callLeader'>;
   readonly throttle: () => TargetThrottle;
+  /** The leader's state, including what it has executed and not applied yet. */
+  readonly executedState?: () => ReadableState;
 }
 
 export interface TargetStats {
@@ -50,6 +56,7 @@ export class Targets {
   #records: ReadonlyMap<string, TargetRecord> | undefined;
   /** The term is undefined while this node's scheduler is not running. */
   #term: number | undefined;
+  #leadingSinceMs = 0;
   #cancelRecording: Cancel | undefined;
 
   constructor(deps: TargetsDeps) {
@@ -124,6 +131,15 @@ export class Targets {
     );
   }
 
+  /** What workflow steps use of the target's limits. Undefined: nothing, or this is no leader. */
+  stepsOf(target: string): StepUsage | undefined {
+    const { executedState, nowMs } = this.#deps;
+    const [term, record] = [this.#term, this.records().get(target)];
+    if (term === undefined || record === undefined || executedState === undefined) return undefined;
+    if (limitedPrefixesOf(record).length === 0) return undefined;
+    return stepUsageOf(executedState(), target, { timeMs: nowMs(), term }, this.#leadingSinceMs);
+  }
+
   stats(): TargetStats {
     const rules = [...this.records().values()].map((one) =>
       allRulesOf(targetAsOf(one, this.#deps.nowMs())),
@@ -139,6 +155,7 @@ export class Targets {
 
   becomeLeader(term: number): void {
     this.#term = term;
+    this.#leadingSinceMs = this.#deps.nowMs();
     this.#deps.throttle().readRecords();
   }
 

@@ -16,6 +16,7 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { errorKindOf, isConnectFailure } from '../descriptions/index.ts';
 import { defaultTargetRecord, type TargetRecord } from '../execution/index.ts';
+import type { OwnCalls, StepUsage } from '../transaction/index.ts';
 import type { CallOutcome } from './caller-port.ts';
 import { type TransactionWait, transactionWaitAt } from './live.ts';
 import { type QueueLimits, type Route, TargetQueue } from './queue.ts';
@@ -52,6 +53,8 @@ interface ThrottleDeps {
   readonly wake: (gid: string) => void;
   /** A target has gone down or come back. */
   readonly reachabilityChanged: () => void;
+  /** What workflow steps use of the target's limits (shared-budget.ts). */
+  readonly steps?: (target: string) => StepUsage | undefined;
 }
 
 /** Queues calls while their target service is paused, down, or at a rate or concurrency limit. */
@@ -63,6 +66,8 @@ export class TargetThrottle {
   readonly #routesOfGid = new Map<string, readonly Route[]>();
   readonly #deferredRoutes = new Map<string, Route>();
   #records: ReadonlyMap<string, TargetRecord> = new Map();
+  /** Called when the cluster's calls may have left capacity for workflow steps that wait. */
+  onCapacityForSteps: (() => void) | undefined;
   #heldBackCount = 0;
   #rulesVersion = 0;
   #names = { count: 0, countedMs: Number.NEGATIVE_INFINITY };
@@ -101,6 +106,18 @@ export class TargetThrottle {
       queue.setRecord(record, this.#deps.nowMs());
       this.#arm(queue);
     }
+  }
+
+  /** What workflow steps must leave of the target's limits. */
+  ownCalls(target: string): OwnCalls | undefined {
+    return this.#queues.get(target)?.ownCalls(this.#deps.nowMs());
+  }
+
+  /** Call as soon as the leader has executed a command that may have changed the target's permits. */
+  stepsChanged(target: string): void {
+    const queue = this.#queues.get(target);
+    queue?.budget.readSteps();
+    if (queue !== undefined) this.#arm(queue);
   }
 
   clear(): void {
@@ -155,7 +172,7 @@ export class TargetThrottle {
     const stillWaits = (route: Route): boolean => throttledRoutes?.has(route) === true;
     for (const route of routes) {
       route.target.evaluated(route, gid, stillWaits(route));
-      this.#arm(route.target);
+      this.#callsChanged(route.target);
     }
     const kept = routes.filter(stillWaits);
     this.#heldBackCount -= routes.length - kept.length;
@@ -199,6 +216,11 @@ export class TargetThrottle {
     }
     route.ended(permits, end, nowMs);
     if (queue.isDown !== wasDown) this.#deps.reachabilityChanged();
+    this.#callsChanged(queue);
+  }
+
+  #callsChanged(queue: TargetQueue): void {
+    if (queue.budget.hasWaitingSteps) this.onCapacityForSteps?.();
     this.#arm(queue);
   }
 
@@ -209,6 +231,7 @@ export class TargetThrottle {
       queue = new TargetQueue(record ?? defaultTargetRecord(target), {
         limits: this.#config,
         routeNamesMax: () => this.#routeNamesMax(),
+        steps: () => this.#deps.steps?.(target),
         probeIntervalMs: () =>
           Math.max(PROBE_GAP_MS_MIN, (1_000 * this.#timers.size) / PROBES_PER_SECOND_MAX),
       });

@@ -9,6 +9,7 @@ export * from './extensions.ts';
 export * from './form-encoding.ts';
 export * from './header-options.ts';
 export * from './key-state.ts';
+export * from './limit-usage.ts';
 export * from './lineage.ts';
 export * from './outcome-rule.ts';
 export * from './payloads.ts';

@@ -12,10 +12,17 @@
 //   PL3. Each worker has queues of its own. Once it has let a reservation expire, no capacity is
 //        reserved for it and it is only probed, until it responds. So a worker that is down does
 //        not block the others.
+//   PL4. The leader's own calls count against the same limits (targets/shared-budget.ts).
 
 import { assertThat } from '../../../raft/index.ts';
 import { Catalog, type MutableState, type ReadableState } from '../../state/index.ts';
-import { hashPayload } from '../../transaction/index.ts';
+import {
+  BURST_MS,
+  hashPayload,
+  type OwnCalls,
+  type OwnCallsOf,
+  type StepUsage,
+} from '../../transaction/index.ts';
 import type { LogTime } from '../durable/draft.ts';
 import {
   allRulesOf,
@@ -69,8 +76,6 @@ export const PERMIT_QUEUES = new Catalog<readonly Queue[]>('permit-queues', TARG
 const PERMIT_HOLDERS_MAX = 1_000;
 const RESERVATIONS_MAX = 64;
 const QUEUES_MAX = 64;
-/** The allowed burst, which is the same as for the leader's own calls (targets/gate.ts). */
-const BURST_MS = 50;
 /**
  * A workflow is woken this long before the rate limit allows its call, as the callback takes time.
  */
@@ -93,19 +98,41 @@ export function limitedPrefixesOf(record: TargetRecord, path?: string): readonly
   return allRulesOf(record, path).flatMap((rules) => (isLimiting(rules) ? [rules.path ?? ''] : []));
 }
 
+/**
+ * What the steps use of a target's limits, for a leader whose term began at `termStartMs`. Permits
+ * of an earlier term that nobody renews count for one lease period from then (PL1).
+ */
+export function stepUsageOf(
+  state: ReadableState,
+  target: string,
+  { timeMs, term }: LogTime,
+  termStartMs: number,
+): StepUsage | undefined {
+  const renewByMs = termStartMs + LONGEST_LEASE_MS;
+  const limiter = new StepLimiter(state, target, { timeMs, term: timeMs < renewByMs ? term : 0 });
+  const usage = limiter.usage();
+  if (usage === undefined || !limiter.isOfEarlierTerm) return usage;
+  return { ...usage, untilMs: Math.min(usage.untilMs, renewByMs) };
+}
+
 /** One target's rate and concurrency limiter for the workflow steps that workers run. */
 export class StepLimiter {
   readonly record: TargetRecord;
   /** Whether `save` is needed even if nothing else changes, to extend the permits (PL1). */
   readonly isOfEarlierTerm: boolean;
   readonly #at: LogTime;
+  readonly #ownCalls: OwnCalls | undefined;
   readonly #arrivalTimes: Map<string, number>;
   readonly #stored: { readonly limiterState: string; readonly queues: string };
   #permits: readonly Allocation[];
   #reservations: readonly Reservation[];
   #queues: readonly Queue[];
 
-  constructor(state: ReadableState, target: string, at: LogTime) {
+  constructor(
+    state: ReadableState,
+    target: string,
+    at: LogTime & { readonly ownCallsOf?: OwnCallsOf | undefined },
+  ) {
     const { timeMs, term } = at;
     const stored = LIMITER_STATES.get(state, target);
     const { permits = [], invitations = [], paces = [] } = stored ?? {};
@@ -117,6 +144,7 @@ export class StepLimiter {
     this.record = targetAsOf(TARGETS.get(state, target) ?? defaultTargetRecord(target), timeMs);
     this.isOfEarlierTerm = stored !== undefined && stored.term < term;
     this.#at = at;
+    this.#ownCalls = at.ownCallsOf?.(target);
     this.#permits = this.isOfEarlierTerm ? permits.map(extended) : permits.filter(isLive);
     this.#reservations = invitations.filter(isLive);
     this.#arrivalTimes = new Map(paces.filter(([, atMs]) => atMs > timeMs));
@@ -140,6 +168,23 @@ export class StepLimiter {
     };
   }
 
+  /** Undefined if no step uses a limit or waits for one. */
+  usage(): StepUsage | undefined {
+    const queues = this.#nonEmptyQueues();
+    const [permits, reserved] = [countsOf(this.#permits), countsOf(this.#reservations)];
+    const arrivalTimes = this.#arrivalTimes;
+    if (queues.length + permits.size + reserved.size + arrivalTimes.size === 0) return undefined;
+    return {
+      permits,
+      reserved,
+      arrivalTimes,
+      queues: queues
+        .filter((queue) => this.#needsOnlyCapacity(queue))
+        .map((queue) => ({ prefixes: queue.prefixes, length: lengthOf(queue) })),
+      untilMs: this.nextChangeMs(),
+    };
+  }
+
   /** How many more calls the rate and concurrency limits of these prefixes allow now. */
   capacity(prefixes: readonly string[], requester: Requester): number {
     const lookaheadMs = BURST_MS + (requester === 'leader' ? WAKE_AHEAD_MS : 0);
@@ -148,7 +193,10 @@ export class StepLimiter {
       const intervalMs = this.#intervalMs(prefix);
       if (intervalMs === 0) continue;
       const tokens = Math.floor((lookaheadMs - this.#rateDebtMs(prefix)) / intervalMs) + 1;
-      capacity = Math.min(capacity, tokens - this.#reservedCount(prefix, requester));
+      capacity = Math.min(
+        capacity,
+        tokens - this.#reservedCount(prefix, requester) - this.#ownTokens(prefix),
+      );
     }
     return Math.max(0, capacity);
   }
@@ -163,7 +211,9 @@ export class StepLimiter {
         this.#permits.length + (requester === 'reserved' ? 0 : this.#reservations.length);
       if (holders >= PERMIT_HOLDERS_MAX) return 0;
       const used = countAt(this.#permits, prefix) + this.#reservedCount(prefix, requester);
-      slots = Math.min(slots, concurrency - used);
+      const own = this.#ownCalls?.get(prefix);
+      const ownSlots = (requester === 'reserved' ? own?.inflight : own?.slots) ?? 0;
+      slots = Math.min(slots, concurrency - used - ownSlots);
     }
     return Math.max(0, slots);
   }
@@ -172,7 +222,8 @@ export class StepLimiter {
   rateLimitDelayMs(prefixes: readonly string[]): number {
     const waits = prefixes.map(
       (prefix) =>
-        this.#rateDebtMs(prefix) + countAt(this.#reservations, prefix) * this.#intervalMs(prefix),
+        this.#rateDebtMs(prefix) +
+        (countAt(this.#reservations, prefix) + this.#ownTokens(prefix)) * this.#intervalMs(prefix),
     );
     return Math.max(0, ...waits.map((waitMs) => waitMs - BURST_MS));
   }
@@ -302,9 +353,13 @@ export class StepLimiter {
     return this.#queues.filter((queue) => lengthOf(queue) > 0);
   }
 
-  #isReady({ prefixes, probeAtMs = 0 }: Queue): boolean {
+  #isReady(queue: Queue): boolean {
+    return this.#needsOnlyCapacity(queue) && this.capacity(queue.prefixes, 'leader') > 0;
+  }
+
+  #needsOnlyCapacity({ prefixes, probeAtMs = 0 }: Queue): boolean {
     const isPaused = prefixes.some((prefix) => pauseOf(this.record, prefix || '/') !== undefined);
-    return !isPaused && probeAtMs <= this.#at.timeMs && this.capacity(prefixes, 'leader') > 0;
+    return !isPaused && probeAtMs <= this.#at.timeMs;
   }
 
   #limitsOf(prefix: string): TargetLimits | undefined {
@@ -319,12 +374,25 @@ export class StepLimiter {
 
   /** How far the theoretical arrival time of the next call lies in the future. */
   #rateDebtMs(prefix: string): number {
-    return Math.max(0, (this.#arrivalTimes.get(prefix) ?? 0) - this.#at.timeMs);
+    const ownMs =
+      this.#intervalMs(prefix) === 0 ? 0 : (this.#ownCalls?.get(prefix)?.arrivalMs ?? 0);
+    return Math.max(0, Math.max(this.#arrivalTimes.get(prefix) ?? 0, ownMs) - this.#at.timeMs);
+  }
+
+  #ownTokens(prefix: string): number {
+    return this.#ownCalls?.get(prefix)?.tokens ?? 0;
   }
 
   #reservedCount(prefix: string, requester: Requester): number {
     return requester === 'reserved' ? 0 : countAt(this.#reservations, prefix);
   }
+}
+
+function countsOf(allocations: readonly Allocation[]): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>();
+  for (const { prefixes, count } of allocations)
+    for (const prefix of prefixes) counts.set(prefix, (counts.get(prefix) ?? 0) + count);
+  return counts;
 }
 
 function countAt(allocations: readonly Allocation[], prefix: string): number {

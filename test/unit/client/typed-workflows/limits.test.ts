@@ -232,6 +232,122 @@ describe('a rate limit', () => {
   });
 });
 
+describe('one budget for sagas and steps (shared-budget.ts)', () => {
+  type Limits = { readonly concurrency?: number; readonly callsPerSecond?: number };
+  type World = Awaited<ReturnType<typeof measured>>;
+
+  async function submitSagas({ cluster }: World, count: number, path = '/pay'): Promise<void> {
+    for (const one of times(count)) {
+      const saga = cluster.client.saga({ gid: `s${one}` });
+      await cluster.run(saga.add({ action: S + path, compensate: '', payload: {} }).submit());
+    }
+  }
+
+  /** The test kit lets the engine's timers be late while nothing happens (testing/time.ts VT3). */
+  async function keepTimersPunctual({ cluster, load }: World, count: number): Promise<void> {
+    for (let tick = 0; tick < 1_000 && load.startsMs.length < count; tick += 1)
+      await cluster.run(cluster.sleep(50));
+  }
+
+  /** Builds a backlog of each kind, one after the other, and returns the kinds in call order. */
+  async function drain(at: World, count: number, first: 'sagas' | 'steps'): Promise<string[]> {
+    if (first === 'sagas') await submitSagas(at, count);
+    await at.startAll(count, pay);
+    if (first === 'steps') await submitSagas(at, count);
+    await keepTimersPunctual(at, 2 * count);
+    expect(await at.ends(count)).toEqual(['succeed']);
+    for (const one of times(count)) await at.cluster.ended(`s${one}`, { within: '10m' });
+    expect(at.load.startsMs).toHaveLength(2 * count);
+    return at.cluster.calls.filter(({ url }) => url.startsWith(S)).map(({ gid }) => gid[0] ?? '');
+  }
+
+  function expectFair(kinds: readonly string[]): void {
+    const half = kinds.slice(0, kinds.length / 2);
+    for (const kind of ['s', 'g'])
+      expect(half.filter((one) => one === kind).length / half.length).toBeGreaterThanOrEqual(0.25);
+  }
+
+  describe.each(['sagas', 'steps'] as const)('behind a backlog of %s', (first) => {
+    it.each<[number, number, (string | undefined)[]]>([
+      [20, 60, [undefined]],
+      [3, 15, ['/pay']],
+      [1, 6, [undefined]],
+      [1, 6, [undefined, '/pay']],
+    ])(
+      'a concurrency of %d holds (SB1, SB2): %d each, at %j',
+      async (concurrency, count, paths) => {
+        const at = await measured(200);
+        for (const path of paths) await at.limit({ concurrency }, path);
+        const kinds = await drain(at, count, first);
+        expect(at.load.peak).toBe(concurrency);
+        expectFair(kinds);
+        expect(at.spanMs()).toBeLessThan((1.1 * 200 * 2 * count) / concurrency);
+      },
+    );
+
+    it.each<[number, number, string | undefined, Limits]>([
+      [1, 6, undefined, {}],
+      [2, 6, undefined, { concurrency: 1 }],
+      [10, 20, '/pay', {}],
+      [100, 50, undefined, {}],
+    ])(
+      'a rate of %d holds (SB1, SB2): %d each, at %s, with %j',
+      async (rate, count, path, more) => {
+        const at = await measured();
+        await at.limit({ callsPerSecond: rate, ...more }, path);
+        const kinds = await drain(at, count, first);
+        const { startsMs } = at.load;
+        // A step starts a commit later than its permit, so it may fall closer to the next call.
+        const excess = startsMs.flatMap((fromMs, from) =>
+          startsMs.slice(from).map((toMs, later) => later - (rate * (toMs - fromMs + 75)) / 1_000),
+        );
+        expect(Math.max(...excess)).toBeLessThanOrEqual(0);
+        expectFair(kinds);
+        expect(at.spanMs()).toBeLessThan((1.25 * 1_000 * 2 * count) / rate);
+      },
+    );
+  });
+
+  it.each(['paused', 'limited'])('sagas at a %s path claim no more (SB3)', async (kind) => {
+    const at = await measured(2_000);
+    await at.limit({ concurrency: 10 });
+    await (kind === 'paused' ? at.pause('/mail') : at.limit({ concurrency: 1 }, '/mail'));
+    await submitSagas(at, 20, '/mail');
+    await at.startAll(30, pay);
+    expect(await at.ends(30)).toEqual(['succeed']);
+    expect(at.load.peak).toBe(10);
+  });
+
+  it('a new leader counts the permits that it inherits, until nobody has renewed them', async () => {
+    const at = await measured(600_000);
+    await at.limit({ concurrency: 1 });
+    await at.startAll(1, (flow) => flow.step('slow', () => at.work(), { service: S }));
+    at.answers.set('/mail', status(200));
+    await at.cluster.skip('1s');
+    await submitSagas(at, 1, '/mail');
+    at.crash();
+    await at.cluster.crashLeader();
+    await at.cluster.skip('5s');
+    expect(at.cluster.calls.filter(({ gid }) => gid === 's0')).toEqual([]);
+    expect(await at.cluster.ended('s0', { within: '30s' })).toMatchObject({ status: 'succeed' });
+  });
+
+  it.each<Limits>([{ concurrency: 1 }, { callsPerSecond: 1 }])(
+    'steps that call the target of their own worker do not wait for its callbacks (SB4): %j',
+    async (limits) => {
+      const at = await measured();
+      const service = 'http://program';
+      await operatorOf(at, service).limit(limits);
+      await at.startAll(5, (flow) =>
+        flow.step('a', () => at.work(), { service: `${service}/pay` }),
+      );
+      await keepTimersPunctual(at, 5);
+      expect(await at.ends(5)).toEqual(['succeed']);
+      expect(at.spanMs()).toBeLessThan(6_000);
+    },
+  );
+});
+
 describe.each([undefined, 'key'] as const)('code with a service (idempotency: %s)', (key) => {
   const options = { service: `${S}/pay`, ...(key && { idempotency: key }) };
 

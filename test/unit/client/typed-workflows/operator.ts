@@ -9,7 +9,7 @@ import type { Transaction } from '../../../../src/engine/transaction/index.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import { S, type World } from './world.ts';
 
-export function operatorOf({ cluster }: Pick<World, 'cluster'>) {
+export function operatorOf({ cluster }: Pick<World, 'cluster'>, service = S) {
   assert(cluster instanceof MemoryCluster);
   const { node } = cluster;
   const ask = <T>(request: (coordinator: Coordinator) => Promise<T>): Promise<T> =>
@@ -26,7 +26,7 @@ export function operatorOf({ cluster }: Pick<World, 'cluster'>) {
     return (decodeAdminResult(result)[1] as { summary?: string }).summary;
   };
   const change = (how: TargetChange, path?: string) =>
-    command('changeTargetPath', { target: `${S}:80`, change: how, path });
+    command('changeTargetPath', { target: `${service}:80`, change: how, path });
   const read = async (gid = 'g'): Promise<Transaction> => {
     const found = await ask((coordinator) => coordinator.query(gid));
     if (found.kind !== 'value' || found.value === undefined) throw new Error(`no ${gid}`);
@@ -38,7 +38,7 @@ export function operatorOf({ cluster }: Pick<World, 'cluster'>) {
       blockerOf(await read(gid), cluster.now().getTime()),
     limit: (limits: Extract<TargetChange, { kind: 'limits' }>['limits'], path?: string) =>
       change({ kind: 'limits', limits }, path),
-    pause: () => change({ kind: 'pause', forMs: null }),
+    pause: (path?: string) => change({ kind: 'pause', forMs: null }, path),
     resume: () => change({ kind: 'resume' }),
     repair: (gid: string, action: string, more = {}) =>
       command('repairTransaction', { gid, action, ...more }),
