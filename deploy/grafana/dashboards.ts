@@ -88,6 +88,11 @@ const OVERVIEW = [
     ),
   ],
   [
+    graph('Event loop utilization', 'percentunit', eachNode('assent_event_loop_utilization')),
+    graph('Queueing delay of new transactions', 's', eachNode('assent_admission_delay_seconds')),
+    graph('Shed transactions', 'ops', rate('assent_admission_shed_total')),
+  ],
+  [
     graph('Calls by result', 'ops', rate('assent_target_calls_total', 'result', CLUSTER)),
     graph(
       'Failed calls',

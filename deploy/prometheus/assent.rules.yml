@@ -169,6 +169,25 @@ groups:
           summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has a high commit latency."
           runbook: docs/operations/monitoring.md#assentcommitsslow
 
+      - alert: AssentLeaderNearCapacity
+        expr: |
+          avg_over_time(assent_event_loop_utilization[5m]) > 0.9
+          and on (assent_cluster, instance) assent_raft_is_leader == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The leader, {{ $labels.instance }}, is near its capacity."
+          runbook: docs/operations/monitoring.md#assentleadernearcapacity
+
+      # One burst stays in the rate for five minutes, and must not fire this.
+      - alert: AssentSheddingLoad
+        expr: sum by (assent_cluster) (rate(assent_admission_shed_total[5m])) > 0
+        for: 6m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: New transactions are refused because of an overload."
+          runbook: docs/operations/monitoring.md#assentsheddingload
+
       # By default a node checks 30 failed logins per address and minute. The rest get RATE_LIMITED.
       - alert: AssentAccessRefused
         expr: sum by (assent_cluster) (rate(assent_api_rejected_total{code=~"UNAUTHENTICATED|FORBIDDEN"}[5m])) > 0.25

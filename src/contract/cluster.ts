@@ -40,6 +40,17 @@ function change<Fields extends z.ZodRawShape>(
 /** `well`: healthy. `older`: connected, but its version is too old to report a status. */
 export const memberState = z.enum(['well', 'behind', 'recovering', 'unreachable', 'older']);
 
+export const leaderLoad = z
+  .object({
+    utilization: z
+      .number()
+      .describe('Share of the last five seconds for which its main thread was busy.'),
+    queueDelayMs: z.number().describe('How long the oldest queued new transaction has waited.'),
+    isShedding: z.boolean().describe('It is overloaded, and refuses some new transactions.'),
+  })
+  .optional()
+  .describe('How close the leader is to its capacity. Absent if no leader reports it.');
+
 export const CLUSTER_ENDPOINTS = {
   'GET /v1/node': {
     needs: 'status:read',
@@ -97,6 +108,7 @@ export const CLUSTER_ENDPOINTS = {
       clusterVersion: z.int(),
       leaderId: id.optional(),
       tolerance: z.int().describe('How many more voters can fail. Negative if there is no quorum.'),
+      leaderLoad,
       leaderPreference: z
         .object({
           zone: z.string(),

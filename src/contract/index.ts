@@ -72,3 +72,4 @@ export type ResponseOf<N extends EndpointName> = DeepReadonly<
 export type DeepReadonly<T> = T extends object
   ? { readonly [K in keyof T]: DeepReadonly<T[K]> }
   : T;
+export { leaderLoad } from './cluster.ts';

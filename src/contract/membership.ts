@@ -2,6 +2,7 @@
 // reconciles the Raft members with that list (docs/operations/members.md).
 
 import { z } from 'zod';
+import { leaderLoad } from './cluster.ts';
 import { type Endpoints, NO_INPUT, reason, text } from './endpoint.ts';
 
 const generation = z.int().min(0);
@@ -26,7 +27,7 @@ export const MEMBERSHIP_ENDPOINTS = {
     allowsAnonymous: true,
     summary: 'Get the declared members, and what the leader still has to do.',
     input: NO_INPUT,
-    response: membership,
+    response: membership.extend({ leaderLoad }),
   },
   'POST /v1/membership': {
     needs: 'cluster:admin',

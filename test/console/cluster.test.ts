@@ -30,6 +30,7 @@ describe('the page of the cluster', () => {
       new PemFiles('peerTls', newAuthority().peer).flags,
     );
     await shows(page.getByRole('table', { name: 'Certificates' }), /Peers.*Valid/s);
+    await shows(main, /Leader utilization.*\d%.*Queueing delay.*Load shedding/s);
     const service = await stage.service();
     await seedsAt(node.url).tcc(MARKUP, [`${service.url}/pay`], { end: 'open' });
     await button(page, 'Download a backup').click();

@@ -309,7 +309,7 @@ it.each(['people', 'scripts'])(
     const declared = `${peerOf(cluster.nodes[0]!)} 127.0.0.1:1 127.0.0.1:2`;
     await step(`member apply ${declared} --if-managed --yes`, /are not managed/);
     await step(`member apply ${declared} --until declared --yes`, /127.0.0.1:2 +yes +It has no/);
-    await step('member status', /generation +1\n/);
+    await step('member status', /generation +1\n.*The leader is \d+% busy/s);
     await step('member wait --wait 1ms', /the failure tolerance is 0, not 1/, 5);
     await step('member wait --tolerance 0 --healthy', /Node 1 is the leader/);
     await step('member unmanage --yes', /are not managed/);

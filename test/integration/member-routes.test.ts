@@ -179,8 +179,15 @@ describe('a preferred zone', () => {
     const values = { 'cluster.preferredLeaderZone': 'east' };
     expect((await ask(follower, 'POST /v1/settings', { values })).status).toBe(200);
     await says('"leaderPreference":{"zone":"east"}');
+    const leaderLoad = {
+      utilization: expect.any(Number) as unknown,
+      queueDelayMs: 0,
+      isShedding: false,
+    };
+    expect(await ask(follower, 'GET /v1/membership')).toMatchObject({ leaderLoad });
     expect(await ask(follower, 'GET /v1/members')).toMatchObject({
       leaderId: east.id,
+      leaderLoad,
       members: expect.arrayContaining([
         expect.objectContaining({ id: east.id, zone: 'east' }),
       ]) as unknown,

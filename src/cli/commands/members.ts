@@ -45,6 +45,15 @@ export function leaderText(leaderId: number | null | undefined): string {
   return typeof leaderId === 'number' ? `Node ${leaderId} is the leader.` : 'There is no leader.';
 }
 
+export function loadText({
+  utilization,
+  queueDelayMs,
+  isShedding,
+}: NonNullable<Members['leaderLoad']>): string {
+  const verdict = isShedding ? 'It is overloaded, and refuses some.' : 'It sheds none.';
+  return `The leader is ${Math.round(100 * utilization)}% busy. New transactions queue for ${numberText(queueDelayMs)} ms. ${verdict}`;
+}
+
 function preferenceText({ zone, reason }: NonNullable<Members['leaderPreference']>): string {
   return reason === undefined
     ? `The leader is in the preferred zone, ${zone}.`

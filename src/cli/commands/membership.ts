@@ -16,7 +16,7 @@ import {
 import type { Session } from '../session.ts';
 import { sentenceOf, stateText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
-import { leaderText, toleranceText } from './members.ts';
+import { leaderText, loadText, toleranceText } from './members.ts';
 
 type Membership = ResponseOf<'GET /v1/membership'>;
 
@@ -184,10 +184,13 @@ const apply = command({
 
 const status = command({
   name: 'member status',
-  summary: 'Show the declared members, and what the leader still has to do.',
+  summary: 'Show the declared members, what the leader still has to do, and its load.',
   prints: ['GET /v1/membership'],
   run: (_input, session) => membershipOf(session),
-  show: showMembership,
+  show: (membership, view) => [
+    showMembership(membership, view),
+    membership.leaderLoad !== undefined && view.wrapped(loadText(membership.leaderLoad)),
+  ],
 });
 
 const unmanage = command({

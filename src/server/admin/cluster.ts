@@ -19,6 +19,7 @@ import { refusalToAdd } from '../cluster/finding.ts';
 import { shownValue } from '../dtm/index.ts';
 import { withAudit } from './audited.ts';
 import { ApiError, type Call, type Handlers, requireStarted, type V1Deps } from './call.ts';
+import { leaderLoadOf } from './leader-load.ts';
 
 /** The limit applies per endpoint, because each request polls other nodes. */
 const REQUESTS_MAX = 16;
@@ -103,16 +104,23 @@ function nodeView({ status, version }: V1Deps): ResponseOf<'GET /v1/node'> {
 }
 
 async function membersView({ replica, deps }: Call): Promise<ResponseOf<'GET /v1/members'>> {
-  const [description, leaderPreference] = await Promise.all([
+  const [description, leaderPreference, leaderLoad] = await Promise.all([
     replica.members.describe(),
     replica.preference.status(),
+    leaderLoadOf(replica),
   ]);
   const members = description.members.map((member) =>
     member.state === 'unreachable' && deps.cluster()?.isEmpty(member.id) === true
       ? { ...member, empty: true as const }
       : member,
   );
-  return { clusterId: replica.identity.clusterId, ...description, leaderPreference, members };
+  return {
+    clusterId: replica.identity.clusterId,
+    ...description,
+    leaderLoad,
+    leaderPreference,
+    members,
+  };
 }
 
 function withRequestLimit<Input, Result>(handle: Handler<Input, Result>): Handler<Input, Result> {

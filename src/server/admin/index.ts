@@ -129,3 +129,5 @@ function chunkedIfLong(value: unknown): ApiResponse {
   body.add(response.body);
   return { ...response, body };
 }
+
+export { serveLoad } from './leader-load.ts';

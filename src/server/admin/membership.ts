@@ -7,6 +7,7 @@ import { declareMembers } from '../../engine/admin/index.ts';
 import { validateAddressList } from '../../engine/members/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import { peerAddress } from './cluster.ts';
+import { leaderLoadOf } from './leader-load.ts';
 
 type Membership = ResponseOf<'GET /v1/membership'>;
 
@@ -31,7 +32,11 @@ export const membershipHandlers = {
 
 async function membershipOf(call: Call): Promise<Membership> {
   await call.read(() => undefined);
-  return appliedMembership(call);
+  const [membership, leaderLoad] = await Promise.all([
+    appliedMembership(call),
+    leaderLoadOf(call.replica),
+  ]);
+  return { ...membership, leaderLoad };
 }
 
 async function appliedMembership({ replica }: Call): Promise<Membership> {

@@ -7,6 +7,7 @@
 
 import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { TRANSACTION_TYPES } from '../../engine/transaction/index.ts';
+import { EventLoopUtilization } from './event-loop-utilization.ts';
 import { heapLimitBytes } from './heap-limit.ts';
 import {
   API_SECONDS,
@@ -76,6 +77,7 @@ export class Metrics {
   readonly tls = new TlsMetrics(this.registry);
   readonly targets = new TargetMetrics(this.registry);
   readonly transactions = new TransactionMetrics(this.registry);
+  readonly utilization = new EventLoopUtilization(() => performance.eventLoopUtilization());
   readonly #branchIds = new Set<string>();
   readonly #processed: FastCounter<'type' | 'api' | 'status'>;
   readonly #requests: FastCounter<'api' | 'status'>;
@@ -174,6 +176,11 @@ export class Metrics {
       eventLoopMonitoringPrecision: EVENT_LOOP_SAMPLE_MS,
     });
     this.#registerInfo(version);
+    this.#gauge(
+      'assent_event_loop_utilization',
+      'Share of the last five seconds for which the main thread was busy.',
+      () => this.utilization.value(),
+    );
     this.#processed = this.#counter(
       'dtm_server_process_total',
       'Completed requests. HTTP statuses from 400, and gRPC statuses other than OK, count as fail.',
@@ -227,6 +234,7 @@ export class Metrics {
 
   requestCompleted(observation: ApiObservation): void {
     const { api, status, durationMs, code } = observation;
+    this.utilization.sample(performance.now());
     this.#processed.add(['http', api, status >= 400 ? 'fail' : 'ok']);
     this.#requests.add([api, String(status)]);
     if (code !== undefined) this.requestRejected(code);
@@ -235,6 +243,7 @@ export class Metrics {
   }
 
   callCompleted({ api, status, ok, durationMs, code }: CallObservation): void {
+    this.utilization.sample(performance.now());
     this.#processed.add(['grpc', api, ok ? 'ok' : 'fail']);
     this.#requests.add([api, status]);
     if (code !== undefined) this.requestRejected(code);
@@ -255,6 +264,7 @@ export class Metrics {
   }
   applied(durationMs: number): void {
     this.#apply.record(durationMs);
+    this.utilization.sample(performance.now());
   }
   /** Counts the commands that were batched into one entry. */
   batched(commands: number): void {

@@ -22,6 +22,7 @@ import {
   type RaftObserver,
 } from '../../raft/index.ts';
 import type { Cluster } from '../admin/call.ts';
+import { serveLoad } from '../admin/index.ts';
 import { deleteBootstrapFile } from '../cluster/bootstrap-file.ts';
 import { DirectoryCopyDetector } from '../cluster/copy-detector.ts';
 import { DataDirectoryLock } from '../cluster/data-directory-lock.ts';
@@ -182,6 +183,7 @@ class ProcessReplica implements Replica {
     this.#followSettings(replica);
     this.#deleteOldDataOnceVoter(replica);
     this.status.opened(replica, network, config.raft.electionTimeoutMs);
+    serveLoad(replica, () => metrics.utilization.value());
     metrics.transactions.opened(replica, systemClock, logger);
     const { peerHost, peerPort } = config.listen;
     const peer = { host: peerHost, port: peerPort, keys: PEER_KEYS };

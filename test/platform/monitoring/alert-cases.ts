@@ -55,6 +55,13 @@ export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values
     'assent_raft_commit_duration_seconds_bucket{le="0.512"}': '0+100',
     'assent_raft_commit_duration_seconds_bucket{le="+Inf"}': '0+100',
   },
+  AssentLeaderNearCapacity: {
+    assent_event_loop_utilization: ['0.95', '0.8'],
+    assent_raft_is_leader: '1',
+    'assent_event_loop_utilization{instance="b"}': '0.95',
+    'assent_raft_is_leader{instance="b"}': '0',
+  },
+  AssentSheddingLoad: { assent_admission_shed_total: ['0+60', '0 0 5000'] },
   AssentAccessRefused: { 'assent_api_rejected_total{code="UNAUTHENTICATED"}': ['0+30', '0+10'] },
   AssentTransactionsOverdue: {
     assent_raft_has_leader: ['1', '0'],

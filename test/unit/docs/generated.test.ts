@@ -81,7 +81,7 @@ const PERMISSION_MEANINGS: Readonly<Record<(typeof PERMISSIONS)[number], string>
 const METRIC_TABLES: Readonly<Record<string, RegExp>> = {
   dtm: /^dtm_/,
   transactions: /^assent_(?:transactions|workflow)_/,
-  api: /^assent_(?:api|grpc|build|heap|node|log_lines)_/,
+  api: /^assent_(?:admission|api|grpc|build|event_loop|heap|node|log_lines)_/,
   raft: /^assent_raft_/,
   log: /^assent_log_/,
   store: /^assent_(?:store_|history_|quarantined)/,

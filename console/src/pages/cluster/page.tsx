@@ -26,6 +26,7 @@ import {
   majorityOf,
   votersOf,
 } from './dialogs.tsx';
+import { LeaderLoad } from './leader-load.tsx';
 import { Members } from './members.tsx';
 import { Quarantine } from './quarantine.tsx';
 import { useWords } from './words.ts';
@@ -62,6 +63,7 @@ export default function ClusterPage() {
         {(shown) => (
           <>
             <Summary cluster={shown} />
+            {shown.leaderLoad && <LeaderLoad load={shown.leaderLoad} />}
             <Upgrade cluster={shown} version={version} onFinalize={() => setChange('finalize')} />
             <Members
               cluster={shown}
