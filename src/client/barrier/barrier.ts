@@ -114,7 +114,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     branch: Branch,
     business: (connection: Connection) => Promise<T>,
   ): Promise<BarrierResult<T>> {
-    return this.#start(branch, async ({ why, rows }) =>
+    return this.#start(branch, business, async ({ why, rows }) =>
       why === undefined
         ? { kind: 'done', value: await runHandler(rows, business) }
         : { kind: 'skipped', why },
@@ -122,7 +122,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
   }
 
   remember<T>(branch: Branch, business: (connection: Connection) => Promise<T>): Promise<T> {
-    return this.#start(branch, async ({ own, why, rows }) => {
+    return this.#start(branch, business, async ({ own, why, rows }) => {
       if (why !== undefined) return storedResult(own, await rows.readStored(own)) as T;
       const text = resultText(await runHandler(rows, business));
       await rows.storeResult(own, text);
@@ -135,7 +135,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     branch: Branch,
     business: (connection: Connection, result: Result) => Promise<unknown>,
   ): Promise<BarrierResult<unknown>> {
-    return this.#start(branch, async ({ origin, why, rows }) => {
+    return this.#start(branch, business, async ({ origin, why, rows }) => {
       const action = rowToUndo(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
       const result = storedResult(action, await rows.readStored(action)) as Result;
@@ -146,12 +146,22 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     });
   }
 
-  #start<T>(branch: Branch, work: (call: OpenCall<Connection>) => Promise<T>): Promise<T> {
+  /** Throws if the handler must not run. */
+  protected checkHandler?(handler: (...args: never[]) => unknown): void;
+
+  #start<T>(
+    branch: Branch,
+    handler: (...args: never[]) => unknown,
+    work: (call: OpenCall<Connection>) => Promise<T>,
+  ): Promise<T> {
     return branch.calls.start(
       BARRIER_CALL,
       async () =>
         await runInSequence(branch, {
-          transact: (rows) => this.transact(branch, rows, work),
+          transact: async (rows) => {
+            this.checkHandler?.(handler);
+            return await this.transact(branch, rows, work);
+          },
           storeRefusal: (own) => this.storeRefusal(own),
           read: (row) => this.readRow(row),
           remove: (row) => this.removeRow(row),

@@ -32,6 +32,8 @@ export interface OrmAdapter<Handle> {
    * reports a read-only error, so that the pool reaches the new primary after a failover.
    */
   readonly survivesDisconnect?: boolean;
+  /** Whether a query is sent only when it is awaited. The barrier then rejects a write that is not. */
+  readonly hasLazyQueries?: boolean;
   /**
    * Runs `work` in a new transaction on a connection of its own. Commits if it resolves, and rolls
    * back if it rejects. Every statement of the handle must pass through `gate`.

@@ -9,6 +9,7 @@ import { checkTable, DEFAULT_TABLE } from '../table.ts';
 import type { OrmAdapter, OrmBarrierOptions, OrmTransaction } from './adapter.ts';
 import { Gate } from './gate.ts';
 import { OrmRows } from './rows.ts';
+import { unawaitedWriteIn } from './unawaited-write.ts';
 
 export class OrmBarrier<Handle> extends SqlTableBarrier<Handle> {
   readonly #adapter: OrmAdapter<Handle>;
@@ -37,6 +38,14 @@ export class OrmBarrier<Handle> extends SqlTableBarrier<Handle> {
     // A new transaction sees the row that the insert has waited for.
     checkBackResult(
       isInserted ? row.reason : await this.inTransaction((rows) => rows.readReason(row)),
+    );
+  }
+
+  protected override checkHandler(handler: (...args: never[]) => unknown): void {
+    const write = this.#adapter.hasLazyQueries === true ? unawaitedWriteIn(handler) : undefined;
+    if (write === undefined) return;
+    throw new UsageError(
+      `in a barrier call, the query with ${write}() is never sent, because it is not awaited`,
     );
   }
 

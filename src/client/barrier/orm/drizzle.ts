@@ -51,6 +51,7 @@ export function drizzleBarrier<Transaction>(
   const { isolationLevel } = options;
   const adapter: OrmAdapter<Transaction> = {
     dialect: isMysql ? 'mysql' : 'postgres',
+    hasLazyQueries: true,
     survivesDisconnect: true,
     transaction: (work, gate) =>
       db.transaction(async (handle) => {

@@ -47,6 +47,7 @@ export function knexBarrier<Transaction>(
   const { isolationLevel } = options;
   const adapter: OrmAdapter<Transaction> = {
     dialect,
+    hasLazyQueries: true,
     survivesDisconnect: true,
     transaction: (work, gate) =>
       knex.transaction(async (handle) => {

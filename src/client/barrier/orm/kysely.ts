@@ -91,6 +91,7 @@ export function kyselyBarrier<Transaction>(
   const adapter: OrmAdapter<Transaction> = {
     dialect,
     // Kysely does not listen for the errors of pg's connections, so one would end the process.
+    hasLazyQueries: true,
     survivesDisconnect: dialect === 'mysql',
     transaction(work, gate) {
       const builder = db.transaction();

@@ -79,6 +79,7 @@ export function prismaBarrier<Transaction>(
   };
   const adapter: OrmAdapter<Transaction> = {
     dialect,
+    hasLazyQueries: true,
     survivesDisconnect: true,
     transaction: (work, gate) =>
       client.$extends(gated(gate)).$transaction(
