@@ -15,6 +15,8 @@ const REGEX = /\/(?:\\.|\[(?:\\.|[^\]\\\n])*\]|[^/\\\n[])+\/\w*/y;
 /** The text of a template, up to its end or its next placeholder. */
 const TEMPLATE_TEXT = /(?:\\[\s\S]|\$(?!\{)|[^`\\$])*(?:`|\$\{)?/y;
 const NAME = /^[\p{ID_Start}_$]/u;
+/** A token after which a slash divides. */
+const VALUE = /^(?!return$)(?:[\p{ID_Continue}$#"]|\+\+|--)/u;
 const PLACEHOLDER = '${';
 
 export function isName(token: Token | undefined): token is string {
@@ -43,7 +45,7 @@ export function tokensOf(code: (...args: never[]) => unknown): readonly Token[] 
   };
   for (let at = 0; at < source.length; ) {
     const last = group.tokens.at(-1);
-    const followsValue = isGroup(last, '([') || (last !== 'return' && /^[\w$"]/.test(textOf(last)));
+    const followsValue = isGroup(last, '([') || VALUE.test(textOf(last));
     const regex = followsValue ? undefined : matchAt(REGEX, source, at);
     const plain = matchAt(LEXEME, source, at) ?? ' ';
     const isBlank = /^(?:\s|\/[/*])/.test(plain);
@@ -76,8 +78,12 @@ export function itemsOf(tokens: readonly Token[]): readonly (readonly Token[])[]
   return items;
 }
 
+function endsHead(token: Token): boolean {
+  return token === '=>' || isGroup(token, '(');
+}
+
 export function parametersOf(code: readonly Token[]): readonly (readonly Token[])[] {
-  const at = code.findIndex((token) => token === '=>' || isGroup(token, '('));
+  const at = code.findIndex(endsHead);
   const found = code[at];
   return itemsOf(isGroup(found) ? found.tokens : code.slice(at - 1, at));
 }
@@ -106,6 +112,7 @@ export function ignoresArgument(
   const tokens = tokensOf(code);
   const names = namesIn(tokens);
   if (String(code).includes('[native code]') || names.includes('arguments')) return false;
+  if (!tokens.some(endsHead)) return false;
   const parameters = parametersOf(tokens);
   if (parameters.slice(0, position + 1).some(([first]) => first === '...')) return false;
   const [parameter] = parameters[position] ?? [];

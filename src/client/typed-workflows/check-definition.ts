@@ -80,8 +80,8 @@ export function checkedDefinition<Declared extends Signals>(
   checkStringMap(definition.headers, 'headers');
   const lost = lostVariableIn(run);
   if (lost !== undefined) {
-    const message = `workflow ${name}: ${lostVariableProblem(lost)}`;
-    if (isAlwaysStrict) throw new UsageError(message);
+    const message = `workflow ${name}: ${lostVariableProblem(lost.name)}`;
+    if (isAlwaysStrict && lost.isCertain) throw new UsageError(message);
     process.emitWarning(message, 'DtmWarning');
   }
   return { ...definition };

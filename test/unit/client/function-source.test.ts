@@ -20,6 +20,8 @@ describe('a step that assigns a variable of its workflow', () => {
     ['let u = 1, v', '() => (v = 1)'],
     ['let v', '()=>{v+=2}'],
     ['let v', '() => { ++v; }'],
+    ['let v', '() => { return ++v; }'],
+    ['let v', 'traced("a", () => { v = 1; })'],
     ['let v', 'function () { if (v) { v--; } }'],
     ['const v = {}', '() => { v.charge.id = 1; }'],
     ['const v = []', '() => { v[i] = 1; }'],
@@ -32,17 +34,19 @@ describe('a step that assigns a variable of its workflow', () => {
     // biome-ignore lint/suspicious/noTemplateCurlyInString: it is source text
     ['let v', '() => { log(`${`}`} )`, /[)/]\\)/, a / b); v = c / d; }'],
   ])('is found: %s; %s', (before, step) => {
-    expect(lostVariableIn(workflow(before, step))).toBe('v');
+    expect(lostVariableIn(workflow(before, step))).toEqual({ name: 'v', isCertain: true });
   });
 
   it('is found in a loop, in the input, and if only the compensation reads it', () => {
     const loop =
       'async f => { let v; for (const i of x) { await f.step(i, () => { v = i }) } g(v) }';
-    expect(lostVariableIn(code(loop))).toBe('v');
-    expect(lostVariableIn(workflow('', '() => { input.id = 1 }', 'pay(input)'))).toBe('input');
-    expect(lostVariableIn(workflow('let v', '() => { v = 1 }, { compensate: () => v }', ''))).toBe(
-      'v',
+    expect(lostVariableIn(code(loop))?.name).toBe('v');
+    expect(lostVariableIn(workflow('', '() => { input.id = 1 }', 'pay(input)'))?.name).toBe(
+      'input',
     );
+    expect(
+      lostVariableIn(workflow('let v', '() => { v = 1 }, { compensate: () => v }', ''))?.name,
+    ).toBe('v');
   });
 
   it.each([
@@ -60,12 +64,31 @@ describe('a step that assigns a variable of its workflow', () => {
     ['const v = []', '() => v.map(f)'],
     ['{ let v }', '() => { v = 1; }'],
     ['', '() => { v += 1; }'],
+    ['let v', '() => { let i = 0; i++\n v.save() }'],
+    ['let v = 0', 'charge(v++, () => 1)'],
+    ['let v = 0', 'charges[++v]'],
+    ['const v = services.orders', '() => v.save(Object.assign(v.create(), input))'],
   ])('is not suspected: %s; %s', (before, step) => {
     expect(lostVariableIn(workflow(before, step))).toBeUndefined();
   });
 
-  it('is allowed if nothing else reads the variable', () => {
-    expect(lostVariableIn(workflow('let v = 0', '() => v++ > f(v)', ''))).toBeUndefined();
+  it.each(['', 'f({ v: 3 })', "flow.step('b', v => f(v), { compensate: v => g(v) })"])(
+    'is allowed if nothing else reads the variable: %s',
+    (after) => {
+      expect(lostVariableIn(workflow('let v = 0', '() => v++ > f(v)', after))).toBeUndefined();
+    },
+  );
+
+  it.each([
+    ['ship(v.id)', undefined],
+    ['ship(v.status)', 'v'],
+    ['v.describe()', 'v'],
+    ['ship({ v })', 'v'],
+  ])('is found in a field only if other code may read that: %s', (after, expected) => {
+    const save = "() => { v.status = 'paid'; return orders.save(v); }";
+    expect(lostVariableIn(workflow('const v = await load(flow)', save, after))?.name).toBe(
+      expected,
+    );
   });
 
   it('is suspected in a helper function only for a plain assignment', () => {
@@ -87,6 +110,11 @@ it.each([
   ['(...all) => f(all)', false],
   ['function () { return f.apply(this, arguments) }', false],
   ['function () { [native code] }', false],
+  ['(_, c) => pay(this.#cents / 100, c, "/v1")', false],
+  ['(_, c) => pay(金额 / 100, c, "/v1")', false],
+  ['(_, c) => pay(n++ / 2, c, "/v1")', false],
+  // What is left of a function that was compiled to bytecode.
+  ['\u200b\u200b\u200b', false],
 ])('%s ignores the idempotency key: %s', (source, expected) => {
   expect(ignoresArgument(code(source), 1, 'idempotencyKey')).toBe(expected);
 });

@@ -38,6 +38,17 @@ describe('a step that assigns an outer variable', () => {
     expect(seen()).toEqual([expect.stringContaining('outer variable cents')]);
   });
 
+  it('is a warning if the object may outlive the replay', () => {
+    const [seen, wallets] = [warnings(), { ann: { cents: 100 } }];
+    safe(async (flow) => {
+      const wallet = wallets.ann;
+      await flow.step('debit', () => (wallet.cents -= 5), {
+        compensate: () => (wallet.cents += 5),
+      });
+    });
+    expect(seen()).toEqual([expect.stringContaining('outer variable wallet')]);
+  });
+
   it('is a warning in a helper function', async () => {
     const [seen, at] = [warnings(), await world()];
     await start(
