@@ -1,5 +1,5 @@
 import Database from 'libsql';
-import { expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   Branch,
   barrierSchema,
@@ -163,4 +163,87 @@ it('BM2: a refusal does not become final if rows cannot be deleted', async () =>
   expect(database.prepare('SELECT barrier_id FROM barrier').all()).toHaveLength(3);
   expect(warn.mock.calls).toEqual([[expect.stringContaining('DELETE'), 'DtmBarrierWarning']]);
   warn.mockRestore();
+});
+
+describe('a pending refusal', () => {
+  class NoFunds extends FailureError {}
+
+  function service(type = 'msg') {
+    const { errors, pay, paid, database } = bank();
+    /** `onError` is the handler's catch block. Resolves to the status. */
+    const deliver = async (refusal?: Error, onError?: (error: Error) => unknown) => {
+      if (refusal !== undefined) errors.push(refusal);
+      const query = `gid=g&trans_type=${type}&branch_id=01&op=action`;
+      const { status } = await serveBranch(query, async (branch) => {
+        try {
+          pay(branch, 'a');
+        } catch (error) {
+          await onError?.(error as Error);
+          throw error;
+        }
+      });
+      return status;
+    };
+    /** Stops in its fallback. Resolves to a function that lets it end with the refusal. */
+    const stall = (refusal: Error) =>
+      new Promise<() => Promise<number>>((stalled) => {
+        const status: Promise<number> = deliver(
+          refusal,
+          () =>
+            new Promise<void>((resume) => {
+              stalled(() => {
+                resume();
+                return status;
+              });
+            }),
+        );
+      });
+    return { deliver, stall, paid, database };
+  }
+
+  it('does not reach the handler if another request has just made the call', async () => {
+    const { deliver, database } = service();
+    database.exec(`CREATE TRIGGER race BEFORE INSERT ON barrier WHEN NEW.reason LIKE 'pending:%' BEGIN
+      INSERT INTO barrier (gid, branch_id, op, barrier_id, reason) VALUES ('g', '01', 'action', '01', 'action'); END`);
+    const seen: boolean[] = [];
+    const status = await deliver(new NoFunds(), (error) =>
+      seen.push(error instanceof FailureError),
+    );
+    expect([status, seen]).toEqual([500, [false]]);
+  });
+
+  it('BM1: is not released by a slow request with an earlier marker', async () => {
+    const { deliver, stall, paid } = service();
+    const endSlow = await stall(new FailureError());
+    expect(await deliver()).toBe(409);
+    await stall(new FailureError());
+    expect([await endSlow(), await deliver(), paid()]).toEqual([409, 409, []]);
+  });
+
+  it('BM1: holds again once rows can be deleted', async () => {
+    const { deliver, stall, paid, database } = service();
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    onTestFinished(() => warn.mockRestore());
+    database.exec(
+      "CREATE TRIGGER keep BEFORE DELETE ON barrier BEGIN SELECT RAISE(ABORT, 'no'); END",
+    );
+    await deliver(new FailureError());
+    database.exec('DROP TRIGGER keep');
+    await deliver(new FailureError());
+    await stall(new FailureError());
+    expect([await deliver(), paid()]).toEqual([409, []]);
+  });
+
+  it('BM3: fails a repeat that looks for the cause of the first error', async () => {
+    const { deliver, stall } = service('saga');
+    await stall(new FailureError('declined', { code: 'no_funds' }));
+    expect(await deliver(undefined, ({ cause }) => cause)).toBe(500);
+  });
+
+  it('BM3: fails a concurrent request that is refused with another class', async () => {
+    const { deliver, database } = service('saga');
+    database.exec(`INSERT INTO barrier (gid, branch_id, op, barrier_id, reason)
+      VALUES ('g', '01', 'action', '01-pending', 'pending:0:Frozen')`);
+    expect(await deliver(new NoFunds())).toBe(500);
+  });
 });

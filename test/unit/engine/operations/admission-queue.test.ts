@@ -164,6 +164,28 @@ describe('on a busy node', () => {
     expect(started).toEqual([submit('flood')]);
   });
 
+  it('the wait counts against the timeout', () => {
+    const { operations, turn, freeze } = busy();
+    const remaining: number[] = [];
+    void operations.execute(submit('late'), 5_000, undefined, async (ms) => {
+      remaining.push(Math.round(ms));
+      return { kind: 'unknown', message: '' };
+    });
+    freeze(1_000);
+    turn();
+    expect(remaining).toEqual([4_000]);
+  });
+
+  it("AQ2: a token does not wait behind another's flood", () => {
+    const { execute, started, turn } = busy();
+    const of = (name: string) =>
+      ({ ...(submit(name) as object), requester: { actor: { name } } }) as never;
+    for (let count = 0; count < 100; count += 1) void execute(of('batch'));
+    void execute(of('shop'));
+    turn();
+    expect(started).toContainEqual(of('shop'));
+  });
+
   it("a follower's transaction waits too, and is refused without being proposed", () => {
     const { operations, started, turn, freeze } = busy();
     const replies: unknown[] = [];
