@@ -19,7 +19,10 @@ function node() {
     if (!isShed) workMs += 1000 / CAPACITY;
   };
   const arrive = (client = '') => {
-    if (queue.tryAdmit()) return end(client, false, 0);
+    if (queue.tryAdmit()) {
+      end(client, false, 0);
+      return;
+    }
     queue.enqueue({
       client,
       waitMsMax: 2_500,
@@ -104,8 +107,10 @@ describe('what drains is absorbed (AQ1)', () => {
 
   it('a closed loop with many clients', () => {
     const { arrive, turn, ended, queue } = node();
-    for (let sent = 0; ended.length < 20 * CAPACITY; turn())
+    for (let sent = 0; ended.length < 20 * CAPACITY; ) {
       for (; sent < ended.length + 1_500; sent += 1) arrive();
+      turn();
+    }
     expect(queue.status().shedCount).toBe(0);
   });
 
