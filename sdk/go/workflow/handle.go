@@ -205,7 +205,18 @@ func (h *handle) query(ctx context.Context, flag string) (*view, error) {
 	if err == nil && v.Workflow != h.def.name {
 		return nil, &classified{assent.ErrGIDTaken, fmt.Sprintf("gid %s belongs to the workflow %s, and not to %s", h.gid, v.Workflow, h.def.name)}
 	}
-	return v, err
+	return v, h.explained(err)
+}
+
+// explained replaces the cluster's text for an unknown gid, which is worded for the clients of dtm.
+func (h *handle) explained(err error) error {
+	reply, ok := err.(*assent.Error)
+	if !ok || !errors.Is(reply, assent.ErrNotFound) {
+		return err
+	}
+	reworded := *reply
+	reworded.Message = "no workflow has the gid " + h.gid + ": it was never started, or its retention is over"
+	return &reworded
 }
 
 // signal resumes the workflow in this process if it can, which saves a callback.
@@ -217,7 +228,8 @@ func (h *handle) signal(ctx context.Context, request signalRequest) error {
 		if r != nil {
 			request.Run = r.id
 		}
-		return h.host.cluster().signal(ctx, request)
+		v, err := h.host.cluster().signal(ctx, request)
+		return v, h.explained(err)
 	}
 	worker := h.host.workerOf(h.def)
 	if worker == nil {
