@@ -35,8 +35,9 @@ type program struct {
 	gid    string
 	worker atomic.Pointer[durable.Worker]
 
-	mu     sync.Mutex
-	ledger []string
+	mu       sync.Mutex
+	ledger   []string
+	warnings []string
 }
 
 // A type of this module would count as the SDK's own key.
@@ -61,8 +62,14 @@ func scenes(t *testing.T, flags ...string) func(name string, scene func(*testing
 	}
 }
 
-// Write notes the message of each log line at the level INFO.
+// Write notes the message of each log line at the level INFO, and keeps warnings apart.
 func (p *program) Write(line []byte) (int, error) {
+	if _, message, ok := strings.Cut(string(line), "level=WARN msg="); ok {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.warnings = append(p.warnings, message)
+		return len(line), nil
+	}
 	if _, message, ok := strings.Cut(string(line), "level=INFO msg="); ok {
 		_ = p.note("log %s", strings.Fields(message)[0])
 	}

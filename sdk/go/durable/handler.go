@@ -33,6 +33,9 @@ func checkVerifier(verifier Verifier) error {
 // decodes the JSON payload, puts the branch for a barrier into the context, and sends the result as JSON. fn refuses
 // with [assent.Fail]. Any other error is retried.
 //
+// A call may be repeated, so a warning is logged once if fn succeeds without a barrier or any other use of its branch.
+// If a repeat is harmless, add the option [assent.SafeToRepeat].
+//
 // If In has a method Validate() error, it is called first. A payload that is invalid, or missing although In cannot be
 // nil, gets 400. That is no refusal: the cluster retries. A compensation or a confirmation must succeed, so it is
 // served although Validate fails, unless its payload is {} or a field seems to be renamed.

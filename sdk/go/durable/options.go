@@ -149,6 +149,11 @@ func (CallIdempotency) forCall()                  {}
 // provider may have charged.
 func UsesKey() StepOption { return option{core.UsesKey.(workflow.Option)} }
 
+// SafeToRepeat says that a step's code needs neither its [IdempotencyKey] nor a barrier, because a repeat is harmless
+// or it sends a stable key of its own. That turns off the checks for them, in assent-vet and at run time. It does not
+// make a [Pivot] repeatable. A handler has [assent.SafeToRepeat].
+func SafeToRepeat() StepOption { return option{core.SafeToRepeat.(workflow.Option)} }
+
 // Service names the URL that a step's code calls, such as https://api.stripe.com. That target is blamed for its
 // errors, and its pauses and limits hold the step.
 func Service(url string) StepOption { return option{workflow.Service(url)} }

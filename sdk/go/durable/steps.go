@@ -10,8 +10,8 @@ import (
 // Step runs code, and records its result as JSON. An error made with assent.Fail refuses the step, which then returns
 // a [*RefusedError]. After any other error or a panic, the code is retried.
 //
-// The code may run more than once, so it needs a barrier or its [IdempotencyKey]. Its context is cancelled at the
-// [Timeout], by a rollback, and when the lease ends.
+// The code may run more than once, so it needs a barrier or its [IdempotencyKey], unless it is [SafeToRepeat].
+// Its context is cancelled at the [Timeout], by a rollback, and when the lease ends.
 func Step[T any, E Effect[T]](flow *Flow, name string, code func(context.Context) (T, error), effect E, options ...StepOption) (T, error) {
 	return StepAsync(flow, name, code, effect, options...).Get()
 }

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"assent.example/assent"
@@ -44,9 +45,10 @@ type attempt struct {
 	result    *string
 	isInDoubt bool
 	// waited is the time since the run asked for the response that has the key.
-	waited   time.Duration
-	isWaived bool
-	strays   *strays
+	waited    time.Duration
+	isWaived  bool
+	strays    *strays
+	isKeyRead atomic.Bool
 }
 
 type attemptKey struct{}
@@ -161,6 +163,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 			err = cmp.Or(endWatch(), err)
 			end = &outcome{Response: core.Response{Detail: errorDetail(err), ErrorKind: errorKind(err)}, trace: traceOf(err, nil)}
 		}
+		a.checkGuard(end.Verdict, core.ScopeFrom(ctx).IsBranchRead())
 		ended <- *end
 	}()
 	ctx = context.WithValue(core.WithBranch(ctx, &a.branch), attemptKey{}, a)
@@ -253,6 +256,8 @@ func (a *attempt) whyNotSent() string {
 		return ""
 	case a.waited >= milliseconds(a.key.ExpiresInMs):
 		return keyExpired
+	case a.isUnguardedRepeat():
+		return notRepeated
 	case a.key.Request == nil || call == nil || a.isWaived:
 		return ""
 	// Any client of the cluster can write a record, but only the code decides where this program's credentials go.

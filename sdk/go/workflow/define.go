@@ -40,8 +40,9 @@ type definition struct {
 	isSafe          bool
 	hasStrictErrors bool
 	// logger is that of the last worker with this workflow, and warned has the kinds of warnings that it has got.
-	logger atomic.Pointer[slog.Logger]
-	warned sync.Map
+	logger  atomic.Pointer[slog.Logger]
+	warned  sync.Map
+	keyUses keyUses
 	// err is reported by the first use, so that a workflow can be a package's variable.
 	err error
 }

@@ -17,6 +17,10 @@ func init() {
 		s.usesKey = true
 		return nil
 	}}
+	core.SafeToRepeat = option{"SafeToRepeat", forStep, func(s *settings) error {
+		s.isSafeToRepeat = true
+		return nil
+	}}
 	core.InvalidOption = func(problem string) any { return invalidOption(problem) }
 }
 

@@ -47,16 +47,17 @@ type settings struct {
 	source          any
 	header          map[string]string
 
-	retry        Retry
-	isOptional   bool
-	compensation *Compensation
-	compensate   *codeCompensation
-	idempotency  *idempotency
-	service      string
-	isPivot      bool
-	usesBarrier  bool
-	usesKey      bool
-	isReadOnly   bool
+	retry          Retry
+	isOptional     bool
+	compensation   *Compensation
+	compensate     *codeCompensation
+	idempotency    *idempotency
+	service        string
+	isPivot        bool
+	usesBarrier    bool
+	usesKey        bool
+	isReadOnly     bool
+	isSafeToRepeat bool
 
 	method       string
 	isForm       bool

@@ -66,6 +66,7 @@ type work struct {
 	compensate *codeCompensation
 	// usesKey says that the code has declared that it takes its idempotency key.
 	usesKey bool
+	guard   guard
 	// source is the user's function, which errors are attributed to.
 	source any
 	retry  Retry
@@ -131,7 +132,7 @@ func codeStep[T any](def *definition, name string, code func(context.Context) (T
 	return &step{
 		op: opAction, begin: begin, decode: decoderOf[T](), isOptional: s.isOptional,
 		values: []any{*new(T), s.compensation.payload()}, hasOwnResult: true, warning: warning,
-		work: &work{code: run, source: source, compensate: s.compensate, usesKey: s.usesKey || s.idempotency != nil, retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
+		work: &work{code: run, source: source, compensate: s.compensate, usesKey: s.usesKey || s.idempotency != nil, guard: s.guardIn(def), retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
 	}, s.markEffect(begin, "")
 }
 

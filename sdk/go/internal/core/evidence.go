@@ -45,8 +45,11 @@ func WithEarlyRefusals(ctx context.Context) context.Context {
 // StoresRefusalEarly reports whether that was asked for, and the cluster will not retry the branch's refusal.
 func StoresRefusalEarly(ctx context.Context, branch *Branch) bool {
 	isFinal := branch.Op == "try" || branch.Op == "action" && branch.TransType != "msg" && !branch.isRetried
-	return isFinal && ctx.Value(earlyRefusalsKey{}) != nil
+	return isFinal && IsOfDurable(ctx)
 }
+
+// IsOfDurable reports whether package durable serves this call.
+func IsOfDurable(ctx context.Context) bool { return ctx.Value(earlyRefusalsKey{}) != nil }
 
 // IsReused reports whether the record of the action may be that of an earlier workflow with this gid.
 func IsReused(branch *Branch) bool { return branch.isReused }

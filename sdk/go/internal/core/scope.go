@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -32,6 +33,8 @@ type Scope struct {
 	pending   []PendingRefusal
 	isWatched bool
 	local     Local
+
+	isBranchRead atomic.Bool
 }
 
 // A BarrierKey identifies a barrier call's row within a branch.

@@ -23,7 +23,8 @@ is not. The analyzer reports ranges over maps whose order matters, clocks, rando
 numbers, goroutines, deferred steps, dropped errors of steps, steps that assign
 to the function's variables, and compensations that use a named result or what a
 deferred call has closed. In any code, it reports a barrier whose error is dropped,
-or whose function uses a database handle from outside. The comment
+or whose function uses a database handle from outside, and a step or a handler of
+package durable that cannot reach the key or the barrier that it needs. The comment
 ` + ignoreComment + ` silences its own line and the next.`,
 	Run: run,
 }
@@ -77,6 +78,7 @@ func run(pass *analysis.Pass) (any, error) {
 				c.checkBarrier(call)
 			}
 			c.checkBarrierErrors(node)
+			c.checkRepeats(node)
 		}
 	}
 	return nil, nil

@@ -12,7 +12,7 @@ var attempts int
 
 func assigns(flow *durable.Flow, in *order) (err error) {
 	id, seen := 0, map[int]bool{}
-	return flow.Step("charge", func(ctx context.Context) error {
+	return flow.Step("charge", func(ctx context.Context) error { // want "neither a barrier nor"
 		id, err = quote(ctx)         // want "assigns to id" "assigns to err"
 		in.ID++                      // want "assigns to in"
 		*in = order{}                // want "assigns to in"
