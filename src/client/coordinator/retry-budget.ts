@@ -1,7 +1,7 @@
 // Limits a client's retries after the cluster has refused a request for overload, so that they cannot
 // multiply the load. A request that gets no token keeps waiting, until its deadline. Pure.
 //
-// Sources: gRPC's retry throttling (gRFC A6); Finagle's RetryBudget.
+// Sources: gRPC's retry throttling; Finagle's RetryBudget.
 
 const TOKENS_MAX = 100;
 /** Lets a client without successes find out that the overload has ended. */

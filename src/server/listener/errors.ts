@@ -78,7 +78,8 @@ export const ERROR_CODES = {
     grpc: 14,
     retryable: true,
     outcome: 'none',
-    meaning: 'This node or the leader is overloaded. Retry with the same gid after Retry-After, because an earlier request may have been executed.',
+    meaning:
+      'This node or the leader is overloaded. Retry with the same gid after Retry-After, because an earlier request may have been executed.',
   },
   NO_SPACE: {
     http: 503,

@@ -232,7 +232,7 @@ describe('a rate limit', () => {
   });
 });
 
-describe('one budget for sagas and steps (shared-budget.ts)', () => {
+describe('one budget for sagas and steps (shared-budget.ts, step-limiter.ts PL4)', () => {
   type Limits = { readonly concurrency?: number; readonly callsPerSecond?: number };
   type World = Awaited<ReturnType<typeof measured>>;
 

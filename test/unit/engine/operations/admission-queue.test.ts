@@ -114,7 +114,7 @@ describe('what drains is absorbed (AQ1)', () => {
     expect(queue.status().shedCount).toBe(0);
   });
 
-  it('until a request has waited too long', () => {
+  it('until a request has waited too long, and each gets one verdict (AQ3)', () => {
     const { arrive, offer, ended } = node();
     for (let count = 0; count < 4 * CAPACITY; count += 1) arrive();
     offer(5, {});
