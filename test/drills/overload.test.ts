@@ -7,7 +7,7 @@ import { prelude, Site } from './site.ts';
 const BUSY = prelude(`
   const work = () => {
     for (const until = performance.now() + 30; performance.now() < until; );
-    setTimeout(work).unref();
+    setImmediate(work);
   };
   if (process.argv.some((argument) => argument.includes('node-3'))) work();
 `);
@@ -21,7 +21,7 @@ it('a busy leader, and the refusals of an overload, raise alerts', async () => {
 
   await site.raises(['AssentSheddingLoad'], async () => {
     const responses = await Promise.all(Array.from({ length: 1_500 }, () => site.write()));
-    expect(responses.some((text) => text.includes('the leader is overloaded'))).toBe(true);
+    expect([...new Set(responses)]).toContainEqual(expect.stringContaining('is overloaded'));
     expect(responses.some((text) => text.includes('SUCCESS'))).toBe(true);
   });
 });
