@@ -17,6 +17,7 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts';
 import { type SqlServer, startMariaDb, startMySql, startPostgreSql } from '../databases/index.ts';
 import { fakeCluster } from '../databases/lib/fake-cluster.ts';
 import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
+import { until } from '../helpers/local-cluster.ts';
 import { openDrizzle } from './lib/drizzle.ts';
 import { openKnex } from './lib/knex.ts';
 import { openKysely } from './lib/kysely.ts';
@@ -136,6 +137,23 @@ describe.each(SERVERS)('on %s', (database, start) => {
         why: 'repeated',
       });
     });
+
+    if (!isPostgres) {
+      it('retries the repeats that deadlock when the first call rolls back', async () => {
+        const waits = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'";
+        const begun = latch();
+        const first = run(async () => {
+          begun.open();
+          await until('two wait for the first', 30_000, async () =>
+            (await ledger.query(waits)).find(({ Value }) => Number(Value) >= 2),
+          );
+          throw new Error('broken');
+        });
+        await begun.opened;
+        await Promise.all([expect(first).rejects.toThrow('broken'), run(take), run(take)]);
+        expect(await balances()).toEqual(DEBITED);
+      });
+    }
 
     it('does not make a neighbouring gid wait', async () => {
       await barrier.call(branch('action', 'b'), async () => {

@@ -21,6 +21,8 @@ import (
 	"assent.example/assent/internal/core"
 )
 
+const deadlockTriesMax = 10
+
 // ErrDuplicate says that the local transaction of this message was committed or refused before.
 var ErrDuplicate = errors.New("barrier: the message was committed or refused before")
 
@@ -113,7 +115,22 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	return err
 }
 
-func (b *Barrier[Tx]) run(ctx context.Context, own row, claim *row, work func(Tx, entry) error) (err error) {
+// run retries a deadlock, with which InnoDB ends some of the duplicates that wait for one row. It does not once work
+// has begun, which may have effects outside the transaction.
+func (b *Barrier[Tx]) run(ctx context.Context, own row, claim *row, work func(Tx, entry) error) error {
+	hasBegun := false
+	for tries := 1; ; tries++ {
+		err := b.runOnce(ctx, own, claim, func(tx Tx, entered entry) error {
+			hasBegun = true
+			return work(tx, entered)
+		})
+		if err == nil || hasBegun || tries == deadlockTriesMax || !isDeadlock(err) {
+			return err
+		}
+	}
+}
+
+func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work func(Tx, entry) error) (err error) {
 	tx, s, err := b.begin(ctx)
 	if err != nil {
 		return databaseError(err)

@@ -148,3 +148,8 @@ func hasSQLState(err error, state string) bool {
 	var coded interface{ SQLState() string }
 	return errors.As(err, &coded) && coded.SQLState() == state
 }
+
+// isDeadlock reads the text of MySQL's error, because this module does not import the driver.
+func isDeadlock(err error) bool {
+	return hasSQLState(err, "40P01") || strings.Contains(err.Error(), "Error 1213")
+}

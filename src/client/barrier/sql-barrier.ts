@@ -5,6 +5,7 @@
 import type { Branch } from '../branches/branch.ts';
 import { CommitUnknownError } from '../core/errors.ts';
 import { type OpenCall, type ResultRows, TransactionalBarrier } from './barrier.ts';
+import { isDeadlock } from './driver-errors.ts';
 import type { Dialect } from './guard/statements.ts';
 import { literal, literalStatements } from './literals.ts';
 import { ClaimTakenError } from './pending.ts';
@@ -20,6 +21,8 @@ import {
   skipReason,
 } from './rules.ts';
 import { checkAgainstHints, checkFoundRow } from './sequence.ts';
+
+const DEADLOCK_TRIES_MAX = 10;
 
 /** Statements on the barrier's table that have no parameters. */
 export interface PlainStatements {
@@ -68,7 +71,29 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
     return this.inTransaction((rows) => work(rows.plainStatements()));
   }
 
+  /**
+   * InnoDB ends some of the duplicates that wait for one row with a deadlock. That is retried, unless
+   * `work` has begun, which may have effects outside the transaction.
+   */
   protected async transact<T>(
+    branch: Branch,
+    rows: BarrierRows,
+    work: (call: OpenCall<Connection>) => Promise<T>,
+  ): Promise<T> {
+    const progress = { hasBegun: false };
+    for (let tries = 1; ; tries += 1) {
+      try {
+        return await this.#transactOnce(branch, rows, (call) => {
+          progress.hasBegun = true;
+          return work(call);
+        });
+      } catch (error) {
+        if (progress.hasBegun || tries === DEADLOCK_TRIES_MAX || !isDeadlock(error)) throw error;
+      }
+    }
+  }
+
+  async #transactOnce<T>(
     branch: Branch,
     { origin, own, claim }: BarrierRows,
     work: (call: OpenCall<Connection>) => Promise<T>,

@@ -1,10 +1,11 @@
 // Barriers on PostgreSQL and MariaDB (docs/protocol.md §10.1, docs/client.md).
 
 import { expect } from 'vitest';
+import { until } from '../../helpers/local-cluster.ts';
 import type { Route } from '../lib/app.ts';
 import { type BranchIds, callBranch } from '../lib/branch-call.ts';
 import type { Dialect } from '../lib/databases.ts';
-import { instruct, OK } from '../lib/participants.ts';
+import { gate, instruct, OK } from '../lib/participants.ts';
 import { type Case, type Cases, FAIL, type Stage, workflow } from '../lib/stage.ts';
 
 async function bank(s: Stage, dialect?: Dialect) {
@@ -12,7 +13,7 @@ async function bank(s: Stage, dialect?: Dialect) {
   const app = await s.app([], { database: database.url });
   const send = (route: Route, op: string, ids: Partial<BranchIds> = {}) =>
     callBranch(app, route, { gid: s.gid, op, ...ids });
-  return { app, send, effects: () => database.effects(s.gid) };
+  return { app, database, send, effects: () => database.effects(s.gid) };
 }
 
 /** Each of `ops` gets a 200, and those in `done` take effect. */
@@ -63,14 +64,28 @@ export const BARRIERS: Cases = {
   async 'on MariaDB, concurrent repeats take effect once, and the compensation gets their result'(
     s,
   ) {
-    const { send, effects } = await bank(s, 'mysql');
-    s.services.on('handler', instruct({ return: 'é😀' }), OK);
-    const responses = await Promise.all([1, 2, 3].map(() => send('remember', 'action')));
+    const { database, send, effects } = await bank(s, 'mysql');
+    const { held, open } = gate();
+    s.services.on('handler', held, instruct({ return: 'é😀' }), OK);
+    const first = send('remember', 'action');
+    await s.services.called('handler');
+    const repeats = Promise.all([1, 2, 3].map(() => send('remember', 'action')));
+    await until(
+      'all wait for the first',
+      30_000,
+      async () => (await database.lockWaits()) >= 3 || undefined,
+    );
+    // The rollback makes the waiting inserts deadlock with each other.
+    open(instruct({ throw: 'broken' }));
+    expect(await first).toMatchObject({ status: 500 });
+    const responses = await repeats;
     expect(responses.map(({ body }) => JSON.parse(body) as unknown)).toEqual(['é😀', 'é😀', 'é😀']);
     for (const route of ['undo', 'call'] as const)
       expect(await send(route, 'compensate')).toMatchObject({ status: 200 });
     expect(await effects()).toEqual(['action', 'compensate']);
-    expect(s.services.reports('handler')).toEqual([{ argument: {} }, { argument: 'é😀' }]);
+    expect(s.services.reports('handler')).toEqual(
+      [{}, {}, 'é😀'].map((argument) => ({ argument })),
+    );
   },
 
   async 'concurrent repeats take effect once, and get one result'(s) {

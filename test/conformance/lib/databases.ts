@@ -15,6 +15,8 @@ export interface Database {
   effects(gid: string): Promise<readonly string[]>;
   /** Deletes the barrier's rows. */
   prune(gid: string): Promise<unknown>;
+  /** How many transactions wait for a lock. Only for MariaDB. */
+  lockWaits(): Promise<number>;
   stop(): Promise<void>;
 }
 
@@ -50,6 +52,12 @@ export async function startDatabase(dialect: Dialect): Promise<Database> {
     url: server.url,
     stop: () => server.stop(),
     prune: (gid) => query('DELETE FROM dtm_barrier.barrier WHERE gid = ?', gid),
+    lockWaits: async () => {
+      const [row] = await query(
+        "SELECT variable_value AS op FROM information_schema.global_status WHERE variable_name = 'Innodb_row_lock_current_waits'",
+      );
+      return Number(row?.op);
+    },
     effects: async (gid) =>
       (await query('SELECT op FROM effect WHERE gid = ? ORDER BY id', gid)).map(({ op }) => op),
   };

@@ -1,6 +1,7 @@
 // The barrier's statements in the transaction of an ORM.
 
 import { CommitUnknownError, UsageError } from '../../core/errors.ts';
+import { hasCode, unwrap } from '../driver-errors.ts';
 import type { Dialect } from '../guard/statements.ts';
 import {
   checkFoundOnMysql,
@@ -22,21 +23,6 @@ import type { OrmTransaction } from './adapter.ts';
 import type { Gate } from './gate.ts';
 
 const READ_ONLY_CODES = [READ_ONLY_TRANSACTION, ...READ_ONLY_ERRNOS.map(String)];
-/** Where ORMs keep the driver's error, and where that has its code. */
-const WRAPPED = ['cause', 'driverError', 'meta', 'driverAdapterError'];
-const CODES = ['code', 'errno', 'originalCode'];
-const WRAPPERS_MAX = 5;
-
-/** The error and those within it. */
-function unwrap(error: unknown, depth = 0): Readonly<Record<string, unknown>>[] {
-  if (typeof error !== 'object' || error === null || depth > WRAPPERS_MAX) return [];
-  const fields = error as Readonly<Record<string, unknown>>;
-  return [fields, ...WRAPPED.flatMap((key) => unwrap(fields[key], depth + 1))];
-}
-
-function hasCode(error: unknown, codes: readonly string[]): boolean {
-  return unwrap(error).some((inner) => CODES.some((key) => codes.includes(String(inner[key]))));
-}
 
 /** Whether the connection may lead to a primary that was demoted. */
 export function isReadOnlyError(error: unknown): boolean {
