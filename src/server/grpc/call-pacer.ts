@@ -3,12 +3,13 @@
 // of a few bytes can take 0.1 ms. Twenty connections with 500 calls each would delay the
 // heartbeats by a second, and cost the node its leadership.
 //
-// Invariants: no iteration begins calls for much longer than SLICE_MS_MAX. A connection with few
+// Invariants: no iteration begins calls for much longer than its slice. A connection with few
 // calls does not wait for all those of another one.
 
 import type { Clock } from '../../base/ports.ts';
+import { SliceLength } from '../../base/slice-length.ts';
 
-const SLICE_MS_MAX = 5;
+const SLICE_MS = 5;
 
 export interface Connection {
   pause(): void;
@@ -23,6 +24,8 @@ export class CallPacer {
   readonly #paused = new Set<Connection>();
   /** Queued calls by connection, in round-robin order. */
   readonly #waiting = new Map<Connection, (() => void)[]>();
+  #waitingCount = 0;
+  readonly #slice = new SliceLength(SLICE_MS);
   /** The time spent on calls in this event loop iteration. Undefined: there was none so far. */
   #spentMs: number | undefined;
   /** How many connections are resumed next. */
@@ -50,6 +53,7 @@ export class CallPacer {
     const calls = this.#waiting.get(connection);
     if (calls === undefined) this.#waiting.set(connection, [begin]);
     else calls.push(begin);
+    this.#waitingCount += 1;
     this.#stopReading();
   }
 
@@ -65,12 +69,14 @@ export class CallPacer {
       this.#spentMs = 0;
       this.#clock.defer(() => this.#runNextSlice());
     }
-    return this.#spentMs >= SLICE_MS_MAX;
+    return this.#spentMs >= this.#slice.ms;
   }
 
   #runNextSlice(): void {
     this.#spentMs = undefined;
     while (this.#waiting.size > 0 && !this.#isBudgetSpent()) this.#beginNext();
+    // A paused connection hides its backlog in the socket.
+    this.#slice.ended(this.#waitingCount + this.#paused.size);
     if (this.#paused.size === 0) return;
     this.#readNext();
     // Schedules another time slice, even if no call waits.
@@ -80,6 +86,7 @@ export class CallPacer {
   #beginNext(): void {
     for (const [connection, calls] of this.#waiting) {
       const begin = calls.shift();
+      this.#waitingCount -= 1;
       this.#waiting.delete(connection);
       if (calls.length > 0) this.#waiting.set(connection, calls);
       if (begin !== undefined) this.#begin(begin);

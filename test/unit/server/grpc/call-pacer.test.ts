@@ -47,6 +47,19 @@ describe('gRPC calls that arrive at once', () => {
     expect(begun).toEqual(['a', 'a', 'a', 'a', 'something else', 'a']);
   });
 
+  it('get longer slices while their backlog grows, so that admission control sees an overload', async () => {
+    const { begun, call, clock } = setUp('a');
+    const begunByIteration: number[] = [];
+    const arrive = (): void => {
+      for (let i = 0; i < 15; i += 1) call('a', 1);
+      begunByIteration.push(begun.splice(0).length);
+      if (begunByIteration.length < 10) clock.defer(arrive);
+    };
+    arrive();
+    await clock.advance(1_000);
+    expect([begunByIteration[0], Math.max(...begunByIteration)]).toEqual([5, 20]);
+  });
+
   it('have their time also while other work takes long', async () => {
     const { begun, call, clock } = setUp('a');
     for (let i = 0; i < 12; i += 1) call('a', 1);
