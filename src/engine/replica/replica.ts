@@ -178,6 +178,7 @@ export class LocalReplica {
       log,
       machine: this.#machine(fatal),
       builder: this.#execution,
+      commitDelayMs: () => this.scheduler.commitDelayMs,
       transport: this.startCheck.guard(transport),
       clock,
       random,

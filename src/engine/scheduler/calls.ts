@@ -41,6 +41,7 @@ import {
   type StartedCall,
   withValues,
 } from './branch-call.ts';
+import { CommitDelay } from './commit-delay.ts';
 import type { SchedulerConfig } from './config.ts';
 import { clockReadingsOf, keyedResult, verdictOf } from './keyed-calls.ts';
 import type { SchedulerDeps } from './ports.ts';
@@ -83,6 +84,7 @@ export class Calls {
   // eslint-disable-next-line no-restricted-syntax -- Empty while the leader has its lease.
   readonly #waitingForLease = new Set<Run>();
   #cancelLeasePoll: Cancel | undefined;
+  readonly #commitDelay = new CommitDelay();
   #inflightCount = 0;
   #paused = false;
 
@@ -102,6 +104,10 @@ export class Calls {
   /** Calls in progress, also those that this node began when it led before. */
   get inflightCount(): number {
     return this.#inflightCount;
+  }
+
+  get commitDelayMs(): number {
+    return this.#commitDelay.ms(this.#inflightCount);
   }
 
   get leaseWaitingCount(): number {
@@ -378,6 +384,7 @@ export class Calls {
     }
     const end = withValues(run.transaction, call.row, outcome);
     const nowMs = this.#deps.logTimeNowMs();
+    this.#commitDelay.callEnded(nowMs - call.atMs);
     const plain = resultOf(run.transaction, pattern, call, end, {
       nowMs,
       random: this.#deps.random.next(),

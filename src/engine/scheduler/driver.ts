@@ -119,6 +119,10 @@ export class Driver {
     return this.#calls.inflightCount;
   }
 
+  get commitDelayMs(): number {
+    return this.#calls.commitDelayMs;
+  }
+
   get leaseWaitingCount(): number {
     return this.#calls.leaseWaitingCount;
   }

@@ -294,6 +294,10 @@ export class Scheduler {
     return { kind: 'idle', wakeAtMs: this.#window.wakeAtMs(gid) };
   }
 
+  get commitDelayMs(): number {
+    return this.#driver.commitDelayMs;
+  }
+
   stats(): SchedulerStats {
     return {
       leading: this.#leading,

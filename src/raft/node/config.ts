@@ -16,6 +16,8 @@ export interface RaftNodeConfig extends RaftConfig {
   readonly largeCommandBytesMin: number;
   /** The time slice for building entries, so that heartbeats are served in between. */
   readonly appendSliceMsMax: number;
+  /** The longest that commands gather between two entries. */
+  readonly commitDelayMsMax: number;
   /** The part of `uncommittedBytesMax` that is reserved for commands of running transactions. */
   readonly progressReserveBytes: number;
   /**
@@ -59,6 +61,7 @@ export function raftNodeConfig(
     admissionWaitMsMax: 4_000,
     largeCommandBytesMin: MIB / 4,
     appendSliceMsMax: 5,
+    commitDelayMsMax: 10,
     progressReserveBytes: Math.floor(raft.uncommittedBytesMax / 4),
     persistBytesMax: 8 * MIB,
     applyBytesMax: MIB,

@@ -22,7 +22,10 @@
 // while the next segment is being preallocated, because the rest of the current one is reserved for
 // small commands.
 //
-// Source: thesis §10.2.2 (batching without timers).
+// Commit delay: the next entry also waits until `commitDelayMs` after the previous one, unless it
+// is full.
+//
+// Source: thesis §10.2.2 (batching).
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { Priority } from '../../base/priority.ts';
@@ -69,6 +72,7 @@ export interface ProposalsDeps<Command> {
   readonly isUncommitted: (index: LogIndex) => boolean;
   /** The network's share of a commit's latency. */
   readonly roundTripMs: () => number;
+  readonly commitDelayMs: () => number;
   readonly limits: {
     readonly entryBytesMax: number;
     readonly entryCommandsMax: number;
@@ -87,6 +91,8 @@ interface Queue<Command> {
   bytes: number;
 }
 
+/** A shorter delay is not worth a timer. */
+const COMMIT_DELAY_MS_MIN = 1;
 /** How often waiting large commands poll for space in the log. */
 const SPACE_CHECK_MS = 20;
 /** The pause after a large command, as a multiple of the time that its commit took. */
@@ -103,6 +109,9 @@ export class Proposals<Command> {
   /** The large commands of the admission queue. */
   readonly #large: Queue<Command> = { proposals: [], bytes: 0 };
   readonly #slice: SliceLength;
+  /** When a flush last appended all that waited. Undefined: the next one is not delayed. */
+  #drainedAtMs: number | undefined;
+  #cancelCommitDelay: Cancel | undefined;
   #lastLargeIndex: LogIndex = 0;
   /** When the last large entry was appended; undefined once it is committed. */
   #lastLargeAtMs: number | undefined;
@@ -164,7 +173,7 @@ export class Proposals<Command> {
 
   /** Schedules `flush` for the end of this event loop iteration, unless a write is in progress. */
   schedule(): void {
-    if (this.#scheduled || this.empty || this.#deps.busy()) return;
+    if (this.#scheduled || this.empty || this.#deps.busy() || this.#isDelayed()) return;
     this.#scheduled = true;
     this.#deps.clock.defer(() => {
       this.#scheduled = false;
@@ -180,6 +189,7 @@ export class Proposals<Command> {
     if (this.empty || !this.#deps.isReady()) return;
     const { clock } = this.#deps;
     const startedMs = clock.monotonicMs();
+    this.#endCommitDelay();
     if (this.#isLargeNext) this.#appendLarge();
     this.#isLargeNext = false;
     const isAdmissionFirst = this.#isAdmissionNext;
@@ -204,6 +214,7 @@ export class Proposals<Command> {
       }
     }
     this.#slice.ended(0);
+    if (this.#deps.leads()) this.#drainedAtMs = startedMs;
     this.#appendLarge();
   }
 
@@ -211,11 +222,41 @@ export class Proposals<Command> {
   stop(): void {
     this.#stopped = true;
     this.#cancelLargeTimer?.();
+    this.#endCommitDelay();
     const refusal = this.#deps.refusal('notLeader');
     const { progress, admission } = this.#queues;
     for (const proposal of [...take(progress), ...take(admission), ...take(this.#large)]) {
       proposal.done(refusal);
     }
+  }
+
+  /** If this is true, a timer calls `schedule` again. */
+  #isDelayed(): boolean {
+    if (this.#drainedAtMs === undefined || this.#isEntryFull()) return false;
+    if (this.#cancelCommitDelay !== undefined) return true;
+    const { clock, commitDelayMs } = this.#deps;
+    const leftMs = this.#drainedAtMs + commitDelayMs() - clock.monotonicMs();
+    if (leftMs < COMMIT_DELAY_MS_MIN) return false;
+    this.#cancelCommitDelay = clock.after(leftMs, () => {
+      this.#endCommitDelay();
+      this.schedule();
+    });
+    return true;
+  }
+
+  #endCommitDelay(): void {
+    this.#cancelCommitDelay?.();
+    this.#cancelCommitDelay = undefined;
+    this.#drainedAtMs = undefined;
+  }
+
+  #isEntryFull(): boolean {
+    const { admission, progress } = this.#queues;
+    const { entryBytesMax, entryCommandsMax } = this.#deps.limits;
+    return (
+      admission.bytes + progress.bytes + this.#large.bytes >= entryBytesMax ||
+      admission.proposals.length + progress.proposals.length >= entryCommandsMax
+    );
   }
 
   #refusalReason(bytes: number, queue: Queue<Command>): DropReason | undefined {

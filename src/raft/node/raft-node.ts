@@ -54,6 +54,8 @@ export interface RaftNodeDeps<Command> {
   readonly log: LogStorage;
   readonly machine: StateMachine;
   readonly builder: EntryBuilder<Command>;
+  /** How long commands should gather between two entries, up to `commitDelayMsMax`. */
+  readonly commitDelayMs?: () => number;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly random: Random;
@@ -571,6 +573,7 @@ export class RaftNode<Command = Uint8Array> {
         config.uncommittedBytesMax - config.progressReserveBytes - this.#core.uncommittedBytes(),
       isUncommitted: (index) => this.#uncommitted.some((entry) => entry.index === index),
       roundTripMs: () => this.#core.quorumRoundTripMs(),
+      commitDelayMs: () => Math.min(config.commitDelayMsMax, this.#deps.commitDelayMs?.() ?? 0),
       limits: config,
     });
   }

@@ -63,6 +63,7 @@ export function replicaConfig(config: Config): ReplicaConfig {
         pendingReadsMax: raft.pendingReadsMax,
       },
       {
+        commitDelayMsMax: raft.commitDelayMsMax,
         commandBytesMax: 2 * api.bodyBytesMax + ENTRY_OVERHEAD_BYTES,
         admissionWaitMsMax: Math.round(ADMISSION_WAIT_FRACTION * api.operationTimeoutMs),
       },

@@ -22,6 +22,7 @@ function setUp() {
     leads: true,
     committed: 0,
     roundTripMs: 0,
+    commitDelayMs: 0,
   };
   const entries: string[][] = [];
   const proposals: Proposals<string> = new Proposals<string>({
@@ -49,6 +50,7 @@ function setUp() {
     admissionCapacityBytes: () => world.roomBytes,
     isUncommitted: (index) => index > world.committed,
     roundTripMs: () => world.roundTripMs,
+    commitDelayMs: () => world.commitDelayMs,
     limits: {
       entryBytesMax: 8,
       entryCommandsMax: 3,
@@ -364,5 +366,55 @@ describe('proposals', () => {
     propose('x'.repeat(101));
     await clock.advance(1);
     expect(results).toEqual([`${'x'.repeat(101)} notLeader`]);
+  });
+});
+
+describe('the commit delay', () => {
+  async function afterFirstEntry() {
+    const stage = setUp();
+    stage.world.commitDelayMs = 10;
+    stage.propose('a');
+    await stage.clock.advance(0);
+    return stage;
+  }
+
+  it('gathers the commands that follow an entry, and holds none after a quiet time', async () => {
+    const { clock, entries, propose } = await afterFirstEntry();
+    for (const name of 'bc') {
+      propose(name, 'progress');
+      await clock.advance(4);
+    }
+    expect(entries).toEqual([['a']]);
+    await clock.advance(2);
+    expect(entries).toEqual([['a'], ['b', 'c']]);
+    await clock.advance(10);
+    propose('d');
+    await clock.advance(0);
+    expect(entries.at(-1)).toEqual(['d']);
+  });
+
+  it.each([[['b', 'c', 'd']], [['bbbb', 'cccc']]])('ends when %s fill an entry', async (names) => {
+    const { clock, entries, propose } = await afterFirstEntry();
+    for (const name of names) propose(name);
+    await clock.advance(0);
+    expect(entries).toEqual([['a'], names]);
+  });
+
+  it('does not hold what a time slice has left', async () => {
+    const { clock, entries, propose, world } = await afterFirstEntry();
+    Object.assign(world, { takes: 1, appendMs: 5, commitDelayMs: 100 });
+    for (const name of 'bcd') propose(name);
+    await clock.advance(20);
+    expect(entries.flat()).toEqual(['a', 'b', 'c', 'd']);
+  });
+
+  it('does not hold the refusals of a follower', async () => {
+    const { clock, propose, results, world } = setUp();
+    Object.assign(world, { leads: false, commitDelayMs: 10 });
+    for (const name of 'ab') {
+      propose(name);
+      await clock.advance(0);
+    }
+    expect(results).toEqual(['a notLeader', 'b notLeader']);
   });
 });

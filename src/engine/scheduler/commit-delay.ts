@@ -1,0 +1,26 @@
+// How long the leader lets commands gather between two log entries, as PostgreSQL's `commit_delay`
+// does. An entry costs every node a write, an fsync and several messages, whatever its size. Pure.
+//
+// Invariant
+//   CD1. The delay is short unless many calls are in flight, whose results can share an entry, and it
+//        is a small part of a typical call. So light load and fast services are not delayed.
+
+const MS_PER_CALL_IN_FLIGHT = 0.3;
+const FRACTION_OF_CALL = 0.2;
+/** The median is estimated by moving it this much towards each sample, within these bounds. */
+const MEDIAN = { step: 1.05, msMin: 1, msMax: 1_000 };
+
+export class CommitDelay {
+  #medianCallMs = MEDIAN.msMin;
+
+  callEnded(durationMs: number): void {
+    this.#medianCallMs =
+      durationMs > this.#medianCallMs
+        ? Math.min(MEDIAN.msMax, this.#medianCallMs * MEDIAN.step)
+        : Math.max(MEDIAN.msMin, this.#medianCallMs / MEDIAN.step);
+  }
+
+  ms(inflightCount: number): number {
+    return Math.min(MS_PER_CALL_IN_FLIGHT * inflightCount, FRACTION_OF_CALL * this.#medianCallMs);
+  }
+}

@@ -1,0 +1,24 @@
+import { describe, expect, it } from 'vitest';
+import { CommitDelay } from '../../../../src/engine/scheduler/commit-delay.ts';
+
+function fed(durationsMs: readonly number[], delay = new CommitDelay()) {
+  for (let round = 0; round < 200; round += 1) for (const ms of durationsMs) delay.callEnded(ms);
+  return delay;
+}
+
+describe('the commit delay (CD1)', () => {
+  it('grows with the calls in flight, up to a fifth of the median call', () => {
+    const delay = fed([50]);
+    expect([0, 2, 20].map((count) => delay.ms(count))).toEqual([0, 0.6, 6]);
+    expect(delay.ms(1_000)).toBeGreaterThan(9);
+    expect(delay.ms(1_000)).toBeLessThan(11);
+  });
+
+  it('spares fast services, also beside some calls that time out', () => {
+    expect(fed([0, 1, 3_000]).ms(1_000)).toBeLessThan(1);
+  });
+
+  it('ends when slow services have become fast', () => {
+    expect(fed([1], fed([30_000])).ms(1_000)).toBeLessThan(1);
+  });
+});
