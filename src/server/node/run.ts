@@ -1,5 +1,6 @@
 // The process of a node: wires its components together, and handles signals and uncaught errors.
 
+import { Buffer } from 'node:buffer';
 import { setFlagsFromString } from 'node:v8';
 import { asError } from '../../base/errors.ts';
 import { exitProcess } from '../../base/hung-calls.ts';
@@ -29,7 +30,14 @@ const HEAP_GROWING_PERCENT = 240;
  */
 const INTERRUPT_BUDGET = 20_000;
 
+/**
+ * One long-lived slice keeps a whole slab of Node's buffer pool alive. Node 24's slabs of 64 KiB also
+ * hold the replication messages, which then wait for a major garbage collection, and trigger it.
+ */
+const BUFFER_POOL_BYTES = 8 * 1024;
+
 function tuneV8(): void {
+  Buffer.poolSize = BUFFER_POOL_BYTES;
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
   // Later versions do not have the flag.
   if (process.versions.node.startsWith('20.')) {
