@@ -9,7 +9,14 @@
 
 import { TimeSlice } from '../../base/time-slice.ts';
 import { blockerOf } from '../descriptions/index.ts';
-import { dueOfKey, dueRange, type Key, stuckOfKey, stuckRange } from '../state/index.ts';
+import {
+  dueOfKey,
+  dueRange,
+  isHistoryKey,
+  type Key,
+  stuckOfKey,
+  stuckRange,
+} from '../state/index.ts';
 import { readListed } from '../store/index.ts';
 import type { BacklogSource } from './backlog.ts';
 
@@ -81,10 +88,14 @@ async function countStuck(
   source: BacklogSource,
   timeSlice: TimeSlice,
 ): Promise<number> {
+  // What has finished since it was listed is not stuck, and costly to read from a history file.
+  const live = {
+    get: (key: Key) => (isHistoryKey(key) ? Promise.resolve(undefined) : source.reader().get(key)),
+  };
   let count = 0;
   for (let at = 0; at < gids.length; at += READ_CONCURRENCY) {
     const slice = gids.slice(at, at + READ_CONCURRENCY);
-    const read = await Promise.all(slice.map((gid) => readListed(source.reader(), gid)));
+    const read = await Promise.all(slice.map((gid) => readListed(live, gid)));
     const { nowMs, isThrottled } = source.queryContext();
     for (const one of read) {
       if (one && blockerOf(one, nowMs, isThrottled)) count += 1;
