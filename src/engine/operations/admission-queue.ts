@@ -44,15 +44,15 @@ const GROWTH_FACTOR = 1.1;
 /** The signs of an overload: so many windows in a row, and then this delay. */
 const GROWING = { windows: 4, delayMs: 300 };
 const STANDING = { windows: 20, delayMs: 1_000 };
-/** The delay of a queue while it sheds. */
-const SHEDDING_DELAY_MS = 100;
+/** The usual and the longest delay of a queue while it sheds. */
+const SHEDDING = { delayMs: 60, delayMsMax: 150 };
 /** The overload has ended after so many windows without a refusal. */
 const CALM_WINDOWS = 5;
 
 /** Decides from the counts of each window whether the queue is an overload (AQ1). */
 class OverloadDetector {
   isShedding = false;
-  /** The queue length that is served within `SHEDDING_DELAY_MS`. */
+  /** The queue length that is served within `SHEDDING.delayMs`. */
   lengthMax = PER_TURN.max;
   window = { arrived: 0, admitted: 0, shed: 0 };
   #startMs = Number.NEGATIVE_INFINITY;
@@ -72,7 +72,7 @@ class OverloadDetector {
     if (isOverloaded) this.#calm = 0;
     const wasIdle = elapsedMs > CALM_WINDOWS * WINDOW_MS && delayMs === 0;
     this.isShedding = isOverloaded || (this.isShedding && this.#calm < CALM_WINDOWS && !wasIdle);
-    this.lengthMax = Math.max(PER_TURN.max, (admitted * SHEDDING_DELAY_MS) / elapsedMs);
+    this.lengthMax = Math.max(PER_TURN.max, (admitted * SHEDDING.delayMs) / elapsedMs);
     this.window = { arrived: 0, admitted: 0, shed: 0 };
     this.#startMs = nowMs;
   }
@@ -102,11 +102,25 @@ export class AdmissionQueue {
     return true;
   }
 
+  /** Whether `enqueue` would shed the client's request at once. */
+  isFull(client: string): boolean {
+    const { isShedding, lengthMax } = this.#detector;
+    if (!isShedding) return false;
+    return (this.#queues.get(client)?.size ?? 0) >= lengthMax / Math.max(1, this.#queues.size);
+  }
+
+  /** Counts a request that was shed without `enqueue`. */
+  countShed(client: string): void {
+    this.#shedCount += 1;
+    if (!this.isFull(client)) return;
+    this.#detector.window.arrived += 1;
+    this.#detector.window.shed += 1;
+  }
+
   enqueue(applicant: Applicant): void {
     const queue = this.#queues.get(applicant.client) ?? new Set();
-    const { isShedding, lengthMax, window } = this.#detector;
-    window.arrived += 1;
-    if (isShedding && queue.size >= lengthMax / Math.max(1, this.#queues.size)) {
+    this.#detector.window.arrived += 1;
+    if (this.isFull(applicant.client)) {
       this.#shed(applicant, 0);
       return;
     }
@@ -164,7 +178,7 @@ export class AdmissionQueue {
   }
 
   #serveNext(queue: Set<Waiter>, nowMs: number): void {
-    const limitMs = this.#detector.isShedding ? GROWING.delayMs : Number.POSITIVE_INFINITY;
+    const limitMs = this.#detector.isShedding ? SHEDDING.delayMsMax : Number.POSITIVE_INFINITY;
     for (const waiter of queue) {
       const waitedMs = nowMs - waiter.sinceMs;
       queue.delete(waiter);

@@ -8,8 +8,9 @@ import type { Clock } from '../../base/ports.ts';
 import type { ProposeResult } from '../../raft/index.ts';
 import type { Command, OperationRequest } from '../commands/index.ts';
 import { AdmissionQueue, type AdmissionStatus } from './admission-queue.ts';
+import { ForwardBackoff } from './forward-backoff.ts';
 import { IS_OVERLOADED, priorityOf } from './open-operations.ts';
-import type { Consensus, OperationOutcome } from './types.ts';
+import type { Consensus, OperationOutcome, RefusedOutcome } from './types.ts';
 
 export interface AdmissionDeps {
   readonly clock: Clock;
@@ -20,24 +21,40 @@ export interface AdmissionDeps {
 
 /** The rest of an operation's timeout is for its commit. */
 const WAIT_FRACTION = 0.8;
-const SHED: OperationOutcome = {
+const SHED: RefusedOutcome = {
   kind: 'refused',
   code: 'OVERLOADED',
   message: `this node ${IS_OVERLOADED}`,
   retryAfterMs: 1_000,
 };
+const SHED_FOR_LEADER: RefusedOutcome = { ...SHED, message: `the leader ${IS_OVERLOADED}` };
 
 export class AdmittedOperations {
   readonly #deps: AdmissionDeps;
   readonly #queue: AdmissionQueue;
+  readonly #backoff: ForwardBackoff;
 
   constructor(deps: AdmissionDeps) {
     this.#deps = deps;
     this.#queue = new AdmissionQueue(deps.clock);
+    this.#backoff = new ForwardBackoff(deps.clock);
   }
 
   status(): AdmissionStatus {
     return this.#queue.status();
+  }
+
+  leaderRefused(request: OperationRequest): void {
+    this.#backoff.leaderRefused(clientOf(request));
+  }
+
+  /** The refusal of a request that would create this transaction, if it need not even queue. */
+  shedEarly(client: string, gid: string): RefusedOutcome | undefined {
+    const isForLeader = this.#backoff.isDue(client);
+    if (!(isForLeader || this.#queue.isFull(client)) || this.#deps.isStored(gid)) return undefined;
+    this.#backoff.shed(client);
+    this.#queue.countShed(client);
+    return isForLeader ? SHED_FOR_LEADER : SHED;
   }
 
   /** `run` gets what is left of the timeout. It is not called for a client that has gone meanwhile. */
@@ -47,6 +64,9 @@ export class AdmittedOperations {
     isGone: (() => boolean) | undefined,
     run: (remainingMs: number) => Promise<OperationOutcome>,
   ): Promise<OperationOutcome> {
+    const gid = newGidOf(request);
+    const refusal = gid === undefined ? undefined : this.shedEarly(clientOf(request), gid);
+    if (refusal !== undefined) return Promise.resolve(refusal);
     if (this.#passes(request)) return run(timeoutMs);
     return new Promise((resolve) => {
       this.#queue.enqueue({
@@ -84,9 +104,15 @@ export class AdmittedOperations {
   }
 
   #passes(request: OperationRequest): boolean {
-    if (!('transaction' in request) || priorityOf(request) !== 'admission') return true;
-    return this.#queue.tryAdmit() || this.#deps.isStored(request.transaction.gid);
+    const gid = newGidOf(request);
+    return gid === undefined || this.#queue.tryAdmit() || this.#deps.isStored(gid);
   }
+}
+
+/** The gid, if the request can create its transaction. */
+function newGidOf(request: OperationRequest): string | undefined {
+  const canCreate = 'transaction' in request && priorityOf(request) === 'admission';
+  return canCreate ? request.transaction.gid : undefined;
 }
 
 function clientOf({ requester }: OperationRequest): string {

@@ -29,6 +29,7 @@ import type {
   Read,
   ReadOutcome,
   RefusalCode,
+  RefusedOutcome,
   TopicFilter,
   WaitOutcome,
 } from './types.ts';
@@ -97,7 +98,9 @@ export class LocalCoordinator implements Coordinator {
   ) {
     this.#deps = deps;
     this.#config = config;
-    this.#operations = new OpenOperations(self, deps, config);
+    const leaderRefused = (request: OperationRequest): void =>
+      this.#admission?.leaderRefused(request);
+    this.#operations = new OpenOperations(self, { ...deps, leaderRefused }, config);
     this.#waits = new Waits(
       deps.clock,
       (gid) => deps.reads.load(gid),
@@ -143,6 +146,10 @@ export class LocalCoordinator implements Coordinator {
 
   admission(): AdmissionStatus | undefined {
     return this.#admission?.status();
+  }
+
+  shedEarly(client: string, gid: string): RefusedOutcome | undefined {
+    return this.#admission?.shedEarly(client, gid);
   }
 
   leadershipChanged(): void {

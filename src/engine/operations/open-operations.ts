@@ -18,7 +18,6 @@ import type { Priority } from '../../base/priority.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import type { ProposeResult } from '../../raft/index.ts';
 import type { AppliedEntry, Command, OperationRequest } from '../commands/index.ts';
-import type { TransactionType } from '../transaction/index.ts';
 import { encodeCommand } from '../wire/index.ts';
 import { decodeForwardReply, encodeForward, type ForwardTransport } from './forwarding.ts';
 import type { Consensus, OperationOutcome, OperationsConfig, RefusalCode } from './types.ts';
@@ -44,6 +43,8 @@ interface OpenOperation {
 export const IS_OVERLOADED =
   'is overloaded, and has not executed this request. An earlier one with its gid may have been executed, so retry with the same gid';
 const SWEEP_MS = 25;
+/** A leader may refuse larger commands while it has capacity for small ones. */
+const SMALL_COMMAND_BYTES_MAX = 16 * 1024;
 const QUARANTINED =
   'this cluster was restored from older data, and changes nothing until an operator releases its quarantine; see GET /v1/quarantine';
 
@@ -54,6 +55,7 @@ export class OpenOperations {
   readonly #consensus: Consensus;
   readonly #forward: ForwardTransport;
   readonly #clock: Clock;
+  readonly #leaderRefused: ((request: OperationRequest) => void) | undefined;
   readonly #config: OperationsConfig;
   readonly #open = new SlotMap<number, OpenOperation>();
   #nextSeq = 1;
@@ -73,6 +75,8 @@ export class OpenOperations {
       readonly consensus: Consensus;
       readonly forward: ForwardTransport;
       readonly clock: Clock;
+      /** The leader has refused a small request that this node has forwarded, for load. */
+      readonly leaderRefused?: (request: OperationRequest) => void;
     },
     config: OperationsConfig,
   ) {
@@ -81,6 +85,7 @@ export class OpenOperations {
     this.#consensus = deps.consensus;
     this.#forward = deps.forward;
     this.#clock = deps.clock;
+    this.#leaderRefused = deps.leaderRefused;
     this.#config = config;
   }
 
@@ -293,8 +298,12 @@ export class OpenOperations {
       this.#clock.defer(() => done('notSent'));
     } else {
       const request = encodeForward(encodeCommand(command), priority);
+      const isSmall = request.length <= SMALL_COMMAND_BYTES_MAX;
       this.#forward.forward(leaderId, request, (reply) => {
-        done(reply.kind === 'reply' ? decodeForwardReply(reply.bytes) : reply.kind);
+        const result = reply.kind === 'reply' ? decodeForwardReply(reply.bytes) : reply.kind;
+        if (isSmall && command.kind === 'operation' && isRefusedForLoad(result))
+          this.#leaderRefused?.(command.request);
+        done(result);
       });
     }
   }
@@ -417,8 +426,12 @@ export function priorityOf(request: OperationRequest): Priority {
  * Whether a submit can create the transaction. For other types it follows a prepare, without which
  * TCC and XA have no branches.
  */
-function isNewBySubmit(type: TransactionType): boolean {
+export function isNewBySubmit(type: string): boolean {
   return type === 'saga' || type === 'msg';
+}
+
+function isRefusedForLoad(reply: ProposeResult | 'notSent' | 'lost'): boolean {
+  return typeof reply !== 'string' && !reply.accepted && reply.reason === 'overloaded';
 }
 
 function progressCapacity(admissionMax: number): number {

@@ -87,6 +87,8 @@ export type Read<T> =
     };
 export type ReadOutcome<T> = Read<T> | { readonly kind: 'badPosition' };
 
+export type RefusedOutcome = Extract<OperationOutcome, { readonly kind: 'refused' }>;
+
 export interface Coordinator {
   /** A new transaction that has had to queue is not started once `isGone` says that its client has left. */
   execute(
@@ -94,6 +96,11 @@ export interface Coordinator {
     timeoutMs: number,
     isGone?: () => boolean,
   ): Promise<OperationOutcome>;
+  /**
+   * The refusal of a request that would create this transaction, if `execute` would shed it at once.
+   * It spares an overloaded node the request's validation. `client` is the token's name, or ''.
+   */
+  shedEarly?(client: string, gid: string): RefusedOutcome | undefined;
   /** Waits, across leader changes, until the transaction ends or is idle, or for the timeout. */
   waitResult(gid: string): Promise<WaitOutcome>;
   /** A linearizable read, confirmed by Raft's ReadIndex. */

@@ -169,6 +169,12 @@ export class DtmService {
       this.#respond(active, request, OWN_CALL);
       return;
     }
+    const gid = method.newGid?.(message);
+    const refusal = gid === undefined ? undefined : this.#pipeline.shedEarly(permit, gid);
+    if (refusal !== undefined) {
+      this.#respond(active, request, refusal);
+      return;
+    }
     // Without a free slot, a small call is still read in an overflow slot, to see whether it will
     // just wait for a transaction's result (listener/admission.ts).
     const hasSlot = admission.enter(priority);

@@ -15,6 +15,8 @@ export interface Method<Message = never> {
    * call's `Ticket` (its admission slot), whether the call works or waits.
    */
   readonly mayWait?: boolean;
+  /** The gid, if the call can create its transaction. The message is not validated yet. */
+  readonly newGid?: (message: Message) => string | undefined;
   /** The gRPC status that dtm returns if this request is invalid. */
   readonly invalid: (message: Message) => InvalidStatus;
   /** Resolves to the message of the response. */

@@ -3,7 +3,7 @@
 import type { OperationRequest } from '../../engine/commands/index.ts';
 import type { Coordinator, ListFilter, TopicFilter } from '../../engine/operations/index.ts';
 
-type Result<Method extends keyof Coordinator> = ReturnType<Coordinator[Method]>;
+type Result<Method extends keyof Coordinator> = ReturnType<Required<Coordinator>[Method]>;
 
 export class ClientCoordinator implements Coordinator {
   readonly #engine: Coordinator;

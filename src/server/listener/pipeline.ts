@@ -22,7 +22,7 @@ import type {
 import { Admission, type AdmissionLimits, OverloadedError } from './admission.ts';
 import { ClientCoordinator } from './client-coordinator.ts';
 import { InvalidRequestError } from './errors.ts';
-import { type ErrorReply, errorReply, invalidReply, RETRY_LATER } from './reply.ts';
+import { type ErrorReply, errorReply, invalidReply, RETRY_LATER, refusedReply } from './reply.ts';
 import type { RequestWrapper, WrappedRequest } from './request-wrapper.ts';
 import type { AdmissionTicket } from './ticket.ts';
 
@@ -99,6 +99,13 @@ export class RequestPipeline<RawRequest, Request extends PermittedRequest, Respo
       this.#protocol.refuse(raw, verdict);
       this.#deps.metrics.requestRejected(verdict.code);
     } else serve({ rule, actor: verdict });
+  }
+
+  /** Call it before validating a request that would create the transaction `gid`. */
+  shedEarly({ actor }: Permit, gid: string): ErrorReply | undefined {
+    const client = actor.method === 'anonymous' ? '' : actor.name;
+    const refusal = this.#deps.coordinator()?.shedEarly?.(client, gid);
+    return refusal && refusedReply(refusal);
   }
 
   /** Queues the request for execution, so that a burst does not block the event loop. */

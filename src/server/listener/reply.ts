@@ -74,7 +74,7 @@ interface Refusal {
   readonly retryAfterMs: number;
 }
 
-function refusedReply({ code, message, retryAfterMs }: Refusal): ErrorReply {
+export function refusedReply({ code, message, retryAfterMs }: Refusal): ErrorReply {
   return errorReply(code, message, { retryAfterMs });
 }
 

@@ -44,6 +44,9 @@ export class TransactionLog implements TransactionObserver {
         const outcome = inner.execute(request, timeoutMs, isGone);
         return this.#isAnyLogged() ? this.#requested(request, outcome) : outcome;
       },
+      // A logged transaction's refusal goes through `execute`.
+      shedEarly: (client, gid) =>
+        this.#isLogged(gid) ? undefined : inner.shedEarly?.(client, gid),
       waitResult: (gid) =>
         this.#isLogged(gid) ? this.#waited(gid, inner.waitResult(gid)) : inner.waitResult(gid),
       query: (gid) => inner.query(gid),

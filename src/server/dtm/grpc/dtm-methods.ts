@@ -7,6 +7,7 @@
 
 import { status as Status } from '@grpc/grpc-js';
 import type { Priority } from '../../../base/priority.ts';
+import { isNewBySubmit } from '../../../engine/operations/index.ts';
 import { newGidFor } from '../../access/index.ts';
 import type { Method, StandaloneMethod } from '../../grpc/method.ts';
 import type { InvalidStatus } from '../../grpc/status.ts';
@@ -18,6 +19,7 @@ import {
   TransactionInputs,
   type TransactionRequests,
 } from '../index.ts';
+import { validateGid } from '../validation.ts';
 import {
   type DtmBranchRequest,
   type DtmRequest,
@@ -72,6 +74,8 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
           empty(await requests.submit(coordinator, transactionOf(message), ticket)),
       ),
       mayWait: true,
+      newGid: ({ Gid, TransType }) =>
+        isNewBySubmit(TransType) && validateGid(Gid) === undefined ? Gid : undefined,
     },
     method('Prepare', 'admission', asInternal, async (coordinator, message: DtmRequest) =>
       empty(await requests.prepare(coordinator, transactionOf(message))),

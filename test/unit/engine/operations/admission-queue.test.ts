@@ -63,7 +63,7 @@ describe('an overload', () => {
       turnsMs.length = 0;
       const admitted = offer(10, { flood: factor * CAPACITY }).filter(({ isShed }) => !isShed);
       expect(admitted.length).toBeGreaterThan(0.95 * 10 * CAPACITY);
-      expect(admitted.filter(({ waitedMs }) => waitedMs > 300)).toEqual([]);
+      expect(admitted.filter(({ waitedMs }) => waitedMs > 150)).toEqual([]);
       expect(Math.max(...turnsMs)).toBeLessThan(25);
       expect(queue.status().isShedding).toBe(true);
     },
@@ -202,5 +202,48 @@ describe('on a busy node', () => {
       [],
       [{ accepted: false, reason: 'overloaded', term: 3, leaderId: 1 }],
     ]);
+  });
+});
+
+describe('a follower whose leader has shed a request (FB1)', () => {
+  const submit = (gid: string, name = '') =>
+    ({
+      kind: 'submit',
+      transaction: { gid, type: 'msg' },
+      requester: { actor: { name } },
+    }) as never;
+
+  function follower() {
+    const { clock, turn, freeze } = node();
+    const isStored = (gid: string) => gid === 'prepared';
+    const operations = new AdmittedOperations({ clock, isStored } as never);
+    operations.leaderRefused(submit('first'));
+    const kindsOf = async (...requests: never[]) => {
+      const run = async () => ({ kind: 'unknown', message: '' }) as const;
+      const outcomes = requests.map((one) => operations.execute(one, 5_000, undefined, run));
+      return (await Promise.all(outcomes)).map(({ kind }) => kind).join(' ');
+    };
+    return { operations, kindsOf, turn, freeze };
+  }
+
+  it('sheds the next three of that client itself', async () => {
+    const { operations, kindsOf } = follower();
+    expect(await kindsOf(...['a', 'b', 'c', 'd'].map((gid) => submit(gid)))).toBe(
+      'refused refused refused unknown',
+    );
+    expect(operations.status().shedCount).toBe(3);
+  });
+
+  it('forwards those of other tokens, and those of accepted transactions', async () => {
+    const { kindsOf } = follower();
+    const requests = [submit('a', 'shop'), submit('prepared'), { kind: 'abort' } as never];
+    expect(await kindsOf(...requests)).toBe('unknown unknown unknown');
+  });
+
+  it('forgets it within 200 ms', async () => {
+    const { kindsOf, turn, freeze } = follower();
+    freeze(200);
+    turn();
+    expect(await kindsOf(submit('a'))).toBe('unknown');
   });
 });

@@ -62,6 +62,7 @@ class Harness {
   }[] = [];
   leadershipNow: Leadership = { term: 1, leaderId: 2, isLeader: false, recovering: false };
   readonly log: OpenOperations;
+  readonly refusedForLoad: OperationRequest[] = [];
 
   constructor() {
     const offer = (command: Command, priority: string, to: number, answer: Answer) => {
@@ -93,7 +94,12 @@ class Harness {
     };
     this.log = new OpenOperations(
       { nodeId: 1, bootId: 7 },
-      { consensus, forward, clock: this.clock },
+      {
+        consensus,
+        forward,
+        clock: this.clock,
+        leaderRefused: (one) => this.refusedForLoad.push(one),
+      },
       CONFIG,
     );
     this.log.start();
@@ -249,6 +255,15 @@ describe('operations', () => {
     const large = h.log.execute(ABORT, 7000);
     h.offered[2]?.answer({ accepted: false, reason: 'tooLarge', term: 1, leaderId: 2 });
     expect(await large).toMatchObject({ kind: 'refused', code: 'BODY_TOO_LARGE' });
+  });
+
+  it('reports which small requests the leader has refused for load', () => {
+    const h = new Harness();
+    const large = { ...SUBSCRIBE, remark: 'x'.repeat(20_000) };
+    for (const request of [SUBSCRIBE, large, ABORT]) void h.log.execute(request, 7000);
+    for (const [at, reason] of (['overloaded', 'overloaded', 'notLeader'] as const).entries())
+      h.offered[at]?.answer({ accepted: false, reason, term: 1, leaderId: 2 });
+    expect(h.refusedForLoad).toEqual([SUBSCRIBE]);
   });
 
   it('P8: refuses beyond openOperationsMax, at once; progress has a tenth more room', async () => {

@@ -216,6 +216,15 @@ describe('the status codes (docs/protocol.md §3.3)', () => {
     retryAfterMs: 1_500,
   });
 
+  it('an overloaded node refuses a new saga before validating it, and no later request', async () => {
+    const { call, coordinator } = await fixture();
+    Object.assign(coordinator, { shedEarly: () => refused('OVERLOADED') });
+    expect((await call('Submit', saga({ Steps: 'not JSON' }))).code).toBe(Status.UNAVAILABLE);
+    expect((await call('Submit', saga({ Gid: 'g'.repeat(200) }))).code).toBe(Status.INTERNAL);
+    expect(coordinator.requests).toEqual([]);
+    expect((await call('Submit', { Gid: 't1', TransType: 'tcc' })).code).toBe(Status.OK);
+  });
+
   it.each([
     ['a failure', applied({ kind: 'failure', message: 'x FAILURE' }), Status.ABORTED, 'x FAILURE'],
     ['a dtm error', applied({ kind: 'error', message: 'no trans' }), Status.INTERNAL, 'no trans'],
