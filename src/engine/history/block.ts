@@ -6,6 +6,7 @@
 
 import { Buffer } from 'node:buffer';
 import { crc32, deflateRawSync, inflateRawSync } from 'node:zlib';
+import type { Files } from '../log/index.ts';
 import { expiryOfValue, type Key } from '../state/index.ts';
 import { HistoryDamage } from './errors.ts';
 
@@ -23,7 +24,10 @@ const DEFLATE = { level: 1, memLevel: 6 };
 const INFLATE = { chunkSize: 48 * 1024, maxOutputLength: 1024 ** 3 };
 
 export function encodeBlock(kind: BlockKind, content: Uint8Array): Buffer {
-  const payload = kind === 'deflatedPairs' ? deflateRawSync(content, DEFLATE) : content;
+  return blockOf(kind, kind === 'deflatedPairs' ? deflateRawSync(content, DEFLATE) : content);
+}
+
+function blockOf(kind: BlockKind, payload: Uint8Array): Buffer {
   const block = Buffer.allocUnsafe(HEAD_BYTES + payload.length + CRC_BYTES);
   block.writeUInt32BE(payload.length, 0);
   block[4] = KINDS.indexOf(kind);
@@ -43,15 +47,31 @@ const SAMPLE_BYTES_MIN = 4096;
 
 /** Deflates blocks of records. While they hardly shrink, it skips that with exponential backoff. */
 export class RecordBlockEncoder {
+  readonly #files: Pick<Files, 'deflate'>;
   #backoffCount = 0;
   #skipCount = 0;
 
-  encode(content: Uint8Array): Buffer {
+  /** Without `deflate`, it compresses on the caller's thread. */
+  constructor(files: Pick<Files, 'deflate'> = {}) {
+    this.#files = files;
+  }
+
+  /** Never rejects. The caller may reuse `content` at once. */
+  encode(content: Uint8Array): Buffer | Promise<Buffer> {
     if (this.#skipCount > 0) {
       this.#skipCount -= 1;
       return encodeBlock('pairs', content);
     }
-    const block = encodeBlock('deflatedPairs', content);
+    if (this.#files.deflate === undefined)
+      return this.#sampled(encodeBlock('deflatedPairs', content), content);
+    const copy = Buffer.from(content);
+    return this.#files.deflate(copy, DEFLATE).then(
+      (payload) => this.#sampled(blockOf('deflatedPairs', payload), copy),
+      () => encodeBlock('pairs', copy),
+    );
+  }
+
+  #sampled(block: Buffer, content: Uint8Array): Buffer {
     const compressesPoorly =
       content.length >= SAMPLE_BYTES_MIN && block.length > DEFLATE_RATIO_MAX * content.length;
     this.#skipCount = compressesPoorly ? this.#backoffCount : 0;

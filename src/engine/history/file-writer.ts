@@ -8,7 +8,7 @@
 import { Buffer } from 'node:buffer';
 import { KeyHash } from '../../base/key-hash.ts';
 import { assertThat } from '../../raft/index.ts';
-import type { FileHandle } from '../log/index.ts';
+import type { FileHandle, Files } from '../log/index.ts';
 import {
   EXPIRY_BYTES,
   expiryOfValue,
@@ -29,6 +29,11 @@ import { deflatedBytesMax, type HistoryConfig } from './config.ts';
 import { type BlockStats, encodeIndex, FileIndex } from './file-index.ts';
 import { HistoryFile } from './history-file.ts';
 
+/** A block that is not written yet, and may still be compressed. */
+interface QueuedBlock extends Pick<BlockStats, 'lastExpiryMs' | 'lowerBound' | 'lastKey'> {
+  readonly block: Buffer | Promise<Buffer>;
+}
+
 export class FileWriter {
   readonly #handle: FileHandle;
   readonly #number: number;
@@ -36,7 +41,7 @@ export class FileWriter {
   readonly #bloom: Uint8Array;
   readonly #hash = new KeyHash();
   readonly #pairs = new PairsBuilder();
-  readonly #records = new RecordBlockEncoder();
+  readonly #records: RecordBlockEncoder;
   readonly #blocks: BlockStats[] = [];
   readonly #stats = { transactionCount: 0, firstExpiryMs: 2 ** 48 - 1, lastExpiryMs: 0 };
   /** The first key of the block that is being filled. */
@@ -45,13 +50,23 @@ export class FileWriter {
   #keyPrefix = '';
   #lastKey: Key = '';
   #lastExpiryMs = 0;
-  #unwritten: Uint8Array[] = [];
+  #queued: QueuedBlock[] = [];
   /** Counted before compression, so that it also measures the work since the last `drain`. */
   #bufferedBytes = 0;
   #offset = 0;
 
-  /** `handle` is that of a new file, which will hold at most `transactionsMax` transactions. */
-  constructor(handle: FileHandle, number: number, transactionsMax: number, config: HistoryConfig) {
+  /**
+   * `handle` is that of a new file, which will hold at most `transactionsMax` transactions. With
+   * `files`, compression runs off the caller's thread.
+   */
+  constructor(
+    handle: FileHandle,
+    number: number,
+    transactionsMax: number,
+    config: HistoryConfig,
+    files?: Pick<Files, 'deflate'>,
+  ) {
+    this.#records = new RecordBlockEncoder(files);
     this.#handle = handle;
     this.#number = number;
     this.#config = config;
@@ -91,31 +106,25 @@ export class FileWriter {
    * Copies a block of another file unchanged. Not for blocks of the gid index, whose keys must be
    * added to the Bloom filter.
    */
-  copy(block: Uint8Array, stats: BlockStats): void {
+  copy(block: Buffer, stats: BlockStats): void {
     assertThat(stats.lastKey > this.#lastKey, 'the blocks of a history file ascend');
     assertThat(block.length === stats.bytes, 'a copied block has the size that the index records');
     this.#endBlock();
     this.#lastKey = stats.lastKey;
-    this.#blocks.push(stats);
-    this.#unwritten.push(block);
+    this.#queued.push({ ...stats, block });
     this.#bufferedBytes += block.length;
   }
 
   async drain(): Promise<void> {
-    const bytes = Buffer.concat(this.#unwritten);
-    const offset = this.#offset;
-    this.#unwritten = [];
-    this.#bufferedBytes = 0;
-    this.#offset += bytes.length;
-    await this.#handle.writeAt(offset, bytes);
+    await this.#write(await this.#takeQueued());
   }
 
   /** Resolves when the content is durable. The caller syncs the directory. */
   async finish(): Promise<HistoryFile> {
     this.#endBlock();
+    const last = await this.#takeQueued();
     const block = encodeBlock('index', encodeIndex(this.#stats, this.#blocks, this.#bloom));
-    this.#unwritten.push(block);
-    await this.drain();
+    await this.#write([...last, block]);
     await this.#handle.datasync();
     const entry = {
       number: this.#number,
@@ -129,6 +138,27 @@ export class FileWriter {
       'the index covers exactly the blocks that were written',
     );
     return new HistoryFile(this.#handle, entry, index);
+  }
+
+  /** Waits for the queued blocks, and adds them to the index. */
+  async #takeQueued(): Promise<readonly Buffer[]> {
+    const queued = this.#queued;
+    this.#queued = [];
+    this.#bufferedBytes = 0;
+    const blocks: Buffer[] = [];
+    for (const { block: encoding, ...stats } of queued) {
+      const block = await encoding;
+      this.#blocks.push({ ...stats, bytes: block.length, checksum: checksumOfBlock(block) });
+      blocks.push(block);
+    }
+    return blocks;
+  }
+
+  async #write(blocks: readonly Buffer[]): Promise<void> {
+    const bytes = Buffer.concat(blocks);
+    const offset = this.#offset;
+    this.#offset += bytes.length;
+    await this.#handle.writeAt(offset, bytes);
   }
 
   #count(key: Key, expiryMs: number): void {
@@ -146,15 +176,13 @@ export class FileWriter {
     const isDeflated =
       isKeyByExpiry(this.#firstKey) && content.length <= deflatedBytesMax(this.#config);
     const block = isDeflated ? this.#records.encode(content) : encodeBlock('pairs', content);
-    this.#blocks.push({
-      bytes: block.length,
-      checksum: checksumOfBlock(block),
+    this.#queued.push({
+      block,
       lastExpiryMs: this.#lastExpiryMs,
       lowerBound: this.#firstKey,
       lastKey: this.#lastKey,
     });
     this.#lastExpiryMs = 0;
-    this.#unwritten.push(block);
     this.#bufferedBytes += content.length;
   }
 }

@@ -54,7 +54,7 @@ export class HistoryFolder {
   ): Promise<HistoryFile> {
     const { handle, number } = await this.create();
     try {
-      const writer = new FileWriter(handle, number, transactionsMax, this.config);
+      const writer = new FileWriter(handle, number, transactionsMax, this.config, this.files);
       await fill(writer);
       return await writer.finish();
     } catch (error) {

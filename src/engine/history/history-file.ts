@@ -9,7 +9,10 @@ import { HistoryDamage, readFailure } from './errors.ts';
 import { type FileEntry, FileIndex } from './file-index.ts';
 import { rebuildIndex } from './rebuild-index.ts';
 
-export type HistoryFiles = Pick<Files, 'open' | 'remove' | 'list' | 'syncDirectory' | 'freeBytes'>;
+export type HistoryFiles = Pick<
+  Files,
+  'open' | 'remove' | 'list' | 'syncDirectory' | 'freeBytes' | 'deflate'
+>;
 
 const FILE_NAME = /^history-(\d+)$/;
 

@@ -3,8 +3,9 @@
 
 import * as fs from 'node:fs';
 import { performance } from 'node:perf_hooks';
+import { deflateRaw } from 'node:zlib';
 import { LogError } from './errors.ts';
-import type { FileHandle, Files } from './ports.ts';
+import type { DeflateOptions, FileHandle, Files } from './ports.ts';
 
 const OPEN_FLAGS = { create: 'wx+', write: 'r+', read: 'r' } as const;
 
@@ -108,6 +109,9 @@ class NodeFileHandle implements FileHandle {
 }
 
 export class NodeFiles implements Files {
+  readonly deflate = (bytes: Uint8Array, options: DeflateOptions): Promise<Uint8Array> =>
+    call<Buffer>((done) => deflateRaw(bytes, options, done));
+
   async open(path: string, mode: 'create' | 'write' | 'read'): Promise<FileHandle> {
     const descriptor = await call<number>((done) => fs.open(path, OPEN_FLAGS[mode], 0o600, done));
     return new NodeFileHandle(path, descriptor);

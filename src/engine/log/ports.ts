@@ -15,6 +15,11 @@ export interface FileHandle {
   close(): Promise<void>;
 }
 
+export interface DeflateOptions {
+  readonly level: number;
+  readonly memLevel: number;
+}
+
 export interface Files {
   /** `create`: fails if it exists. `write`: existing, read and write. `read`: existing. */
   open(path: string, mode: 'create' | 'write' | 'read'): Promise<FileHandle>;
@@ -27,4 +32,8 @@ export interface Files {
   list(path: string): Promise<readonly string[]>;
   syncDirectory(path: string): Promise<void>;
   freeBytes(path: string): Promise<number>;
+  /** Raw deflate in the I/O thread pool. Absent where there is none, as in the simulator. */
+  readonly deflate?:
+    | ((bytes: Uint8Array, options: DeflateOptions) => Promise<Uint8Array>)
+    | undefined;
 }

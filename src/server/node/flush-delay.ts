@@ -27,5 +27,6 @@ export function withFlushDelay(files: Files, delayMs: number): Files {
     list: (path) => files.list(path),
     syncDirectory: (path) => files.syncDirectory(path),
     freeBytes: (path) => files.freeBytes(path),
+    deflate: files.deflate,
   };
 }

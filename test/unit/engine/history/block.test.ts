@@ -5,6 +5,7 @@ import {
   kindOfBlock,
   RecordBlockEncoder,
 } from '../../../../src/engine/history/block.ts';
+import { NodeFiles } from '../../../../src/engine/log/index.ts';
 
 const TEXT = Buffer.from('{"amount":30,"account":"a1"}'.repeat(300));
 const RANDOM = Buffer.from(randomBytes(6000).toString('base64'));
@@ -12,7 +13,7 @@ const RANDOM = Buffer.from(randomBytes(6000).toString('base64'));
 function deflatedOf(contents: readonly Buffer[]): number[] {
   const records = new RecordBlockEncoder();
   return contents.flatMap((content, at) => {
-    const block = records.encode(content);
+    const block = records.encode(content) as Buffer;
     expect(contentOfBlock(block).equals(content)).toBe(true);
     return kindOfBlock(block) === 'deflatedPairs' ? [at] : [];
   });
@@ -25,4 +26,18 @@ it('deflates ever fewer blocks while they hardly shrink, and all once they do', 
 
 it('skips nothing after a single such block', () => {
   expect(deflatedOf([RANDOM, TEXT, RANDOM, TEXT])).toEqual([0, 1, 2, 3]);
+});
+
+it('deflates in the thread pool to the same bytes, while the caller reuses its buffer', async () => {
+  const content = Buffer.from(TEXT);
+  const encoding = new RecordBlockEncoder(new NodeFiles()).encode(content);
+  content.fill(0);
+  expect(encoding).toBeInstanceOf(Promise);
+  expect(await encoding).toEqual(new RecordBlockEncoder().encode(TEXT));
+});
+
+it('stores a block uncompressed if the thread pool fails', async () => {
+  const deflate = () => Promise.reject(new Error('no memory'));
+  const block = await new RecordBlockEncoder({ deflate }).encode(TEXT);
+  expect([kindOfBlock(block), contentOfBlock(block)]).toEqual(['pairs', TEXT]);
 });
