@@ -17,6 +17,12 @@ it.each([
   ["tx.updateTable('a').set(b).execute();", undefined],
   ["tx('a').update(b).then(f);", undefined],
   ["tx.on('query', log); tx.updateCount = 1;", undefined],
+  ['if (a) { const tx = redis.multi(); tx.del(k); await tx.exec(); }', undefined],
+  ['if (a) { let b = 1, tx = redis.multi(); tx.del(k); }', undefined],
+  ['sets.forEach((tx) => { tx.delete(k); });', undefined],
+  ['function clear(tx) { tx.delete(k); }', undefined],
+  ['tx.user.createWithAudit(a);', undefined],
+  ['if (await has(tx)) { tx.insertInto(a); }', 'insertInto'],
   ['rows.map((row) => tx.insert(row))', undefined],
 ])('in %s, the write that is never sent is %s', (body, write) => {
   expect(unawaitedWriteIn(handler(body))).toBe(write);
