@@ -12,6 +12,8 @@ import type { ClusterOptions } from './types.ts';
 const DEFAULTS = new Map<string, SettingValue>([
   ['node.dataDir', '/memory'],
   ['log.ballastBytes', 0],
+  // Simulated time stands still unless a transaction's own timer is due.
+  ['raft.commitDelayMsMax', 0],
   ['store.scrubBytesPerSecond', 0],
 ]);
 

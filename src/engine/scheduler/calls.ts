@@ -72,6 +72,10 @@ const QUEUE_FULL_DELAY_MS = 1_000;
 
 type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
 
+function isCallback({ transaction }: Run, row: number): boolean {
+  return row === CALLBACK_ROW && transaction.definition.type === 'workflow';
+}
+
 export class Calls {
   readonly #deps: SchedulerDeps;
   readonly #config: SchedulerConfig;
@@ -183,7 +187,7 @@ export class Calls {
     if (!this.#hasCapacity(run, target)) return undefined;
     const isRetry = followsOverload(run.transaction, row);
     const route = this.#throttle.routeOf(target, path, isRetry, nowMs);
-    route.isForCallbacks = row === CALLBACK_ROW && run.transaction.definition.type === 'workflow';
+    route.isForCallbacks = isCallback(run, row);
     if (!this.#isAdmitted(run, route, nowMs)) return undefined;
     this.#charge(run, target);
     const url = run.transaction.definition.branches[row]?.url;
@@ -384,7 +388,8 @@ export class Calls {
     }
     const end = withValues(run.transaction, call.row, outcome);
     const nowMs = this.#deps.logTimeNowMs();
-    this.#commitDelay.callEnded(nowMs - call.atMs);
+    // A callback lasts for its workflow's commits, so the delay would feed itself.
+    if (!isCallback(run, call.row)) this.#commitDelay.callEnded(nowMs - call.atMs);
     const plain = resultOf(run.transaction, pattern, call, end, {
       nowMs,
       random: this.#deps.random.next(),
