@@ -64,7 +64,7 @@ export class AdmittedOperations {
     isGone: (() => boolean) | undefined,
     run: (remainingMs: number) => Promise<OperationOutcome>,
   ): Promise<OperationOutcome> {
-    const gid = newGidOf(request);
+    const gid = isFirstRequest(request) ? newGidOf(request) : undefined;
     const refusal = gid === undefined ? undefined : this.shedEarly(clientOf(request), gid);
     if (refusal !== undefined) return Promise.resolve(refusal);
     if (this.#passes(request)) return run(timeoutMs);
@@ -113,6 +113,12 @@ export class AdmittedOperations {
 function newGidOf(request: OperationRequest): string | undefined {
   const canCreate = 'transaction' in request && priorityOf(request) === 'admission';
   return canCreate ? request.transaction.gid : undefined;
+}
+
+/** A message's submit and a workflow's callback may follow a request that a follower has not applied yet. */
+function isFirstRequest(request: OperationRequest): boolean {
+  if (request.kind === 'submit') return request.transaction.type === 'saga';
+  return request.kind !== 'prepareWorkflow';
 }
 
 function clientOf({ requester }: OperationRequest): string {

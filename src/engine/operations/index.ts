@@ -13,7 +13,6 @@ export {
   forwardComparisonResponse,
   forwardLateResult,
 } from './forwarding.ts';
-export { isNewBySubmit } from './open-operations.ts';
 export { PeerRpc } from './peer-rpc.ts';
 export type * from './types.ts';
 export type { Consensus } from './types.ts';

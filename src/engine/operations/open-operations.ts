@@ -18,6 +18,7 @@ import type { Priority } from '../../base/priority.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import type { ProposeResult } from '../../raft/index.ts';
 import type { AppliedEntry, Command, OperationRequest } from '../commands/index.ts';
+import type { TransactionType } from '../transaction/index.ts';
 import { encodeCommand } from '../wire/index.ts';
 import { decodeForwardReply, encodeForward, type ForwardTransport } from './forwarding.ts';
 import type { Consensus, OperationOutcome, OperationsConfig, RefusalCode } from './types.ts';
@@ -426,7 +427,7 @@ export function priorityOf(request: OperationRequest): Priority {
  * Whether a submit can create the transaction. For other types it follows a prepare, without which
  * TCC and XA have no branches.
  */
-export function isNewBySubmit(type: string): boolean {
+function isNewBySubmit(type: TransactionType): boolean {
   return type === 'saga' || type === 'msg';
 }
 

@@ -15,7 +15,7 @@ export interface Method<Message = never> {
    * call's `Ticket` (its admission slot), whether the call works or waits.
    */
   readonly mayWait?: boolean;
-  /** The gid, if the call can create its transaction. The message is not validated yet. */
+  /** The gid, if the call is its transaction's first request. The message is not validated yet. */
   readonly newGid?: (message: Message) => string | undefined;
   /** The gRPC status that dtm returns if this request is invalid. */
   readonly invalid: (message: Message) => InvalidStatus;

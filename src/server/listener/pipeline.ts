@@ -8,6 +8,7 @@
 import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system.ts';
 import { TimeSlicedQueue } from '../../base/time-sliced-queue.ts';
+import { isAllowedGid } from '../../engine/commands/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Health } from '../metrics/health.ts';
 import type { Metrics } from '../metrics/index.ts';
@@ -103,6 +104,8 @@ export class RequestPipeline<RawRequest, Request extends PermittedRequest, Respo
 
   /** Call it before validating a request that would create the transaction `gid`. */
   shedEarly({ actor }: Permit, gid: string): ErrorReply | undefined {
+    // The refusal would tell whether a foreign gid exists.
+    if (!isAllowedGid(actor, gid)) return undefined;
     const client = actor.method === 'anonymous' ? '' : actor.name;
     const refusal = this.#deps.coordinator()?.shedEarly?.(client, gid);
     return refusal && refusedReply(refusal);

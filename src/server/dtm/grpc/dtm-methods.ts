@@ -7,7 +7,6 @@
 
 import { status as Status } from '@grpc/grpc-js';
 import type { Priority } from '../../../base/priority.ts';
-import { isNewBySubmit } from '../../../engine/operations/index.ts';
 import { newGidFor } from '../../access/index.ts';
 import type { Method, StandaloneMethod } from '../../grpc/method.ts';
 import type { InvalidStatus } from '../../grpc/status.ts';
@@ -75,7 +74,7 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
       ),
       mayWait: true,
       newGid: ({ Gid, TransType }) =>
-        isNewBySubmit(TransType) && validateGid(Gid) === undefined ? Gid : undefined,
+        TransType === 'saga' && validateGid(Gid) === undefined ? Gid : undefined,
     },
     method('Prepare', 'admission', asInternal, async (coordinator, message: DtmRequest) =>
       empty(await requests.prepare(coordinator, transactionOf(message))),

@@ -206,10 +206,10 @@ describe('on a busy node', () => {
 });
 
 describe('a follower whose leader has shed a request (FB1)', () => {
-  const submit = (gid: string, name = '') =>
+  const submit = (gid: string, name = '', type = 'saga') =>
     ({
       kind: 'submit',
-      transaction: { gid, type: 'msg' },
+      transaction: { gid, type },
       requester: { actor: { name } },
     }) as never;
 
@@ -238,6 +238,11 @@ describe('a follower whose leader has shed a request (FB1)', () => {
     const { kindsOf } = follower();
     const requests = [submit('a', 'shop'), submit('prepared'), { kind: 'abort' } as never];
     expect(await kindsOf(...requests)).toBe('unknown unknown unknown');
+  });
+
+  it('forwards what may follow a request that it has not applied yet', async () => {
+    const callback = { kind: 'prepareWorkflow', transaction: { gid: 'w' } } as never;
+    expect(await follower().kindsOf(submit('m', '', 'msg'), callback)).toBe('unknown unknown');
   });
 
   it('forgets it within 200 ms', async () => {

@@ -36,3 +36,12 @@ it.each([
   await verdict;
   expect(serve).toHaveBeenCalledTimes(n);
 });
+
+it("early shedding asks for the token's own queue, and never about a gid outside its prefix", () => {
+  const shedEarly = vi.fn();
+  const pipeline = pipelineOf({}, {}, { shedEarly });
+  const token = { method: 'token', name: 'shop', gidPrefix: 'a-' };
+  for (const actor of [token, { method: 'anonymous', name: 'anonymous' }])
+    for (const gid of ['a-1', 'b-1']) pipeline.shedEarly({ actor } as never, gid);
+  expect(shedEarly.mock.calls.map(String)).toEqual(['shop,a-1', ',a-1', ',b-1']);
+});
