@@ -1,7 +1,7 @@
 // One suite for every ORM's barrier, on real databases.
 
 import { randomUUID } from 'node:crypto';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   type Barrier,
   Branch,
@@ -152,6 +152,21 @@ describe.each(SERVERS)('on %s', (database, start) => {
         await begun.opened;
         await Promise.all([expect(first).rejects.toThrow('broken'), run(take), run(take)]);
         expect(await balances()).toEqual(DEBITED);
+      });
+    }
+
+    it('does not run a handler again after its own deadlock', async () => {
+      const handler = vi.fn(() =>
+        Promise.reject(Object.assign(new Error('lost'), { errno: 1213 })),
+      );
+      await expect(run(handler)).rejects.toThrow('lost');
+      expect(handler).toHaveBeenCalledOnce();
+    });
+
+    if (name !== 'TypeORM') {
+      it('rejects a write that is never sent', async () => {
+        const toString = (): string => 'async (tx) => { tx.insert(a); }';
+        await expect(run(Object.assign(async () => 0, { toString }))).rejects.toThrow('never sent');
       });
     }
 

@@ -83,6 +83,7 @@ export interface ProposalsDeps<Command> {
     readonly largeCommandBytesMin: number;
     /** The time limit of one `flush`, unless the queues grow. The remaining commands go into the next write. */
     readonly appendSliceMsMax: number;
+    readonly commitDelayMsMax: number;
   };
 }
 
@@ -234,8 +235,9 @@ export class Proposals<Command> {
   #isDelayed(): boolean {
     if (this.#drainedAtMs === undefined || this.#isEntryFull()) return false;
     if (this.#cancelCommitDelay !== undefined) return true;
-    const { clock, commitDelayMs } = this.#deps;
-    const leftMs = this.#drainedAtMs + commitDelayMs() - clock.monotonicMs();
+    const { clock, commitDelayMs, limits } = this.#deps;
+    const delayMs = Math.min(limits.commitDelayMsMax, commitDelayMs());
+    const leftMs = this.#drainedAtMs + delayMs - clock.monotonicMs();
     if (leftMs < COMMIT_DELAY_MS_MIN) return false;
     this.#cancelCommitDelay = clock.after(leftMs, () => {
       this.#endCommitDelay();

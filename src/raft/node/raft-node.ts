@@ -573,7 +573,7 @@ export class RaftNode<Command = Uint8Array> {
         config.uncommittedBytesMax - config.progressReserveBytes - this.#core.uncommittedBytes(),
       isUncommitted: (index) => this.#uncommitted.some((entry) => entry.index === index),
       roundTripMs: () => this.#core.quorumRoundTripMs(),
-      commitDelayMs: () => Math.min(config.commitDelayMsMax, this.#deps.commitDelayMs?.() ?? 0),
+      commitDelayMs: () => this.#deps.commitDelayMs?.() ?? 0,
       limits: config,
     });
   }

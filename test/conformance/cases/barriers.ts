@@ -110,7 +110,9 @@ export const BARRIERS: Cases = {
 
   async 'an error and a refusal leave nothing behind'(s) {
     const { send, effects } = await bank(s);
-    s.services.on('handler', instruct({ throw: 'deadlock' }), instruct({ fail: 'no funds' }), OK);
+    // A barrier retries only a deadlock of its own statements.
+    const deadlock = instruct({ throw: 'Error 1213: Deadlock found' });
+    s.services.on('handler', deadlock, instruct({ fail: 'no funds' }), OK);
     expect(await send('call', 'action')).toMatchObject({ status: 500 });
     expect(await send('call', 'action')).toMatchObject({ status: 409 });
     expect(await send('call', 'compensate')).toMatchObject({ status: 200 });

@@ -6,7 +6,7 @@ import { AdmittedOperations } from '../../../../src/engine/operations/admitted-o
 
 const CAPACITY = 2_000;
 
-function node() {
+function node(shedsEarly = false) {
   let nowMs = 0;
   let deferred: (() => void)[] = [];
   const clock = { monotonicMs: () => nowMs, defer: (run: () => void) => deferred.push(run) };
@@ -21,6 +21,11 @@ function node() {
   const arrive = (client = '') => {
     if (queue.tryAdmit()) {
       end(client, false, 0);
+      return;
+    }
+    if (shedsEarly && queue.isFull(client)) {
+      queue.countShed(client);
+      end(client, true, 0);
       return;
     }
     queue.enqueue({
@@ -68,6 +73,13 @@ describe('an overload', () => {
       expect(queue.status().isShedding).toBe(true);
     },
   );
+
+  it('goes on while the excess is shed before the queue', () => {
+    const { offer } = node(true);
+    offer(3, { flood: 3 * CAPACITY });
+    const admitted = offer(10, { flood: 3 * CAPACITY }).filter(({ isShed }) => !isShed);
+    expect(admitted.filter(({ waitedMs }) => waitedMs > 150)).toEqual([]);
+  });
 
   it('ends with the load, so that the next burst is absorbed', () => {
     const { offer, arrive, queue } = node();

@@ -59,6 +59,7 @@ function setUp() {
       admissionWaitMsMax: 4_000,
       largeCommandBytesMin: 11,
       appendSliceMsMax: 5,
+      commitDelayMsMax: 100,
     },
   });
   const results: string[] = [];
@@ -398,6 +399,14 @@ describe('the commit delay', () => {
     for (const name of names) propose(name);
     await clock.advance(0);
     expect(entries).toEqual([['a'], names]);
+  });
+
+  it('has a limit', async () => {
+    const { clock, entries, propose, world } = await afterFirstEntry();
+    world.commitDelayMs = 5_000;
+    propose('b');
+    await clock.advance(100);
+    expect(entries).toEqual([['a'], ['b']]);
   });
 
   it('does not hold what a time slice has left', async () => {
