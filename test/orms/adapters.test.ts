@@ -165,8 +165,8 @@ describe.each(SERVERS)('on %s', (database, start) => {
 
     if (name !== 'TypeORM') {
       it('rejects a write that is never sent', async () => {
-        const toString = (): string => 'async (tx) => { tx.insert(a); }';
-        await expect(run(Object.assign(async () => 0, { toString }))).rejects.toThrow('never sent');
+        const source = { toString: () => 'async (tx) => { tx.insert(a); }' };
+        await expect(run(Object.assign(async () => 0, source))).rejects.toThrow('never sent');
       });
     }
 
