@@ -3,6 +3,7 @@
 //   npm run bench -- workflows --install         only install the SDKs and build Temporal
 //   npm run bench -- workflows                   about twelve minutes after that
 //   npm run bench -- workflows --systems assent,restate --nodes 3 --clients 256 --rounds 5
+//   npm run bench -- workflows --systems assent --reference ../older-checkout
 //
 // The tables go to standard output, everything else to standard error.
 
@@ -15,7 +16,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { conditions, conditionsLine, measureFlush } from './lib/conditions.ts';
 import type { Load, SignalTime } from './workflows/driver.ts';
-import { buildGoApplication, RunningSystem, SYSTEMS, workflowLines } from './workflows/system.ts';
+import {
+  buildGoApplication,
+  RunningSystem,
+  referenceSystem,
+  SYSTEMS,
+  workflowLines,
+} from './workflows/system.ts';
 import { codeTable, type Measurement, resultTable } from './workflows/table.ts';
 import { buildTemporal } from './workflows/temporal.ts';
 
@@ -27,6 +34,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '4' },
     warmup: { type: 'string', default: '14' },
+    reference: { type: 'string' },
     install: { type: 'boolean', default: false },
     isolated: { type: 'boolean', default: false },
   },
@@ -57,6 +65,7 @@ const systems = values.systems.split(',').map((name) => {
   if (system === undefined) throw new Error(`--systems: there is no "${name}"`);
   return system;
 });
+if (values.reference !== undefined) systems.push(referenceSystem(values.reference));
 const [rounds = 1] = numbersOf('rounds');
 const [seconds = 1] = numbersOf('seconds');
 const [warmupSeconds = 1] = numbersOf('warmup');
@@ -76,7 +85,7 @@ async function install(): Promise<void> {
   const isCurrent =
     existsSync(installed) &&
     statSync(installed).mtimeMs >= statSync(join(PEERS, 'package-lock.json')).mtimeMs;
-  if (!isCurrent && systems.some(({ name }) => !name.startsWith('Assent'))) {
+  if (!isCurrent && systems.some(({ name }) => /^(?:Restate|Temporal)/.test(name))) {
     say('installing the SDKs and Restate');
     execFileSync('npm', ['ci', '--ignore-scripts'], { cwd: PEERS, stdio: ['ignore', 2, 2] });
   }

@@ -9,7 +9,7 @@ import {
 } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { freePort } from '../../test/helpers/free-ports.ts';
 import { cpuMicros, pidOf, treeCpuMicros } from '../../test/helpers/processes.ts';
 import { startAssent } from '../lib/systems.ts';
@@ -32,17 +32,29 @@ export interface System {
   readonly workflowFiles: readonly string[];
 }
 
-const startAssentServers: StartServers = async (nodes, defer) => {
-  const cluster = await startAssent({ nodes });
-  defer(() => cluster.stop());
-  const { urls, workers } = await cluster.target();
-  return { version: '', addresses: urls, pids: workers.map(({ pid }) => pid) };
-};
+function assentServers(build: { readonly main?: string } = {}): StartServers {
+  return async (nodes, defer) => {
+    const cluster = await startAssent({ nodes, ...build });
+    defer(() => cluster.stop());
+    const { urls, workers } = await cluster.target();
+    return { version: '', addresses: urls, pids: workers.map(({ pid }) => pid) };
+  };
+}
+
+/** Another release, with its own nodes and SDK. `checkout` must be built. */
+export function referenceSystem(checkout: string): System {
+  return {
+    name: 'Reference',
+    startServers: assentServers({ main: resolve(checkout, 'dist/server/main.js') }),
+    folder: resolve(checkout, 'bench/workflows/assent'),
+    workflowFiles: ['order.ts'],
+  };
+}
 
 export const SYSTEMS: readonly System[] = [
   {
     name: 'Assent',
-    startServers: startAssentServers,
+    startServers: assentServers(),
     folder: 'assent',
     workflowFiles: ['order.ts'],
   },
@@ -60,7 +72,7 @@ export const SYSTEMS: readonly System[] = [
   },
   {
     name: 'Assent-Go',
-    startServers: startAssentServers,
+    startServers: assentServers(),
     folder: 'go',
     goSdk: 'assent',
     workflowFiles: ['assent_order.go'],
@@ -84,7 +96,7 @@ export function buildGoApplication(): void {
 }
 
 export function workflowLines({ folder, workflowFiles }: System): number {
-  const read = (file: string) => readFileSync(join(import.meta.dirname, folder, file), 'utf8');
+  const read = (file: string) => readFileSync(resolve(import.meta.dirname, folder, file), 'utf8');
   return linesOfCode(workflowFiles.map(read).join('\n'));
 }
 
@@ -103,8 +115,10 @@ export class RunningSystem {
 
   static async start(system: System, nodes: number, defer: Defer): Promise<RunningSystem> {
     const servers = await system.startServers(nodes, defer);
-    const path = (...parts: string[]) => join(import.meta.dirname, ...parts);
+    const path = (...parts: string[]) => resolve(import.meta.dirname, ...parts);
     const parameters = [path(system.folder, 'connect.ts'), ...servers.addresses];
+    // A reference's SDK resolves only from its own checkout.
+    const applicationFolder = isAbsolute(system.folder) ? dirname(system.folder) : '.';
     const options: SpawnOptions = {
       // Standard output is for the tables.
       stdio: ['ignore', 2, 2, 'ipc'],
@@ -118,7 +132,7 @@ export class RunningSystem {
     };
     const application =
       system.goSdk === undefined
-        ? fork(path('application.ts'), parameters, options)
+        ? fork(path(applicationFolder, 'application.ts'), parameters, options)
         : spawn(GO_APPLICATION, [system.goSdk, ...servers.addresses], options);
     const running = new RunningSystem(system.name, servers, application);
     defer(() => {
