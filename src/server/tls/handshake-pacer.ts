@@ -1,18 +1,20 @@
 // Paces the TLS handshakes of a port, because they use CPU on the thread that also sends
 // heartbeats.
 //
-// Invariants: only a few begin in one event loop iteration, and client addresses are served round
-// robin. The number in progress is bounded for each address and in total, because a client can hold
-// its last handshake messages back and then send them all at once.
+// Invariants: those that begin in one event loop iteration take a fraction of it, however long a
+// busy node's iterations are. Client addresses are served round robin. The number in progress is
+// bounded for each address and in total, because a client can hold its last handshake messages back
+// and then send them all at once.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { FairShare } from '../listener/fair-share.ts';
 
-const STARTS_PER_ITERATION = 4;
+/** A handshake takes a millisecond or more. One begins for each `everyMs` of the last iteration. */
+const STARTS_PER_ITERATION = { min: 4, max: 32, everyMs: 4 };
 const RUNNING_PER_ADDRESS_MAX = 64;
 const RUNNING_MAX = 256;
 /** A handshake that has run this long is evicted if another is waiting for capacity. */
-const STALLED_MS = 1_000;
+const STALLED = { msMin: 1_000, iterations: 20, msMax: 4_000 };
 const RETRY_MS = 100;
 
 interface PacerDeps<T> {
@@ -30,6 +32,8 @@ export class HandshakePacer<T> {
   readonly #beganAtMs = new Map<T, number>();
   /** The handshakes begun in this event loop iteration. */
   #starts = 0;
+  /** How long the last iteration with handshakes took. */
+  #iterationMs = 0;
   #isScheduled = false;
   #cancelRetry: Cancel | undefined;
 
@@ -55,7 +59,10 @@ export class HandshakePacer<T> {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#cancelRetry?.();
-    this.#deps.clock.defer(() => {
+    const { clock } = this.#deps;
+    const scheduledAtMs = clock.monotonicMs();
+    clock.defer(() => {
+      this.#iterationMs = clock.monotonicMs() - scheduledAtMs;
       this.#isScheduled = false;
       this.#starts = 0;
       this.#startWaiting();
@@ -63,9 +70,11 @@ export class HandshakePacer<T> {
   }
 
   #startWaiting(): void {
+    const { min, max, everyMs } = STARTS_PER_ITERATION;
+    const startsMax = Math.min(max, Math.max(min, Math.floor(this.#iterationMs / everyMs)));
     // Round robin: an address that has had its turn is re-added, so this loop visits it again.
     for (const client of this.#clients) {
-      if (this.#starts === STARTS_PER_ITERATION) break;
+      if (this.#starts >= startsMax) break;
       const [next] = this.#waiting.of(client);
       if (next !== undefined && !this.#ensureCapacity(client)) {
         if (this.#running.of(client).size < RUNNING_PER_ADDRESS_MAX) break;
@@ -94,7 +103,8 @@ export class HandshakePacer<T> {
     const [oldest] = hasOwnCapacity ? this.#running.all() : own;
     if (oldest === undefined) return false;
     const ageMs = this.#deps.clock.monotonicMs() - (this.#beganAtMs.get(oldest) ?? 0);
-    if (ageMs < STALLED_MS) return false;
+    const { msMin, iterations, msMax } = STALLED;
+    if (ageMs < Math.min(msMax, Math.max(msMin, iterations * this.#iterationMs))) return false;
     this.delete(oldest);
     this.#deps.evict(oldest);
     return true;

@@ -81,6 +81,35 @@ describe('TLS handshakes', () => {
     expect([begun.indexOf('b0'), countAtOtherWork]).toEqual([5, 8]);
   });
 
+  it.each([
+    [80, 20],
+    [1_000, 32],
+  ])('begin in step with the load: after an iteration of %i ms, %i do', async (busyMs, count) => {
+    const { clock, add, begun } = port();
+    clock.defer(() => clock.stall(busyMs));
+    add('a', 1_000);
+    let begunInNext = 0;
+    clock.defer(() => {
+      begunInNext = begun.length - 4;
+    });
+    await clock.advance(1);
+    expect(begunInNext).toBe(count);
+  });
+
+  it('are not evicted because a busy node takes long for their iterations', async () => {
+    const { clock, add, begun, evicted } = port();
+    let whileBusy: unknown;
+    const work = (left: number): void => {
+      whileBusy = [begun.length, evicted.length];
+      clock.stall(700);
+      if (left > 1) clock.defer(() => work(left - 1));
+    };
+    clock.defer(() => work(4));
+    add('a', 100);
+    await clock.advance(3_000);
+    expect(whileBusy).toEqual([64, 0]);
+  });
+
   it('are bounded for each address and in total, and go on as others end or stall', async () => {
     const { clock, pacer, add, begun, evicted } = port();
     add('a', 100);
