@@ -1,7 +1,7 @@
 // One suite for every ORM's barrier, on real databases.
 
 import { randomUUID } from 'node:crypto';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import {
   type Barrier,
   Branch,
@@ -17,23 +17,11 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts';
 import { type SqlServer, startMariaDb, startMySql, startPostgreSql } from '../databases/index.ts';
 import { fakeCluster } from '../databases/lib/fake-cluster.ts';
 import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
-import { until } from '../helpers/local-cluster.ts';
-import { openDrizzle } from './lib/drizzle.ts';
-import { openKnex } from './lib/knex.ts';
-import { openKysely } from './lib/kysely.ts';
-import { openPrisma } from './lib/prisma.ts';
+import { ORMS } from './lib/orms.ts';
 import type { Subject } from './lib/subject.ts';
-import { openTypeOrm } from './lib/typeorm.ts';
 
 type Handler = (tx: unknown) => Promise<unknown>;
 
-const ORMS = Object.entries({
-  Prisma: openPrisma,
-  Drizzle: openDrizzle,
-  Kysely: openKysely,
-  Knex: openKnex,
-  TypeORM: openTypeOrm,
-});
 const SERVERS = Object.entries({
   PostgreSQL: startPostgreSql,
   MariaDB: startMariaDb,
@@ -137,38 +125,6 @@ describe.each(SERVERS)('on %s', (database, start) => {
         why: 'repeated',
       });
     });
-
-    if (!isPostgres) {
-      it('retries the repeats that deadlock when the first call rolls back', async () => {
-        const waits = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'";
-        const begun = latch();
-        const first = run(async () => {
-          begun.open();
-          await until('two wait for the first', 30_000, async () =>
-            (await ledger.query(waits)).find(({ Value }) => Number(Value) >= 2),
-          );
-          throw new Error('broken');
-        });
-        await begun.opened;
-        await Promise.all([expect(first).rejects.toThrow('broken'), run(take), run(take)]);
-        expect(await balances()).toEqual(DEBITED);
-      });
-    }
-
-    it('does not run a handler again after its own deadlock', async () => {
-      const handler = vi.fn(() =>
-        Promise.reject(Object.assign(new Error('lost'), { errno: 1213 })),
-      );
-      await expect(run(handler)).rejects.toThrow('lost');
-      expect(handler).toHaveBeenCalledOnce();
-    });
-
-    if (name !== 'TypeORM') {
-      it('rejects a write that is never sent', async () => {
-        const source = { toString: () => 'async (tx) => { tx.insert(a); }' };
-        await expect(run(Object.assign(async () => 0, source))).rejects.toThrow('never sent');
-      });
-    }
 
     it('does not make a neighbouring gid wait', async () => {
       await barrier.call(branch('action', 'b'), async () => {

@@ -167,8 +167,7 @@ export class LocalReplica {
       storage,
       this.#consensus(),
     );
-    this.startCheck = checks.start;
-    this.comparison = checks.comparison;
+    ({ start: this.startCheck, comparison: this.comparison } = checks);
     this.#lostRecords = checks.lostRecords;
     this.#copies = checks.copies;
     this.#historyPeers = checks.historyPeers;

@@ -12,7 +12,6 @@ import type { Priority } from '../../base/priority.ts';
 import {
   type ClockSkew,
   type DropReason,
-  type Entry,
   type EntryPosition,
   type Instant,
   LEASE_FRACTION,
@@ -443,7 +442,8 @@ export class RaftNode<Command = Uint8Array> {
     const { fetchId, from, to, bytesMax } = effect;
     this.#deps.log.read(from, to, bytesMax).then(
       (entries) => {
-        if (isContiguous(entries, from)) this.#dispatch({ kind: 'fetched', fetchId, entries });
+        const isContiguous = entries.every((entry, position) => entry.index === from + position);
+        if (isContiguous) this.#dispatch({ kind: 'fetched', fetchId, entries });
         else this.#fail(new Error(`the log gave other entries than those from ${from}`));
       },
       // An error must not look like "nothing to send": the follower would get an append with a gap.
@@ -589,8 +589,4 @@ export class RaftNode<Command = Uint8Array> {
       countMax: config.waitersMax,
     });
   }
-}
-
-function isContiguous(entries: readonly Entry[], from: LogIndex): boolean {
-  return entries.every((entry, position) => entry.index === from + position);
 }

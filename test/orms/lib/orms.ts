@@ -1,0 +1,13 @@
+import { openDrizzle } from './drizzle.ts';
+import { openKnex } from './knex.ts';
+import { openKysely } from './kysely.ts';
+import { openPrisma } from './prisma.ts';
+import { openTypeOrm } from './typeorm.ts';
+
+export const ORMS = Object.entries({
+  Prisma: openPrisma,
+  Drizzle: openDrizzle,
+  Kysely: openKysely,
+  Knex: openKnex,
+  TypeORM: openTypeOrm,
+});
