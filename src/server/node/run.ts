@@ -39,6 +39,10 @@ const BUFFER_POOL_BYTES = 8 * 1024;
 function tuneV8(): void {
   Buffer.poolSize = BUFFER_POOL_BYTES;
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
+  // After some idle seconds, V8's memory reducer would discard optimized code and shrink the heap, and
+  // the next burst would pay for both. Earlier versions do not have the flag.
+  if (Number.parseInt(process.versions.node, 10) >= 24)
+    setFlagsFromString('--memory-reducer-gc-count=0');
   // Later versions do not have the flag.
   if (process.versions.node.startsWith('20.')) {
     setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`);
