@@ -109,6 +109,12 @@ export class AdmissionQueue {
     return (this.#queues.get(client)?.size ?? 0) >= lengthMax / Math.max(1, this.#queues.size);
   }
 
+  /** A follower's queue must not absorb what the leader is shedding. */
+  leaderIsShedding(): void {
+    this.#detector.isShedding = true;
+    this.#detector.window.shed += 1;
+  }
+
   /** Counts a request that was shed without `enqueue`. */
   countShed(client: string): void {
     this.#shedCount += 1;

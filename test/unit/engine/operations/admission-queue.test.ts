@@ -257,6 +257,17 @@ describe('a follower whose leader has shed a request (FB1)', () => {
     expect(await follower().kindsOf(submit('m', '', 'msg'), callback)).toBe('unknown unknown');
   });
 
+  it('keeps its own queue short, until the leader has been calm for a second', () => {
+    const { operations, turn, freeze } = follower();
+    const states = [200, 200, 200, 200, 200, 200, 200].map((ms) => {
+      const { isShedding } = operations.status();
+      freeze(ms);
+      turn();
+      return isShedding;
+    });
+    expect([states[1], states.at(-1)]).toEqual([true, false]);
+  });
+
   it('forgets it within 200 ms', async () => {
     const { kindsOf, turn, freeze } = follower();
     freeze(200);
