@@ -130,7 +130,7 @@ export const GUARD_MUTANTS: readonly GuardMutant[] = [
     edits: [
       {
         file: 'server/tls/handshake-pacer.ts',
-        replace: 'if (this.#starts === STARTS_PER_ITERATION) break;',
+        replace: 'if (this.#starts >= startsMax) break;',
         by: '',
       },
     ],

@@ -229,6 +229,8 @@ describe('a follower whose leader has shed a request (FB1)', () => {
     const { clock, turn, freeze } = node();
     const isStored = (gid: string) => gid === 'prepared';
     const operations = new AdmittedOperations({ clock, isStored } as never);
+    // Begins the first window.
+    operations.status();
     operations.leaderRefused(submit('first'));
     const kindsOf = async (...requests: never[]) => {
       const run = async () => ({ kind: 'unknown', message: '' }) as const;
