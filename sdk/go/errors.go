@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"assent.example/assent/internal/core"
 )
 
 // Test for these with [errors.Is].
 var (
 	// ErrFailure is a business failure, which rolls a transaction back. Only a participant or your
 	// own code reports one, never the cluster. See [Fail].
-	ErrFailure = errors.New("assent: failure")
+	ErrFailure = core.NoteFailure(errors.New("assent: failure"))
 	// ErrOngoing says that the work is still in progress, and that the caller should ask again.
 	ErrOngoing = errors.New("assent: ongoing")
 	// ErrRefused says that the transaction's state forbids the request.
@@ -42,7 +44,7 @@ var (
 
 // Fail returns a business failure, formatted as by [fmt.Errorf]. It matches [ErrFailure].
 func Fail(format string, args ...any) error {
-	return &failure{fmt.Errorf(format, args...)}
+	return core.NoteFailure(&failure{fmt.Errorf(format, args...)})
 }
 
 type failure struct{ error }

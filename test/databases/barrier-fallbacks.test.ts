@@ -1,7 +1,8 @@
 // Fallbacks after a refusal, pivots and lost records, on every database (sequence.ts, pending.ts).
 
+import { setImmediate } from 'node:timers/promises';
 import { Cluster, Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import {
   type Branch,
   branchFromQuery,
@@ -415,6 +416,34 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     expect(await moved()).toBe(1);
   });
 
+  it.each(['saga', 'msg'])('BM4: refuses no %s while a duplicate may be paying', async (type) => {
+    const keyInUse = (branch: Branch) =>
+      payOnce(branch).catch(async (error: unknown) => {
+        await setImmediate();
+        throw error;
+      });
+    await crashAfter(type, 'action', refuseWith(REFUSAL));
+    expect(await statuses(type, 'action', keyInUse, keyInUse)).toEqual([425, 425]);
+    const now = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 92_000);
+    try {
+      expect(await statuses(type, 'action', keyInUse)).toEqual([409]);
+    } finally {
+      now.mockRestore();
+    }
+    expect(await moved()).toBe(0);
+  });
+
+  it('BM4: holds the first request too, if its duplicate overtakes it', async () => {
+    const overtaken = (branch: Branch) =>
+      bank.fail(branch, REFUSAL).catch(async () => {
+        await crashAfter('msg', 'action', payOnce);
+        await setImmediate();
+        throw new FailureError('key in use');
+      });
+    expect(await statuses('msg', 'action', overtaken, orCard(FailureError))).toEqual([425, 200]);
+    expect(await moved()).toBe(0);
+  });
+
   it('BM2: leaves no refusal behind for a handler whose end it does not see', async () => {
     await expect(bank.fail(request('action'), REFUSAL)).rejects.toThrow(FailureError);
     await bank.call(request('action'), 1);
@@ -450,6 +479,33 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
       expect(await moved()).toBe(0);
     });
 
+    const orCardIf = (test: (error: Error) => boolean) => (branch: Branch) =>
+      payOnce(branch).catch((error: unknown) => {
+        if (!test(error as Error)) throw error;
+      });
+
+    describe.each(['saga', 'msg'])('after a crash in the fallback of a %s', (type) => {
+      it.each(['no funds', '余额不足: '.repeat(9), ''])('repeats the message %j', async (text) => {
+        await crashAfter(type, 'action', refuseWith(new FailureError(text)));
+        const byText = orCardIf(({ message }) => message === text);
+        expect(await statuses(type, 'action', byText, byText)).toEqual([200, 200]);
+        expect(await moved()).toBe(0);
+      });
+
+      it('BM3: fails a repeat that misses the end of a long message', async () => {
+        await crashAfter(type, 'action', refuseWith(new FailureError(`${'x'.repeat(264)} funds`)));
+        const byText = orCardIf(({ message }) => message.endsWith('funds'));
+        expect(await statuses(type, 'action', byText, byText)).toEqual([500, 500]);
+      });
+
+      it('repeats a constant as the same object', async () => {
+        await crashAfter(type, 'action', refuseWith(REFUSAL));
+        const byIdentity = orCardIf((error) => error === REFUSAL);
+        expect(await statuses(type, 'action', byIdentity)).toEqual([200]);
+        expect(await moved()).toBe(0);
+      });
+    });
+
     it('BM3: refuses a step whose subclass nobody has caught', async () => {
       await crashAfter('saga', 'action', refuseWith(new NoFunds()));
       expect(await statuses('saga', 'action', payOnce, payOnce)).toEqual([409, 409]);
@@ -460,6 +516,34 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
   }
 
   if (/^(PostgreSQL|MariaDB|MySQL)$/.test(name)) {
+    it('BM1: guards every fallback of a database user who may not delete', async () => {
+      const [forbid, allow] =
+        name === 'PostgreSQL'
+          ? [
+              'CREATE TRIGGER forbid BEFORE DELETE ON dtm_barrier.barrier FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()',
+              'DROP TRIGGER forbid ON dtm_barrier.barrier',
+            ]
+          : [
+              "CREATE TRIGGER dtm_barrier.forbid BEFORE DELETE ON dtm_barrier.barrier FOR EACH ROW SIGNAL SQLSTATE '42000'",
+              'DROP TRIGGER dtm_barrier.forbid',
+            ];
+      const refuse = refuseWith(REFUSAL);
+      await bank.sql?.(forbid);
+      try {
+        for (let retry = 0; retry < 6; retry += 1) {
+          await crashAfter('msg', 'action', refuse);
+          expect(await statuses('msg', 'action', payOnce, refuse)).toEqual([409, 409]);
+        }
+      } finally {
+        await bank.sql?.(allow);
+      }
+      const select = `SELECT 1 FROM dtm_barrier.barrier WHERE gid = 'g${gids}' AND reason = 'ended'`;
+      expect(await bank.sql?.(select)).toHaveLength(12);
+      await crashAfter('msg', 'action', refuse);
+      expect(await statuses('msg', 'action', payOnce, payOnce, payOnce)).toEqual([409, 200, 200]);
+      expect(await moved()).toBe(1);
+    });
+
     it('keeps no row of a message that is refused again and again', async () => {
       const refuse = refuseWith(new NoFunds());
       await statuses('msg', 'action', refuse, refuse, refuse);

@@ -105,12 +105,13 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	if err := settleFailed(ctx, scope, key); err != nil {
 		return err
 	}
-	err = b.storeFinalRefusal(ctx, own, number, b.runMarked(ctx, own, key, work))
-	err = b.tracked(err)
+	core.EndStartup()
+	outcome := b.runMarked(ctx, own, key, work)
+	err = b.tracked(b.storeFinalRefusal(ctx, own, number, outcome.err))
 	committed = err == nil
 	// A message's local transaction is never redelivered.
 	if own.op != opMsg {
-		scope.SetFailed(key, b.failure(ctx, own, err))
+		scope.SetFailed(key, b.failure(ctx, own, err, outcome.wasStored))
 	}
 	return err
 }

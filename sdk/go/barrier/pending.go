@@ -9,144 +9,192 @@ package barrier
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
+	"strconv"
 	"sync"
+	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
 )
 
 const (
-	notePending = "pending"
-	noteEnded   = "ended"
 	// triesMax bounds the tries of a request that keeps finding markers which others then release.
 	triesMax = 5
 	// markersMax bounds the markers of a request that reuses a number after each refusal.
 	markersMax = 16
+	// fallbackTime is how long a provider may need for a request. Stripe's SDKs wait 80 seconds.
+	fallbackTime = 90 * time.Second
 )
 
 var (
-	errClaimTaken = errors.New("barrier: other requests keep refusing the same call")
-	warnOnce      sync.Once
+	errClaimTaken           = errors.New("barrier: other requests keep refusing the same call")
+	warnNoDelete, warnNoEnd sync.Once
 )
 
-type marker struct {
-	// row has the reason pending:TOKEN:KIND. The token keeps a slow request from releasing a later marker.
-	row
-	kind string
-	// isReleased says that the marker's row was not deleted, but has an "ended" row.
-	isReleased bool
-}
-
-func (m marker) ended() row {
-	m.barrierID, m.reason = strings.Replace(m.barrierID, notePending, noteEnded, 1), noteEnded
-	return m.row
+// A refusal is on its way to the function.
+type refusal struct {
+	err error
+	// marker is nil if there is none to release.
+	marker *marker
+	// isInDoubt reports whether the function may have acted otherwise on the marker's error. It may be nil.
+	isInDoubt func() bool
+	// wasStored says that an earlier request has stored the refusal.
+	wasStored bool
 }
 
 // runMarked returns a refusal only once it is marked as pending, or stored.
-func (b *Barrier[Tx]) runMarked(ctx context.Context, own row, key core.BarrierKey, work func(Tx, entry) error) error {
+func (b *Barrier[Tx]) runMarked(ctx context.Context, own row, key core.BarrierKey, work func(Tx, entry) error) refusal {
 	scope := core.ScopeFrom(ctx)
 	earlier := scope.Refusals(key)
 	// Only the end of a function releases a marker.
 	if !scope.IsWatched() || own.op == opMsg || earlier == markersMax {
-		return b.run(ctx, own, nil, work)
+		return b.runUnmarked(ctx, own, work)
 	}
-	slot := own
-	slot.barrierID += "-" + notePending
+	s := slot{own: own, generation: 1}
 	if earlier > 0 {
-		slot.barrierID += fmt.Sprint(earlier + 1)
+		s.use = strconv.Itoa(earlier + 1)
 	}
 	isFinal := storesAtOnce(ctx)
-	var m *marker
-	var err error
+	var r refusal
 	if isFinal {
-		err = b.run(ctx, own, nil, work)
+		r.err = b.run(ctx, own, nil, work)
 	} else {
-		m, err = b.runUnlessPending(ctx, own, slot, work)
+		r = b.runUnlessPending(ctx, s, work)
 	}
-	if !assent.IsFailure(err) {
-		return err
+	if !assent.IsFailure(r.err) {
+		return r
 	}
 	var problem error
-	isRepeat := m != nil || errors.Is(err, errRefusedBefore)
 	switch {
-	case m != nil:
-	case isRepeat:
-		m, problem = b.readMarker(ctx, slot)
+	case r.marker != nil:
+	case errors.Is(r.err, errRefusedBefore):
+		r, problem = b.storedRefusal(ctx, s, r.err)
 	default:
-		m, problem = b.markPending(ctx, slot, kindOf(err))
+		r, problem = b.markPending(ctx, s, r.err, isFinal)
 		if problem == nil && !isFinal {
 			problem = b.checkNotRun(ctx, own)
 		}
 	}
 	if problem != nil {
-		return fmt.Errorf("barrier: the refusal was not stored: %v", problem)
+		return refusal{err: fmt.Errorf("barrier: the refusal was not stored: %v", problem)}
 	}
+	scope.NoteRefusal(key, b.pending(r, isFinal))
+	return r
+}
+
+func (b *Barrier[Tx]) runUnmarked(ctx context.Context, own row, work func(Tx, entry) error) refusal {
+	err := b.run(ctx, own, nil, work)
+	if assent.IsFailure(err) && own.op != opMsg && !storesAtOnce(ctx) {
+		warnNoEnd.Do(func() {
+			slog.WarnContext(ctx, "assent: the SDK does not see this handler's end, so a fallback to a provider could pay in addition to a repeat of the refused call. If it has one, serve it with durable.Handler")
+		})
+	}
+	return refusal{err: err, wasStored: errors.Is(err, errRefusedBefore)}
+}
+
+// pending returns what a request that ends with a refusal must do.
+func (b *Barrier[Tx]) pending(r refusal, isFinal bool) *core.PendingRefusal {
+	m := r.marker
 	if m == nil {
-		scope.NoteRefusal(key, nil)
-		return err
+		return nil
 	}
-	differs := m.kind != kindOf(err)
-	isInDoubt := func() bool { return differs }
-	if isRepeat {
-		repeated := &standIn{error: err, kind: m.kind}
-		err, isInDoubt = repeated, repeated.isExamined.Load
-	}
-	scope.NoteRefusal(key, &core.PendingRefusal{
+	return &core.PendingRefusal{
 		Check: func() error {
-			if m.isReleased || !isInDoubt() {
+			if r.isInDoubt == nil || !r.isInDoubt() {
 				return nil
 			}
-			return fmt.Errorf("%s was refused with another error in an earlier request, which may have gone on to a fallback. Its repeat must too: test the error with assent.IsFailure. If that request did nothing, delete the barrier's row with the barrier_id %s", own.name(), m.barrierID)
+			return fmt.Errorf("%s was refused with another error in an earlier request, which may have gone on to a fallback. Its repeat must too: test the error with assent.IsFailure. If that request did nothing, delete the barrier's row with the barrier_id %s", m.own.name(), m.row().barrierID)
 		},
-		Release: func(ctx context.Context) { b.release(ctx, *m, isFinal) },
-	})
-	return err
+		CheckNoDuplicate: func(ctx context.Context) error { return b.checkNoDuplicate(ctx, m) },
+		Release:          func(ctx context.Context) { b.release(ctx, m, isFinal) },
+	}
 }
 
-// runUnlessPending returns a marker, with a refusal, if that has kept the call from running.
-func (b *Barrier[Tx]) runUnlessPending(ctx context.Context, own, slot row, work func(Tx, entry) error) (*marker, error) {
+// runUnlessPending returns a refusal with a marker if that has kept the call from running.
+func (b *Barrier[Tx]) runUnlessPending(ctx context.Context, s slot, work func(Tx, entry) error) refusal {
 	for range triesMax {
-		if err := b.run(ctx, own, &slot, work); !errors.Is(err, errClaimTaken) {
-			return nil, err
+		tried, claim := s, s.claim()
+		err := b.run(ctx, s.own, &claim, work)
+		if !errors.Is(err, errClaimTaken) {
+			return refusal{err: err}
 		}
-		reason, err := b.readRow(ctx, slot)
-		if err != nil {
-			return nil, err
+		if s, err = b.openSlot(ctx, s); err != nil {
+			return refusal{err: err}
 		}
-		if reason == "" {
+		if s != tried {
 			continue
 		}
-		m, err := b.markerIn(ctx, slot, reason)
-		switch {
+		switch m, err := b.readMarker(ctx, s); {
+		case errors.Is(err, errMarkerGone):
 		case err != nil:
-			return nil, err
-		case m == nil || m.isReleased:
-			return nil, b.run(ctx, own, nil, work)
+			return refusal{err: err}
+		case m == nil:
+			return refusal{err: b.run(ctx, s.own, nil, work)}
+		default:
+			if err := b.join(ctx, m); err != nil {
+				return refusal{err: err}
+			}
+			return standInFor(m, assent.Fail("%s was refused in an earlier request, which has not ended", s.own.name()))
 		}
-		return m, assent.Fail("%s was refused in an earlier request, which has not ended", own.name())
 	}
-	return nil, errClaimTaken
+	return refusal{err: errClaimTaken}
 }
 
-// markPending returns the new marker, or that of another request. It is nil if a call has claimed the row.
-func (b *Barrier[Tx]) markPending(ctx context.Context, slot row, kind string) (*marker, error) {
-	slot.reason = notePending + ":" + rand.Text()[:8] + ":" + kind
+// storedRefusal serves a call that has found its row refused.
+func (b *Barrier[Tx]) storedRefusal(ctx context.Context, s slot, generic error) (refusal, error) {
+	r := refusal{err: generic, wasStored: true}
+	open, err := b.openSlot(ctx, s)
+	if err != nil {
+		return r, err
+	}
+	for s = open; s.generation >= max(1, open.generation-1); s.generation-- {
+		m, err := b.readMarker(ctx, s)
+		if err != nil && !errors.Is(err, errMarkerGone) {
+			return r, err
+		}
+		if m == nil {
+			continue
+		}
+		r = standInFor(m, generic)
+		if r.wasStored = true; s != open {
+			r.marker = nil
+			return r, nil
+		}
+		return r, b.join(ctx, m)
+	}
+	return r, nil
+}
+
+// markPending writes a marker, or joins that of another request. A refusal that is final has one generation.
+func (b *Barrier[Tx]) markPending(ctx context.Context, s slot, refused error, isFinal bool) (refusal, error) {
+	kind, shown := b.classify(refused)
+	r := refusal{err: shown}
 	for range triesMax {
-		switch reason, err := b.storeNote(ctx, slot); {
-		case err != nil:
-			return nil, err
-		case reason == slot.reason:
-			return &marker{row: slot, kind: kind}, nil
-		case reason != "":
-			return b.markerIn(ctx, slot, reason)
+		mine := newMarker(s, kind, refused.Error())
+		reason, err := b.storeNote(ctx, mine.row(), mine.parts...)
+		if err != nil || reason == mine.reason {
+			r.marker = mine
+			return r, err
+		}
+		m, err := b.markerIn(ctx, s, reason)
+		if errors.Is(err, errMarkerGone) {
+			continue
+		}
+		if m == nil {
+			return r, err
+		}
+		switch s, err = b.openSlot(ctx, s); {
+		case err == nil && s == m.slot:
+			r.marker, r.isInDoubt = m, func() bool { return m.kind != kind || m.message != mine.message }
+			return r, b.join(ctx, m)
+		case err != nil || isFinal:
+			return r, err
 		}
 	}
-	return nil, errClaimTaken
+	return r, errClaimTaken
 }
 
 // checkNotRun follows markPending, after which no other request can start the call.
@@ -158,52 +206,54 @@ func (b *Barrier[Tx]) checkNotRun(ctx context.Context, own row) error {
 	return err
 }
 
-func (b *Barrier[Tx]) readMarker(ctx context.Context, slot row) (*marker, error) {
-	reason, err := b.readRow(ctx, slot)
-	if err != nil {
-		return nil, err
-	}
-	return b.markerIn(ctx, slot, reason)
+// join records that a second request gets the marker's refusal.
+func (b *Barrier[Tx]) join(ctx context.Context, m *marker) error {
+	_, err := b.storeNote(ctx, m.join(time.Now().Unix()+1))
+	return err
 }
 
-func (b *Barrier[Tx]) markerIn(ctx context.Context, slot row, reason string) (*marker, error) {
-	parts := strings.Split(reason, ":")
-	if len(parts) != 3 || parts[0] != notePending {
-		return nil, nil
-	}
-	slot.reason = reason
-	m := &marker{row: slot, kind: parts[2]}
-	ended, err := b.readRow(ctx, m.ended())
-	m.isReleased = ended != ""
-	return m, err
-}
-
-// release needs no DELETE if the refusal is final.
-func (b *Barrier[Tx]) release(ctx context.Context, m marker, isFinal bool) {
-	if !isFinal {
-		err := b.alone(ctx, func(s session) error {
-			if err := b.table.remove(ctx, s, m.row); err != nil || !m.isReleased {
-				return err
-			}
-			return b.table.remove(ctx, s, m.ended())
-		})
-		if err == nil {
-			return
-		}
-		warnOnce.Do(func() {
-			slog.WarnContext(ctx, "assent: the barrier cannot delete a row, so it guards a fallback only after a call's first refusal. Grant DELETE on its table", "error", err)
-		})
-	}
-	if !m.isReleased {
-		_, _ = b.storeNote(ctx, m.ended()) // If that fails, the next repeat releases the marker.
-	}
-}
-
-// readRow returns the row's reason, which is empty if the row is missing.
-func (b *Barrier[Tx]) readRow(ctx context.Context, r row) (reason string, err error) {
-	err = b.alone(ctx, func(s session) (err error) {
-		reason, err = b.table.readIfPresent(ctx, s, r)
+// checkNoDuplicate fails while another request may be in the fallback. A provider rejects a key that is in use,
+// and a function may take that for a decline.
+func (b *Barrier[Tx]) checkNoDuplicate(ctx context.Context, m *marker) error {
+	reason, err := b.readRow(ctx, m.join(0))
+	if err != nil || reason == "" {
 		return err
+	}
+	if seconds, err := strconv.ParseInt(reason, 10, 64); err != nil || time.Since(time.Unix(seconds, 0)) >= fallbackTime {
+		return err
+	}
+	return fmt.Errorf("%w: %s was refused in another request too, whose fallback may still pay", assent.ErrOngoing, m.own.name())
+}
+
+// release needs no DELETE if the refusal is final. If it fails, the next repeat releases the marker.
+func (b *Barrier[Tx]) release(ctx context.Context, m *marker, isFinal bool) {
+	if isFinal || b.cannotDelete(ctx, m) {
+		_, _ = b.storeNote(ctx, m.release())
+	}
+}
+
+// cannotDelete tries to delete the marker. A generation must not be both deleted and released.
+func (b *Barrier[Tx]) cannotDelete(ctx context.Context, m *marker) bool {
+	var problem error
+	// The first error may be transient, or may follow the commit.
+	for range 2 {
+		problem = b.alone(ctx, func(s session) error {
+			for _, r := range append([]row{m.row()}, m.parts...) {
+				if err := b.table.remove(ctx, s, r); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if problem == nil {
+			return false
+		}
+	}
+	if reason, _ := b.readRow(ctx, m.row()); reason != m.reason {
+		return false
+	}
+	warnNoDelete.Do(func() {
+		slog.WarnContext(ctx, "assent: the barrier cannot delete a row, so each retry of a refused call leaves a few. Grant DELETE on its table", "error", problem)
 	})
-	return reason, err
+	return true
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
@@ -62,7 +63,7 @@ func (b *Barrier[Tx]) storeFinalRefusal(ctx context.Context, own row, number int
 	return err
 }
 
-func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error) *core.FailedBarrier {
+func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error, isRepeat bool) *core.FailedBarrier {
 	switch {
 	case err == nil:
 		return nil
@@ -71,6 +72,7 @@ func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error) *core.Fai
 		isEarly := storesAtOnce(ctx)
 		return &core.FailedBarrier{
 			Err: err,
+			At:  time.Now(),
 			StoreRefusal: func(ctx context.Context) error {
 				problem := b.storeRefusal(ctx, own)
 				if problem == nil && isEarly {
@@ -79,7 +81,7 @@ func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error) *core.Fai
 				return problem
 			},
 			MustGoOn: func(ctx context.Context) (bool, error) {
-				if isRepeat := errors.Is(err, errRefusedBefore); !isRepeat || !isEarly {
+				if !isRepeat || !isEarly {
 					return isRepeat, nil
 				}
 				reason, problem := b.storeSequel(ctx, own, reasonRefused)
@@ -96,12 +98,18 @@ func (b *Barrier[Tx]) storeSequel(ctx context.Context, own row, reason string) (
 	return b.storeNote(ctx, own)
 }
 
-// storeNote inserts a row about a call, and returns the reason of the request that was first.
-func (b *Barrier[Tx]) storeNote(ctx context.Context, note row) (first string, err error) {
+// storeNote inserts a row about a call with its parts, and returns the reason of the request that was first.
+func (b *Barrier[Tx]) storeNote(ctx context.Context, note row, parts ...row) (first string, err error) {
 	err = b.alone(ctx, func(s session) error {
 		isFirst, err := b.table.insert(ctx, s, note)
 		if first = note.reason; err == nil && !isFirst {
 			first, err = b.table.readIfPresent(ctx, s, note)
+			return err
+		}
+		for _, part := range parts {
+			if err == nil {
+				_, err = b.table.insert(ctx, s, part)
+			}
 		}
 		return err
 	})

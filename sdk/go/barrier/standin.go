@@ -1,5 +1,8 @@
 package barrier
 
+// A repeat gets a stand-in with the message of the earlier request's refusal. If the two differ and the function
+// looks at the difference, it may miss a fallback that the earlier request took.
+
 import (
 	"errors"
 	"fmt"
@@ -11,46 +14,89 @@ import (
 	"assent.example/assent/internal/core"
 )
 
-// kindCustom is the kind of a refusal that has a type or a cause of its own. That of any other is empty.
-const kindCustom = "custom"
+// The kind of a refusal says what tells it from its stand-in. It is empty if nothing does.
+const (
+	// kindConstant is a sentinel from assent.Fail. A repeat gets the same value.
+	kindConstant = "constant"
+	// kindCustom wraps a type or a cause of its own, which only errors.Is and errors.As find.
+	kindCustom = "custom"
+	// kindTyped has a type of its own. No stand-in notices a type assertion, so a repeat is always in doubt.
+	kindTyped = "typed"
+)
 
 var (
-	failureType = reflect.TypeOf(assent.Fail(""))
+	failureType = reflect.TypeOf(assent.Fail("a failure of package barrier"))
 	wrapperType = reflect.TypeOf(fmt.Errorf("%w", assent.ErrFailure))
+	// unexportedTypes has the types that no program can assert.
+	unexportedTypes = []reflect.Type{
+		failureType, wrapperType, reflect.TypeOf(errors.Join(assent.ErrFailure)),
+		reflect.TypeOf(fmt.Errorf("%w %w", assent.ErrFailure, assent.ErrFailure)),
+	}
 	// neutral has the errors that match every refusal alike.
 	neutral = []error{assent.ErrFailure, assent.ErrOutcomeUnknown, assent.ErrOngoing, assent.ErrUsage, errRefusedBefore}
 )
 
-func kindOf(refusal error) string {
+// classify returns a refusal's kind, and the error that the function gets. That matches with == only if its
+// stand-in does too.
+func (b *Barrier[Tx]) classify(refusal error) (kind string, shown error) {
+	message := refusal.Error()
+	switch {
+	case len(message) <= messageBytesMax && slices.Contains(core.SentinelsWith(message), refusal):
+		return kindConstant, refusal
+	case !b.isStrict && !slices.Contains(unexportedTypes, reflect.TypeOf(refusal)):
+		return kindTyped, refusal
+	case len(message) > messageBytesMax || !isPlain(refusal):
+		kind = kindCustom
+	}
+	return kind, fmt.Errorf("%w", refusal)
+}
+
+func isPlain(refusal error) bool {
 	for reflect.TypeOf(refusal) == wrapperType {
 		refusal = errors.Unwrap(refusal)
 	}
-	if reflect.TypeOf(refusal) == failureType {
-		switch errors.Unwrap(refusal).(type) {
-		case interface{ Unwrap() error }, interface{ Unwrap() []error }:
-		default:
-			return ""
-		}
+	if reflect.TypeOf(refusal) != failureType {
+		return refusal == assent.ErrFailure
 	}
-	if refusal == assent.ErrFailure {
-		return ""
+	switch errors.Unwrap(refusal).(type) {
+	case interface{ Unwrap() error }, interface{ Unwrap() []error }:
+		return false
 	}
-	return kindCustom
+	return true
 }
 
-// A standIn is what a repeat gets in place of an earlier request's refusal. It notices a test that the earlier
-// error may have passed, because the repeat may then miss a fallback that the earlier request took.
+// standInFor returns the refusal for a repeat. It has generic's message if the marker has none.
+func standInFor(m *marker, generic error) refusal {
+	if found := core.SentinelsWith(m.message); m.kind == kindConstant && len(found) == 1 {
+		return refusal{err: found[0], marker: m}
+	}
+	s := &standIn{error: generic, marker: m}
+	s.isExamined.Store(m.kind == kindConstant || m.kind == kindTyped)
+	return refusal{err: s, marker: m, isInDoubt: s.isExamined.Load}
+}
+
+// A standIn notices a test that the earlier error may have passed.
 type standIn struct {
 	error
-	kind       string
+	marker     *marker
 	isExamined atomic.Bool
+}
+
+func (s *standIn) Error() string {
+	if !s.marker.hasMessage {
+		return s.error.Error()
+	}
+	if len(s.marker.message) == messageBytesMax && s.marker.kind != "" {
+		s.isExamined.Store(true)
+	}
+	return s.marker.message
 }
 
 func (s *standIn) Unwrap() error { return s.error }
 
 func (s *standIn) Is(target error) bool {
-	// Even a refusal without a cause may have been a sentinel.
-	if !slices.Contains(neutral, target) && (s.kind != "" || assent.IsFailure(target)) {
+	// Even a refusal without a cause may have wrapped a sentinel.
+	if !slices.Contains(neutral, target) && (s.marker.kind != "" || assent.IsFailure(target)) {
 		s.isExamined.Store(true)
 	}
 	return false
@@ -61,7 +107,7 @@ func (s *standIn) As(target any) bool {
 	case **core.StrictError, **core.BarrierError:
 		// The SDK's own tests.
 	default:
-		if s.kind != "" {
+		if s.marker.kind != "" {
 			s.isExamined.Store(true)
 		}
 	}

@@ -3,7 +3,8 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { UsageError } from '../core/errors.ts';
-import { type Refusal, type RowStore, releaseMarker } from './pending.ts';
+import type { RowStore } from './markers.ts';
+import { checkNoDuplicate, type Refusal, releaseMarker } from './pending.ts';
 import {
   type BarrierRow,
   checkStored,
@@ -52,6 +53,12 @@ export function watchFallback(branch: Branch, call: RowStore, refused: RefusedCa
     await sequel(WENT_ON);
   };
   const problem = `${nameOf(own)} was refused in an earlier request, which went on. Its repeat must too: catch FailureError itself`;
+  // A handler that ends before the event loop turns has asked no provider.
+  let hasWaited = false;
+  const turn = setImmediate(() => {
+    hasWaited = true;
+  });
+  branch.calls.checkAtEnd(() => clearImmediate(turn));
   branch.calls.unlessFailure(wentOn);
   if (isRepeat) requireNextCall(branch, call, own, problem);
   branch.calls.checkAtEnd(async (failure) => {
@@ -65,6 +72,7 @@ export function watchFallback(branch: Branch, call: RowStore, refused: RefusedCa
       const outcome = await sequel(REFUSED);
       if (outcome !== 'stored' && outcome.found === WENT_ON) throw new UsageError(problem);
     }
+    if (hasWaited && isLast()) await checkNoDuplicate(call, own, refusal);
     await releaseMarker(call, own, refusal, isFinalRefusal(branch));
   });
 }

@@ -9,43 +9,30 @@
 //   BM1. A call does not take effect while its refusal is pending. It is refused again.
 //   BM2. A marker does not make a refusal final: a request that ends with a refusal releases it.
 //   BM3. That request fails instead if its handler could tell its error from the marker's.
+//   BM4. So does one that has tried a fallback, while another request may still be in it.
 //
 // Source: docs/protocol.md §10.1.
 
-import { randomBytes } from 'node:crypto';
-import { FailureError, messageOf, UsageError } from '../core/errors.ts';
+import { FailureError, messageOf, OngoingError, UsageError } from '../core/errors.ts';
 import {
-  type BarrierRow,
-  type BarrierRows,
-  checkStored,
-  nameOf,
-  noteOf,
-  type RefusalOutcome,
-} from './rules.ts';
-import { kindOf, observed } from './stand-in.ts';
+  claimOf,
+  isReleased,
+  joinOf,
+  type Marker,
+  markerIn,
+  newMarker,
+  openGeneration,
+  type RowStore,
+  releaseOf,
+} from './markers.ts';
+import { type BarrierRow, type BarrierRows, checkStored, nameOf } from './rules.ts';
+import { kindOf, standInFor } from './stand-in.ts';
 import { type Awaitable, type Steps, wait } from './steps.ts';
-
-/** Access to single rows, each time in a transaction of its own. */
-export interface RowStore {
-  /** Inserts the `refusalRows` of this row, unless another request was first. */
-  storeRefusal(row: BarrierRow): Awaitable<RefusalOutcome>;
-  /** The row's reason, or undefined. */
-  read(row: BarrierRow): Awaitable<unknown>;
-  /** Deletes the row if it has this reason. */
-  remove(row: BarrierRow): Awaitable<void>;
-}
-
-export interface Marker {
-  /** Its reason is `pending:TOKEN:KIND`. The token keeps a slow request from releasing a later marker. */
-  readonly row: BarrierRow;
-  readonly kind: string;
-  /** The row that has released it, if it was not deleted. */
-  readonly release: BarrierRow | undefined;
-}
 
 /** A refusal on its way to the handler. */
 export interface Refusal {
   readonly error: FailureError;
+  /** Undefined if there is none to release. */
   readonly marker: Marker | undefined;
   /** Whether the handler may have acted otherwise on the error that the marker was written for. */
   readonly isInDoubt: () => boolean;
@@ -56,33 +43,20 @@ export class ClaimTakenError extends Error {
   override readonly name = 'ClaimTakenError';
 }
 
-const PENDING = 'pending';
-const ENDED = 'ended';
 /** A marker that is released while a request looks at it costs that request another try. */
 const TRIES_MAX = 5;
+/** How long a provider may need for a request. Stripe's SDKs wait 80 seconds. */
+const FALLBACK_MS = 90_000;
 
-let hasWarned = false;
+const warned = new Set<string>();
 
-export function isMarker({ barrierId }: BarrierRow): boolean {
-  return barrierId.endsWith(`-${PENDING}`);
+export function unmarked(error: FailureError): Refusal {
+  return { error, marker: undefined, isInDoubt: () => false };
 }
 
-function* markerIn(store: RowStore, own: BarrierRow, reason: unknown): Steps<Marker | undefined> {
-  const [word, , kind = ''] = String(reason).split(':');
-  if (word !== PENDING) return undefined;
-  const ended = noteOf(own, ENDED, ENDED);
-  const release = (yield* wait(store.read(ended))) === undefined ? undefined : ended;
-  return { row: noteOf(own, PENDING, String(reason)), kind, release };
-}
-
-/** The refusal for a repeat, whose `error` stands in for that of an earlier request. */
-function repeated(error: FailureError, marker: Marker | undefined): Refusal {
-  if (marker === undefined || marker.kind === '') return { error, marker, isInDoubt: () => false };
-  let isExamined = false;
-  const standIn = observed(error, () => {
-    isExamined = true;
-  });
-  return { error: standIn, marker, isInDoubt: () => isExamined };
+/** Records that a second request gets the marker's refusal (BM4). */
+function* join(store: RowStore, own: BarrierRow, marker: Marker): Steps<void> {
+  yield* wait(store.storeRefusal(joinOf(own, marker, Date.now())));
 }
 
 /** Runs the call, or returns its pending refusal (BM1). */
@@ -91,22 +65,26 @@ export function* runUnlessPending<T>(
   rows: BarrierRows,
   transact: (rows: BarrierRows) => Awaitable<T>,
 ): Steps<{ readonly value: T } | Refusal> {
-  const claim = noteOf(rows.own, PENDING, rows.own.op);
+  const { own } = rows;
+  let generation = 1;
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
+    const claim = claimOf(own, generation);
     try {
       return { value: yield* wait(transact({ ...rows, claim })) };
     } catch (error) {
       if (!(error instanceof ClaimTakenError)) throw error;
     }
-    const reason = yield* wait(store.read(claim));
-    if (reason === undefined) continue;
-    const marker = yield* markerIn(store, rows.own, reason);
-    if (marker === undefined || marker.release !== undefined)
-      return { value: yield* wait(transact(rows)) };
-    const message = `${nameOf(rows.own)} was refused in an earlier request, which has not ended`;
-    return repeated(new FailureError(message), marker);
+    const tried = generation;
+    generation = yield* openGeneration(store, own);
+    if (generation !== tried) continue;
+    const marker = yield* markerIn(store, own, generation, yield* wait(store.read(claim)));
+    if (marker === 'gone') continue;
+    if (marker === 'claimed') return { value: yield* wait(transact(rows)) };
+    yield* join(store, own, marker);
+    const message = `${nameOf(own)} was refused in an earlier request, which has not ended`;
+    return { marker, ...standInFor(marker, new FailureError(message)) };
   }
-  throw new Error(`other requests keep refusing ${nameOf(rows.own)}`);
+  throw new Error(`other requests keep refusing ${nameOf(own)}`);
 }
 
 /** The refusal for a call that has found its row `refused`. */
@@ -115,27 +93,43 @@ export function* storedRefusal(
   own: BarrierRow,
   error: FailureError,
 ): Steps<Refusal> {
-  const marker = yield* markerIn(store, own, yield* wait(store.read(noteOf(own, PENDING, ''))));
-  return repeated(error, marker?.release === undefined ? marker : undefined);
+  const open = yield* openGeneration(store, own);
+  for (const generation of open === 1 ? [open] : [open, open - 1]) {
+    const reason = yield* wait(store.read(claimOf(own, generation)));
+    const marker = yield* markerIn(store, own, generation, reason);
+    if (typeof marker === 'string') continue;
+    if (generation !== open) return unmarked(standInFor(marker, error).error);
+    yield* join(store, own, marker);
+    return { marker, ...standInFor(marker, error) };
+  }
+  return unmarked(error);
 }
 
-/** Marks the refusal as pending, or joins the marker of another request. */
+/**
+ * Marks the refusal as pending, or joins the marker of another request. A refusal that `isFinal` has
+ * one generation.
+ */
 export function* markPending(
   store: RowStore,
   own: BarrierRow,
   error: FailureError,
+  isFinal: boolean,
 ): Steps<Refusal> {
-  const kind = kindOf(error);
-  const row = noteOf(own, PENDING, `${PENDING}:${randomBytes(4).toString('hex')}:${kind}`);
+  let generation = 1;
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
-    const outcome = yield* wait(store.storeRefusal(row));
-    if (outcome !== 'stored' && outcome.found === undefined) continue;
-    const marker =
-      outcome === 'stored'
-        ? { row, kind, release: undefined }
-        : yield* markerIn(store, own, outcome.found);
-    const isInDoubt = marker !== undefined && marker.release === undefined && marker.kind !== kind;
-    return { error, marker, isInDoubt: () => isInDoubt };
+    const mine = newMarker(own, generation, kindOf(error), error.message);
+    const outcome = yield* wait(store.storeRefusal(mine.row));
+    if (outcome === 'stored') return { ...unmarked(error), marker: mine };
+    const marker = yield* markerIn(store, own, generation, outcome.found);
+    if (marker === 'gone') continue;
+    if (marker === 'claimed') return unmarked(error);
+    if (!(yield* isReleased(store, own, generation))) {
+      yield* join(store, own, marker);
+      const isSame = marker.kind === mine.kind && marker.message === mine.message;
+      return { error, marker, isInDoubt: () => !isSame };
+    }
+    if (isFinal) return unmarked(error);
+    generation = yield* openGeneration(store, own);
   }
   throw new Error('other requests keep refusing the same call');
 }
@@ -146,6 +140,21 @@ export function* checkNotRun(store: RowStore, own: BarrierRow): Steps<void> {
   if (reason !== undefined) checkStored({ found: reason });
 }
 
+/** BM4. A provider rejects a key that is in use, and a handler may take that for a decline. */
+export async function checkNoDuplicate(
+  store: RowStore,
+  own: BarrierRow,
+  { marker }: Refusal,
+): Promise<void> {
+  if (marker === undefined) return;
+  const joinedSeconds = await store.read(joinOf(own, marker, 0));
+  if (joinedSeconds === undefined || Date.now() >= 1000 * Number(joinedSeconds) + FALLBACK_MS)
+    return;
+  throw new OngoingError(
+    `${nameOf(own)} was refused in another request too, whose fallback may still pay`,
+  );
+}
+
 /** For a request that ends with a refusal (BM2, BM3). It needs no DELETE if that is `isFinal`. */
 export async function releaseMarker(
   store: RowStore,
@@ -154,33 +163,44 @@ export async function releaseMarker(
   isFinal: boolean,
 ): Promise<void> {
   if (marker === undefined) return;
-  const { row, kind, release } = marker;
+  const { row, kind, generation } = marker;
   if (isInDoubt()) {
     throw new UsageError(
       `${nameOf(own)} was refused with another error (${kind || 'FailureError'}) in an earlier request, which may have gone on to a fallback. Its repeat must too: catch FailureError itself. If that request did nothing, delete the barrier's row with the barrier_id ${row.barrierId}`,
     );
   }
-  if (!isFinal) {
-    try {
-      await store.remove(row);
-      if (release !== undefined) await store.remove(release);
-      return;
-    } catch (error) {
-      warnOnce(error);
-    }
-  }
   try {
-    if (release === undefined) await store.storeRefusal(noteOf(own, ENDED, ENDED));
+    if (isFinal || !(await deleteMarker(store, row)))
+      await store.storeRefusal(releaseOf(own, generation));
   } catch {
     // The refusal stands, and its next repeat releases the marker.
   }
 }
 
-function warnOnce(error: unknown): void {
-  if (hasWarned) return;
-  hasWarned = true;
-  process.emitWarning(
-    `the barrier cannot delete a row, so it guards a fallback only after a call's first refusal. Grant DELETE on its table: ${messageOf(error)}`,
-    'DtmBarrierWarning',
-  );
+/** Returns false if the store cannot delete. A generation must not be both deleted and released. */
+async function deleteMarker(store: RowStore, row: BarrierRow): Promise<boolean> {
+  try {
+    await store.remove(row);
+  } catch {
+    // The first error may have been transient, or may have followed the commit.
+    try {
+      await store.remove(row);
+    } catch (error) {
+      if ((await store.read(row)) !== row.reason) return true;
+      warnOnce(
+        'the barrier cannot delete a row, so each retry of a refused call leaves a few. Grant DELETE on its table',
+        error,
+      );
+      return false;
+    }
+  }
+  for (const part of row.parts ?? []) await store.remove(part);
+  return true;
+}
+
+export function warnOnce(message: string, cause?: unknown): void {
+  if (warned.has(message)) return;
+  warned.add(message);
+  const detail = cause === undefined ? '' : `: ${messageOf(cause)}`;
+  process.emitWarning(message + detail, 'DtmBarrierWarning');
 }

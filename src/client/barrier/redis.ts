@@ -15,7 +15,8 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, messageOf, UsageError } from '../core/errors.ts';
-import { ClaimTakenError, isMarker } from './pending.ts';
+import { isMarker } from './markers.ts';
+import { ClaimTakenError } from './pending.ts';
 import {
   ADJUST,
   DELETE_IF_EQUAL,
@@ -199,6 +200,8 @@ export class RedisBarrier {
     const set = (key: string, value: string) =>
       this.#onServerOrCluster(() => this.#setIfAbsent(key, value));
     if (isNote(own)) {
+      // First, so that whoever finds the note also finds its parts.
+      for (const part of own.parts ?? []) await set(keyOf(part), part.reason);
       const found = await set(this.#noteKeyOf(own, amountKey), own.reason);
       return found === null ? 'stored' : { found };
     }

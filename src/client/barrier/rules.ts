@@ -41,6 +41,8 @@ export interface BarrierRow {
   readonly barrierId: string;
   /** The op that inserted the row, or `REFUSED` or `ACTION_REFUSED` for a stored refusal. */
   readonly reason: string;
+  /** Further notes that are inserted with a note. */
+  readonly parts?: readonly BarrierRow[];
 }
 
 /**
@@ -137,7 +139,7 @@ export function isFinalRefusal({ hints, op, transactionType }: Branch): boolean 
  * is stored as it is.
  */
 export function refusalRows(own: BarrierRow): readonly [BarrierRow, ...BarrierRow[]] {
-  if (isNote(own)) return [own];
+  if (isNote(own)) return [own, ...(own.parts ?? [])];
   const undoing = UNDOING_OPS.filter((op) => originOf(op) === own.op);
   return [
     { ...own, reason: REFUSED },

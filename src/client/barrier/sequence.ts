@@ -16,16 +16,19 @@
 //   BS4. So does a compensation that would undo something under a reused gid.
 
 import type { Branch } from '../branches/branch.ts';
+import { endStartup } from '../core/constant-failures.ts';
 import { FailureError, messageOf, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
 import { requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
+import type { RowStore } from './markers.ts';
 import {
   checkNotRun,
   markPending,
   type Refusal,
-  type RowStore,
   runUnlessPending,
   storedRefusal,
+  unmarked,
+  warnOnce,
 } from './pending.ts';
 import { lateActionErrors } from './results.ts';
 import {
@@ -42,7 +45,6 @@ import {
   REFUSED,
   type RefusalOutcome,
 } from './rules.ts';
-import { kindOf } from './stand-in.ts';
 import { type Awaitable, runSteps, type Steps, wait } from './steps.ts';
 
 export interface BarrierCall<T> extends RowStore {
@@ -64,6 +66,9 @@ interface Sequence {
   readonly refusedActions: Set<string>;
 }
 
+const UNSEEN_END =
+  "the SDK does not see this handler's end, so a fallback to a provider could pay in addition to a repeat of the refused call. If it has one, serve it with createRouter or serveBranch";
+
 const sequences = new WeakMap<Branch, Sequence>();
 const storedRefusals = new WeakSet<object>();
 
@@ -75,6 +80,7 @@ function sequenceOf(branch: Branch): Sequence {
 
 /** Every barrier call of a handler runs through this. */
 export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
+  endStartup();
   // A two-phase message's local transaction needs no such checks: it is never redelivered, and its
   // retry gets the same barrier number.
   if (branch.local !== undefined) {
@@ -137,21 +143,20 @@ function* transactOrRefuse(
     sequenceOf(branch).unstored.push(store);
   } catch (error) {
     if (!isRefusal(error)) throw error;
-    refusal = { error, marker: undefined, isInDoubt: () => false };
+    refusal = unmarked(error);
     isRepeat = storedRefusals.has(error);
     const isLate = lateActionErrors.has(error);
     try {
       if (isRepeat) {
         if (mayMark) refusal = yield* storedRefusal(call, own, error);
       } else if (isFinal && !isLate) {
-        // Every repeat gets this refusal, so the marker only has to say how the error differs.
-        if (mayMark && kindOf(error) !== '') refusal = yield* markPending(call, own, error);
+        if (mayMark) refusal = yield* markPending(call, own, error, true);
         checkStored(yield* wait(store()));
       } else {
         if (mayMark && !isLate) {
-          refusal = yield* markPending(call, own, error);
+          refusal = yield* markPending(call, own, error, false);
           yield* checkNotRun(call, own);
-        }
+        } else if (!isLate && own.op !== MSG_OP) warnOnce(UNSEEN_END);
         sequenceOf(branch).unstored.push(store);
       }
     } catch (problem) {

@@ -1,22 +1,54 @@
-// A repeat gets a plain FailureError in place of the earlier request's error. If the two differ and
-// the handler looks at the difference, the repeat may miss a fallback that the earlier request took.
+// A repeat gets a plain FailureError with the message of the earlier request's error. If the two
+// differ and the handler looks at the difference, it may miss a fallback that the earlier one took.
 
+import { constantWith, isConstant } from '../core/constant-failures.ts';
 import { FailureError, ON_SUBCLASS_TEST } from '../core/errors.ts';
+import { type Marker, MESSAGE_BYTES_MAX } from './markers.ts';
 
-const PLAIN_KEYS = Object.keys(new FailureError());
+export interface StandIn {
+  readonly error: FailureError;
+  readonly isInDoubt: () => boolean;
+}
+
+const PLAIN_KEYS = ['outcome', 'name', 'code'];
 /** The same in every refusal, or of no use to tell two apart. */
 const NEUTRAL_KEYS = ['outcome', 'stack', 'then'];
 const KIND_CHARS_MAX = 24;
+const CONSTANT = 'constant';
+/** The kind of a plain error whose message is not stored whole. */
+const LONG = 'long';
 
-/** What tells a refusal from a plain FailureError, but for its message. Empty if nothing does. */
+/** What tells a refusal from a plain FailureError with its message. Empty if nothing does. */
 export function kindOf(refusal: FailureError): string {
-  const hasFields = Object.keys(refusal).length > PLAIN_KEYS.length || 'cause' in refusal;
-  if (refusal.constructor === FailureError && !hasFields) return '';
+  const isLong = Buffer.byteLength(refusal.message) > MESSAGE_BYTES_MAX;
+  if (isConstant(refusal) && !isLong) return CONSTANT;
+  const isPlain =
+    refusal.constructor === FailureError &&
+    Object.keys(refusal).every((key) => PLAIN_KEYS.includes(key)) &&
+    `${refusal.name} ${refusal.code}` === 'FailureError FAILURE' &&
+    !('cause' in refusal);
+  if (isPlain) return isLong ? LONG : '';
   return refusal.constructor.name.replaceAll(/\W/g, '').slice(0, KIND_CHARS_MAX) || 'anonymous';
 }
 
+/** The error for a repeat. It is `generic` if the marker has no message. */
+export function standInFor({ kind, message }: Marker, generic: FailureError): StandIn {
+  const error = message === undefined ? generic : new FailureError(message);
+  if (kind === '') return { error, isInDoubt: () => false };
+  if (kind === CONSTANT) {
+    const constant = constantWith(error.message);
+    const isFound = constant instanceof FailureError;
+    return { error: isFound ? constant : error, isInDoubt: () => !isFound };
+  }
+  let isExamined = false;
+  const onExamined = (): void => {
+    isExamined = true;
+  };
+  return { error: observed(error, onExamined), isInDoubt: () => isExamined };
+}
+
 /** The same error, which reports a read of its fields and a test for a subclass. */
-export function observed(error: FailureError, onExamined: () => void): FailureError {
+function observed(error: FailureError, onExamined: () => void): FailureError {
   const note = (key: string | symbol): void => {
     if (typeof key === 'string' && !NEUTRAL_KEYS.includes(key)) onExamined();
   };

@@ -5,6 +5,7 @@
 
 import { refusalOf, type StepRefusal } from '../transactions/step-refusal.ts';
 import type { TransactionRecord } from '../transactions/transaction-record.ts';
+import { noteFailure } from './constant-failures.ts';
 import { isAggregateError, isError, isUint8Array } from './realms.ts';
 
 /** `none`: nothing was done. `unknown`: it may have taken effect, so retry with the same gid. */
@@ -112,6 +113,7 @@ export class FailureError extends DtmError {
 
   constructor(reason = '', cause?: unknown) {
     super(withoutSuffix(reason, FAILURE_SUFFIX), 'none', cause);
+    noteFailure(this);
   }
 }
 

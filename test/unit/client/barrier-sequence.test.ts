@@ -99,11 +99,8 @@ it('a repeat refuses if its fallback is refused too', async () => {
       pay(branch, 'wallet');
     }
   };
-  await expect(deliver(handler)).rejects.toMatchObject({ code: 'FAILURE', message: 'wallet' });
-  await expect(deliver(handler)).rejects.toMatchObject({
-    code: 'FAILURE',
-    message: expect.stringContaining('call 02') as string,
-  });
+  for (let request = 0; request < 2; request += 1)
+    await expect(deliver(handler)).rejects.toMatchObject({ code: 'FAILURE', message: 'wallet' });
 });
 
 it.each([
@@ -160,7 +157,8 @@ it('BM2: a refusal does not become final if rows cannot be deleted', async () =>
   errors.push(new FailureError(), new FailureError(), new FailureError());
   for (const status of [409, 409, 409, 200, 200]) expect(await deliver()).toBe(status);
   expect(paid()).toEqual(['a']);
-  expect(database.prepare('SELECT barrier_id FROM barrier').all()).toHaveLength(3);
+  // A marker and its release for each refusal, and then the call's claim and its own row.
+  expect(database.prepare('SELECT barrier_id FROM barrier').all()).toHaveLength(3 * 2 + 2);
   expect(warn.mock.calls).toEqual([[expect.stringContaining('DELETE'), 'DtmBarrierWarning']]);
   warn.mockRestore();
 });

@@ -47,6 +47,8 @@ type BarrierKey struct {
 // A FailedBarrier is a call that returned an error.
 type FailedBarrier struct {
 	Err error
+	// At is when the function got a refusal.
+	At time.Time
 	// StoreRefusal keeps the call from ever taking effect. It is nil unless Err is a refusal.
 	StoreRefusal func(context.Context) error
 	// MustGoOn reports whether an earlier request got this refusal, and did not end with it. It is nil unless Err is a refusal.
@@ -56,8 +58,10 @@ type FailedBarrier struct {
 // A PendingRefusal refuses the repeats of a call until a request ends with a refusal.
 type PendingRefusal struct {
 	// Check fails if the function may have missed a fallback that an earlier request took.
-	Check   func() error
-	Release func(context.Context)
+	Check func() error
+	// CheckNoDuplicate fails while another request may be in the fallback.
+	CheckNoDuplicate func(context.Context) error
+	Release          func(context.Context)
 }
 
 // Local is what a message's sender needs to know about its barrier calls.
@@ -205,7 +209,20 @@ func (s *Scope) End() error {
 	return nil
 }
 
-const settleTimeout = 10 * time.Second
+const (
+	settleTimeout = 10 * time.Second
+	// A function that returns its refusal within passOnTime has asked no provider.
+	passOnTime = 5 * time.Millisecond
+)
+
+func passesOn(err error, failed map[BarrierKey]FailedBarrier) bool {
+	for _, call := range failed {
+		if time.Since(call.At) < passOnTime && errors.Is(err, call.Err) {
+			return true
+		}
+	}
+	return false
+}
 
 // Settle follows [Scope.End], and returns the error with which to respond. A function that has gone on after a
 // refusal may have paid in another way, so no repeat may make the refused call, or end with its refusal.
@@ -227,6 +244,13 @@ func (s *Scope) Settle(err error, isFailure bool) error {
 	// Also if the caller has given up, as its repeat is on the way.
 	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
+	if !passesOn(err, failed) {
+		for _, refusal := range pending {
+			if problem := refusal.CheckNoDuplicate(ctx); problem != nil {
+				return problem
+			}
+		}
+	}
 	for key, call := range failed {
 		_, hasNext := s.barriers[key.Number+1]
 		switch {

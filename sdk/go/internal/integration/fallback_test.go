@@ -8,15 +8,19 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
 )
 
-var errNoFunds = assent.Fail("no funds")
+var errNoFunds = assent.Fail("the wallet has no funds")
+
+var errWrapped = fmt.Errorf("frozen: %w", assent.ErrFailure)
 
 type shortfall struct{ error }
 
@@ -80,7 +84,12 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 	expect := func(t *testing.T, r receiver, fn handlerFunc, statuses ...int) {
 		t.Helper()
 		for _, status := range statuses {
-			equal(t, r.serve(t.Name(), fn), status)
+			got := r.serve(t.Name(), fn)
+			// A goroutine that was preempted looks as if it had asked a provider.
+			for tries := 0; got == http.StatusTooEarly && status == http.StatusConflict && tries < 10; tries++ {
+				got = r.serve(t.Name(), fn)
+			}
+			equal(t, got, status)
 		}
 	}
 
@@ -97,7 +106,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 
 		t.Run("runs "+r.name+" without a fallback after a crash", func(t *testing.T) {
 			begin(t)
-			r.crash(t, t.Name(), refuse(shortfall{errNoFunds}))
+			r.crash(t, t.Name(), refuse(fmt.Errorf("wallet: %w", shortfall{errNoFunds})))
 			expect(t, r, pay(t.Name()), 409, 200, 200)
 			equal(t, b.balance(t.Name()), 1)
 		})
@@ -108,9 +117,11 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 			err error
 			is  func(error) bool
 		}{
-			"sentinel": {errNoFunds, func(err error) bool { return errors.Is(err, errNoFunds) }},
-			"cause":    {assent.Fail("no wallet: %w", sql.ErrNoRows), func(err error) bool { return errors.Is(err, sql.ErrNoRows) }},
-			"type":     {shortfall{errNoFunds}, func(err error) bool { return errors.As(err, new(shortfall)) }},
+			"assertion": {shortfall{errNoFunds}, func(err error) bool { _, ok := err.(shortfall); return ok }},
+			"long text": {assent.Fail("%300s", "funds"), func(err error) bool { return strings.HasSuffix(err.Error(), "funds") }},
+			"sentinel":  {fmt.Errorf("wallet: %w", errNoFunds), func(err error) bool { return errors.Is(err, errNoFunds) }},
+			"cause":     {assent.Fail("no wallet: %w", sql.ErrNoRows), func(err error) bool { return errors.Is(err, sql.ErrNoRows) }},
+			"type":      {shortfall{errNoFunds}, func(err error) bool { return errors.As(err, new(shortfall)) }},
 		} {
 			t.Run("fails "+r.name+" that misses its "+name, func(t *testing.T) {
 				r.crash(t, t.Name(), refuse(own.err))
@@ -120,6 +131,64 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 			})
 		}
 	}
+
+	for _, r := range []receiver{message, step, oldStep} {
+		for name, own := range map[string]struct {
+			err error
+			is  func(error) bool
+		}{
+			"sentinel": {errNoFunds, func(err error) bool { return err == errNoFunds }},
+			"text":     {assent.Fail("%s", strings.Repeat("余额不足", 9)), func(err error) bool { return err.Error() == strings.Repeat("余额不足", 9) }},
+			// No stand-in could be equal to it, so the first request's error is not either.
+			"wrapper": {errWrapped, func(err error) bool { return err != errWrapped }},
+		} {
+			t.Run("gives "+r.name+" and its repeat the same "+name, func(t *testing.T) {
+				r.crash(t, t.Name(), func(ctx context.Context) error {
+					err := refuse(own.err)(ctx)
+					if !own.is(err) {
+						t.Errorf("the first request misses its fallback: %v", err)
+					}
+					return err
+				})
+				expect(t, r, orCard(t.Name(), own.is), 200, 200)
+				equal(t, b.balance(t.Name()), 0)
+			})
+		}
+
+		t.Run("does not refuse "+r.name+" while a duplicate may be paying", func(t *testing.T) {
+			keyInUse := func(first, meanwhile handlerFunc) handlerFunc {
+				return func(ctx context.Context) error {
+					return assent.Fail("key in use: %v, %v", first(ctx), meanwhile(ctx))
+				}
+			}
+			overtake := func(context.Context) error { r.crash(t, t.Name(), pay(t.Name())); return nil }
+			expect(t, r, keyInUse(refuse(errNoFunds), overtake), 425)
+			expect(t, r, keyInUse(pay(t.Name()), func(context.Context) error { return nil }), 425)
+			must(b.db.Exec(fmt.Sprintf("UPDATE dtm_barrier.barrier SET reason = '%d' WHERE gid = '%s' AND barrier_id LIKE '01-joined-%%'", time.Now().Unix()-91, t.Name())))
+			expect(t, r, keyInUse(pay(t.Name()), func(context.Context) error { return nil }), 409)
+			equal(t, b.balance(t.Name()), 0)
+		})
+	}
+
+	t.Run("guards every fallback of a database user who may not delete", func(t *testing.T) {
+		forbid, allow := "FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()", "DROP TRIGGER forbid ON dtm_barrier.barrier"
+		name := "forbid"
+		if _, err := b.db.Exec("SELECT @@version"); err == nil {
+			name, forbid, allow = "dtm_barrier.forbid", "FOR EACH ROW SIGNAL SQLSTATE '42000'", "DROP TRIGGER dtm_barrier.forbid"
+		}
+		must(b.db.Exec("CREATE TRIGGER " + name + " BEFORE DELETE ON dtm_barrier.barrier " + forbid))
+		defer func() { must(b.db.Exec(allow)) }()
+		for range 6 {
+			message.crash(t, t.Name(), refuse(errNoFunds))
+			expect(t, message, pay(t.Name()), 409)
+			expect(t, message, refuse(errNoFunds), 409)
+		}
+		var count int
+		must(0, b.db.QueryRow(fmt.Sprintf("SELECT COUNT(*) FROM dtm_barrier.barrier WHERE gid = '%s' AND reason = 'ended'", t.Name())).Scan(&count))
+		equal(t, count, 12)
+		expect(t, message, pay(t.Name()), 200, 200)
+		equal(t, b.balance(t.Name()), 1)
+	})
 
 	t.Run("refuses a step after a crash if its error made no difference", func(t *testing.T) {
 		step.crash(t, t.Name(), refuse(fmt.Errorf("wallet: %w", errNoFunds)))
