@@ -433,6 +433,21 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     expect(await moved()).toBe(0);
   });
 
+  it("BM4: a duplicate's refusal does not block the call that books the fallback", async () => {
+    const keyInUse = (branch: Branch) =>
+      payOnce(branch).catch(async () => {
+        await setImmediate();
+        throw new FailureError('key in use');
+      });
+    const paying = (branch: Branch) =>
+      bank.fail(branch, REFUSAL).catch(async () => {
+        expect(await statuses('saga', 'action', keyInUse)).toEqual([425]);
+        await bank.call(branch, 10);
+      });
+    expect(await statuses('saga', 'action', paying)).toEqual([200]);
+    expect(await moved()).toBe(10);
+  });
+
   it('BM4: holds the first request too, if its duplicate overtakes it', async () => {
     const overtaken = (branch: Branch) =>
       bank.fail(branch, REFUSAL).catch(async () => {
@@ -492,6 +507,12 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
         expect(await moved()).toBe(0);
       });
 
+      it('refuses if the repeat has only logged the message of a subclass', async () => {
+        await crashAfter(type, 'action', refuseWith(new NoFunds('no funds')));
+        const logging = orCardIf(({ message }) => message === '');
+        expect(await statuses(type, 'action', logging)).toEqual([409]);
+      });
+
       it('BM3: fails a repeat that misses the end of a long message', async () => {
         await crashAfter(type, 'action', refuseWith(new FailureError(`${'x'.repeat(264)} funds`)));
         const byText = orCardIf(({ message }) => message.endsWith('funds'));
@@ -546,7 +567,8 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
 
     it('keeps no row of a message that is refused again and again', async () => {
       const refuse = refuseWith(new NoFunds());
-      await statuses('msg', 'action', refuse, refuse, refuse);
+      const decline = (branch: Branch) => refuse(branch).finally(() => setImmediate());
+      expect(await statuses('msg', 'action', refuse, decline, refuse)).toEqual([409, 409, 409]);
       const select = `SELECT barrier_id FROM dtm_barrier.barrier WHERE gid = 'g${gids}'`;
       expect(await bank.sql?.(select)).toEqual([]);
     });

@@ -111,7 +111,7 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	committed = err == nil
 	// A message's local transaction is never redelivered.
 	if own.op != opMsg {
-		scope.SetFailed(key, b.failure(ctx, own, err, outcome.wasStored))
+		scope.SetFailed(key, b.failure(ctx, own, err, outcome))
 	}
 	return err
 }

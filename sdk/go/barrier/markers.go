@@ -63,7 +63,8 @@ type marker struct {
 
 func (m marker) row() row { return m.note(m.suffix(notePending), m.reason) }
 
-// join holds the time, in seconds, at which a second request first got the marker's refusal.
+// join holds the time, in seconds, at which a second request first got the marker's refusal. It is negative if a
+// request is releasing the marker, so that no other may join.
 func (m marker) join(seconds int64) row {
 	return m.note("joined-"+m.token, strconv.FormatInt(seconds, 10))
 }

@@ -27,6 +27,7 @@ const (
 	markersMax = 16
 	// fallbackTime is how long a provider may need for a request. Stripe's SDKs wait 80 seconds.
 	fallbackTime = 90 * time.Second
+	markTimeout  = 10 * time.Second
 )
 
 var (
@@ -43,6 +44,8 @@ type refusal struct {
 	isInDoubt func() bool
 	// wasStored says that an earlier request has stored the refusal.
 	wasStored bool
+	// isSentinel says that a repeat has got the very error of the earlier request.
+	isSentinel bool
 }
 
 // runMarked returns a refusal only once it is marked as pending, or stored.
@@ -67,6 +70,9 @@ func (b *Barrier[Tx]) runMarked(ctx context.Context, own row, key core.BarrierKe
 	if !assent.IsFailure(r.err) {
 		return r
 	}
+	// A marker whose refusal the function never sees would look like a crash.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markTimeout)
+	defer cancel()
 	var problem error
 	switch {
 	case r.marker != nil:
@@ -134,8 +140,10 @@ func (b *Barrier[Tx]) runUnlessPending(ctx context.Context, s slot, work func(Tx
 		case m == nil:
 			return refusal{err: b.run(ctx, s.own, nil, work)}
 		default:
-			if err := b.join(ctx, m); err != nil {
+			if isJoined, err := b.join(ctx, m); err != nil {
 				return refusal{err: err}
+			} else if !isJoined {
+				continue
 			}
 			return standInFor(m, assent.Fail("%s was refused in an earlier request, which has not ended", s.own.name()))
 		}
@@ -163,7 +171,8 @@ func (b *Barrier[Tx]) storedRefusal(ctx context.Context, s slot, generic error) 
 			r.marker = nil
 			return r, nil
 		}
-		return r, b.join(ctx, m)
+		_, err = b.join(ctx, m)
+		return r, err
 	}
 	return r, nil
 }
@@ -175,23 +184,29 @@ func (b *Barrier[Tx]) markPending(ctx context.Context, s slot, refused error, is
 	for range triesMax {
 		mine := newMarker(s, kind, refused.Error())
 		reason, err := b.storeNote(ctx, mine.row(), mine.parts...)
-		if err != nil || reason == mine.reason {
-			r.marker = mine
-			return r, err
+		m := mine
+		if err == nil && reason != mine.reason {
+			m, err = b.markerIn(ctx, s, reason)
 		}
-		m, err := b.markerIn(ctx, s, reason)
 		if errors.Is(err, errMarkerGone) {
 			continue
 		}
-		if m == nil {
+		if m == nil || err != nil {
 			return r, err
 		}
-		switch s, err = b.openSlot(ctx, s); {
-		case err == nil && s == m.slot:
-			r.marker, r.isInDoubt = m, func() bool { return m.kind != kind || m.message != mine.message }
-			return r, b.join(ctx, m)
-		case err != nil || isFinal:
+		if m != mine || !isFinal {
+			s, err = b.openSlot(ctx, s)
+		}
+		isHeld := s == m.slot
+		if err == nil && isHeld && m != mine {
+			isHeld, err = b.join(ctx, m)
+		}
+		switch {
+		case err != nil || isFinal && s != m.slot:
 			return r, err
+		case isHeld:
+			r.marker, r.isInDoubt = m, func() bool { return m.kind != kind || m.message != mine.message }
+			return r, nil
 		}
 	}
 	return r, errClaimTaken
@@ -206,23 +221,29 @@ func (b *Barrier[Tx]) checkNotRun(ctx context.Context, own row) error {
 	return err
 }
 
-// join records that a second request gets the marker's refusal.
-func (b *Barrier[Tx]) join(ctx context.Context, m *marker) error {
-	_, err := b.storeNote(ctx, m.join(time.Now().Unix()+1))
-	return err
+func isRecent(seconds int64) bool { return time.Since(time.Unix(seconds, 0)) < fallbackTime }
+
+// join records that a second request gets the marker's refusal. It returns false if that comes too late.
+func (b *Barrier[Tx]) join(ctx context.Context, m *marker) (bool, error) {
+	first, err := b.storeNote(ctx, m.join(time.Now().Unix()+1))
+	if seconds, _ := strconv.ParseInt(first, 10, 64); err != nil || isRecent(-seconds) {
+		return false, err
+	}
+	reason, err := b.readRow(ctx, m.row())
+	return reason == m.reason, err
 }
 
 // checkNoDuplicate fails while another request may be in the fallback. A provider rejects a key that is in use,
-// and a function may take that for a decline.
+// and a function may take that for a decline. Otherwise no request can join until the marker is released.
 func (b *Barrier[Tx]) checkNoDuplicate(ctx context.Context, m *marker) error {
-	reason, err := b.readRow(ctx, m.join(0))
-	if err != nil || reason == "" {
-		return err
+	closed := m.join(-time.Now().Unix())
+	first, err := b.storeNote(ctx, closed)
+	if seconds, _ := strconv.ParseInt(first, 10, 64); err == nil && isRecent(seconds) {
+		return fmt.Errorf("%w: %s was refused in another request too, whose fallback may still pay", assent.ErrOngoing, m.own.name())
 	}
-	if seconds, err := strconv.ParseInt(reason, 10, 64); err != nil || time.Since(time.Unix(seconds, 0)) >= fallbackTime {
-		return err
-	}
-	return fmt.Errorf("%w: %s was refused in another request too, whose fallback may still pay", assent.ErrOngoing, m.own.name())
+	// It is deleted with the marker.
+	m.parts = append(m.parts, closed)
+	return err
 }
 
 // release needs no DELETE if the refusal is final. If it fails, the next repeat releases the marker.

@@ -63,7 +63,7 @@ func (b *Barrier[Tx]) storeFinalRefusal(ctx context.Context, own row, number int
 	return err
 }
 
-func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error, isRepeat bool) *core.FailedBarrier {
+func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error, outcome refusal) *core.FailedBarrier {
 	switch {
 	case err == nil:
 		return nil
@@ -71,8 +71,9 @@ func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error, isRepeat 
 		// A refusal that is stored early does not show that a function has gone on after it.
 		isEarly := storesAtOnce(ctx)
 		return &core.FailedBarrier{
-			Err: err,
-			At:  time.Now(),
+			Err:        err,
+			At:         time.Now(),
+			IsSentinel: outcome.isSentinel,
 			StoreRefusal: func(ctx context.Context) error {
 				problem := b.storeRefusal(ctx, own)
 				if problem == nil && isEarly {
@@ -81,8 +82,8 @@ func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error, isRepeat 
 				return problem
 			},
 			MustGoOn: func(ctx context.Context) (bool, error) {
-				if !isRepeat || !isEarly {
-					return isRepeat, nil
+				if !outcome.wasStored || !isEarly {
+					return outcome.wasStored, nil
 				}
 				reason, problem := b.storeSequel(ctx, own, reasonRefused)
 				return reason == reasonWentOn, problem

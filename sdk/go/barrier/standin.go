@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"assent.example/assent"
@@ -16,8 +18,9 @@ import (
 
 // The kind of a refusal says what tells it from its stand-in. It is empty if nothing does.
 const (
-	// kindConstant is a sentinel from assent.Fail. A repeat gets the same value.
-	kindConstant = "constant"
+	// kindConstant is a sentinel from assent.Fail, followed by its index among those with its message. A repeat gets
+	// the same value.
+	kindConstant = "constant."
 	// kindCustom wraps a type or a cause of its own, which only errors.Is and errors.As find.
 	kindCustom = "custom"
 	// kindTyped has a type of its own. No stand-in notices a type assertion, so a repeat is always in doubt.
@@ -40,9 +43,9 @@ var (
 // stand-in does too.
 func (b *Barrier[Tx]) classify(refusal error) (kind string, shown error) {
 	message := refusal.Error()
-	switch {
-	case len(message) <= messageBytesMax && slices.Contains(core.SentinelsWith(message), refusal):
-		return kindConstant, refusal
+	switch index := slices.Index(core.SentinelsWith(message), refusal); {
+	case index >= 0 && len(message) <= messageBytesMax:
+		return kindConstant + strconv.Itoa(index), refusal
 	case !b.isStrict && !slices.Contains(unexportedTypes, reflect.TypeOf(refusal)):
 		return kindTyped, refusal
 	case len(message) > messageBytesMax || !isPlain(refusal):
@@ -67,11 +70,13 @@ func isPlain(refusal error) bool {
 
 // standInFor returns the refusal for a repeat. It has generic's message if the marker has none.
 func standInFor(m *marker, generic error) refusal {
-	if found := core.SentinelsWith(m.message); m.kind == kindConstant && len(found) == 1 {
-		return refusal{err: found[0], marker: m}
+	for index, sentinel := range core.SentinelsWith(m.message) {
+		if m.kind == kindConstant+strconv.Itoa(index) {
+			return refusal{err: sentinel, marker: m, isSentinel: true}
+		}
 	}
 	s := &standIn{error: generic, marker: m}
-	s.isExamined.Store(m.kind == kindConstant || m.kind == kindTyped)
+	s.isExamined.Store(strings.HasPrefix(m.kind, kindConstant) || m.kind == kindTyped)
 	return refusal{err: s, marker: m, isInDoubt: s.isExamined.Load}
 }
 

@@ -16,6 +16,7 @@ import {
   REFUSED,
   WENT_ON,
 } from './rules.ts';
+import { isConstant } from './stand-in.ts';
 
 /** Each repeat stores one more refusal, and reads the earlier ones. This bounds what it costs. */
 const NEXT_CALLS_MAX = 3;
@@ -38,6 +39,28 @@ export function watchPivot(branch: Branch, call: RowStore, own: BarrierRow): voi
   });
 }
 
+/** Of each request's last refusal. */
+const waits = new WeakMap<Branch, { hasWaited: boolean; readonly turn: NodeJS.Immediate }>();
+
+/**
+ * Returns a function for the end checks: whether the event loop has turned since the request's last
+ * refusal. If not, the handler has asked no provider.
+ */
+function watchWaiting(branch: Branch): () => boolean {
+  const last = {
+    hasWaited: false,
+    turn: setImmediate(() => {
+      last.hasWaited = true;
+    }),
+  };
+  waits.set(branch, last);
+  return () => {
+    const { turn, hasWaited } = waits.get(branch) ?? last;
+    clearImmediate(turn);
+    return hasWaited;
+  };
+}
+
 /**
  * A repeat must go on after a refusal if an earlier request did. Otherwise a handler that catches
  * only its own FailureError subclass would refuse a request whose fallback has taken effect.
@@ -53,12 +76,12 @@ export function watchFallback(branch: Branch, call: RowStore, refused: RefusedCa
     await sequel(WENT_ON);
   };
   const problem = `${nameOf(own)} was refused in an earlier request, which went on. Its repeat must too: catch FailureError itself`;
-  // A handler that ends before the event loop turns has asked no provider.
-  let hasWaited = false;
-  const turn = setImmediate(() => {
-    hasWaited = true;
+  const hasWaited = watchWaiting(branch);
+  let closed: BarrierRow | undefined;
+  // First, because the other checks store refusals that would block a duplicate's next call.
+  branch.calls.checkAtEnd(async (failure) => {
+    if (hasWaited() && isRefusal(failure)) closed = await checkNoDuplicate(call, own, refusal);
   });
-  branch.calls.checkAtEnd(() => clearImmediate(turn));
   branch.calls.unlessFailure(wentOn);
   if (isRepeat) requireNextCall(branch, call, own, problem);
   branch.calls.checkAtEnd(async (failure) => {
@@ -68,12 +91,13 @@ export function watchFallback(branch: Branch, call: RowStore, refused: RefusedCa
       await wentOn();
       return;
     }
-    if (isRepeat && failure === refusal.error && isLast() && !refusal.isInDoubt()) {
+    // A handler may also throw a constant because its fallback has refused.
+    const isOwn = hasWaited() && isConstant(refusal.marker?.kind ?? '');
+    if (isRepeat && failure === refusal.error && !isOwn && isLast() && !refusal.isInDoubt()) {
       const outcome = await sequel(REFUSED);
       if (outcome !== 'stored' && outcome.found === WENT_ON) throw new UsageError(problem);
     }
-    if (hasWaited && isLast()) await checkNoDuplicate(call, own, refusal);
-    await releaseMarker(call, own, refusal, isFinalRefusal(branch));
+    await releaseMarker(call, own, refusal, { isFinal: isFinalRefusal(branch), closed });
   });
 }
 

@@ -51,9 +51,12 @@ export function releaseOf(own: BarrierRow, generation: number): BarrierRow {
   return noteOf(own, suffixOf(ENDED, generation), ENDED);
 }
 
-/** Holds the time, in seconds, at which a second request first got the marker's refusal. */
-export function joinOf(own: BarrierRow, { token }: Marker, nowMs: number): BarrierRow {
-  return noteOf(own, `joined-${token}`, String(Math.ceil(nowMs / 1000)));
+/**
+ * Holds the time at which a second request first got the marker's refusal. It is negative if a
+ * request is releasing the marker, so that no other may join.
+ */
+export function joinOf(own: BarrierRow, { token }: Marker, seconds: number): BarrierRow {
+  return noteOf(own, `joined-${token}`, String(seconds));
 }
 
 const partOf = (own: BarrierRow, token: string, index: number, text: string): BarrierRow =>

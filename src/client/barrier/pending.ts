@@ -46,7 +46,7 @@ export class ClaimTakenError extends Error {
 /** A marker that is released while a request looks at it costs that request another try. */
 const TRIES_MAX = 5;
 /** How long a provider may need for a request. Stripe's SDKs wait 80 seconds. */
-const FALLBACK_MS = 90_000;
+const FALLBACK_SECONDS = 90;
 
 const warned = new Set<string>();
 
@@ -54,9 +54,14 @@ export function unmarked(error: FailureError): Refusal {
   return { error, marker: undefined, isInDoubt: () => false };
 }
 
-/** Records that a second request gets the marker's refusal (BM4). */
-function* join(store: RowStore, own: BarrierRow, marker: Marker): Steps<void> {
-  yield* wait(store.storeRefusal(joinOf(own, marker, Date.now())));
+const nowSeconds = (): number => Math.ceil(Date.now() / 1000);
+const isRecent = (seconds: number): boolean => nowSeconds() <= seconds + FALLBACK_SECONDS;
+
+/** Records that a second request gets the marker's refusal (BM4). False if that comes too late. */
+function* join(store: RowStore, own: BarrierRow, marker: Marker): Steps<boolean> {
+  const outcome = yield* wait(store.storeRefusal(joinOf(own, marker, nowSeconds())));
+  if (outcome !== 'stored' && isRecent(-Number(outcome.found))) return false;
+  return (yield* wait(store.read(marker.row))) === marker.row.reason;
 }
 
 /** Runs the call, or returns its pending refusal (BM1). */
@@ -80,7 +85,7 @@ export function* runUnlessPending<T>(
     const marker = yield* markerIn(store, own, generation, yield* wait(store.read(claim)));
     if (marker === 'gone') continue;
     if (marker === 'claimed') return { value: yield* wait(transact(rows)) };
-    yield* join(store, own, marker);
+    if (!(yield* join(store, own, marker))) continue;
     const message = `${nameOf(own)} was refused in an earlier request, which has not ended`;
     return { marker, ...standInFor(marker, new FailureError(message)) };
   }
@@ -119,12 +124,12 @@ export function* markPending(
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
     const mine = newMarker(own, generation, kindOf(error), error.message);
     const outcome = yield* wait(store.storeRefusal(mine.row));
-    if (outcome === 'stored') return { ...unmarked(error), marker: mine };
-    const marker = yield* markerIn(store, own, generation, outcome.found);
+    const marker =
+      outcome === 'stored' ? mine : yield* markerIn(store, own, generation, outcome.found);
     if (marker === 'gone') continue;
     if (marker === 'claimed') return unmarked(error);
-    if (!(yield* isReleased(store, own, generation))) {
-      yield* join(store, own, marker);
+    if ((isFinal && marker === mine) || !(yield* isReleased(store, own, generation))) {
+      if (marker !== mine && !(yield* join(store, own, marker))) continue;
       const isSame = marker.kind === mine.kind && marker.message === mine.message;
       return { error, marker, isInDoubt: () => !isSame };
     }
@@ -140,16 +145,20 @@ export function* checkNotRun(store: RowStore, own: BarrierRow): Steps<void> {
   if (reason !== undefined) checkStored({ found: reason });
 }
 
-/** BM4. A provider rejects a key that is in use, and a handler may take that for a decline. */
+/**
+ * BM4. A provider rejects a key that is in use, and a handler may take that for a decline. Returns
+ * the row that keeps other requests from joining until the marker is released.
+ */
 export async function checkNoDuplicate(
   store: RowStore,
   own: BarrierRow,
   { marker }: Refusal,
-): Promise<void> {
-  if (marker === undefined) return;
-  const joinedSeconds = await store.read(joinOf(own, marker, 0));
-  if (joinedSeconds === undefined || Date.now() >= 1000 * Number(joinedSeconds) + FALLBACK_MS)
-    return;
+): Promise<BarrierRow | undefined> {
+  if (marker === undefined) return undefined;
+  const closed = joinOf(own, marker, -nowSeconds());
+  const outcome = await store.storeRefusal(closed);
+  if (outcome === 'stored') return closed;
+  if (!isRecent(Number(outcome.found))) return undefined;
   throw new OngoingError(
     `${nameOf(own)} was refused in another request too, whose fallback may still pay`,
   );
@@ -160,7 +169,7 @@ export async function releaseMarker(
   store: RowStore,
   own: BarrierRow,
   { marker, isInDoubt }: Refusal,
-  isFinal: boolean,
+  { isFinal, closed }: { readonly isFinal: boolean; readonly closed: BarrierRow | undefined },
 ): Promise<void> {
   if (marker === undefined) return;
   const { row, kind, generation } = marker;
@@ -172,6 +181,7 @@ export async function releaseMarker(
   try {
     if (isFinal || !(await deleteMarker(store, row)))
       await store.storeRefusal(releaseOf(own, generation));
+    else if (closed !== undefined) await store.remove(closed);
   } catch {
     // The refusal stands, and its next repeat releases the marker.
   }

@@ -1,7 +1,7 @@
 // A repeat gets a plain FailureError with the message of the earlier request's error. If the two
 // differ and the handler looks at the difference, it may miss a fallback that the earlier one took.
 
-import { constantWith, isConstant } from '../core/constant-failures.ts';
+import { constantsWith } from '../core/constant-failures.ts';
 import { FailureError, ON_SUBCLASS_TEST } from '../core/errors.ts';
 import { type Marker, MESSAGE_BYTES_MAX } from './markers.ts';
 
@@ -14,14 +14,16 @@ const PLAIN_KEYS = ['outcome', 'name', 'code'];
 /** The same in every refusal, or of no use to tell two apart. */
 const NEUTRAL_KEYS = ['outcome', 'stack', 'then'];
 const KIND_CHARS_MAX = 24;
-const CONSTANT = 'constant';
+/** Is followed by the error's index among the constants with its message. */
+const CONSTANT = 'constant.';
 /** The kind of a plain error whose message is not stored whole. */
 const LONG = 'long';
 
 /** What tells a refusal from a plain FailureError with its message. Empty if nothing does. */
 export function kindOf(refusal: FailureError): string {
   const isLong = Buffer.byteLength(refusal.message) > MESSAGE_BYTES_MAX;
-  if (isConstant(refusal) && !isLong) return CONSTANT;
+  const index = constantsWith(refusal.message).indexOf(refusal);
+  if (index >= 0 && !isLong) return `${CONSTANT}${index}`;
   const isPlain =
     refusal.constructor === FailureError &&
     Object.keys(refusal).every((key) => PLAIN_KEYS.includes(key)) &&
@@ -31,12 +33,16 @@ export function kindOf(refusal: FailureError): string {
   return refusal.constructor.name.replaceAll(/\W/g, '').slice(0, KIND_CHARS_MAX) || 'anonymous';
 }
 
+export function isConstant(kind: string): boolean {
+  return kind.startsWith(CONSTANT);
+}
+
 /** The error for a repeat. It is `generic` if the marker has no message. */
 export function standInFor({ kind, message }: Marker, generic: FailureError): StandIn {
   const error = message === undefined ? generic : new FailureError(message);
   if (kind === '') return { error, isInDoubt: () => false };
-  if (kind === CONSTANT) {
-    const constant = constantWith(error.message);
+  if (isConstant(kind)) {
+    const constant = constantsWith(error.message)[Number(kind.slice(CONSTANT.length))];
     const isFound = constant instanceof FailureError;
     return { error: isFound ? constant : error, isInDoubt: () => !isFound };
   }
@@ -44,13 +50,19 @@ export function standInFor({ kind, message }: Marker, generic: FailureError): St
   const onExamined = (): void => {
     isExamined = true;
   };
-  return { error: observed(error, onExamined), isInDoubt: () => isExamined };
+  const isWhole = message !== undefined && Buffer.byteLength(message) < MESSAGE_BYTES_MAX;
+  const neutral = isWhole ? [...NEUTRAL_KEYS, 'message'] : NEUTRAL_KEYS;
+  return { error: observed(error, neutral, onExamined), isInDoubt: () => isExamined };
 }
 
 /** The same error, which reports a read of its fields and a test for a subclass. */
-function observed(error: FailureError, onExamined: () => void): FailureError {
+function observed(
+  error: FailureError,
+  neutral: readonly string[],
+  onExamined: () => void,
+): FailureError {
   const note = (key: string | symbol): void => {
-    if (typeof key === 'string' && !NEUTRAL_KEYS.includes(key)) onExamined();
+    if (typeof key === 'string' && !neutral.includes(key)) onExamined();
   };
   return new Proxy(error, {
     get(target, key): unknown {

@@ -3,11 +3,12 @@
 
 const CONSTANTS_MAX = 256;
 
-const constants: WeakRef<Error>[] = [];
+const constants: { readonly message: string; readonly error: WeakRef<Error> }[] = [];
 let isStartup = true;
 
 export function noteFailure(error: Error): void {
-  if (isStartup && constants.length < CONSTANTS_MAX) constants.push(new WeakRef(error));
+  if (isStartup && constants.length < CONSTANTS_MAX)
+    constants.push({ message: error.message, error: new WeakRef(error) });
 }
 
 /** Called by the first barrier call. */
@@ -15,12 +16,7 @@ export function endStartup(): void {
   isStartup = false;
 }
 
-/** Undefined unless exactly one constant has this message. */
-export function constantWith(message: string): Error | undefined {
-  const found = constants.map((ref) => ref.deref()).filter((error) => error?.message === message);
-  return found.length === 1 ? found[0] : undefined;
-}
-
-export function isConstant(error: Error): boolean {
-  return constants.some((ref) => ref.deref() === error);
+/** In the order of their creation. */
+export function constantsWith(message: string): (Error | undefined)[] {
+  return constants.filter((one) => one.message === message).map(({ error }) => error.deref());
 }

@@ -49,6 +49,8 @@ type FailedBarrier struct {
 	Err error
 	// At is when the function got a refusal.
 	At time.Time
+	// IsSentinel says that the function may also return Err because its fallback has refused.
+	IsSentinel bool
 	// StoreRefusal keeps the call from ever taking effect. It is nil unless Err is a refusal.
 	StoreRefusal func(context.Context) error
 	// MustGoOn reports whether an earlier request got this refusal, and did not end with it. It is nil unless Err is a refusal.
@@ -244,7 +246,8 @@ func (s *Scope) Settle(err error, isFailure bool) error {
 	// Also if the caller has given up, as its repeat is on the way.
 	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
-	if !passesOn(err, failed) {
+	isPassedOn := passesOn(err, failed)
+	if !isPassedOn {
 		for _, refusal := range pending {
 			if problem := refusal.CheckNoDuplicate(ctx); problem != nil {
 				return problem
@@ -254,7 +257,7 @@ func (s *Scope) Settle(err error, isFailure bool) error {
 	for key, call := range failed {
 		_, hasNext := s.barriers[key.Number+1]
 		switch {
-		case isFailure && call.MustGoOn != nil && !hasNext && errors.Is(err, call.Err):
+		case isFailure && call.MustGoOn != nil && !hasNext && errors.Is(err, call.Err) && (isPassedOn || !call.IsSentinel):
 			switch mustGoOn, problem := call.MustGoOn(ctx); {
 			case problem != nil:
 				return fmt.Errorf("the refusal of transaction %d was not checked: %v", key.Number, problem)

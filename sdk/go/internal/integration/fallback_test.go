@@ -18,7 +18,7 @@ import (
 	"assent.example/assent/durable"
 )
 
-var errNoFunds = assent.Fail("the wallet has no funds")
+var errNoFunds = assent.Fail("no funds")
 
 var errWrapped = fmt.Errorf("frozen: %w", assent.ErrFailure)
 
