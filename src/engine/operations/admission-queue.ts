@@ -13,6 +13,7 @@
 // Sources: Nichols and Jacobson, "Controlling Queue Delay" (CoDel); CockroachDB's admission control.
 
 import type { Clock } from '../../base/ports.ts';
+import { OverloadDetector } from './overload-detector.ts';
 
 export type AdmissionVerdict = 'admitted' | 'shed';
 
@@ -37,46 +38,11 @@ interface Waiter extends Applicant {
 
 /** Shorter turns would batch less. A saga takes about ten of them. */
 const TURN_MS_TARGET = 20;
-const PER_TURN = { min: 4, first: 16, max: 64, decrease: 0.8 };
-const WINDOW_MS = 200;
-/** The queue grows in a window if this many times as many requests arrive as are admitted. */
-const GROWTH_FACTOR = 1.1;
-/** The signs of an overload: so many windows in a row, and then this delay. */
-const GROWING = { windows: 4, delayMs: 300 };
-const STANDING = { windows: 20, delayMs: 1_000 };
-/** The usual and the longest delay of a queue while it sheds. */
-const SHEDDING = { delayMs: 60, delayMsMax: 150 };
-/** The overload has ended after so many windows without a refusal. */
-const CALM_WINDOWS = 5;
-
-/** Decides from the counts of each window whether the queue is an overload (AQ1). */
-class OverloadDetector {
-  isShedding = false;
-  /** The queue length that is served within `SHEDDING.delayMs`. */
-  lengthMax = PER_TURN.max;
-  window = { arrived: 0, admitted: 0, shed: 0 };
-  #startMs = Number.NEGATIVE_INFINITY;
-  #growing = 0;
-  #standing = 0;
-  #calm = 0;
-
-  observe(nowMs: number, delayMs: number): void {
-    const elapsedMs = nowMs - this.#startMs;
-    if (elapsedMs < WINDOW_MS) return;
-    const { arrived, admitted, shed } = this.window;
-    this.#growing = arrived > GROWTH_FACTOR * admitted ? this.#growing + 1 : 0;
-    this.#standing = delayMs > STANDING.delayMs && arrived > 0 ? this.#standing + 1 : 0;
-    this.#calm = shed === 0 ? this.#calm + elapsedMs / WINDOW_MS : 0;
-    const isGrowing = this.#growing >= GROWING.windows && delayMs > GROWING.delayMs;
-    const isOverloaded = isGrowing || this.#standing >= STANDING.windows;
-    if (isOverloaded) this.#calm = 0;
-    const wasIdle = elapsedMs > CALM_WINDOWS * WINDOW_MS && delayMs === 0;
-    this.isShedding = isOverloaded || (this.isShedding && this.#calm < CALM_WINDOWS && !wasIdle);
-    this.lengthMax = Math.max(PER_TURN.max, (admitted * SHEDDING.delayMs) / elapsedMs);
-    this.window = { arrived: 0, admitted: 0, shed: 0 };
-    this.#startMs = nowMs;
-  }
-}
+/**
+ * Most of a transaction's work comes many turns after its admission. With `max` alone, an overloaded
+ * node would admit a wave, and then almost nothing until the wave has passed.
+ */
+const PER_TURN = { min: 4, first: 16, max: 64, maxUnderPressure: 16, decrease: 0.8 };
 
 export class AdmissionQueue {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'defer'>;
@@ -104,15 +70,14 @@ export class AdmissionQueue {
 
   /** Whether `enqueue` would shed the client's request at once. */
   isFull(client: string): boolean {
-    const { isShedding, lengthMax } = this.#detector;
-    if (!isShedding) return false;
+    const lengthMax = this.#detector.lengthMax(client);
     return (this.#queues.get(client)?.size ?? 0) >= lengthMax / Math.max(1, this.#queues.size);
   }
 
   /** A follower's queue must not absorb what the leader is shedding. */
-  leaderIsShedding(): void {
+  leaderIsShedding(client: string): void {
     this.#detector.isShedding = true;
-    this.#detector.window.shed += 1;
+    this.#detector.countShed(client);
   }
 
   /** Counts a request that was shed without `enqueue`. */
@@ -120,7 +85,7 @@ export class AdmissionQueue {
     this.#shedCount += 1;
     if (!this.isFull(client)) return;
     this.#detector.window.arrived += 1;
-    this.#detector.window.shed += 1;
+    this.#detector.countShed(client);
   }
 
   enqueue(applicant: Applicant): void {
@@ -170,7 +135,8 @@ export class AdmissionQueue {
     const wanted = isLong
       ? this.#perTurn * PER_TURN.decrease
       : this.#perTurn + Math.min(1, this.#queued);
-    this.#perTurn = Math.min(PER_TURN.max, Math.max(PER_TURN.min, wanted));
+    const max = this.#detector.isUnderPressure ? PER_TURN.maxUnderPressure : PER_TURN.max;
+    this.#perTurn = Math.min(max, Math.max(PER_TURN.min, wanted));
     this.#turnStartMs = undefined;
     this.#admittedInTurn = 0;
     this.#detector.observe(nowMs, this.#delayMs(nowMs));
@@ -178,13 +144,13 @@ export class AdmissionQueue {
     for (const [client, queue] of this.#queues) {
       if (this.#admittedInTurn >= this.#perTurn) break;
       this.#queues.delete(client);
-      this.#serveNext(queue, nowMs);
+      this.#serveNext(client, queue, nowMs);
       if (queue.size > 0) this.#queues.set(client, queue);
     }
   }
 
-  #serveNext(queue: Set<Waiter>, nowMs: number): void {
-    const limitMs = this.#detector.isShedding ? SHEDDING.delayMsMax : Number.POSITIVE_INFINITY;
+  #serveNext(client: string, queue: Set<Waiter>, nowMs: number): void {
+    const limitMs = this.#detector.waitMsMax(client);
     for (const waiter of queue) {
       const waitedMs = nowMs - waiter.sinceMs;
       queue.delete(waiter);
@@ -198,9 +164,9 @@ export class AdmissionQueue {
     }
   }
 
-  #shed({ done }: Applicant, waitedMs: number): void {
+  #shed({ client, done }: Applicant, waitedMs: number): void {
     this.#shedCount += 1;
-    this.#detector.window.shed += 1;
+    this.#detector.countShed(client);
     done('shed', waitedMs);
   }
 }

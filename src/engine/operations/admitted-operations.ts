@@ -46,7 +46,7 @@ export class AdmittedOperations {
 
   leaderRefused(request: OperationRequest): void {
     this.#backoff.leaderRefused(clientOf(request));
-    this.#queue.leaderIsShedding();
+    this.#queue.leaderIsShedding(clientOf(request));
   }
 
   /** The refusal of a request that would create this transaction, if it need not even queue. */

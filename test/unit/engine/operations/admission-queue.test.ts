@@ -74,6 +74,26 @@ describe('an overload', () => {
     },
   );
 
+  it('gives a flood a shorter queue than a slight excess', () => {
+    const [flood, slight] = [3, 1.15].map((factor) => {
+      const { offer } = node(true);
+      offer(10, { a: factor * CAPACITY });
+      const admitted = offer(2, { a: factor * CAPACITY }).filter(({ isShed }) => !isShed);
+      return Math.max(...admitted.map(({ waitedMs }) => waitedMs));
+    });
+    expect(flood).toBeLessThan(40);
+    expect(slight).toBeGreaterThan(50);
+  });
+
+  it("does not shed another client's request after a long turn (AQ2)", () => {
+    const { offer, arrive, freeze, turn, ended } = node();
+    offer(3, { flood: 3 * CAPACITY });
+    arrive('shop');
+    freeze(300);
+    turn();
+    expect(ended.filter(({ client }) => client === 'shop')).toMatchObject([{ isShed: false }]);
+  });
+
   it('goes on while the excess is shed before the queue', () => {
     const { offer } = node(true);
     offer(3, { flood: 3 * CAPACITY });
