@@ -104,7 +104,7 @@ export class AdmissionQueue {
   status(): AdmissionStatus {
     const nowMs = this.#clock.monotonicMs();
     const delayMs = this.#delayMs(nowMs);
-    this.#detector.observe(nowMs, delayMs);
+    this.#detector.observe(nowMs, delayMs, this.#queued);
     const { isShedding } = this.#detector;
     return { queued: this.#queued, delayMs, isShedding, shedCount: this.#shedCount };
   }
@@ -139,7 +139,7 @@ export class AdmissionQueue {
     this.#perTurn = Math.min(max, Math.max(PER_TURN.min, wanted));
     this.#turnStartMs = undefined;
     this.#admittedInTurn = 0;
-    this.#detector.observe(nowMs, this.#delayMs(nowMs));
+    this.#detector.observe(nowMs, this.#delayMs(nowMs), this.#queued);
     // A client that is put back comes up again in this loop, after the others (AQ2).
     for (const [client, queue] of this.#queues) {
       if (this.#admittedInTurn >= this.#perTurn) break;

@@ -2,11 +2,14 @@
 // a client's requests may then wait (admission-queue.ts AQ1, AQ2). Pure.
 
 const WINDOW_MS = 200;
-/** The queue grows in a window if this many times as many requests arrive as are admitted. */
-const GROWTH_FACTOR = 1.1;
+/**
+ * The queue grows in a window if it passes its peak by this share of the window's admissions. Those
+ * vary too much to ask for growth in every window, so a peak counts for some of them.
+ */
+const GROWTH = { share: 0.1, windowsMax: 5 };
 /** A growing queue with this delay may be the start of an overload. */
 const PRESSURE_DELAY_MS = 50;
-/** The signs of an overload: so many windows in a row, and then this delay. */
+/** The signs of an overload: so many such windows, and then this delay. */
 const GROWING = { windows: 4, delayMs: 300 };
 const STANDING = { windows: 20, delayMs: 1_000 };
 /** A queue that sheds is as long as it can serve in `delayMs`. */
@@ -31,6 +34,7 @@ export class OverloadDetector {
   #admittedPerMs = 0;
   #startMs = Number.NEGATIVE_INFINITY;
   #growing = 0;
+  #peak = { queued: 0, windowsAgo: 0 };
   #standing = 0;
   #calm = 0;
 
@@ -53,11 +57,11 @@ export class OverloadDetector {
     return this.isShedding && wasShed ? SHEDDING.delayMsMax : Number.POSITIVE_INFINITY;
   }
 
-  observe(nowMs: number, delayMs: number): void {
+  observe(nowMs: number, delayMs: number, queued: number): void {
     const elapsedMs = nowMs - this.#startMs;
     if (elapsedMs < WINDOW_MS) return;
     const { arrived, admitted, shed } = this.window;
-    this.#growing = arrived > GROWTH_FACTOR * admitted ? this.#growing + 1 : 0;
+    this.#observeGrowth(queued, admitted);
     this.#standing = delayMs > STANDING.delayMs && arrived > 0 ? this.#standing + 1 : 0;
     this.#calm = shed.size === 0 ? this.#calm + elapsedMs / WINDOW_MS : 0;
     const isGrowing = this.#growing >= GROWING.windows && delayMs > GROWING.delayMs;
@@ -69,5 +73,13 @@ export class OverloadDetector {
     this.#admittedPerMs = admitted / elapsedMs;
     [this.#last, this.window] = [this.window, new Window()];
     this.#startMs = nowMs;
+  }
+
+  #observeGrowth(queued: number, admitted: number): void {
+    this.#peak.windowsAgo += 1;
+    const hasGrown = queued > this.#peak.queued + GROWTH.share * admitted;
+    if (!hasGrown && queued > 0 && this.#peak.windowsAgo < GROWTH.windowsMax) return;
+    this.#growing = hasGrown ? this.#growing + 1 : 0;
+    this.#peak = { queued, windowsAgo: 0 };
   }
 }

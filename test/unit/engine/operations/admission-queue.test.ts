@@ -74,6 +74,15 @@ describe('an overload', () => {
     },
   );
 
+  it('is noticed although the queue shrinks in some windows', () => {
+    const { offer } = node();
+    const waits = [1, 2, 3, 4, 5, 6, 7, 8].flatMap(() => [
+      ...offer(0.4, { a: 1.6 * CAPACITY }),
+      ...offer(0.3, { a: 0.8 * CAPACITY }),
+    ]);
+    expect(Math.max(...waits.map(({ waitedMs }) => waitedMs))).toBeLessThan(500);
+  });
+
   it('gives a flood a shorter queue than a slight excess', () => {
     const [flood, slight] = [3, 1.15].map((factor) => {
       const { offer } = node(true);
