@@ -9,8 +9,11 @@
 //        growing, or stays long, is an overload. Then it is kept short, and the excess is refused at once.
 //   AQ2. Each client has its own queue, and they are served round robin, so a flood sheds only itself.
 //   AQ3. `done` runs exactly once for each request.
+//   AQ4. While the queue grows, the newest request goes first (adaptive LIFO). If that turns out to be an
+//        overload, the requests that have waited are the refused ones.
 //
-// Sources: Nichols and Jacobson, "Controlling Queue Delay" (CoDel); CockroachDB's admission control.
+// Sources: Nichols and Jacobson, "Controlling Queue Delay" (CoDel); Maurer, "Fail at Scale"; CockroachDB's
+// admission control.
 
 import type { Clock } from '../../base/ports.ts';
 import { OverloadDetector } from './overload-detector.ts';
@@ -47,7 +50,7 @@ const PER_TURN = { min: 4, first: 16, max: 64, maxUnderPressure: 16, decrease: 0
 export class AdmissionQueue {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'defer'>;
   /** By client, the one to serve next first. None is empty. */
-  readonly #queues = new Map<string, Set<Waiter>>();
+  readonly #queues = new Map<string, Waiter[]>();
   readonly #detector = new OverloadDetector();
   #queued = 0;
   #shedCount = 0;
@@ -71,7 +74,7 @@ export class AdmissionQueue {
   /** Whether `enqueue` would shed the client's request at once. */
   isFull(client: string): boolean {
     const lengthMax = this.#detector.lengthMax(client);
-    return (this.#queues.get(client)?.size ?? 0) >= lengthMax / Math.max(1, this.#queues.size);
+    return (this.#queues.get(client)?.length ?? 0) >= lengthMax / Math.max(1, this.#queues.size);
   }
 
   /** A follower's queue must not absorb what the leader is shedding. */
@@ -89,13 +92,13 @@ export class AdmissionQueue {
   }
 
   enqueue(applicant: Applicant): void {
-    const queue = this.#queues.get(applicant.client) ?? new Set();
+    const queue = this.#queues.get(applicant.client) ?? [];
     this.#detector.window.arrived += 1;
     if (this.isFull(applicant.client)) {
       this.#shed(applicant, 0);
       return;
     }
-    queue.add({ ...applicant, sinceMs: this.#clock.monotonicMs() });
+    queue.push({ ...applicant, sinceMs: this.#clock.monotonicMs() });
     this.#queues.set(applicant.client, queue);
     this.#queued += 1;
     this.#beginTurn();
@@ -145,15 +148,16 @@ export class AdmissionQueue {
       if (this.#admittedInTurn >= this.#perTurn) break;
       this.#queues.delete(client);
       this.#serveNext(client, queue, nowMs);
-      if (queue.size > 0) this.#queues.set(client, queue);
+      if (queue.length > 0) this.#queues.set(client, queue);
     }
   }
 
-  #serveNext(client: string, queue: Set<Waiter>, nowMs: number): void {
+  #serveNext(client: string, queue: Waiter[], nowMs: number): void {
     const limitMs = this.#detector.waitMsMax(client);
-    for (const waiter of queue) {
+    const { isLifo } = this.#detector;
+    const take = (): Waiter | undefined => (isLifo ? queue.pop() : queue.shift());
+    for (let waiter = take(); waiter !== undefined; waiter = take()) {
       const waitedMs = nowMs - waiter.sinceMs;
-      queue.delete(waiter);
       this.#queued -= 1;
       if (waitedMs <= Math.min(limitMs, waiter.waitMsMax)) {
         this.#countAdmission();

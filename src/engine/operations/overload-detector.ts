@@ -29,6 +29,8 @@ class Window {
 export class OverloadDetector {
   isShedding = false;
   isUnderPressure = false;
+  /** Whether the newest request goes first (AQ4). */
+  isLifo = false;
   window = new Window();
   #last = new Window();
   #admittedPerMs = 0;
@@ -57,10 +59,12 @@ export class OverloadDetector {
     return this.isShedding && wasShed ? SHEDDING.delayMsMax : Number.POSITIVE_INFINITY;
   }
 
-  observe(nowMs: number, delayMs: number, queued: number): void {
+  observe(nowMs: number, oldestMs: number, queued: number): void {
     const elapsedMs = nowMs - this.#startMs;
     if (elapsedMs < WINDOW_MS) return;
     const { arrived, admitted, shed } = this.window;
+    // Under LIFO, the oldest request waits long even in a short queue.
+    const delayMs = Math.min(oldestMs, (queued * elapsedMs) / Math.max(1, admitted));
     this.#observeGrowth(queued, admitted);
     this.#standing = delayMs > STANDING.delayMs && arrived > 0 ? this.#standing + 1 : 0;
     this.#calm = shed.size === 0 ? this.#calm + elapsedMs / WINDOW_MS : 0;
@@ -68,8 +72,10 @@ export class OverloadDetector {
     const isOverloaded = isGrowing || this.#standing >= STANDING.windows;
     if (isOverloaded) this.#calm = 0;
     const wasIdle = elapsedMs > CALM_WINDOWS * WINDOW_MS && delayMs === 0;
-    this.isShedding = isOverloaded || (this.isShedding && this.#calm < CALM_WINDOWS && !wasIdle);
+    const wasShedding = this.isShedding;
+    this.isShedding = isOverloaded || (wasShedding && this.#calm < CALM_WINDOWS && !wasIdle);
     this.isUnderPressure = this.isShedding || (this.#growing > 0 && delayMs > PRESSURE_DELAY_MS);
+    this.isLifo = this.isUnderPressure && !wasShedding && this.#peak.windowsAgo === 0;
     this.#admittedPerMs = admitted / elapsedMs;
     [this.#last, this.window] = [this.window, new Window()];
     this.#startMs = nowMs;

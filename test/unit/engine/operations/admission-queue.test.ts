@@ -80,7 +80,16 @@ describe('an overload', () => {
       ...offer(0.4, { a: 1.6 * CAPACITY }),
       ...offer(0.3, { a: 0.8 * CAPACITY }),
     ]);
-    expect(Math.max(...waits.map(({ waitedMs }) => waitedMs))).toBeLessThan(500);
+    // Three of these cycles leave a backlog of half a second.
+    const firstShed = waits.findIndex(({ isShed }) => isShed);
+    expect(firstShed).toBeGreaterThan(0);
+    expect(firstShed).toBeLessThan(3 * 0.7 * CAPACITY);
+  });
+
+  it('refuses the requests that have waited through its start, and serves later ones (AQ4)', () => {
+    const { offer } = node();
+    const admitted = offer(3, { a: 3 * CAPACITY }).filter(({ isShed }) => !isShed);
+    expect(Math.max(...admitted.map(({ waitedMs }) => waitedMs))).toBeLessThan(200);
   });
 
   it('gives a flood a shorter queue than a slight excess', () => {
