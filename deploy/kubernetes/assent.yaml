@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-c57dd6cd
+  name: assent-record-dc129ad0
   namespace: assent
 spec:
   backoffLimit: 20
