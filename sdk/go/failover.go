@@ -82,7 +82,11 @@ func (c *Client) send(ctx context.Context, method string, request core.Request, 
 		wasShed = err.Code == "OVERLOADED"
 		// A node without a leader waits for one before it responds, so a shorter attempt would be cut off.
 		if !c.waitForRetry(ctx, tried, wasShed, giveUp.Add(-max(lastAttemptMin, misses[c.current.Load()].took))) {
-			message := fmt.Sprintf("no endpoint responded in %d attempts and %v", tried, time.Since(started).Round(time.Millisecond))
+			problem := "no endpoint responded in"
+			if wasShed {
+				problem = "the cluster is overloaded, after"
+			}
+			message := fmt.Sprintf("%s %d attempts and %v", problem, tried, time.Since(started).Round(time.Millisecond))
 			return &Error{Status: err.Status, Code: err.Code, Message: message + c.describe(misses), kind: ErrUnavailable, unknown: unknown}
 		}
 	}

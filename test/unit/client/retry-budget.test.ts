@@ -43,6 +43,10 @@ it('a lasting overload gets few retries, none at once, and the outcome is none',
   expect(new Set(retriesMs.slice(0, 100)).size).toBeGreaterThan(1);
   for (const result of results)
     expect(result).toMatchObject({ reason: { name: 'UnavailableError', outcome: 'none' } });
+  expect((results[0] as PromiseRejectedResult).reason).toHaveProperty(
+    'message',
+    expect.stringMatching(/^the cluster is overloaded, after \d+ attempts/),
+  );
 });
 
 it('a burst that was shed succeeds once the cluster has room', async () => {
