@@ -27,6 +27,7 @@ function benchmark(name: string, builds: readonly BuildScript[], summary: string
 export const BENCHMARKS: readonly Benchmark[] = [
   benchmark('cluster', PROGRAMS, 'Throughput and latency of every pattern, or of any dtm server'),
   benchmark('compare', EVERYTHING, 'Sagas in Assent, in dtm and in a minimal replicated server'),
+  benchmark('concurrency-keys', PROGRAMS, 'The cost of concurrency keys, and of 100,000 waiters'),
   {
     ...benchmark('console', EVERYTHING, "The console's requests among a million transactions"),
     file: 'console/run.ts',

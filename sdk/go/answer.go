@@ -58,6 +58,8 @@ func errorOf(status int, code string, body []byte) *Error {
 			e.kind = ErrNotFound
 		case status == http.StatusInternalServerError && slices.Contains(endedCodes, e.Code):
 			e.kind, e.unknown = ErrAlreadyEnded, e.Code != "ALREADY_ROLLED_BACK"
+		case e.Code == "KEY_HELD":
+			e.kind = ErrKeyHeld
 		case code == "INVALID_REQUEST":
 			e.kind = ErrInvalidRequest
 		default:

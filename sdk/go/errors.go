@@ -22,6 +22,8 @@ var (
 	ErrRolledBack = errors.New("assent: rolled back")
 	// ErrGIDTaken says that the gid belongs to another transaction. The call did nothing.
 	ErrGIDTaken = errors.New("assent: gid taken")
+	// ErrKeyHeld says that another transaction holds the concurrency key, and that this one asked not to wait.
+	ErrKeyHeld = errors.New("assent: concurrency key held")
 	// ErrNotFound says that the gid was never used, or that its retention is over.
 	ErrNotFound = errors.New("assent: not found")
 	// ErrAlreadyEnded says that the transaction with this gid has ended, and that only its outcome is remembered.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -52,6 +53,17 @@ type SagaStep struct {
 	UsesBarrier bool
 	// ReadOnly marks a step without an effect. Like a Pivot, it needs no Compensate.
 	ReadOnly bool
+}
+
+// CancelQueuedSaga ends a saga that still waits for its concurrency key, without any effect. If it has got the key,
+// or was restored from a backup, the error matches [ErrRefused].
+func (c *Client) CancelQueuedSaga(ctx context.Context, gid, reason string) error {
+	body, err := newTxBody("saga", gid, TxOptions{})
+	if err != nil {
+		return err
+	}
+	body.RollbackReason = cut(reason, reasonBytesMax)
+	return c.do(ctx, http.MethodPost, abort, body)
 }
 
 // SubmitSaga returns once the cluster has stored the saga. The gid is its idempotency key: a repeat with

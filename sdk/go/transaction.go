@@ -45,6 +45,11 @@ type TxOptions struct {
 	ParkAfterAttempts int
 	// GIDRetention is how long after its end the gid and the outcome are remembered.
 	GIDRetention time.Duration
+	// ConcurrencyKey, such as "account:42", makes the sagas, messages and workflows that share it run one at a time,
+	// in the order of their acceptance.
+	ConcurrencyKey string
+	// RefuseIfHeld gives [ErrKeyHeld] instead of waiting for the ConcurrencyKey.
+	RefuseIfHeld bool
 	// BranchProtocol is how the cluster calls a URL that does not say: "http" (default), "grpc" or "json-rpc".
 	BranchProtocol string
 }
@@ -84,6 +89,9 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 	if !slices.Contains([]string{"", "http", "grpc", "json-rpc"}, o.BranchProtocol) {
 		return txBody{}, usagef("BranchProtocol must be http, grpc or json-rpc, got %q", o.BranchProtocol)
 	}
+	if o.RefuseIfHeld && o.ConcurrencyKey == "" || !utf8.ValidString(o.ConcurrencyKey) {
+		return txBody{}, usagef("the ConcurrencyKey is empty or not UTF-8")
+	}
 	// The protocol has no fields for these two (docs/protocol.md §13.1).
 	headers := map[string]string{}
 	maps.Copy(headers, o.Headers)
@@ -100,9 +108,10 @@ func newTxBody(transType, gid string, o TxOptions) (txBody, error) {
 	if timeouts != nil {
 		headers["Assent-Step-Timeouts"] = strings.Join(timeouts, ",")
 	}
+	headers = core.WithConcurrencyKey(core.WithGIDRetention(headers, o.GIDRetention), o.ConcurrencyKey, o.RefuseIfHeld)
 	return txBody{
 		GID: gid, Type: transType, Protocol: cmp.Or(o.BranchProtocol, "http"),
-		Name: o.Name, Labels: o.Labels, Outcome: o.Outcome, BranchHeaders: core.WithGIDRetention(headers, o.GIDRetention),
+		Name: o.Name, Labels: o.Labels, Outcome: o.Outcome, BranchHeaders: headers,
 		WaitResult: o.WaitResult, RetryLimit: o.RetryLimit,
 		TimeoutToFail:  roundUp(o.Timeout, time.Second),
 		RequestTimeout: roundUp(o.CallTimeout, time.Second),

@@ -27,6 +27,7 @@ import { workerSignerOf } from './signature/worker-signer.ts';
 import { Msg, type MsgOptions } from './transactions/msg.ts';
 import { Saga, type SagaOptions } from './transactions/saga.ts';
 import { runTcc, Tcc } from './transactions/tcc.ts';
+import { checkGid } from './transactions/transaction.ts';
 import type {
   TransactionRecord,
   TransactionStatus,
@@ -135,6 +136,15 @@ export class DtmClient {
 
   saga(options: SagaOptions = {}): Saga {
     return new Saga(this.#context, options);
+  }
+
+  /**
+   * Ends a saga that still waits for its concurrency key, without any effect. Throws a RefusedError
+   * if it has got the key, or was restored from a backup.
+   */
+  async cancelQueuedSaga(gid: string, reason = '', options: CallOptions = {}): Promise<void> {
+    const saga = { gid: checkGid(gid), transactionType: 'saga', options: {} } as const;
+    await this.#context.coordinator.abort({ ...saga, rollbackReason: reason }, options);
   }
 
   msg(options: MsgOptions = {}): Msg {

@@ -9,6 +9,7 @@ import { markOutcomeUnknown, messageOf, RefusedError } from './core/errors.ts';
 import { newGid } from './core/gid.ts';
 import {
   checkGid,
+  concurrencyOptionsOf,
   type TransactionOptions,
   withOptionHeaders,
 } from './transactions/transaction.ts';
@@ -43,6 +44,8 @@ const START_OPTIONS: FieldsOf<
 > = {
   gid: true,
   gidRetention: true,
+  concurrencyKey: true,
+  onConflict: true,
   name: true,
   labels: true,
   outcome: true,
@@ -80,6 +83,7 @@ export function transactionSpecOf(
   options: StartOptions,
 ): TransactionSpec {
   checkStartOptions(options, START_OPTIONS);
+  concurrencyOptionsOf(options);
   return {
     gid: checkGid(options.gid ?? newGid()),
     transactionType,

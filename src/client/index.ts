@@ -62,6 +62,7 @@ export {
 } from './core/errors.ts';
 export type { InexactNumbers } from './core/exact-json.ts';
 export { newGid } from './core/gid.ts';
+export { KeyHeldError } from './core/key-held.ts';
 export type { Payload } from './core/payload.ts';
 export { type Schema, type Serialized, typed } from './core/schema.ts';
 export type {
@@ -112,7 +113,7 @@ export type { RunOptions, SagaResult } from './transactions/saga-result.ts';
 export type { StepResult } from './transactions/step-options.ts';
 export type { StepRefusal } from './transactions/step-refusal.ts';
 export type { Tcc, TccBranch } from './transactions/tcc.ts';
-export type { TransactionOptions } from './transactions/transaction.ts';
+export type { ConcurrencyOptions, TransactionOptions } from './transactions/transaction.ts';
 export type {
   BranchRecord,
   Effect,

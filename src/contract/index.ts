@@ -7,6 +7,7 @@ import { ACCESS_ENDPOINTS } from './access.ts';
 import { AUDIT_ENDPOINTS } from './audit.ts';
 import { CERTIFICATES_ENDPOINTS } from './certificates.ts';
 import { CLUSTER_ENDPOINTS } from './cluster.ts';
+import { CONCURRENCY_KEY_ENDPOINTS } from './concurrency-keys.ts';
 import { DEBUGGING_ENDPOINTS } from './debugging.ts';
 import { EGRESS_ENDPOINTS } from './egress.ts';
 import { JOB_ENDPOINTS } from './jobs.ts';
@@ -44,6 +45,7 @@ export const ENDPOINTS = {
   ...REPAIR_ENDPOINTS,
   ...SETTINGS_ENDPOINTS,
   ...TARGET_ENDPOINTS,
+  ...CONCURRENCY_KEY_ENDPOINTS,
 } as const;
 
 /**

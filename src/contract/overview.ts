@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { memberState } from './cluster.ts';
+import { heldKey } from './concurrency-keys.ts';
 import { type Endpoints, limit, NO_INPUT } from './endpoint.ts';
 import { transactionStatus } from './filter.ts';
 import { hold } from './transactions.ts';
@@ -61,7 +62,17 @@ export const OVERVIEW_ENDPOINTS = {
     needs: 'txn:read',
     summary: 'Group stuck transactions by target, route and error kind.',
     input: z.strictObject({ limit }),
-    response: stuck.extend({ complete, nowMs: z.number(), index: z.int() }),
+    response: stuck.extend({
+      blockedKeys: z
+        .array(heldKey)
+        .optional()
+        .describe(
+          'The concurrency keys that are kept, or have waiters and the same holder for a minute.',
+        ),
+      complete,
+      nowMs: z.number(),
+      index: z.int(),
+    }),
   },
   'GET /v1/overview': {
     needs: 'txn:read',

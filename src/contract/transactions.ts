@@ -56,7 +56,7 @@ const activity = {
     .optional()
     .describe('What a typed workflow is doing. Absent in a rollback, and after its end.'),
   waitingOn: z
-    .enum(['signal', 'child', 'parent'])
+    .enum(['signal', 'child', 'parent', 'key'])
     .optional()
     .describe('Present while it is waiting. A child that has returned waits for its parent.'),
 };
@@ -70,6 +70,11 @@ const summary = z.object({
   parentGid: z.string().optional().describe('The workflow that started this one as a child.'),
   run: z.int().optional().describe('Counts the runs of a workflow that has continued as new.'),
   runOf: z.string().optional().describe('This is an earlier run of the workflow with that gid.'),
+  concurrencyKey: z.string().optional(),
+  queued: z
+    .literal(true)
+    .optional()
+    .describe('It has not got its concurrency key, so no step has run.'),
   protocol: z.enum(['http', 'grpc', 'json-rpc']),
   createdMs: time,
   updatedMs: time,
@@ -86,6 +91,7 @@ const explanation = z.object({
     'running',
     'client',
     'delay',
+    'concurrency_key',
     'failing',
     'not_called',
     'parked',
@@ -232,6 +238,7 @@ export const TRANSACTION_ENDPOINTS = {
           result: z.string(),
         })
         .nullable(),
+      keyHolder: z.string().optional().describe('The gid that holds its concurrency key now.'),
       earlierRuns: z
         .array(z.object({ run: z.int(), gid: z.string() }))
         .optional()

@@ -2,6 +2,7 @@
 // They start in the alphabetical order of their names, and none imports another.
 
 export { archive } from './archive/index.ts';
+export { concurrencyMetrics } from './concurrency-metrics/index.ts';
 export { discovery } from './discovery/index.ts';
 export { jobs } from './jobs/index.ts';
 export { migration } from './migration/index.ts';

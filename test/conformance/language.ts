@@ -220,7 +220,12 @@ export interface Deployment {
   };
 }
 
-interface Transaction {
+interface Concurrency {
+  readonly concurrencyKey?: string;
+  readonly refusesIfHeld?: boolean;
+}
+
+interface Transaction extends Concurrency {
   readonly gid: string;
   readonly waitResult?: boolean;
   readonly headers?: Texts;
@@ -266,7 +271,7 @@ export interface Commands {
   readonly shutdown: object;
   readonly verify: object;
   /** With `callback` the client starts it, and otherwise the worker. */
-  readonly start: Addressed & { input: unknown; labels?: Texts; callback?: string };
+  readonly start: Addressed & Concurrency & { input: unknown; labels?: Texts; callback?: string };
   /** This and the next three use the client's handle, or with `viaWorker` the worker's. */
   readonly signal: Addressed & {
     signal: string;
@@ -332,6 +337,7 @@ export interface Problem {
     | 'notFound'
     | 'refused'
     | 'invalidRequest'
+    | 'keyHeld'
     | 'unavailable'
     | 'other';
   readonly message: string;

@@ -207,6 +207,26 @@ it.each(['people', 'scripts'])(
     await step('txn signal w-1 approval --data true', /which was waiting for it/);
     await step('txn abort w-1 --reason withdrawn --yes', /Done/);
     await becomes('w-1', 'failed');
+    for (const gid of ['k-1', 'k-2']) {
+      const headers = { 'Assent-Options': '{"concurrency_key":"account/42"}' };
+      const steps = [{ action, compensate: bank.url('undo') }];
+      await node.submit({
+        gid,
+        trans_type: 'saga',
+        steps,
+        payloads: ['{}'],
+        branch_headers: headers,
+      });
+    }
+    await step('txn explain k-2', /key "account\/42", which k-1 holds/);
+    await step('concurrency-key list', /account\/42 +k-1 .* 1 +held/);
+    await step('concurrency-key release account/42 k-1 --yes', /has not ended/, 7);
+    await step('txn force-stop k-1 --reason refunded --yes', /Done/);
+    await step('stuck', /1 concurrency key is blocked.*account\/42 +k-1/s);
+    await step('concurrency-key show account/42', /kept.*k-2.*release account\/42 k-1/s);
+    await step('txn abort k-2 --reason withdrawn --yes', /Done/);
+    await becomes('k-2', 'failed');
+    await step('concurrency-key release account/42 k-1 --reason settled --yes', /is free/);
     await step('txn discard a-4 --reason mistake --yes', /is intact/, 7);
     await becomes('a-4', 'failed');
     await step('txn force-stop --all --dry-run', /3 transactions match.*Nothing was changed/s);

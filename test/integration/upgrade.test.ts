@@ -84,6 +84,26 @@ it('names, labels and options of steps are refused until the upgrade is finalize
   expect((await client.post('submit', { ...plain, name: 'checkout' })).status).toBe(200);
 });
 
+it('a concurrency key is refused until the upgrade is finalized', async () => {
+  const { node } = await openRecorded('0.23.0');
+  const client = new DtmClient({ endpoints: [node.node(1).url] });
+  const submit = () => client.msg({ concurrencyKey: 'k' }).add({ action: '' }).submit();
+  await expect(submit()).rejects.toThrow('cluster version 15');
+  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+  await submit();
+});
+
+it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 27))(
+  'the waiters of version %s run when their kept key is released',
+  async (version) => {
+    const { node, client } = await openRecorded(version);
+    const release = { key: 'account:42', holder: 'holder' };
+    const v1 = v1At(node.node(1).url);
+    expect((await v1('POST /v1/concurrency-keys/{key}/release', release)).next).toBe('waiter-1');
+    await client.ended('waiter-2', 'succeed');
+  },
+);
+
 it('a typed workflow is refused until the upgrade is finalized', async () => {
   const { node } = await openRecorded('0.13.0');
   const { worker, workflow } = workerAt(node.node(1).url);

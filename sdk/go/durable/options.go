@@ -199,3 +199,10 @@ func Labels(labels map[string]string) interface {
 
 // SignalID makes a repeatable signal arrive only once, however often it is sent. Use a webhook's event id.
 func SignalID(id string) SendOption { return option{workflow.SignalID(id)} }
+
+// ConcurrencyKey, such as "account:42", makes the workflows, sagas and messages that share it run one at a time, in
+// the order of their acceptance. A child runs under the key of its root.
+func ConcurrencyKey(key string) StartOption { return option{workflow.ConcurrencyKey(key)} }
+
+// RefuseIfHeld makes Start return [assent.ErrKeyHeld] instead of waiting for the [ConcurrencyKey].
+func RefuseIfHeld() StartOption { return option{workflow.RefuseIfHeld()} }

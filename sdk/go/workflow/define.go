@@ -174,6 +174,9 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, in
 		gid = host.cluster().NewID()
 	}
 	s, err := settingsOf(forStart, options)
+	if err == nil {
+		err = require(!s.refuseIfHeld || s.concurrencyKey != "", "the option RefuseIfHeld needs a ConcurrencyKey")
+	}
 	if err != nil {
 		return nil, usagef("%v", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"assent.example/assent"
 )
@@ -69,6 +70,9 @@ type settings struct {
 	callback string
 	labels   map[string]string
 	signalID string
+
+	concurrencyKey string
+	refuseIfHeld   bool
 }
 
 func settingsOf(u use, options []Option) (*settings, error) {
@@ -381,5 +385,22 @@ func SignalID(id string) Option {
 	return option{"SignalID", forSend, func(s *settings) error {
 		s.signalID = id
 		return require(id != "", "is empty")
+	}}
+}
+
+// ConcurrencyKey, such as "account:42", makes the workflows, sagas and messages that share it run one at a time, in
+// the order of their acceptance. A child runs under the key of its root.
+func ConcurrencyKey(key string) Option {
+	return option{"ConcurrencyKey", forStart, func(s *settings) error {
+		s.concurrencyKey = key
+		return require(key != "" && utf8.ValidString(key), "is empty or not UTF-8")
+	}}
+}
+
+// RefuseIfHeld makes Start return [assent.ErrKeyHeld] instead of waiting for the [ConcurrencyKey].
+func RefuseIfHeld() Option {
+	return option{"RefuseIfHeld", forStart, func(s *settings) error {
+		s.refuseIfHeld = true
+		return nil
 	}}
 }

@@ -251,6 +251,7 @@ func newRootRequest(def *definition, gid, input string, s *settings) *startReque
 	if def.isSafe && def.gidRetention == 0 {
 		r.BranchHeaders = core.WithGIDRetentionMin(r.BranchHeaders, safeGIDRetention)
 	}
+	r.BranchHeaders = core.WithConcurrencyKey(r.BranchHeaders, s.concurrencyKey, s.refuseIfHeld)
 	return r
 }
 

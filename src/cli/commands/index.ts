@@ -7,6 +7,7 @@ import { ACCESS_COMMANDS } from './access.ts';
 import { AUDIT_COMMANDS } from './audit.ts';
 import { CERTIFICATE_COMMANDS } from './certificates.ts';
 import { CHECK_COMMANDS } from './check.ts';
+import { CONCURRENCY_KEY_COMMANDS } from './concurrency-keys.ts';
 import { CONFIG_COMMANDS } from './config.ts';
 import { DEBUGGING_COMMANDS } from './debugging.ts';
 import { DESTINATION_COMMANDS } from './destinations.ts';
@@ -33,6 +34,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   txn: 'Find, explain and repair transactions.',
   job: 'Watch and stop bulk repairs.',
   target: 'Inspect, pause and rate-limit the services that are called.',
+  'concurrency-key': 'Inspect and release concurrency keys.',
   alert: 'List alerts.',
   topic: 'Manage topics and subscribers.',
   webhook: 'Manage webhooks and dead letters.',
@@ -81,6 +83,7 @@ export const COMMANDS: readonly Definition[] = [
   DISCARD_COMMAND,
   ...JOB_COMMANDS,
   ...TARGET_COMMANDS,
+  ...CONCURRENCY_KEY_COMMANDS,
   ...TOPIC_COMMANDS,
   ...WEBHOOK_COMMANDS,
   INIT_COMMAND,

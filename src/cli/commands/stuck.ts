@@ -5,6 +5,7 @@ import { command } from '../definition.ts';
 import { integer, orElse } from '../parameters.ts';
 import { durationText, operand, pathOption, pluralize, shellQuote } from '../text.ts';
 import { columnIfUsed, type View } from '../view.ts';
+import { keyHints, keysTable } from './concurrency-keys.ts';
 
 /** The names of a group's transactions. A node of an older version does not send them. */
 function namesOf({ names = [] }: { readonly names?: readonly string[] }): string {
@@ -50,11 +51,20 @@ export const STUCK_COMMAND = command({
   options: { limit: orElse('30', integer('Maximum number of groups.', 1, 1_000)) },
   prints: ['GET /v1/stuck'],
   run: (input, { cluster }) => cluster.call('GET /v1/stuck', input),
-  show({ count, groups, groupCount, complete, nowMs }, view) {
+  show({ count, groups, groupCount, blockedKeys = [], complete, nowMs }, view) {
+    const keys = blockedKeys.length > 0 && [
+      view.colors.bold(
+        `${pluralize(blockedKeys.length, 'concurrency key is', 'concurrency keys are')} blocked.`,
+      ),
+      view.section(keysTable(blockedKeys, nowMs, view)),
+    ];
     const caveat =
       !complete && 'There were too many transactions to scan completely, so more may be stuck.';
     const [largest] = groups;
-    if (largest === undefined) return caveat || 'Nothing is stuck.';
+    if (largest === undefined)
+      return keys
+        ? [caveat, keys, view.next(keyHints(blockedKeys[0]))]
+        : caveat || 'Nothing is stuck.';
     const {
       target,
       errorKind,
@@ -68,6 +78,7 @@ export const STUCK_COMMAND = command({
       caveat,
       view.section(stuckTable(groups, nowMs, view)),
       groupCount > groups.length && `and ${pluralize(groupCount - groups.length, 'smaller group')}`,
+      keys && ['', keys],
       view.next({
         'Explain one': gid && `txn explain ${operand(gid)}`,
         'Resolve each one': errorKind === 'outcome_unknown' && 'txn resolve --help',

@@ -11,7 +11,12 @@ import type { View } from '../view.ts';
 type Detail = ResponseOf<'GET /v1/transactions/{gid}'>;
 type Row = Detail['rows'][number];
 
-const AWAITED = { signal: 'a signal', child: 'a child', parent: 'its parent' };
+const AWAITED = {
+  signal: 'a signal',
+  child: 'a child',
+  parent: 'its parent',
+  key: 'its concurrency key',
+};
 /** The status to show for an unfinished row, by its op. */
 const OPEN_STATES: Readonly<Record<string, string>> = {
   action: 'running',
@@ -29,6 +34,7 @@ export function lineageFacts(detail: Detail) {
   const { parentGid, run, runOf } = detail;
   return {
     parent: parentGid,
+    'concurrency key': detail.concurrencyKey,
     run: runOf === undefined ? run : `${run} of ${runOf}`,
     committed: committedText(detail),
   };

@@ -12,6 +12,7 @@ import {
   RefusedError,
   UsageError,
 } from '../core/errors.ts';
+import { KeyHeldError } from '../core/key-held.ts';
 import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
 import type {
   AttemptOptions,
@@ -222,6 +223,7 @@ export class GrpcCoordinator implements Coordinator {
         const { code, details } = result;
         if (code === GrpcStatus.failedPrecondition) throw new OngoingError(details);
         if (code === GrpcStatus.aborted) throw refused(details, earlierOutcome);
+        if (result.assentCode === 'KEY_HELD') throw new KeyHeldError(details, code, earlierOutcome);
         const outcome = outcomeOf(result, waitsForResult);
         if (FAILOVER_STATUSES.has(code) || result.assentCode === 'RATE_LIMITED') {
           const hint = details.includes('Protocol error') ? HTTP_PORT_HINT : '';

@@ -12,6 +12,7 @@ import {
   type Outcome,
   RefusedError,
 } from '../core/errors.ts';
+import { KeyHeldError } from '../core/key-held.ts';
 import { isJsonObject } from '../transactions/transaction-record.ts';
 import { AttemptError, OverloadError } from './failover.ts';
 
@@ -147,6 +148,7 @@ export function successText(response: HttpResponse, request: string, earlier: Ou
     if (code === 'OVERLOADED') throw new OverloadError(`${status}: ${message}`, outcome);
     throw new AttemptError(`${status}: ${message}`, outcome, undefined, true);
   }
+  if (code === 'KEY_HELD') throw new KeyHeldError(message, status, earlier);
   const ending = status === 500 ? ENDINGS.get(code) : undefined;
   if (ending !== undefined) throw new AlreadyEndedError(message, status, ending);
   if (INVALID_STATUSES.has(status) || code === 'INVALID_REQUEST') {

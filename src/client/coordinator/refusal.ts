@@ -122,7 +122,8 @@ export function errorOfRefusal(
       return mutation === 'submit' && isSame && !waitsForResult ? undefined : refused('unknown');
     case 'aborting':
     case 'failed':
-      if (mutation === 'abort' && isSame) return undefined;
+      // The abort of a saga promises that no step has run, and the cluster accepts its repeat.
+      if (mutation === 'abort' && isSame && record.transactionType !== 'saga') return undefined;
       return refused(outcomeOfRollback(record));
     case 'prepared':
       // An earlier attempt without a response may still arrive.

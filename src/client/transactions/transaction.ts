@@ -2,6 +2,7 @@
 //
 // Source: docs/protocol.md §1.3 (fields), §5.3 (options).
 
+import { jsonOf } from '../coordinator/http-response.ts';
 import { checkString } from '../core/arguments.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
 import { UsageError } from '../core/errors.ts';
@@ -9,8 +10,16 @@ import { asciiJson } from '../core/payload.ts';
 import { type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
 import type { TransactionType } from './transaction-record.ts';
 
+/** Assent only, for sagas, messages and typed workflows. */
+export interface ConcurrencyOptions {
+  /** Those with the same key, such as `account:42`, run one at a time, in the order of their acceptance. */
+  readonly concurrencyKey?: string;
+  /** While the key is held: `queue` (default) waits, and `refuse` throws a KeyHeldError. */
+  readonly onConflict?: 'queue' | 'refuse';
+}
+
 /** dtm's durations are whole seconds: the protocol has no finer unit. */
-export interface TransactionOptions {
+export interface TransactionOptions extends ConcurrencyOptions {
   /** Assent only: what operators see and search for, such as `checkout`. A workflow has its own. */
   readonly name?: string;
   /** Assent only: up to 16 searchable labels. Everybody who may list transactions sees them. */
@@ -98,20 +107,41 @@ export function extensionFields({ name, labels, outcome }: TransactionOptions): 
   return { name, labels, outcome: outcomeOnWire(outcome) };
 }
 
+/** An undefined key is usually a missing id, and must not turn the isolation off. */
+export function concurrencyOptionsOf(options: ConcurrencyOptions): ConcurrencyOptions {
+  const { concurrencyKey = '', onConflict } = options;
+  if (!('concurrencyKey' in options) && onConflict === undefined) return {};
+  checkString(options.concurrencyKey, 'concurrencyKey', 'a non-empty string');
+  if (concurrencyKey === '') throw new UsageError('the concurrencyKey is empty');
+  return onConflict === undefined ? { concurrencyKey } : { concurrencyKey, onConflict };
+}
+
 /**
  * The branch headers of a request, with `fields` in Assent-Options (docs/protocol.md §13.5). The gid
- * retention always travels there, because an older node then rejects it instead of ignoring it.
+ * retention and the concurrency key always travel there, because an older node then rejects them
+ * instead of ignoring them.
  */
 export function headersOnWire(
-  { branchHeaders, gidRetention }: TransactionOptions,
+  { branchHeaders, gidRetention, concurrencyKey, onConflict }: TransactionOptions,
   fields?: object,
 ): TransactionOptions['branchHeaders'] {
-  if (fields === undefined && gidRetention === undefined) return branchHeaders;
+  if ((fields ?? gidRetention ?? concurrencyKey) === undefined) return branchHeaders;
   const retentionMs =
     gidRetention === undefined ? undefined : durationMs(gidRetention, 'gidRetention');
-  if (retentionMs !== undefined && branchHeaders?.['Assent-Options'] !== undefined)
+  const given = branchHeaders?.['Assent-Options'];
+  if (retentionMs !== undefined && given !== undefined)
     throw new UsageError('gidRetention cannot be combined with the header Assent-Options');
-  const json = JSON.stringify({ ...fields, gid_retention_ms: retentionMs });
+  const others = concurrencyKey === undefined || given === undefined ? {} : jsonOf(given);
+  if (others === undefined) throw new UsageError('the header Assent-Options is no JSON object');
+  const json = JSON.stringify({
+    ...others,
+    ...fields,
+    ...(retentionMs !== undefined && { gid_retention_ms: retentionMs }),
+    ...(concurrencyKey !== undefined && {
+      concurrency_key: concurrencyKey,
+      on_conflict: onConflict,
+    }),
+  });
   return { ...branchHeaders, 'Assent-Options': asciiJson(json) };
 }
 

@@ -5,11 +5,16 @@ import { jsonOf } from '../coordinator/http-response.ts';
 import { checkUrl, type FieldsOf, invalidOption } from '../core/arguments.ts';
 import { durationMs } from '../core/duration.ts';
 import { asciiJson } from '../core/payload.ts';
-import type { TransactionOptions, TransactionRequest } from '../transactions/transaction.ts';
+import {
+  type ConcurrencyOptions,
+  concurrencyOptionsOf,
+  type TransactionOptions,
+  type TransactionRequest,
+} from '../transactions/transaction.ts';
 import type { Workflow } from './definition.ts';
 import { CALLBACK_TIMEOUT_SECONDS } from './worker/serverless.ts';
 
-export interface WorkflowStartOptions extends CallOptions {
+export interface WorkflowStartOptions extends CallOptions, ConcurrencyOptions {
   /** The idempotency key. Default: a locally generated one. */
   readonly gid?: string;
   readonly labels?: Readonly<Record<string, string>>;
@@ -25,6 +30,8 @@ export interface RemoteStartOptions extends WorkflowStartOptions {
 export const START_OPTIONS: FieldsOf<WorkflowStartOptions> = {
   gid: true,
   labels: true,
+  concurrencyKey: true,
+  onConflict: true,
   signal: true,
 };
 
@@ -71,8 +78,9 @@ export function startRequest(
 
 function transactionOptionsOf(
   workflow: Omit<Workflow, 'run'>,
-  { labels, serverless }: Partial<RemoteStartOptions>,
+  options: Partial<RemoteStartOptions>,
 ): TransactionOptions {
+  const { labels, serverless } = options;
   const { timeout, retryInterval, headers, gidRetention } = workflow;
   const seconds = (duration: NonNullable<typeof timeout>): number =>
     Math.ceil(durationMs(duration, 'a duration') / 1_000);
@@ -83,5 +91,6 @@ function transactionOptionsOf(
     ...(headers === undefined ? {} : { branchHeaders: headers }),
     ...(gidRetention === undefined ? {} : { gidRetention }),
     ...(labels === undefined ? {} : { labels }),
+    ...concurrencyOptionsOf(options),
   };
 }

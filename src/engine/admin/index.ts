@@ -3,6 +3,7 @@
 export { ALERTS, type Alert, type AlertExample, recordAlerts } from './alerts.ts';
 export { AUDIT_LOG, type AuditRecord, audit, canonicalJson, recordNote } from './audit.ts';
 export { type AdminCommand, type AdminCommands, adminCommand } from './command.ts';
+export { notHeldText, releaseConcurrencyKey, releaseProblem } from './concurrency-keys.ts';
 export { discardTransaction, refusalOfDiscard } from './discard.ts';
 export {
   expireHistory,

@@ -37,12 +37,13 @@ import {
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
 import { notifyChildren } from './durable/children.ts';
+import { expiresMs } from './index-keys.ts';
 import { withKeysInDoubt, withSendIntents, withUnsent } from './keys.ts';
 import { withLateResults } from './late-results.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
 import { withRetryLimit } from './retry-limit.ts';
 import { retentionTimeMs } from './time-jumps.ts';
-import { expiresMs, type TransactionTable } from './transaction-table.ts';
+import type { TransactionTable } from './transaction-table.ts';
 
 export interface AdvanceContext {
   readonly state: MutableState;

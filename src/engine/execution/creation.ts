@@ -27,6 +27,7 @@ import {
   transportOf,
   workflowNameIn,
 } from '../transaction/index.ts';
+import { refusalOfKey } from './concurrency-keys.ts';
 import { rememberedResult, withReusedGid } from './gid-reuse.ts';
 import { initialPrincipals, subscribedRows } from './principals.ts';
 import { authorsOfRows, publishProblem, subscribersFor, type TopicTable } from './topics.ts';
@@ -95,10 +96,17 @@ export function validateInput(
   ) {
     return error('name must be absent, or the one in custom_data, which names a workflow');
   }
+  const hasKey = input.options.extensions?.concurrencyKey !== undefined;
+  if (hasKey && (input.type === 'tcc' || input.type === 'xa')) return keyNotSupported(input.type);
   const headerProblem = headerOptionsProblem(input);
   return headerProblem === undefined
     ? pattern.validate(input)
     : error(`branch_headers: ${headerProblem}`);
+}
+
+/** The cluster cannot hold back the steps that a client calls on its own. */
+export function keyNotSupported(what: string): OperationResult {
+  return error(`concurrency_key is for sagas, messages and typed workflows, not for ${what}`);
 }
 
 /**
@@ -207,7 +215,9 @@ export function buildTransaction(
     subscribedBy: principals && subscribedRows(authorsOfRows(subscribers, input)),
   });
   const refusal =
-    refusalIfUncallable(created, pattern) ?? refusalIfOverloaded(context, created.definition);
+    refusalIfUncallable(created, pattern) ??
+    refusalOfKey(context, input) ??
+    refusalIfOverloaded(context, created.definition);
   if (refusal !== undefined) return refusal;
   const built = input.trace === undefined ? created : traced(created, input.trace, context.term);
   return tombstone === undefined ? built : withReusedGid(built);

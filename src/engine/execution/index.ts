@@ -3,6 +3,7 @@
 export { advance, decide, park, postpone, purge } from './advance.ts';
 export { recordResult } from './branch-progress.ts';
 export { CommandBudget, CommandTooLargeError, MeteredState } from './command-budget.ts';
+export { passKeyOn } from './concurrency-keys.ts';
 export {
   type AdminContext,
   applyOutcome,

@@ -17,13 +17,14 @@ import {
   startWorkflow,
   withReplayPlanned,
 } from '../patterns/index.ts';
-import { releaseQuarantine, restorePointOf } from '../state/index.ts';
+import { isFromOldCluster, releaseQuarantine, restorePointOf } from '../state/index.ts';
 import {
   ACCEPTED_BEFORE,
   draftOf,
   error,
   failure,
   isFinal,
+  isQueued,
   type OperationResult,
   type Protocol,
   type RegisterRequest,
@@ -39,9 +40,11 @@ import {
   withoutFailure,
   withRows,
 } from '../transaction/index.ts';
+import { decide } from './advance.ts';
 import {
   applyOutcome,
   create,
+  keyNotSupported,
   load,
   type OperationContext,
   refusalIfOverloaded,
@@ -53,7 +56,7 @@ import { changeDurable, startDurable } from './durable/operations.ts';
 import { forceStopped } from './force-stop.ts';
 import { refusalIfRemembered } from './gid-reuse.ts';
 import { principalsWithActor, subscribingPrincipal, withAuthorRecorded } from './principals.ts';
-import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
+import { differingSchedule, differingWork, mergeSubmit, refusalIfOtherKey } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
 import { HELD_ERROR, isHeld } from './uncertain.ts';
 
@@ -120,6 +123,8 @@ function prepare(
   defaults: TransactionDefaults,
 ): OperationResult {
   const stored = load(context, input.gid);
+  if (input.type === 'workflow' && input.options.extensions?.concurrencyKey !== undefined)
+    return keyNotSupported("dtm's workflow");
   if (stored === undefined) return create(context, input, defaults, false);
   if (isHeld(stored)) return HELD_ERROR;
   const differsIn = differingWork(input, stored.definition);
@@ -153,7 +158,7 @@ function refusalIfRescheduled(
   stored: Transaction,
 ): OperationResult | undefined {
   const field = differingSchedule(input, stored);
-  if (field === undefined) return undefined;
+  if (field === undefined) return refusalIfOtherKey(input, stored);
   const message = `this transaction was accepted before with another ${field}, which stands. Its status is ${stored.state.status}. Do not send it again under a new gid`;
   return { kind: 'error', code: ACCEPTED_BEFORE, message };
 }
@@ -179,7 +184,7 @@ function submit(
     case 'submitted': {
       // A repeated submit keeps the stored rows, and never regenerates them (docs/protocol.md
       // §12.1).
-      const refused = strict ? undefined : refusalOfRepeat(input, stored);
+      const refused = strict ? refusalIfOtherKey(input, stored) : refusalOfRepeat(input, stored);
       return refused ?? tryAgain(context, stored);
     }
     case 'succeed':
@@ -248,7 +253,9 @@ function submitPrepared(
   }
   const merged = mergeSubmit(definition, input, state.rollbackReason);
   const refused =
-    validateInput(merged, context.patterns) ?? protocolProblem(definition, input.protocol);
+    refusalIfOtherKey(input, stored) ??
+    validateInput(merged, context.patterns) ??
+    protocolProblem(definition, input.protocol);
   const pattern = context.patterns[merged.type];
   if (refused !== undefined || pattern === undefined) return refused ?? cannotSubmit(stored, true);
   const principals = isRescue
@@ -316,7 +323,8 @@ function tryAgain(context: OperationContext, stored: Transaction): OperationResu
 }
 
 /**
- * dtm's checks, in its order (docs/protocol.md §1.4). Sagas and dtm's workflows cannot be aborted.
+ * dtm's checks, in its order (docs/protocol.md §1.4). dtm's workflows cannot be aborted, nor can a
+ * saga, unless it is queued.
  */
 function abort(context: OperationContext, request: Request<'abort'>): OperationResult {
   const stored = load(context, request.gid);
@@ -327,6 +335,13 @@ function abort(context: OperationContext, request: Request<'abort'>): OperationR
   // A stated type must match: a client of another transaction with the same gid must not abort a
   // message whose sender may have committed.
   const isOther = request.type !== '' && request.type !== definition.type;
+  if (
+    !isOther &&
+    definition.type === 'saga' &&
+    isQueued(stored) &&
+    !isFromOldCluster(context.state, stored)
+  )
+    return cancelQueuedSaga(context, stored, request.rollbackReason || 'cancelled');
   const outcome = isOther
     ? undefined
     : context.patterns[definition.type]?.abort?.(stored, request, context.timeMs);
@@ -336,6 +351,21 @@ function abort(context: OperationContext, request: Request<'abort'>): OperationR
     );
   const after = withReplayPlanned(stored, outcome.after ?? stored, context);
   return applyOutcome(context, stored, { ...outcome, after });
+}
+
+/** It ends in the same command, so that it cannot get its key in between. */
+function cancelQueuedSaga(
+  { table, opId, timeMs }: OperationContext,
+  stored: Transaction,
+  reason: string,
+): OperationResult {
+  if (isFinal(stored.state.status)) return success(stored);
+  const aborting =
+    stored.state.status === 'aborting'
+      ? stored
+      : table.save(stored, decide(stored, { to: 'aborting', reason, compensate: [] }, timeMs));
+  const failed = decide(aborting, { to: 'failed', reason: '' }, timeMs);
+  return success(table.save(aborting, failed, { opId }));
 }
 
 /** The type must match. Branch ids are opaque: clients pad and nest them as they like. */
@@ -369,6 +399,8 @@ function prepareWorkflow(
   context: OperationContext,
   { transaction: input, defaults }: Request<'prepareWorkflow'>,
 ): OperationResult {
+  if (input.options.extensions?.concurrencyKey !== undefined)
+    return keyNotSupported("dtm's workflow");
   const stored = load(context, input.gid);
   if (stored !== undefined) {
     if (isHeld(stored)) return HELD_ERROR;

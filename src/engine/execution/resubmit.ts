@@ -20,7 +20,10 @@ import {
   topicOf,
 } from '../patterns/index.ts';
 import {
+  ACCEPTED_BEFORE,
+  concurrencyKeyOf,
   type Extensions,
+  type OperationResult,
   type StepInput,
   samePayload,
   type Transaction,
@@ -61,6 +64,17 @@ export function differingWork(
   const sent = definition.payloads.slice(0, definition.steps.length);
   const same = sent.every((stored, at) => samePayload(stored, payloads[at]));
   return same ? undefined : 'payloads';
+}
+
+/** A transaction cannot get another concurrency key, and a request that asks for one is not ignored. */
+export function refusalIfOtherKey(
+  input: TransactionInput,
+  stored: Transaction,
+): OperationResult | undefined {
+  const key = input.options.extensions?.concurrencyKey;
+  if (key === undefined || key === concurrencyKeyOf(stored)) return undefined;
+  const message = `this transaction was accepted before without this concurrency_key, and that stands. Its status is ${stored.state.status}. Do not send it again under a new gid`;
+  return { kind: 'error', code: ACCEPTED_BEFORE, message };
 }
 
 /** The first field of the schedule that differs, for a request with the same work. */

@@ -25,26 +25,20 @@ import type {
   TransactionChange,
 } from '../commands/index.ts';
 import { LARGE_HISTORY_VERSION } from '../commands/index.ts';
-import { blocksTransaction } from '../descriptions/index.ts';
-import type { Patterns } from '../patterns/index.ts';
+import { isHeldBack, type Patterns } from '../patterns/index.ts';
 import {
   decodeTransaction,
   definitionKey,
-  dueIndex,
-  type ErrorClass,
   encodeDefinition,
   encodeHistoryRecord,
   encodeState,
   endedMs,
-  expiryIndex,
   gidBytes,
   historyKey,
-  historyListingIndex,
   historyRecordOf,
   IncompleteTransactionError,
   isInParts,
   type Key,
-  listingIndex,
   type MutableState,
   NO_TERMS,
   SEARCH_START_KEY,
@@ -52,28 +46,29 @@ import {
   searchStartMs,
   sharedBlockNumber,
   stateKey,
-  stuckIndex,
-  targetOf,
   termIndex,
   termsOf,
   watermarkOf,
 } from '../state/index.ts';
 import {
+  CONCURRENCY_KEYS_VERSION,
+  concurrencyKeyOf,
   draftOf,
   EVIDENCE_VERSION,
   isFinal,
-  lastAttempt,
   type Transaction,
   type TransactionDefinition,
 } from '../transaction/index.ts';
 import { assertValidChange } from './assertions.ts';
 import type { CommandBudget } from './command-budget.ts';
+import { updateKey, withQueueMark } from './concurrency-keys.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { reportToParent } from './durable/child-reports.ts';
 import { orphanChildren } from './durable/orphans.ts';
 import { withRestoreDoubt } from './durable/restore-doubt.ts';
 import { withUnprovenCompensationsHeld } from './durable/reused-gids.ts';
 import { writeTombstone } from './gid-reuse.ts';
+import { expiresMs, historyIndexesOf, indexesOf } from './index-keys.ts';
 import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
 import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
@@ -88,11 +83,17 @@ export interface TableDeps {
   readonly budget: CommandBudget;
 }
 
+type Position = Pick<CommandEntry, 'timeMs' | 'aheadOfWallMs' | 'clusterVersion'> & {
+  readonly term?: number;
+};
+
 interface SaveOptions {
   readonly opId?: OperationId;
-  readonly dueMs?: number;
+  readonly dueMs?: number | undefined;
   /** It finished elsewhere and is only imported, so webhooks and metrics are not notified. */
   readonly isHistorical?: boolean;
+  /** It was queued, and now gets its concurrency key. */
+  readonly takesKey?: true;
 }
 
 interface Records {
@@ -170,10 +171,13 @@ export class TransactionTable {
   readonly #state: MutableState;
   readonly #deps: TableDeps;
   readonly #parts: TransactionParts;
+  readonly #term: number;
   readonly #timeMs: number;
+  readonly #aheadOfWallMs: number;
   readonly #hasLargeHistory: boolean;
   /** Whether the cluster version allows storing the effects of workflows. */
   readonly storesEffects: boolean;
+  readonly hasConcurrencyKeys: boolean;
   readonly #hasTombstones: boolean;
   #lastKeys: RecordKeys | undefined;
   /**
@@ -186,15 +190,18 @@ export class TransactionTable {
   constructor(
     state: MutableState,
     deps: TableDeps,
-    { timeMs, clusterVersion = 0 }: Pick<CommandEntry, 'timeMs' | 'clusterVersion'>,
+    { term = 0, timeMs, aheadOfWallMs = 0, clusterVersion = 0 }: Position,
     changes: TransactionChange[],
   ) {
     this.#changes = changes;
     this.#state = state;
     this.#deps = deps;
     this.#parts = new TransactionParts(state, deps.partsCache, deps.budget);
+    this.#term = term;
     this.#timeMs = timeMs;
+    this.#aheadOfWallMs = aheadOfWallMs;
     this.storesEffects = clusterVersion >= EVIDENCE_VERSION;
+    this.hasConcurrencyKeys = clusterVersion >= CONCURRENCY_KEYS_VERSION;
     this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
     this.#hasTombstones = clusterVersion >= EVIDENCE_VERSION;
   }
@@ -297,6 +304,17 @@ export class TransactionTable {
    * unless the command does. If it throws, nothing is written.
    */
   save(before: Transaction | undefined, after: Transaction, by: SaveOptions = {}): Transaction {
+    const key = concurrencyKeyOf(after);
+    if (key === undefined || by.takesKey === true) return this.#save(before, after, by);
+    const [state, timeMs, aheadOfWallMs] = [this.#state, this.#timeMs, this.#aheadOfWallMs];
+    const marked = withQueueMark(state, before, after);
+    // A retry must not make it due, because nothing would move that time again.
+    const saved = this.#save(before, marked, isHeldBack(marked) ? { ...by, dueMs: undefined } : by);
+    updateKey({ state, table: this, term: this.#term, timeMs, aheadOfWallMs }, key, before, saved);
+    return saved;
+  }
+
+  #save(before: Transaction | undefined, after: Transaction, by: SaveOptions): Transaction {
     const updated = withKeysUpdated(
       this.#state,
       unparkedOnStatusChange(
@@ -538,63 +556,4 @@ function withDue({ definition, state }: Transaction, dueMs: number | undefined):
   const draft = draftOf(state);
   draft.dueMs = dueMs;
   return { definition, state: draft };
-}
-
-/** When a finished transaction may be deleted; undefined while it is unfinished. */
-export function expiresMs({ definition, state }: Transaction): number | undefined {
-  if (!isFinal(state.status)) return undefined;
-  return endedMs(state) + definition.retentionMs;
-}
-
-function historyIndexesOf({ definition, state }: Transaction): readonly string[] {
-  return [historyListingIndex(listingIndex(state.status, definition.type, state.createTimeMs))];
-}
-
-/**
- * The distinct prefixes of a transaction's index keys (TT1), except those of the search index. Each
- * key ends with the gid.
- */
-function indexesOf(transaction: Transaction): readonly string[] {
-  const { definition, state } = transaction;
-  const listing = listingIndex(state.status, definition.type, state.createTimeMs);
-  const expiry = expiresMs(transaction);
-  if (expiry !== undefined) return [listing, expiryIndex(expiry)];
-  if (state.dueMs === undefined) {
-    throw new Error(`unfinished transaction ${definition.gid} has no due time`);
-  }
-  const prefixes = [listing, dueIndex(state.dueMs)];
-  const wasCalled = state.branches.some(({ attemptCount }) => attemptCount > 0);
-  return wasCalled ? prefixes.concat(stuckIndexes(transaction)) : prefixes;
-}
-
-// ------------------------------------------------------------------------------------------------
-// A transaction's keys in the index of what is stuck on which target service.
-
-/** A transaction that is stuck on very many targets is listed under the first few only. */
-const STUCK_KEYS_MAX = 4;
-
-/** One prefix for each target and class of error, in the order of the branch rows. */
-function stuckIndexes({ definition, state }: Transaction): readonly string[] {
-  const found: { readonly target: string; readonly errorClass: ErrorClass }[] = [];
-  for (let row = 0; row < state.branches.length; row += 1) {
-    const branch = definition.branches[row];
-    const progress = state.branches[row];
-    if (branch === undefined || progress === undefined) continue;
-    if (!blocksTransaction(state.status, branch, progress)) continue;
-    const errorClass = lastAttempt(progress)?.outcome;
-    if (errorClass === undefined || errorClass === 'success') continue;
-    const { url } = branch;
-    // Most rows share a known target, and this is cheaper than parsing their URLs.
-    if (found.some((one) => one.errorClass === errorClass && isUrlOfTarget(url, one.target)))
-      continue;
-    const target = targetOf(url);
-    if (found.some((one) => one.errorClass === errorClass && one.target === target)) continue;
-    found.push({ target, errorClass });
-    if (found.length === STUCK_KEYS_MAX) break;
-  }
-  return found.map(({ target, errorClass }) => stuckIndex(target, errorClass));
-}
-
-function isUrlOfTarget(url: string, target: string): boolean {
-  return url.startsWith(target) && url.charAt(target.length) === '/';
 }

@@ -17,6 +17,7 @@ import {
   recordMemberStep,
   recordNote,
   recordReachability,
+  releaseConcurrencyKey,
   repairTransaction,
   restartHistoryMigration,
   signalWorkflow,
@@ -52,6 +53,7 @@ const BUILT_IN_COMMANDS: readonly AdminCommand[] = [
   holdLeader,
   signalWorkflow,
   wakeQueuedWorkflows,
+  releaseConcurrencyKey,
 ];
 
 /** @throws if two commands have the same name. */

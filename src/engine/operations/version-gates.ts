@@ -4,11 +4,13 @@ import { AUTHORING_VERSION, type OperationRequest, PROVIDERS_VERSION } from '../
 import {
   ADDED_COMPENSATION_VERSION,
   COMMIT_POINT_VERSION,
+  CONCURRENCY_KEYS_VERSION,
   EVIDENCE_VERSION,
   isPivotEvent,
   LONG_WORKFLOWS_VERSION,
   type ProviderCall,
   SIGNAL_NUMBER_SEPARATOR,
+  type TransactionInput,
   type WorkflowEvent,
 } from '../transaction/index.ts';
 
@@ -20,6 +22,12 @@ interface VersionGate {
 }
 
 export const VERSION_GATES: readonly VersionGate[] = [
+  {
+    version: CONCURRENCY_KEYS_VERSION,
+    feature: 'it has a concurrency key',
+    isUsedBy: (request) =>
+      startsOf(request).some(({ options }) => options.extensions?.concurrencyKey !== undefined),
+  },
   { version: EVIDENCE_VERSION, feature: 'a step is a pivot', isUsedBy: hasPivot },
   {
     version: EVIDENCE_VERSION,
@@ -129,12 +137,16 @@ function usesProviderEvidence(request: OperationRequest): boolean {
   );
 }
 
-function hasGidRetention(request: OperationRequest): boolean {
-  const starts = eventsOf(request).flatMap((event) =>
+/** The transaction that a request can create, and its children. */
+function startsOf(request: OperationRequest): readonly Pick<TransactionInput, 'options'>[] {
+  const children = eventsOf(request).flatMap((event) =>
     event.type === 'child' ? [event.start] : [],
   );
-  if ('transaction' in request) starts.push(request.transaction);
-  return starts.some(
+  return 'transaction' in request ? [...children, request.transaction] : children;
+}
+
+function hasGidRetention(request: OperationRequest): boolean {
+  return startsOf(request).some(
     ({ options: { extensions } }) =>
       (extensions?.gidRetentionMs ?? extensions?.gidRetentionMsMin) !== undefined,
   );

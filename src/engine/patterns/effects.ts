@@ -8,6 +8,7 @@ import {
   ALL_STEPS,
   type Effect,
   gidOfRun,
+  isQueued,
   stepNameOf,
   type Transaction,
 } from '../transaction/index.ts';
@@ -65,6 +66,7 @@ export function outcomeOf(transaction: Transaction): 'none' | 'unknown' {
 export function leavesSteps(transaction: Transaction): boolean {
   const isPartial =
     isDurable(transaction) &&
+    !isQueued(transaction) &&
     (transaction.state.forced !== undefined || committedSteps(transaction).length > 0);
   return isPartial || effectsOf(transaction).length > 0;
 }

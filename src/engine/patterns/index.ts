@@ -1,5 +1,6 @@
 import type { TransactionType } from '../transaction/index.ts';
 import { createMsgPattern } from './msg.ts';
+import { withQueueing } from './queueing.ts';
 import { createSagaPattern } from './saga.ts';
 import { createTwoPhasePattern } from './two-phase.ts';
 import { TCC, XA } from './two-phase-rows.ts';
@@ -79,6 +80,7 @@ export {
   refusalsOf,
   valuesNeededOf,
 } from './provider-request.ts';
+export { isHeldBack } from './queueing.ts';
 export {
   REGISTERED_BYTES_MAX,
   REGISTERED_ROWS_MAX,
@@ -118,10 +120,10 @@ export type Patterns = Readonly<Record<TransactionType, Pattern | undefined>>;
 
 export function createPatterns(): Patterns {
   return {
-    saga: createSagaPattern(),
+    saga: withQueueing(createSagaPattern()),
     tcc: createTwoPhasePattern(TCC),
     xa: createTwoPhasePattern(XA),
-    msg: createMsgPattern(),
-    workflow: createWorkflowPattern(),
+    msg: withQueueing(createMsgPattern()),
+    workflow: withQueueing(createWorkflowPattern()),
   };
 }

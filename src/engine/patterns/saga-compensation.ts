@@ -15,7 +15,7 @@
 // Without SA3, money would be lost after a change of leader. A mutation test in the simulator
 // proves it.
 
-import type { Transaction } from '../transaction/index.ts';
+import { isQueued, type Transaction } from '../transaction/index.ts';
 import {
   actionRow,
   compensateRow,
@@ -64,6 +64,7 @@ export function compensationsOfAnyLeader(transaction: Transaction): readonly num
 /** SA3: steps that a leader before this one may have started without a trace in the log. */
 function startedByEarlierLeader(view: SagaView): ReadonlySet<number> {
   const reached = new Set<number>();
+  if (isQueued(view.transaction)) return reached;
   const { commitEachResult } = view.transaction.definition.options;
   for (const level of commitEachResult ? [0] : [0, 1]) {
     const before = new Set(reached);

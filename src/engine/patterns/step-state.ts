@@ -9,6 +9,7 @@ import {
   type BranchOp,
   type BranchProgress,
   type Effect,
+  isQueued,
   lastAttempt,
   mayHaveTakenEffect,
   samePayload,
@@ -151,6 +152,7 @@ function startRuleOf(transaction: Transaction): (row: number) => boolean {
   const { type, status, branches, forced } = transaction.state;
   // A client or a worker runs the others' steps, as soon as they are recorded.
   if (type !== 'saga' && type !== 'msg') return () => true;
+  if (type === 'msg' && isQueued(transaction)) return () => false;
   if (type === 'msg') return () => status === 'submitted' || forced !== undefined;
   const reached =
     status === 'submitted' ? new Set(compensationsOfAnyLeader(transaction)) : undefined;

@@ -24,15 +24,18 @@ import {
   effectsOf,
   ignoresLimits,
   isDurable,
+  isHeldBack,
   isRunning,
   openTimers,
   sagaPivotOf,
 } from '../patterns/index.ts';
+import type { KeyLock } from '../state/index.ts';
 import { limitText, type TransactionWait } from '../targets/index.ts';
 import {
   awaitsOperator,
   awaitsPermit,
   callTimeoutMs,
+  concurrencyKeyOf,
   isFinal,
   nameOfTransaction,
   stepOptionsOf,
@@ -63,6 +66,8 @@ export interface QueryContext {
   readonly prefixesOf?: (target: string) => readonly string[];
   /** The leader's queues in which the transaction's calls wait for a rate or concurrency limit. */
   readonly waits?: readonly TransactionWait[];
+  /** Who holds the transaction's concurrency key. */
+  readonly lock?: KeyLock | undefined;
 }
 
 interface Explanation {
@@ -73,6 +78,7 @@ interface Explanation {
     | 'running'
     | 'client'
     | 'delay'
+    | 'concurrency_key'
     | 'failing'
     | 'not_called'
     | 'parked';
@@ -149,6 +155,8 @@ function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
     };
   }
   const [blocker, ...others] = blockersOf(transaction, nowMs, isThrottled);
+  if (blocker === undefined && isHeldBack(transaction))
+    return withAlternatives(transaction, keyWait(transaction, queryContext));
   if (blocker === undefined)
     return queuedWait(transaction, queryContext) ?? ordinaryWait(transaction, queryContext);
   const call = callName(transaction, blocker.row ?? 0, others.length);
@@ -160,6 +168,20 @@ function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
   const queued = hold === undefined ? queuedWait(transaction, queryContext) : undefined;
   if (queued !== undefined) return { ...queued, cause: wait.cause };
   return withAlternatives(transaction, wait);
+}
+
+function keyWait(transaction: Transaction, { lock }: QueryContext): Wait {
+  const key = `the concurrency key${quoted(concurrencyKeyOf(transaction))}`;
+  const isKept = lock?.isKept === true;
+  return {
+    cause: 'concurrency_key',
+    waitsFor: lock
+      ? `${key}, which ${lock.holder} ${isKept ? 'has kept after its end' : 'holds'}`
+      : key,
+    unblock: isKept
+      ? 'an operator runs "assent concurrency-key release", and its turn comes'
+      : 'the earlier transactions with that key have ended',
+  };
 }
 
 /** Returns undefined if none of the transaction's calls is queued. */

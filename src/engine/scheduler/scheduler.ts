@@ -21,7 +21,7 @@ import { asError } from '../../base/errors.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import { GidQueue } from '../../base/unique-queue.ts';
 import type { AppliedEntry } from '../commands/index.ts';
-import { isDurable } from '../patterns/index.ts';
+import { isDurable, isHeldBack } from '../patterns/index.ts';
 import { IncompleteTransactionError } from '../state/index.ts';
 import { TargetBacklog, TargetThrottle } from '../targets/index.ts';
 import {
@@ -352,7 +352,7 @@ export class Scheduler {
       return;
     }
     const { status, dueMs } = after.state;
-    if (status === 'prepared') {
+    if (status === 'prepared' || isHeldBack(after)) {
       this.#window.sleep(gid, dueMs, dueMs);
     } else if (!hasAllPayloadsLoaded(after.definition)) {
       this.#ready.delete(gid);

@@ -2,6 +2,7 @@
 // (catalogs by name, journals by sequence number).
 
 export { Catalog, Journal, type ReadableState } from './collections.ts';
+export * from './concurrency-keys.ts';
 export {
   allocateBytes,
   codeOf,

@@ -3,6 +3,7 @@ export * from '../../shared/json/json-scan.ts';
 export * from '../../shared/responses/body-rules.ts';
 export * from './attempt-evidence.ts';
 export * from './calls.ts';
+export * from './concurrency-key.ts';
 export * from './durable.ts';
 export * from './enums.ts';
 export * from './extensions.ts';

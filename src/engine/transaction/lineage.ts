@@ -49,6 +49,10 @@ export interface Lineage {
   readonly stragglers?: number | undefined;
   /** One of its slices has stalled, and no run has been told. */
   readonly hasNewStall?: true | undefined;
+  /** This saga, message or workflow has not got its concurrency key (concurrency-key.ts). */
+  readonly isQueued?: true | undefined;
+  /** A force stop of a descendant has left steps, so the root keeps its concurrency key. */
+  readonly hasStoppedChild?: true | undefined;
 }
 
 export type SignalCounts = readonly (readonly [name: string, count: number])[];

@@ -83,6 +83,9 @@ export interface Extensions {
   readonly gidRetentionMs?: number;
   /** It is remembered for at least this long, and then as if it had no gid retention. */
   readonly gidRetentionMsMin?: number;
+  /** These two require cluster version 15 (concurrency-key.ts). */
+  readonly concurrencyKey?: string;
+  readonly isRefusedIfHeld?: true;
 }
 
 export interface StepOptions {

@@ -28,8 +28,9 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *  12  release 0.17: steps with idempotency keys, and the tokens that wrote a transaction's calls
  *  13  release 0.18: child workflows, continue-as-new, optional steps, and the index of labels
  *  14  release 0.22: pivots, error kinds of attempts, closed signals, and remembered gids
+ *  15  release 0.27: concurrency keys
  */
-export const CLUSTER_VERSION_MAX = 14;
+export const CLUSTER_VERSION_MAX = 15;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;

@@ -16,6 +16,7 @@ import { auditHandlers } from './audit.ts';
 import { ApiError, Call, type Handlers, type V1Deps } from './call.ts';
 import { certificatesHandlers } from './certificates.ts';
 import { clusterHandlers } from './cluster.ts';
+import { concurrencyKeyHandlers } from './concurrency-keys.ts';
 import { debuggingHandlers } from './debugging.ts';
 import { egressHandlers } from './egress.ts';
 import { eventHandlers } from './events.ts';
@@ -69,6 +70,7 @@ export function v1Routes(
     signalHandlers,
     settingsHandlers,
     targetHandlers,
+    concurrencyKeyHandlers,
     ...featureHandlers,
   ];
   return (Object.keys(ENDPOINTS) as EndpointName[]).flatMap((name): Route | [] => {

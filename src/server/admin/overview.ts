@@ -7,6 +7,7 @@ import type { LocalReplica } from '../../engine/replica/index.ts';
 import { readListed } from '../../engine/store/index.ts';
 import { requestSlice } from '../http/pacing.ts';
 import { ApiError, type Handlers } from './call.ts';
+import { blockedKeys } from './concurrency-keys.ts';
 import { exampleView } from './transaction-views.ts';
 
 type Overview = ResponseOf<'GET /v1/overview'>;
@@ -37,6 +38,7 @@ export function overviewHandlers() {
       return {
         ...stuck,
         groups,
+        blockedKeys: await blockedKeys(call, limit),
         complete: count.isComplete,
         nowMs: queryContext.nowMs,
         index: count.index,

@@ -34,8 +34,10 @@ import { explain, holdOn, type QueryContext, rollbackText } from '../../engine/q
 import {
   awaitsOperator,
   awaitsPermit,
+  concurrencyKeyOf,
   hasPrefix,
   isKeySent,
+  isQueued,
   keyTextOf,
   labelsOf,
   lastAttempt,
@@ -90,6 +92,8 @@ export function summaryView(transaction: Transaction, queryContext: QueryContext
     obstacle: blockerView(transaction, queryContext),
     ...activityOf(transaction, queryContext.nowMs),
     ...lineageView(transaction),
+    concurrencyKey: concurrencyKeyOf(transaction),
+    queued: isQueued(transaction) || undefined,
   };
 }
 
@@ -211,6 +215,7 @@ export function detailView(
     redacted: !visibility.texts,
     data: visibility.payloads ? { headers: options.branchHeaders, customData, result } : null,
     earlierRuns: earlierRunsView(transaction),
+    keyHolder: queryContext.lock?.holder,
     ...rowsView(transaction, nowMs, visibility),
     nowMs,
   };

@@ -7,9 +7,9 @@ import {
   type QueryContext,
   searchTransactions,
 } from '../../engine/queries/index.ts';
-import { readRemembered } from '../../engine/state/index.ts';
+import { lockOf, readRemembered } from '../../engine/state/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
-import { redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
+import { concurrencyKeyOf, redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { ConcurrencyLimit, requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
@@ -137,8 +137,10 @@ function childrenOf(
 }
 
 async function queryContextOf(transaction: Transaction, call: Call): Promise<QueryContext> {
-  const { monitor, targets } = call.replica;
-  const queryContext = monitor.queryContext();
+  const { monitor, targets, admin } = call.replica;
+  const key = concurrencyKeyOf(transaction);
+  const lock = key === undefined ? undefined : lockOf(admin.state, key);
+  const queryContext = { ...monitor.queryContext(), lock };
   const called = awaitedRows(transaction, queryContext.nowMs).map((row) =>
     targetOfRow(transaction, row),
   );

@@ -8,7 +8,7 @@ import {
   openTimers,
   pendingSignals,
 } from '../../engine/patterns/index.ts';
-import type { Transaction } from '../../engine/transaction/index.ts';
+import { isQueued, type Transaction } from '../../engine/transaction/index.ts';
 
 type Activity = Pick<
   ResponseOf<'GET /v1/transactions'>['transactions'][number],
@@ -22,6 +22,7 @@ export function activityOf(transaction: Transaction, nowMs: number): Activity {
   const { status, lineage, lease } = transaction.state;
   if (!isDurable(transaction) || (status !== 'prepared' && status !== 'submitted')) return {};
   if (status === 'submitted') return RUNNING;
+  if (isQueued(transaction)) return { activity: 'waiting', waitingOn: 'key' };
   if (lineage?.hasReturned) return { activity: 'waiting', waitingOn: 'parent' };
   if (nowMs < (lease?.untilMs ?? 0) || isWorkerFailing(transaction)) return RUNNING;
   return suspendedActivity(transaction, nowMs);

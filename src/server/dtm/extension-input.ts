@@ -4,6 +4,7 @@
 
 import type { JsonLimits } from '../../engine/transaction/index.ts';
 import {
+  CONCURRENCY_KEY_LENGTH_MAX,
   type Extensions,
   extensionsText,
   headerOptionsOf,
@@ -36,6 +37,8 @@ const OPTION_FIELDS = [
   'steps',
   'gid_retention_ms',
   'gid_retention_ms_min',
+  'concurrency_key',
+  'on_conflict',
 ];
 
 const EXTENSIONS_BYTES_MAX = 128 * 1024;
@@ -91,6 +94,7 @@ export function extensionsOf(
     // Only in the header, where an older node rejects it. It would ignore a field of the request.
     gidRetentionMs: gidRetentionOf(inHeader, 'gid_retention_ms'),
     gidRetentionMsMin: gidRetentionOf(inHeader, 'gid_retention_ms_min'),
+    ...concurrencyOf(inHeader),
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));
@@ -146,6 +150,24 @@ function gidRetentionOf(options: JsonObject, field: string): number | undefined 
   if (isInteger && value > 0 && value <= GID_RETENTION_MS_MAX) return value;
   const expected = `an integer from 1 to ${GID_RETENTION_MS_MAX}`;
   throw wrongType(`${OPTIONS_HEADER}.${field}`, expected, value);
+}
+
+function concurrencyOf(options: JsonObject): {
+  readonly concurrencyKey: string | undefined;
+  readonly isRefusedIfHeld: true | undefined;
+} {
+  const { concurrency_key: key, on_conflict: onConflict = 'queue' } = options;
+  const field = `${OPTIONS_HEADER}.concurrency_key`;
+  if (onConflict !== 'queue' && onConflict !== 'refuse')
+    throw wrongType(`${OPTIONS_HEADER}.on_conflict`, '"queue" or "refuse"', onConflict);
+  if (key === undefined && options['on_conflict'] === undefined)
+    return { concurrencyKey: undefined, isRefusedIfHeld: undefined };
+  // An empty or null key is usually a missing id, and must not turn the isolation off.
+  if (typeof key !== 'string' || key === '') throw wrongType(field, 'a non-empty string', key);
+  return {
+    concurrencyKey: checkShownText(key, field, CONCURRENCY_KEY_LENGTH_MAX),
+    isRefusedIfHeld: onConflict === 'refuse' || undefined,
+  };
 }
 
 function labelsOf(labels: ReadonlyMap<string, string>): Extensions['labels'] {

@@ -29,6 +29,7 @@ const ERROR_STATUSES: ReadonlyMap<number, Status> = new Map(
   [
     Status.INVALID_ARGUMENT,
     Status.DEADLINE_EXCEEDED,
+    Status.ALREADY_EXISTS,
     Status.PERMISSION_DENIED,
     Status.RESOURCE_EXHAUSTED,
     Status.UNIMPLEMENTED,

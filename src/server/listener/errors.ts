@@ -124,6 +124,14 @@ export const ERROR_CODES = {
     outcome: 'none',
     meaning: 'A quorum did not confirm in time that the read is up to date.',
   },
+  KEY_HELD: {
+    http: 423,
+    grpc: 6,
+    retryable: false,
+    outcome: 'none',
+    meaning:
+      'Another transaction holds the concurrency key, and this one has asked to be refused instead of queued.',
+  },
   OUTCOME_UNKNOWN: {
     http: 504,
     grpc: 4,

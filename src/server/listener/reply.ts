@@ -4,7 +4,7 @@
 // docs/protocol.md §1.2).
 
 import type { OperationOutcome, ReadOutcome, RefusalCode } from '../../engine/operations/index.ts';
-import { ACCEPTED_BEFORE, type OperationResult } from '../../engine/transaction/index.ts';
+import { ACCEPTED_BEFORE, KEY_HELD, type OperationResult } from '../../engine/transaction/index.ts';
 import type { ErrorCode } from './errors.ts';
 
 export type Reply<T = undefined> = SuccessReply<T> | FailureReply | OngoingReply | ErrorReply;
@@ -111,7 +111,9 @@ function resultReply(result: OperationResult): Reply {
       if (result.code === ACCEPTED_BEFORE) return errorReply(undefined, result.message);
       if (result.code === 'QUARANTINED' || result.code === 'OVERLOADED')
         return errorReply(result.code, result.message, RETRY_LATER);
-      return result.code === 'FORBIDDEN' || result.code === 'UNAUTHENTICATED'
+      return result.code === 'FORBIDDEN' ||
+        result.code === 'UNAUTHENTICATED' ||
+        result.code === KEY_HELD
         ? errorReply(result.code, result.message)
         : invalidReply(result.message);
   }

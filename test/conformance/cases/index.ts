@@ -1,6 +1,7 @@
 import type { Case } from '../lib/stage.ts';
 import { BARRIERS } from './barriers.ts';
 import { CHILDREN } from './children.ts';
+import { CONCURRENCY_KEYS } from './concurrency-keys.ts';
 import { CRASHES } from './crashes.ts';
 import { DEPLOYS } from './deploys.ts';
 import { FAILOVER } from './failover.ts';
@@ -32,6 +33,7 @@ const GROUPS = {
   children: CHILDREN,
   deploys: DEPLOYS,
   keys: KEYS,
+  'concurrency keys': CONCURRENCY_KEYS,
   pivots: PIVOTS,
   signatures: SIGNATURES,
   barriers: BARRIERS,

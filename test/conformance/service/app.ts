@@ -17,7 +17,7 @@ import { runCode } from './code.ts';
 import { type Connection, type Database, openDatabase } from './database.ts';
 import { defined } from './defined.ts';
 import { type Workflows, workflowNamed, workflowsOf } from './interpreter.ts';
-import { message, saga, tcc } from './patterns.ts';
+import { concurrencyOf, message, saga, tcc } from './patterns.ts';
 
 type Handlers = {
   readonly [Name in Exclude<keyof Commands, 'deploy' | 'close'>]: (
@@ -48,8 +48,12 @@ export class App {
   readonly commands: Handlers = {
     shutdown: () => this.#worker.close(),
     verify: () => this.#worker.verify(),
-    start: async ({ workflow: name, input, gid, labels, callback }) => {
-      const [workflow, options] = [workflowNamed(name, this.#workflows), defined({ gid, labels })];
+    start: async (given) => {
+      const { workflow: name, input, gid, labels, callback } = given;
+      const [workflow, options] = [
+        workflowNamed(name, this.#workflows),
+        defined({ gid, labels, ...concurrencyOf(given) }),
+      ];
       if (callback === undefined) await this.#worker.start(workflow, input, options);
       else await this.#client.startWorkflow(workflow, input, { ...options, callback });
     },

@@ -10,6 +10,13 @@ function secondsOf(ms: number | undefined): number | undefined {
   return ms === undefined ? undefined : ms / 1_000;
 }
 
+export function concurrencyOf({
+  concurrencyKey,
+  refusesIfHeld,
+}: Commands['start' | 'saga' | 'tcc' | 'message']) {
+  return { concurrencyKey, onConflict: refusesIfHeld === true ? ('refuse' as const) : undefined };
+}
+
 function optionsOf(given: Commands['saga' | 'tcc' | 'message']) {
   const { gid, waitResult, name, labels, headers: branchHeaders } = given;
   return defined({
@@ -18,6 +25,7 @@ function optionsOf(given: Commands['saga' | 'tcc' | 'message']) {
     name,
     labels,
     branchHeaders,
+    ...concurrencyOf(given),
     timeoutToFailSeconds: secondsOf(given.timeoutMs),
     retryIntervalSeconds: secondsOf(given.retryIntervalMs),
   });

@@ -5,6 +5,7 @@ import {
   FailureError,
   GidTakenError,
   InvalidRequestError,
+  KeyHeldError,
   OngoingError,
   RefusedError,
   StepExhaustedError,
@@ -22,6 +23,7 @@ const KINDS = [
   [WorkflowNotFoundError, 'notFound'],
   [RefusedError, 'refused'],
   [InvalidRequestError, 'invalidRequest'],
+  [KeyHeldError, 'keyHeld'],
   [UnavailableError, 'unavailable'],
 ] as const;
 

@@ -81,11 +81,11 @@ export class Application {
 
   #begin(plan: Plan, random: Prng): Promise<unknown> {
     const { client, workflows } = this.#frontEnd;
-    const { gid } = plan;
+    const options = { gid: plan.gid, ...this.#deps.plans.concurrencyOf(plan.gid) };
     if (plan.isSaga) return submitSaga(client, plan, this.#deps.plans);
     return random.chance(0.5)
-      ? client.startWorkflow(workflows.of(plan), 0, { gid, callback: CALLBACK_URL })
-      : this.worker.worker.start(this.worker.workflows.of(plan), 0, { gid });
+      ? client.startWorkflow(workflows.of(plan), 0, { ...options, callback: CALLBACK_URL })
+      : this.worker.worker.start(this.worker.workflows.of(plan), 0, options);
   }
 
   async #cancel(plan: Plan): Promise<void> {

@@ -6,6 +6,7 @@ import { ENDPOINTS, type EndpointName } from '../../../src/contract/index.ts';
 import { type DataDeps, Recovery } from '../../../src/engine/backup/index.ts';
 import { LocalReplica, type ReplicaDeps } from '../../../src/engine/replica/index.ts';
 import type { Handlers } from '../../../src/server/admin/call.ts';
+import { concurrencyKeyHandlers } from '../../../src/server/admin/concurrency-keys.ts';
 import { type V1Deps, v1Route } from '../../../src/server/admin/index.ts';
 import { recoveryHandlers } from '../../../src/server/admin/recovery.ts';
 import { repairHandlers } from '../../../src/server/admin/repairs.ts';
@@ -74,6 +75,7 @@ export class Node {
     ...recoveryHandlers,
     ...repairHandlers(),
     ...targetHandlers,
+    ...concurrencyKeyHandlers,
   };
   readonly #resets = new Set<(error: Error) => void>();
 

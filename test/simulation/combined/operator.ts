@@ -74,6 +74,15 @@ export class Operator {
     if (this.#deps.world.has('pauses')) for (const target of TARGETS) await this.#resume(target);
   }
 
+  async releaseKeptKey(): Promise<void> {
+    const { world, api } = this.#deps;
+    if (!world.has('concurrencyKeys')) return;
+    const { body } = await api.request<{ holder: string; kept: boolean }>('/v1/concurrency-keys/k');
+    if (body?.kept !== true) return;
+    await api.request('/v1/concurrency-keys/k/release', { holder: body.holder });
+    world.note('key.released', body.holder);
+  }
+
   /** Reads the status of all that may have changed, and returns the transactions that go on. */
   async unfinished(): Promise<readonly Plan[]> {
     const { plans, observations, api } = this.#deps;

@@ -29,6 +29,7 @@ const INVARIANTS: Readonly<Record<string, (facts: Facts) => Violations>> = {
   PREVIEW: repairsKeepToPreviews,
   UNSENT: queuedCallsStayUnsent,
   SIGNAL: signalsAreAccountedFor,
+  SERIAL: keysSerialize,
 };
 
 /** A worker learns of a repair only with its next checkpoint, at the latest when its lease ends. */
@@ -253,5 +254,26 @@ function* signalsAreAccountedFor({ plans, observations, count }: Facts): Violati
     count('checked.untakenSignal');
     if (untaken.length > (end.untakenSignalCount ?? 0))
       yield `${gid} accepted ${untaken.map(({ item }) => item).join()}, never took that, and ended as ${end.status} with ${end.untakenSignalCount} untaken signals`;
+  }
+}
+
+/** The calls of families with one key do not interleave. A force stop ends a family only in time. */
+function* keysSerialize({ plans, ledger, observations, count }: Facts): Violations {
+  const repairs = [...observations.repairs, ...observations.lostRepairs];
+  const periods = plans.roots.flatMap(({ gid }) => {
+    if (plans.concurrencyOf(gid).concurrencyKey === undefined) return [];
+    const stopped = repairs.filter((one) => one.action === 'force-stop' && isWithin(one.gid, gid));
+    const times = plans
+      .stepsWithin(gid)
+      .filter(({ plan }) => !stopped.some((one) => isWithin(plan.gid, one.gid)))
+      .flatMap((step) => ledger.of(step).calls.map(({ atMs }) => atMs))
+      .filter((atMs) => !observations.isLost(atMs));
+    return times.length === 0 ? [] : { gid, fromMs: Math.min(...times), toMs: Math.max(...times) };
+  });
+  periods.sort((a, b) => a.fromMs - b.fromMs);
+  for (const [at, later] of periods.slice(1).entries()) {
+    count('checked.serial');
+    if (later.fromMs < periods[at]!.toMs)
+      yield `${later.gid} made a call before ${periods[at]!.gid}, which has the same key, had made its last`;
   }
 }

@@ -89,6 +89,11 @@ export class Plans {
     );
   }
 
+  /** The options of a root. All but the last share a key. */
+  concurrencyOf(gid: string): { readonly concurrencyKey?: string } {
+    return this.#world.has('concurrencyKeys') && gid !== 'd' ? { concurrencyKey: 'k' } : {};
+  }
+
   stepsOf(gid: string): readonly Step[] {
     return [...this.steps.values()].filter(({ plan }) => plan.gid === gid);
   }

@@ -111,6 +111,7 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   await operator.resumeAll();
   while ((await operator.unfinished()).length > 0) {
     await world.sleep(POLL_MS);
+    await operator.releaseKeptKey();
     for (const plan of await operator.unfinished()) await operator.unblock(plan);
   }
   await conclude({ ...deps, cluster, application });

@@ -47,6 +47,7 @@ function callOptionsOf(step: Step) {
 export function submitSaga(client: DtmClient, plan: Plan, plans: Plans): Promise<void> {
   const saga = client.saga({
     gid: plan.gid,
+    ...plans.concurrencyOf(plan.gid),
     ...(plan.hasRetryLimit && { retryLimit: 2 }),
     ...(plans.haveGidRetention && GID_RETENTION),
     retryIntervalSeconds: RETRY_SECONDS,

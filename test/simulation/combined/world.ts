@@ -21,6 +21,7 @@ const OPTIONS = {
   missingCompensations: 0.5,
   timeouts: 0.5,
   cancellations: 0.5,
+  concurrencyKeys: 0.25,
   // Operators
   pauses: 0.4,
   limits: 0.25,

@@ -10,6 +10,16 @@ const mutant = (
 ): Mutant => ({ name, level: 'combined', what, knownSeed, edits });
 
 export const COMBINED_MUTANTS: readonly Mutant[] = [
+  mutant('keyFreedAtRollback', 'a concurrency key is passed on before the compensations (CK3)', 2, {
+    file: 'engine/execution/concurrency-keys.ts',
+    replace: 'if (!isFinal(status) || isFinal(before.state.status)) return;',
+    by: "if ((!isFinal(status) && status !== 'aborting') || isFinal(before.state.status)) return;",
+  }),
+  mutant('queuedWorkflowRuns', 'a workflow takes its first step without its key (CK1)', 47, {
+    file: 'engine/execution/durable/operations.ts',
+    replace: 'if (mustQueue(context.state, created))',
+    by: 'if (false)',
+  }),
   mutant('doubtCountsAsNothing', 'a step in doubt is not reported (SD2)', 8, {
     file: 'engine/patterns/effects.ts',
     replace: '!mayHaveEffect(state) ||',

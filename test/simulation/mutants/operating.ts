@@ -62,7 +62,7 @@ export const OPERATING_MUTANTS: readonly Mutant[] = [
     knownSeed: 8,
     edits: [
       {
-        file: 'engine/execution/transaction-table.ts',
+        file: 'engine/execution/index-keys.ts',
         replace: 'endedMs(state) + definition.retentionMs',
         by: 'state.createTimeMs + definition.retentionMs',
       },

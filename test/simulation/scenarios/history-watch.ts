@@ -2,7 +2,7 @@
 // that merges keep the number of files within its bound.
 
 import { migrationCursorOf } from '../../../src/engine/admin/index.ts';
-import { expiresMs } from '../../../src/engine/execution/transaction-table.ts';
+import { expiresMs } from '../../../src/engine/execution/index-keys.ts';
 import type { HistoryConfig } from '../../../src/engine/history/index.ts';
 import { searchTransactions } from '../../../src/engine/queries/index.ts';
 import {

@@ -65,7 +65,7 @@ const PERMISSION_MEANINGS: Readonly<Record<(typeof PERMISSIONS)[number], string>
   'txn:write':
     'prepare, submit, abort, and register branches; run, signal and query typed workflows',
   'txn:operate':
-    'retry, abort and stop transactions, pause targets, test and pause webhooks, handle dead letters',
+    'retry, abort and stop transactions, release concurrency keys, pause targets, test and pause webhooks, handle dead letters',
   'topic:write': 'subscribe, unsubscribe, and delete topics',
   'cluster:operate': 'transfer leadership, reload certificates, collect debug bundles',
   'settings:write': 'change log levels, and settings that do not need `security:admin`',
@@ -80,7 +80,7 @@ const PERMISSION_MEANINGS: Readonly<Record<(typeof PERMISSIONS)[number], string>
 /** A metric goes into the first table whose pattern matches. */
 const METRIC_TABLES: Readonly<Record<string, RegExp>> = {
   dtm: /^dtm_/,
-  transactions: /^assent_(?:transactions|workflow)_/,
+  transactions: /^assent_(?:transactions|workflow|concurrency)_/,
   api: /^assent_(?:admission|api|grpc|build|event_loop|heap|node|log_lines)_/,
   raft: /^assent_raft_/,
   log: /^assent_log_/,

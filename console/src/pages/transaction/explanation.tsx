@@ -4,6 +4,7 @@ import { href } from '../../data/index.ts';
 import {
   Duration,
   ErrorKind,
+  GidLink,
   Link,
   ServerText,
   Status,
@@ -22,6 +23,7 @@ const CAUSES: Readonly<Record<Detail['explanation']['cause'], string>> = {
   running: '正常执行中，无需处理。',
   client: '正在等待客户端的下一步操作。',
   delay: '正在等待预定的时间，无需处理。',
+  concurrency_key: '正在等待并发键，之前使用该键的事务结束后即可继续。',
   failing: '因调用未成功而受阻。',
   not_called: '的调用已到期，但尚未发出。',
   parked: '已被搁置，重试后才会继续。',
@@ -106,9 +108,27 @@ export function Explanation({ detail }: { detail: Detail }) {
       <Remains detail={detail} />
       <StuckChildren detail={detail} />
       <Committed detail={detail} />
+      <ConcurrencyKey detail={detail} />
       <Lineage detail={detail} />
       <Figures detail={detail} />
     </section>
+  );
+}
+
+function ConcurrencyKey({ detail: { gid, concurrencyKey, keyHolder } }: { detail: Detail }) {
+  const words = useWords();
+  if (concurrencyKey === undefined) return null;
+  return (
+    <p>
+      <span className="muted">{words.concurrencyKey}</span>{' '}
+      <UntrustedText mono text={concurrencyKey} />
+      {keyHolder !== undefined && keyHolder !== gid && (
+        <>
+          {' '}
+          <span className="muted">{words.heldBy}</span> <GidLink gid={keyHolder} />
+        </>
+      )}
+    </p>
   );
 }
 

@@ -150,6 +150,12 @@ func (a *app) execute(ctx context.Context, name string, c command) (any, error) 
 			if c.Callback != "" {
 				options = append(options, durable.Callback(c.Callback))
 			}
+			if c.ConcurrencyKey != "" {
+				options = append(options, durable.ConcurrencyKey(c.ConcurrencyKey))
+			}
+			if c.RefusesIfHeld {
+				options = append(options, durable.RefuseIfHeld())
+			}
 			_, err := safe.Start(ctx, host, c.GID, checked{value: c.Input}, options...)
 			return nil, err
 		}

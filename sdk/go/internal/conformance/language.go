@@ -117,7 +117,8 @@ type command struct {
 	Signal, Key, ID, Reason string
 	ViaWorker               bool
 
-	Name                                       string
+	Name, ConcurrencyKey                       string
+	RefusesIfHeld                              bool
 	Labels, Headers                            map[string]string
 	TimeoutMs, RetryIntervalMs, DelayMs        millis
 	WaitResult, Concurrent, Run, IgnoresErrors bool

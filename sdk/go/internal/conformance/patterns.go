@@ -11,6 +11,7 @@ import (
 func (c command) txOptions() assent.TxOptions {
 	return assent.TxOptions{
 		Name: c.Name, Labels: c.Labels, Headers: c.Headers, WaitResult: c.WaitResult, RetryLimit: c.RetryLimit,
+		ConcurrencyKey: c.ConcurrencyKey, RefuseIfHeld: c.RefusesIfHeld,
 		Timeout: c.TimeoutMs.duration(), RetryInterval: c.RetryIntervalMs.duration(),
 	}
 }

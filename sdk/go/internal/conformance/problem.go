@@ -14,6 +14,7 @@ var kinds = []struct {
 	{assent.ErrFailure, "failure"},
 	{assent.ErrOngoing, "ongoing"},
 	{assent.ErrGIDTaken, "gidTaken"},
+	{assent.ErrKeyHeld, "keyHeld"},
 	{assent.ErrNotFound, "notFound"},
 	{assent.ErrRefused, "refused"},
 	{assent.ErrInvalidRequest, "invalidRequest"},

@@ -39,6 +39,7 @@ import {
   type Checkpoint,
   error,
   isFinal,
+  isQueued,
   keyStateOf,
   nameOfTransaction,
   stepNameOf,
@@ -162,6 +163,7 @@ function withoutQuery(url: string | undefined): string | undefined {
 
 /** Grants a free or expired lease if the worker is needed, but not to the run that had it last. */
 export function withLeaseGranted(stored: Transaction, run: string, at: LogTime): Transaction {
+  if (isQueued(stored)) return stored;
   if (!needsWorker(stored) || stored.state.lease?.run === run) return stored;
   const isFree = leaseHolder(stored) === undefined;
   const requested = isFree ? stored : acquireLease(stored, run, at);

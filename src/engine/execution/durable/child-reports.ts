@@ -15,6 +15,7 @@ import {
   SHORT_RESULT_BYTES_MAX,
 } from '../../patterns/index.ts';
 import { isFinal, stepNameOf, type Transaction } from '../../transaction/index.ts';
+import { isStoppedHalfway } from '../concurrency-keys.ts';
 import { familyFlagsOf } from '../gid-reuse.ts';
 import { checkedForParentMs } from '../restored-progress.ts';
 import { WorkflowDraft } from './draft.ts';
@@ -33,6 +34,7 @@ const EFFECTS_LISTED_MAX = 20;
 export interface Relatives {
   readonly isBudgetSpent: boolean;
   readonly storesEffects: boolean;
+  readonly hasConcurrencyKeys: boolean;
   load(gid: string): Transaction | undefined;
   loadIfIntact(gid: string): Transaction | undefined;
   save(before: Transaction, after: Transaction): void;
@@ -61,6 +63,8 @@ export function reportToParent(
   if (hasPivotChanged) draft.addDetails(join, { pivot });
   if (stragglers !== undefined) noteStall(draft, rowOf(parent, after, 'child'), stragglers);
   if (hasOutcome) report(draft, join, after, table.storesEffects);
+  if (hasOutcome && table.hasConcurrencyKeys && isStoppedHalfway(after))
+    draft.state.lineage = { ...draft.state.lineage, hasStoppedChild: true };
   table.save(parent, draft.transaction);
 }
 

@@ -98,6 +98,11 @@ function newChild(
   row: number,
   { start }: ChildEvent,
 ): Transaction | OperationResult {
+  // See concurrency-keys.ts CK4.
+  if (start.options.extensions?.concurrencyKey !== undefined)
+    return error(
+      'a child cannot have a concurrency key, because it ends only with its parent, which could deadlock. It runs under the key of its root',
+    );
   const { timeMs, aheadOfWallMs = 0 } = context;
   const { gid, branches, options, baseIntervalMs, trace, ...limits } = parent.definition;
   const { gidRetentionMs } = options.extensions ?? {};

@@ -96,6 +96,7 @@ function nextRun(context: OperationContext, ended: Transaction, input: string): 
         ...inheritedFlagsOf(ended, state.gid),
         parent: state.lineage?.parent,
         isOrphan: state.lineage?.isOrphan,
+        hasStoppedChild: state.lineage?.hasStoppedChild,
         isPastPivot: pivotStateOf(state) === 'passed' || undefined,
         ...lostSignalsOf(ended),
         generation,

@@ -30,16 +30,17 @@ import {
   unknownGid,
   type WorkflowEvent,
 } from '../../transaction/index.ts';
+import { mustQueue } from '../concurrency-keys.ts';
 import { applyOutcome, buildTransaction, load, type OperationContext } from '../creation.ts';
 import { refusalIfRemembered, refusalIfReusedWithKey } from '../gid-reuse.ts';
 import { withAuthorRecorded } from '../principals.ts';
-import { differingWork } from '../resubmit.ts';
+import { differingWork, refusalIfOtherKey } from '../resubmit.ts';
 import { HELD_ERROR, isHeld } from '../uncertain.ts';
 import { withPivotChecked } from './ancestors.ts';
 import { recordCheckpoint } from './checkpoint.ts';
 import { newChildren } from './children.ts';
 import { continueAsNew } from './continuation.ts';
-import type { LogTime } from './draft.ts';
+import { type LogTime, WorkflowDraft } from './draft.ts';
 import { withKeysIssued } from './keyed.ts';
 import { recordSignal } from './signal.ts';
 import { withTargetRulesApplied } from './target-rules.ts';
@@ -57,13 +58,14 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
   const stored = load(context, input.gid);
   if (stored !== undefined) {
     const differsIn = isDurable(stored) ? differingWork(input, stored.definition) : 'trans_type';
-    if (differsIn === undefined) return success(stored);
+    if (differsIn === undefined) return refusalIfOtherKey(input, stored) ?? success(stored);
     return failure(`current status '${stored.state.status}', cannot prepare.`, differsIn);
   }
   const { timeMs, term } = context;
   const { rowsMax = REGISTERED_ROWS_MAX } = defaults;
   const created = buildTransaction(context, input, defaults, false);
   if ('kind' in created) return created;
+  if (mustQueue(context.state, created)) return startQueued(context, asDurable(created));
   const { definition, state } = asDurable(created);
   const draft = draftOf(state);
   draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
@@ -74,6 +76,13 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
     logTimeOf(context, rowsMax),
   );
   return applyWithChildrenAndContinuation(context, undefined, outcome, { run, events });
+}
+
+/** The run gets no lease, and its events are dropped. A worker is called back once the key is free. */
+function startQueued(context: OperationContext, created: Transaction): OperationResult {
+  const draft = new WorkflowDraft(created, context);
+  draft.planCallback(context.timeMs);
+  return success(context.table.save(undefined, draft.transaction, { opId: context.opId }));
 }
 
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {

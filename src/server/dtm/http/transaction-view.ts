@@ -126,9 +126,10 @@ export function transactionView(transaction: Transaction, viewOptions: ViewOptio
   putNumber(view, 'next_cron_interval', seconds(state.intervalMs));
   putTime(view, 'next_cron_time', state.dueMs ?? lastDueMs(state), time);
   Object.assign(view, options);
-  const { name, labels } = definition.options.extensions ?? {};
+  const { name, labels, concurrencyKey } = definition.options.extensions ?? {};
   putOptional(view, 'name', name);
   if (labels !== undefined) view['labels'] = labels;
+  if (concurrencyKey !== undefined) view['concurrency_key'] = concurrencyKey;
   const isFinal = state.status === 'succeed' || state.status === 'failed';
   const { waitingFor, notUndone } = describeTransaction(transaction, viewOptions.nowMs());
   if (!isFinal) view['waiting_for'] = waitingFor;

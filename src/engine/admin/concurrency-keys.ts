@@ -1,0 +1,62 @@
+// Frees a concurrency key that no running transaction will free (execution/concurrency-keys.ts CK3).
+
+import { type AdminOutcome, refuse } from '../commands/index.ts';
+import { type AdminContext, passKeyOn } from '../execution/index.ts';
+import { type KeyLock, lockOf } from '../state/index.ts';
+import {
+  CONCURRENCY_KEYS_VERSION,
+  concurrencyKeyOf,
+  isFinal,
+  isQueued,
+  type Transaction,
+} from '../transaction/index.ts';
+import { adminCommand } from './command.ts';
+
+interface KeyRelease {
+  readonly key: string;
+  /** The holder that the operator has looked at. A repeat must not free the key of the next one. */
+  readonly holder: string;
+}
+
+/** Returns the gid that holds the key now. */
+export const releaseConcurrencyKey = adminCommand({
+  name: 'releaseConcurrencyKey',
+  needs: 'txn:operate',
+  since: CONCURRENCY_KEYS_VERSION,
+  run(context: AdminContext, release: KeyRelease): AdminOutcome<string | null> {
+    const { state, table } = context;
+    const { key, holder } = release;
+    const lock = lockOf(state, key);
+    if (lock === undefined) return refuse('NO_SUCH_THING', notHeldText(key));
+    const problem = releaseProblem(release, lock, table.loadIfIntact(lock.holder));
+    if (problem !== undefined) return refuse('NOT_POSSIBLE', problem);
+    passKeyOn(context, key, lock);
+    const next = lock.first ?? null;
+    const auditEvent = {
+      action: 'concurrency-key.release',
+      subject: key,
+      before: { holder },
+      after: { holder: next },
+    };
+    return { kind: 'done', result: next, auditEvent };
+  },
+});
+
+export function notHeldText(key: string): string {
+  return `no transaction holds the concurrency key ${JSON.stringify(key)}`;
+}
+
+/** `stored` is the transaction under the holder's gid, which may have been used again. */
+export function releaseProblem(
+  { key, holder }: KeyRelease,
+  lock: KeyLock,
+  stored: Transaction | undefined,
+): string | undefined {
+  if (lock.holder !== holder) return `the key is held by ${lock.holder} now, not by ${holder}`;
+  if (lock.isKept === true || stored === undefined) return undefined;
+  const isHolding =
+    concurrencyKeyOf(stored) === key && !isQueued(stored) && !isFinal(stored.state.status);
+  return isHolding
+    ? `${holder} has not ended, and frees the key when it does. Retry, abort or force-stop it`
+    : undefined;
+}

@@ -1,0 +1,120 @@
+// The holder and the waiters of each concurrency key, as JSON documents. A key that nobody holds has
+// no record.
+//
+//   0x15 'h' key    its holder, and the ends of its queue
+//   0x15 'c' key    a copy of that while the key has waiters or is kept, so that these can be listed
+//   0x15 'w' gid    a waiter's neighbours
+//
+// The queue is a doubly linked list, so its length does not affect the cost of joining or leaving.
+
+import { type ReadableState, readDocument, writeDocument } from './collections.ts';
+import { gidBytes, gidOfBytes } from './keyspace.ts';
+import type { MutableState, StateReader } from './types.ts';
+
+export interface KeyLock {
+  readonly holder: string;
+  readonly sinceMs: number;
+  /** The holder has ended, or its records are lost, so only an operator frees the key. */
+  readonly isKept?: true | undefined;
+  readonly waiting: number;
+  readonly first?: string | undefined;
+  readonly last?: string | undefined;
+}
+
+interface Waiter {
+  readonly key: string;
+  readonly previous?: string | undefined;
+  readonly next?: string | undefined;
+}
+
+const HELD = '\x15h';
+const CONTENDED = '\x15c';
+const WAITER = '\x15w';
+const CONTENDED_END = '\x15d';
+/** Bounds a list, and what the metrics read. */
+const CONTENDED_KEYS_MAX = 10_000;
+
+export function lockOf(state: ReadableState, key: string): KeyLock | undefined {
+  return readDocument(state, HELD + gidBytes(key)) as KeyLock | undefined;
+}
+
+const isContended = (lock: KeyLock | undefined): boolean =>
+  lock !== undefined && (lock.waiting > 0 || lock.isKept === true);
+
+/** `after` is undefined to free the key. */
+export function writeLock(
+  state: MutableState,
+  key: string,
+  before: KeyLock | undefined,
+  after: KeyLock | undefined,
+): void {
+  const name = gidBytes(key);
+  if (after === undefined) state.delete(HELD + name);
+  else writeDocument(state, HELD + name, after);
+  if (isContended(after)) writeDocument(state, CONTENDED + name, after);
+  else if (isContended(before)) state.delete(CONTENDED + name);
+}
+
+function waiterOf(state: ReadableState, gid: string): Waiter | undefined {
+  return readDocument(state, WAITER + gidBytes(gid)) as Waiter | undefined;
+}
+
+function link(state: MutableState, gid: string | undefined, change: Omit<Waiter, 'key'>): void {
+  if (gid !== undefined)
+    writeDocument(state, WAITER + gidBytes(gid), { ...waiterOf(state, gid), ...change });
+}
+
+/** The key must be held. */
+export function addWaiter(state: MutableState, key: string, gid: string): void {
+  // A discarded transaction may have left its entry.
+  removeWaiter(state, gid);
+  const lock = lockOf(state, key);
+  if (lock === undefined) throw new Error(`${gid} cannot wait for a key that nobody holds`);
+  const { first = gid, last, waiting } = lock;
+  link(state, last, { next: gid });
+  writeDocument(state, WAITER + gidBytes(gid), { key, previous: last } satisfies Waiter);
+  writeLock(state, key, lock, { ...lock, first, last: gid, waiting: waiting + 1 });
+}
+
+export function removeWaiter(state: MutableState, gid: string): void {
+  const waiter = waiterOf(state, gid);
+  const lock = waiter && lockOf(state, waiter.key);
+  if (waiter === undefined || lock === undefined) return;
+  const { key, previous, next } = waiter;
+  link(state, previous, { next });
+  link(state, next, { previous });
+  state.delete(WAITER + gidBytes(gid));
+  writeLock(state, key, lock, {
+    ...lock,
+    first: previous === undefined ? next : lock.first,
+    last: next === undefined ? previous : lock.last,
+    waiting: lock.waiting - 1,
+  });
+}
+
+/** The first waiters of a key, in their order. */
+export function waitersOf(state: ReadableState, { first }: KeyLock, countMax: number): string[] {
+  const gids: string[] = [];
+  for (let gid = first; gid !== undefined && gids.length < countMax; ) {
+    gids.push(gid);
+    gid = waiterOf(state, gid)?.next;
+  }
+  return gids;
+}
+
+export interface ContendedKeys {
+  /** Those that have been held longest come first. */
+  readonly locks: readonly (KeyLock & { readonly key: string })[];
+  readonly isComplete: boolean;
+}
+
+/** The keys that have waiters or are kept. */
+export async function contendedKeys(reader: Pick<StateReader, 'range'>): Promise<ContendedKeys> {
+  const range = { gte: CONTENDED, lt: CONTENDED_END, limit: CONTENDED_KEYS_MAX };
+  const locks = (await reader.range(range)).map(([name, bytes]) => ({
+    key: gidOfBytes(name.slice(CONTENDED.length)),
+    ...(readDocument({ get: () => bytes }, name) as KeyLock),
+  }));
+  locks.sort((a, b) => a.sinceMs - b.sinceMs);
+  return { locks, isComplete: locks.length < CONTENDED_KEYS_MAX };
+}

@@ -1,0 +1,20 @@
+// A transaction's concurrency key: those with the same key run one at a time
+// (docs/concurrency-keys.md). execution/concurrency-keys.ts keeps their order.
+
+import type { Transaction } from './types.ts';
+
+export const CONCURRENCY_KEYS_VERSION = 15;
+export const CONCURRENCY_KEY_LENGTH_MAX = 256;
+/** The code of the result for a transaction that would rather be refused than wait. */
+export const KEY_HELD = 'KEY_HELD';
+
+export function concurrencyKeyOf({
+  definition,
+}: Pick<Transaction, 'definition'>): string | undefined {
+  return definition.options.extensions?.concurrencyKey;
+}
+
+/** Whether it waits for its key, or has ended without ever holding it. None of its steps has run. */
+export function isQueued({ state }: Pick<Transaction, 'state'>): boolean {
+  return state.lineage?.isQueued === true;
+}
