@@ -5,6 +5,7 @@ export {
   type StuckStats,
   type UnfinishedSource,
 } from './backlog.ts';
+export { type ContendedKeys, contendedKeys } from './contended-keys.ts';
 export { explain, holdOn, type QueryContext } from './explanation.ts';
 export { findLeftoverKeys } from './leftover-keys.ts';
 export { StateQueries } from './lists.ts';

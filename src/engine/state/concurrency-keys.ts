@@ -9,7 +9,7 @@
 
 import { type ReadableState, readDocument, writeDocument } from './collections.ts';
 import { gidBytes, gidOfBytes } from './keyspace.ts';
-import type { MutableState, StateReader } from './types.ts';
+import type { MutableState } from './types.ts';
 
 export interface KeyLock {
   readonly holder: string;
@@ -21,6 +21,10 @@ export interface KeyLock {
   readonly last?: string | undefined;
 }
 
+export interface NamedLock extends KeyLock {
+  readonly key: string;
+}
+
 interface Waiter {
   readonly key: string;
   readonly previous?: string | undefined;
@@ -30,9 +34,6 @@ interface Waiter {
 const HELD = '\x15h';
 const CONTENDED = '\x15c';
 const WAITER = '\x15w';
-const CONTENDED_END = '\x15d';
-/** Bounds a list, and what the metrics read. */
-const CONTENDED_KEYS_MAX = 10_000;
 
 export function lockOf(state: ReadableState, key: string): KeyLock | undefined {
   return readDocument(state, HELD + gidBytes(key)) as KeyLock | undefined;
@@ -102,19 +103,10 @@ export function waitersOf(state: ReadableState, { first }: KeyLock, countMax: nu
   return gids;
 }
 
-export interface ContendedKeys {
-  /** Those that have been held longest come first. */
-  readonly locks: readonly (KeyLock & { readonly key: string })[];
-  readonly isComplete: boolean;
-}
+export const CONTENDED_RANGE = { gte: CONTENDED, lt: '\x15d' };
 
-/** The keys that have waiters or are kept. */
-export async function contendedKeys(reader: Pick<StateReader, 'range'>): Promise<ContendedKeys> {
-  const range = { gte: CONTENDED, lt: CONTENDED_END, limit: CONTENDED_KEYS_MAX };
-  const locks = (await reader.range(range)).map(([name, bytes]) => ({
-    key: gidOfBytes(name.slice(CONTENDED.length)),
-    ...(readDocument({ get: () => bytes }, name) as KeyLock),
-  }));
-  locks.sort((a, b) => a.sinceMs - b.sinceMs);
-  return { locks, isComplete: locks.length < CONTENDED_KEYS_MAX };
+/** Decodes an entry of `CONTENDED_RANGE`. */
+export function contendedLockOf([name, bytes]: readonly [string, Uint8Array]): NamedLock {
+  const lock = readDocument({ get: () => bytes }, name) as KeyLock;
+  return { key: gidOfBytes(name.slice(CONTENDED.length)), ...lock };
 }

@@ -2,7 +2,7 @@
 
 import { Gauge } from 'prom-client';
 import { systemClock } from '../../base/system.ts';
-import { type ContendedKeys, contendedKeys } from '../../engine/state/index.ts';
+import { type ContendedKeys, contendedKeys } from '../../engine/queries/index.ts';
 import type { Feature, FeatureDeps } from '../../server/admin/feature.ts';
 import { StaleWhileRevalidate } from '../../server/metrics/stale-while-revalidate.ts';
 

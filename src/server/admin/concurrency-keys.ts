@@ -2,7 +2,8 @@
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { notHeldText, releaseConcurrencyKey, releaseProblem } from '../../engine/admin/index.ts';
-import { contendedKeys, type KeyLock, lockOf, waitersOf } from '../../engine/state/index.ts';
+import { contendedKeys } from '../../engine/queries/index.ts';
+import { type KeyLock, lockOf, waitersOf } from '../../engine/state/index.ts';
 import { readListed } from '../../engine/store/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 

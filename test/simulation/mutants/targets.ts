@@ -50,8 +50,8 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/execution/creation.ts',
-        replace: ' ?? refusalIfOverloaded(context, created.definition)',
-        by: '',
+        replace: 'refusalIfOverloaded(context, created.definition)',
+        by: 'undefined',
       },
     ],
   },

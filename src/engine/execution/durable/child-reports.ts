@@ -62,9 +62,7 @@ export function reportToParent(
   const draft = new WorkflowDraft(parent, { timeMs, term: 0 });
   if (hasPivotChanged) draft.addDetails(join, { pivot });
   if (stragglers !== undefined) noteStall(draft, rowOf(parent, after, 'child'), stragglers);
-  if (hasOutcome) report(draft, join, after, table.storesEffects);
-  if (hasOutcome && table.hasConcurrencyKeys && isStoppedHalfway(after))
-    draft.state.lineage = { ...draft.state.lineage, hasStoppedChild: true };
+  if (hasOutcome) report(draft, join, after, table);
   table.save(parent, draft.transaction);
 }
 
@@ -86,7 +84,7 @@ function report(
   draft: WorkflowDraft,
   join: number,
   child: Transaction,
-  storesEffects: boolean,
+  { storesEffects, hasConcurrencyKeys }: Relatives,
 ): void {
   const { status, result } = child.state;
   const step = rowOf(draft.transaction, child, 'child');
@@ -94,6 +92,7 @@ function report(
   const isFailed = status === 'failed';
   const flags = familyFlagsOf(child);
   if (flags !== undefined) draft.state.lineage = { ...draft.state.lineage, ...flags };
+  if (hasConcurrencyKeys) noteForceStop(draft, child);
   if (isFinal(status)) draft.close(join, 'succeed');
   if (isFailed || pivot === 'passed') recordEffects(draft, join, child);
   // The failed child has left effects that a rollback of the parent cannot undo, so its step is
@@ -109,6 +108,10 @@ function report(
       checkedForMs: checkedForParentMs(child),
     });
   }
+}
+
+function noteForceStop({ state }: WorkflowDraft, child: Transaction): void {
+  if (isStoppedHalfway(child)) state.lineage = { ...state.lineage, hasStoppedChild: true };
 }
 
 /** Once the parent has as many as a response shows, each further child adds one at most. */
