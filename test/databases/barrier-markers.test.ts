@@ -17,7 +17,7 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
   let bank: Account;
   let before: number;
   const moved = async () => (await bank.balance()) - before;
-  const PIVOT = 'action&barrier_pivot=1';
+  const payOnce = (branch: Branch) => bank.call(branch, 1);
   const serveAs = (type: string, op: string, handler: (branch: Branch) => Promise<unknown>) =>
     serveBranch(`gid=g${gids}&trans_type=${type}&branch_id=01&op=${op}`, handler);
   /** Falls back to a provider, which leaves no barrier row. */
