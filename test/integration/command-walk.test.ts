@@ -281,7 +281,7 @@ it.each(['people', 'scripts'])(
     await step('log reset', /logging.level +warn/);
     await step('log tail --module node', /node 1 +info +node +an operator has reset the log level/);
     await step(`debug bundle ${folder}/debug.tar.gz`, /from 1 node.*Nothing is missing/s);
-    await step('audit list', /local.*a-4 +"refunded"/);
+    await step('audit list', /local.*k-1 +"refunded"/);
     await step(`audit export ${folder}/audit`, /The hash chain is intact/);
     await step('audit verify', /\n\d+:[0-9a-f]{64}\n$/);
     await step('completion fish', /complete -c assent/);
