@@ -1,6 +1,7 @@
 // What a barrier call records and checks when its handler ends, so that the repeats of a request
 // end as it did (sequence.ts BS1, BS2).
 
+import { clearImmediate, setImmediate } from 'node:timers';
 import type { Branch } from '../branches/branch.ts';
 import { UsageError } from '../core/errors.ts';
 import type { RowStore } from './markers.ts';

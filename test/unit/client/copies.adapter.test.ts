@@ -51,6 +51,7 @@ function errorsOf(copy: Client): Readonly<Record<string, Error>> {
     FailureError: new copy.FailureError('text'),
     GidTakenError: new copy.GidTakenError('text'),
     InvalidRequestError: new copy.InvalidRequestError('text', 'none', invalid),
+    KeyHeldError: new copy.KeyHeldError('text', 423, 'none'),
     LeaseLostError: new copy.LeaseLostError('g'),
     NondeterminismError: new copy.NondeterminismError('g', 'text'),
     OngoingError: new copy.OngoingError('text'),
