@@ -11,7 +11,10 @@ import (
 func TestAQueuedSagaIsCancelled(t *testing.T) {
 	scenes(t)("without an effect", func(t *testing.T, p *program) {
 		ctx := t.Context()
-		w := define(func(f flow) error { return f.Sleep("nap", 1<<50) })
+		w := define(func(f flow) error {
+			f.Sleep("nap", 1<<50)
+			return nil
+		})
 		worker := p.deploy(w)
 		holder := must(w.Start(ctx, worker, p.gid, void{}, durable.ConcurrencyKey("k")))
 		saga := assent.Saga{
