@@ -286,6 +286,13 @@ describe('a follower whose leader has shed a request (FB1)', () => {
     expect(operations.status().shedCount).toBe(3);
   });
 
+  it('adds up the refusals of the leader', async () => {
+    const { operations, kindsOf } = follower();
+    operations.leaderRefused(submit('second'));
+    await kindsOf(...[...'abcdefg'].map((gid) => submit(gid)));
+    expect(operations.status().shedCount).toBe(6);
+  });
+
   it('forwards those of other tokens, and those of accepted transactions', async () => {
     const { kindsOf } = follower();
     const requests = [submit('a', 'shop'), submit('prepared'), { kind: 'abort' } as never];
