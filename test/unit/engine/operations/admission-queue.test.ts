@@ -289,7 +289,7 @@ describe('a follower whose leader has shed a request (FB1)', () => {
   it('adds up the refusals of the leader', async () => {
     const { operations, kindsOf } = follower();
     operations.leaderRefused(submit('second'));
-    await kindsOf(...[...'abcdefg'].map((gid) => submit(gid)));
+    await kindsOf(...'abcdefg'.split('').map((gid) => submit(gid)));
     expect(operations.status().shedCount).toBe(6);
   });
 
