@@ -1,14 +1,52 @@
 package assent
 
 import (
+	"context"
 	"crypto/rand"
+	"errors"
+	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"assent.example/assent/internal/core"
 )
 
 // NewGID returns a random gid. Prefer one that is derived from your own data, such as the id of an order:
-// it makes a retry safe even after a crash.
+// it makes a retry safe even after a crash. With a random one, each repeat of a handler or a step pays again: use [GIDFrom] there.
 func NewGID() string { return rand.Text() }
+
+// GIDFrom returns a gid that is the same in every repeat of the handler or the step whose context this is. Give each
+// transaction of the call its own name, such as "payout" or the id of an item. It fails for any other context.
+func GIDFrom(ctx context.Context, name string) (string, error) {
+	branch, ok := core.BranchFrom(ctx)
+	if !ok {
+		return "", usagef("GIDFrom needs the context of a handler or a step")
+	}
+	return core.NamedID(branch, name), nil
+}
+
+const idAdvice = "Give it a gid or an id from your own data"
+
+func (conn) WithID(ctx context.Context, target string, send func(id string, isDerived bool) error) error {
+	id, release, err := core.DeriveID(ctx, target)
+	if err != nil {
+		// Another attempt may send it, so the caller must not pay in another way.
+		return afterEffect(usagef("a start or a signal without an id was not sent, because %v. %s", err, idAdvice))
+	} else if id == "" {
+		return send(NewGID(), false)
+	}
+	blocker := errors.New("it did not return")
+	defer func() { release(blocker) }()
+	err, blocker = send(id, true), nil
+	var refusal *Error
+	if errors.Is(err, ErrGIDTaken) || errors.As(err, &refusal) && refusal.Code == "SIGNAL_CONFLICT" {
+		err = fmt.Errorf("%w. An earlier attempt of the call has used this id. %s", err, idAdvice)
+		blocker = err
+	} else if errors.Is(err, ErrUnavailable) || ctx.Err() != nil {
+		blocker = err
+	}
+	return err
+}
 
 func checkGID(gid string) error {
 	// The cluster strips these characters, and JSON replaces invalid bytes, so two gids would become one.

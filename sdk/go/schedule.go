@@ -155,7 +155,9 @@ func (h *ScheduleHandle) Resume(ctx context.Context) error {
 // Trigger queues one extra run, which starts once the last run has ended.
 func (h *ScheduleHandle) Trigger(ctx context.Context) (gid string, err error) {
 	var reply struct{ GID string }
-	err = h.send(ctx, "/trigger", map[string]string{"requestId": h.conn.NewID()}, &reply)
+	err = h.conn.WithID(ctx, "trigger "+h.id, func(id string, _ bool) error {
+		return h.send(ctx, "/trigger", map[string]string{"requestId": id}, &reply)
+	})
 	return reply.GID, err
 }
 

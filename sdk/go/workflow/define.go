@@ -164,19 +164,32 @@ func (w *Workflow[In, Out]) definition() *definition { return w.def }
 // starting it again with the same input returns the same workflow, until its retention is over. With another
 // input the error matches [assent.ErrGIDTaken]. An empty gid stands for a new one, which is safe to retry
 // only with the handle's GID. So the handle is also returned with an [assent.ErrOutcomeUnknown].
+// With the context of a handler or a step, the new gid follows from that call, so its repeat finds the same workflow.
 //
 // The error of an invalid input or gid matches [assent.ErrInvalidInput]. A worker that is shutting down still
 // starts the workflow, and the cluster calls another one to run it.
 //
 // Options: [Labels], and [Callback] unless the host is a worker that has this workflow.
-func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...Option) (*Handle[Out], error) {
-	if gid == "" {
-		gid = host.cluster().NewID()
-	}
+func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...Option) (h *Handle[Out], err error) {
 	s, err := startSettingsOf(options)
 	if err != nil {
 		return nil, usagef("%v", err)
 	}
+	if gid != "" {
+		return w.start(ctx, host, gid, input, s)
+	}
+	err = host.cluster().WithID(ctx, "", func(gid string, isDerived bool) (err error) {
+		s.isGIDDerived = isDerived
+		h, err = w.start(ctx, host, gid, input, s)
+		return err
+	})
+	if h == nil && errors.Is(err, assent.ErrOutcomeUnknown) {
+		h = w.Handle(host, "") // It has got no gid.
+	}
+	return h, err
+}
+
+func (w *Workflow[In, Out]) start(ctx context.Context, host Host, gid string, input In, s *settings) (*Handle[Out], error) {
 	text, err := w.def.encodeInput(input)
 	if err = cmp.Or(w.def.err, checkGID(gid), err); err != nil {
 		return nil, err

@@ -36,6 +36,8 @@ const (
 )
 
 type settings struct {
+	isGIDDerived bool
+
 	use use
 
 	timeout         time.Duration

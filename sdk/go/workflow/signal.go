@@ -239,6 +239,7 @@ func (e *execution) unreadWaits() *[]string {
 }
 
 // Send returns when the signal is durable. It is safe to repeat, for a repeatable signal with a [SignalID].
+// With the context of a handler or a step, the default id follows from that call.
 // The error matches [assent.ErrRefused] if the signal comes too late, or after one with other data.
 // Its numbers must fit a float64, so tag an id that can exceed 2⁵³ with json:",string". They arrive in their
 // shortest form, so send an amount as a string if 10.50 must not become 10.5.
@@ -248,7 +249,20 @@ func (s Signal[T]) Send(ctx context.Context, to Receiver, data T, options ...Opt
 	if err != nil {
 		return err
 	}
-	return h.signal(ctx, signalRequest{signalFields: *fields, GID: h.gid, Workflow: h.def.name})
+	return h.withSignalID(ctx, fields, func() error {
+		return h.signal(ctx, signalRequest{signalFields: *fields, GID: h.gid, Workflow: h.def.name})
+	})
+}
+
+// withSignalID gives a repeatable signal an id, because the client's own retries must not send it twice.
+func (h *handle) withSignalID(ctx context.Context, fields *signalFields, send func() error) error {
+	if fields.ID != "" || !strings.HasSuffix(fields.Name, "#") {
+		return send()
+	}
+	return h.host.cluster().WithID(ctx, "signal "+fields.Name+" "+h.gid, func(id string, _ bool) error {
+		fields.ID = id
+		return send()
+	})
 }
 
 func (s Signal[T]) fields(h *handle, data T, options []Option) (*signalFields, error) {
@@ -271,8 +285,7 @@ func (s Signal[T]) fields(h *handle, data T, options []Option) (*signalFields, e
 	}
 	r := &signalFields{Name: s.name, Data: text}
 	if s.isRepeatable {
-		// The client's own retries must not send it twice.
-		r.Name, r.ID = s.name+"#", cmp.Or(given.signalID, h.host.cluster().NewID())
+		r.Name, r.ID = s.name+"#", given.signalID
 	}
 	return r, nil
 }

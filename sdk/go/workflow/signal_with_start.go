@@ -43,7 +43,8 @@ func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid 
 	}
 	request := newRootRequest(w.def, gid, text, s)
 	request.Signal = fields
-	if err = host.cluster().signalWithStart(ctx, request); err != nil && !errors.Is(err, assent.ErrOutcomeUnknown) {
+	err = h.withSignalID(ctx, fields, func() error { return host.cluster().signalWithStart(ctx, request) })
+	if err != nil && !errors.Is(err, assent.ErrOutcomeUnknown) {
 		return nil, err
 	}
 	if worker != nil {

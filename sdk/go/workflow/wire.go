@@ -262,7 +262,8 @@ const safeGIDRetention = 90 * 24 * time.Hour
 // newRootRequest is for a workflow whose gid does not follow from a parent's.
 func newRootRequest(def *definition, gid, input string, s *settings) *startRequest {
 	r := newStartRequest(def, gid, input, s)
-	if def.isSafe && def.gidRetention == 0 {
+	// A call can be retried for longer than the cluster keeps a finished workflow.
+	if (def.isSafe || s.isGIDDerived) && def.gidRetention == 0 {
 		r.BranchHeaders = core.WithGIDRetentionMin(r.BranchHeaders, safeGIDRetention)
 	}
 	r.BranchHeaders = core.WithConcurrencyKey(r.BranchHeaders, s.concurrencyKey, s.refuseIfHeld)

@@ -27,6 +27,9 @@ type Conn interface {
 	CallTimeout() time.Duration
 	// NewID returns a random id, for a gid or a run.
 	NewID() string
+	// WithID calls send with the id for a request that has none: a derived one in a handler or a step, and otherwise a
+	// random one. Target is empty for a gid.
+	WithID(ctx context.Context, target string, send func(id string, isDerived bool) error) error
 	Logger() *slog.Logger
 	// Trace returns the trace context that a request with this context would carry.
 	Trace(ctx context.Context) Trace

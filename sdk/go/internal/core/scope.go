@@ -35,6 +35,7 @@ type Scope struct {
 	local     Local
 
 	isBranchRead atomic.Bool
+	ids          ids
 }
 
 // A BarrierKey identifies a barrier call's row within a branch.
@@ -99,7 +100,9 @@ func (s *Scope) StartBarrier(number int, checkBack func(context.Context) error) 
 		s.local.HasOthers = true
 	}
 	s.enter()
+	leaveBarrier := s.ids.enterBarrier(number)
 	return func(committed bool) {
+		leaveBarrier()
 		s.leave(func() {
 			s.barriers[number] = committed
 			s.local.Committed = s.local.Committed || committed && number == 1
@@ -236,6 +239,7 @@ func passesOn(err error, failed map[BarrierKey]FailedBarrier) bool {
 // Settle follows [Scope.End], and returns the error with which to respond. A function that has gone on after a
 // refusal may have paid in another way, so no repeat may make the refused call, or end with its refusal.
 func (s *Scope) Settle(err error, isFailure bool) error {
+	s.ids.end(err != nil && !isFailure)
 	failed := s.Failed()
 	var pending []PendingRefusal
 	if isFailure {

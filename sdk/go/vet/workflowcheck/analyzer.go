@@ -24,7 +24,8 @@ numbers, goroutines, deferred steps, dropped errors of steps, steps that assign
 to the function's variables, and compensations that use a named result or what a
 deferred call has closed. In any code, it reports a barrier whose error is dropped,
 or whose function uses a database handle from outside, and a step or a handler of
-package durable that cannot reach the key or the barrier that it needs. The comment
+package durable that cannot reach the key or the barrier that it needs, and a random
+gid in code that is repeated. The comment
 ` + ignoreComment + ` silences its own line and the next.`,
 	Run: run,
 }
@@ -79,6 +80,7 @@ func run(pass *analysis.Pass) (any, error) {
 			}
 			c.checkBarrierErrors(node)
 			c.checkRepeats(node)
+			c.checkGIDs(node)
 		}
 	}
 	return nil, nil

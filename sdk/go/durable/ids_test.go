@@ -1,0 +1,126 @@
+package durable_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"assent.example/assent"
+	"assent.example/assent/durable"
+	"assent.example/assent/internal/core"
+)
+
+func TestDefaultIDs(t *testing.T) {
+	scene := scenes(t)
+
+	payout := func(p *program) *durable.Workflow[string, void] {
+		return durable.Define("payout", func(f flow, to string) (void, error) {
+			return void{}, f.Step("pay", p.does(to), durable.ReadOnly{})
+		})
+	}
+	// delivery returns the context of one more attempt of the same call.
+	delivery := func(p *program) context.Context {
+		return assent.WithBranch(p.t.Context(), &assent.Branch{GID: p.gid, TransType: "saga", BranchID: "01", Op: "action"})
+	}
+
+	scene("a retried step starts each workflow once", func(t *testing.T, p *program) {
+		child := payout(p)
+		parent := define(func(f flow) error {
+			return f.Step("start", func(ctx context.Context) error {
+				for range 2 {
+					p.await(must(child.Start(ctx, p.worker.Load(), "", "ann")), "succeed")
+				}
+				if durable.Attempt(ctx) == 1 {
+					return errors.New("lost")
+				}
+				return nil
+			}, durable.ReadOnly{}, durable.Retry{InitialInterval: time.Millisecond})
+		})
+		p.await(must(parent.Start(t.Context(), p.deploy(parent, child), "", void{})), "succeed")
+		p.expectLedger("ann", "ann")
+	})
+
+	scene("a named gid follows from the call and the name", func(t *testing.T, p *program) {
+		gid := must(assent.GIDFrom(delivery(p), "a"))
+		other := assent.WithBranch(t.Context(), &assent.Branch{GID: p.gid, TransType: "saga", BranchID: "01", Op: "compensate"})
+		if gid != must(assent.GIDFrom(delivery(p), "a")) || gid == must(assent.GIDFrom(delivery(p), "b")) || gid == must(assent.GIDFrom(other, "a")) {
+			t.Fatal(gid)
+		}
+		if _, err := assent.GIDFrom(t.Context(), "a"); !errors.Is(err, assent.ErrUsage) {
+			t.Fatal(err)
+		}
+	})
+
+	scene("a repeat in another order starts nothing", func(t *testing.T, p *program) {
+		w := payout(p)
+		worker := p.deploy(w)
+		p.await(must(w.Start(delivery(p), worker, "", "ann")), "succeed")
+		repeat := delivery(p)
+		if _, err := w.Start(repeat, worker, "", "bob"); !errors.Is(err, assent.ErrGIDTaken) {
+			t.Fatal(err)
+		}
+		if h, err := w.Start(repeat, worker, "", "ann"); h.GID() != "" || !errors.Is(err, assent.ErrUsage) {
+			t.Fatal(h, err)
+		}
+		p.expectLedger("ann")
+	})
+
+	scene("a skipped barrier does not pass its gid to the next", func(t *testing.T, p *program) {
+		w := payout(p)
+		worker := p.deploy(w)
+		inBarrier := func(ctx context.Context, number int) string {
+			defer must(core.ScopeFrom(ctx).StartBarrier(number, nil))(true)
+			beside := make(chan error)
+			go func() { _, err := w.Start(ctx, worker, "", "bob"); beside <- err }()
+			if err := <-beside; !errors.Is(err, assent.ErrUsage) {
+				t.Fatal(err)
+			}
+			return must(w.Start(ctx, worker, "", "ann")).GID()
+		}
+		first := delivery(p)
+		one, two := inBarrier(first, 1), inBarrier(first, 2)
+		if again := inBarrier(delivery(p), 2); again != two || again == one {
+			t.Fatal(one, two, again)
+		}
+	})
+
+	scene("later work is refused after a failed call, and independent after a success", func(t *testing.T, p *program) {
+		w := payout(p)
+		worker := p.deploy(w)
+		after := func(end error) (*durable.Handle[void], error) {
+			ctx := delivery(p)
+			_ = core.ScopeFrom(ctx).Settle(end, false)
+			return w.Start(ctx, worker, "", "ann")
+		}
+		if _, err := after(errors.New("lost")); !errors.Is(err, assent.ErrUsage) {
+			t.Fatal(err)
+		}
+		p.await(must(after(nil)), "succeed")
+		p.await(must(after(nil)), "succeed")
+		p.expectLedger("ann", "ann")
+	})
+
+	scene("a repeated call's signals arrive once", func(t *testing.T, p *program) {
+		add := durable.NewRepeatableSignal[string]("add")
+		w := define(func(f flow) error {
+			for count := 0; ; count++ {
+				item, err := add.Wait(f)
+				if err != nil {
+					return err
+				} else if item == "end" {
+					return f.Step("note", func(context.Context) error { return p.note("%d", count) }, durable.ReadOnly{})
+				}
+			}
+		})
+		worker := p.deploy(w)
+		for range 2 {
+			ctx := delivery(p)
+			check(add.Send(ctx, must(w.SignalWithStart(ctx, worker, p.gid, void{}, add.With("lamp"))), "lamp"))
+		}
+		h := w.Handle(worker, p.gid)
+		check(add.Send(t.Context(), h, "end"))
+		p.await(h, "succeed")
+		p.expectLedger("2")
+	})
+}
