@@ -2,16 +2,20 @@
 
 import type { BranchCaller } from './branches/branch-caller.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
+import { HttpCoordinator } from './coordinator/http-coordinator.ts';
+import { AlreadyEndedError } from './core/already-ended.ts';
 import { checkStartOptions, type FieldsOf } from './core/arguments.ts';
 import { CallTracker } from './core/calls.ts';
 import type { Clock } from './core/clock.ts';
+import { type RequestId, requestId } from './core/default-ids.ts';
 import { markOutcomeUnknown, messageOf, RefusedError } from './core/errors.ts';
-import { BranchIds, defaultGid, gidFrom, isDefaultGidDerived } from './core/gid.ts';
+import { BranchIds, gidFrom } from './core/gid.ts';
 import {
   checkGid,
   concurrencyOptionsOf,
   type TransactionOptions,
   type TransactionRequest,
+  withGidRetentionMin,
   withOptionHeaders,
 } from './transactions/transaction.ts';
 import type { TransactionType } from './transactions/transaction-record.ts';
@@ -32,7 +36,7 @@ export interface Context {
 }
 
 export interface StartOptions extends TransactionOptions, CallOptions {
-  /** The idempotency key. Default: a locally generated one. */
+  /** The idempotency key. Default: a random one, or in a handler or a step one from its call. */
   readonly gid?: string;
 }
 
@@ -84,14 +88,29 @@ export interface BranchContext {
 export function transactionSpecOf(
   transactionType: TransactionType,
   options: StartOptions,
-): TransactionSpec {
+): readonly [TransactionSpec, RequestId] {
   checkStartOptions(options, START_OPTIONS);
   concurrencyOptionsOf(options);
-  return {
-    gid: checkGid(options.gid ?? defaultGid()),
-    transactionType,
-    options: withOptionHeaders(options),
-  };
+  const id = requestId(options.gid);
+  return [{ gid: checkGid(id.value), transactionType, options: withOptionHeaders(options) }, id];
+}
+
+/** A call can be retried for longer than the cluster keeps a finished transaction. */
+function remembered(request: TransactionRequest, { position }: RequestId): TransactionRequest {
+  const { options } = request;
+  if (position === undefined || options.gidRetention !== undefined) return request;
+  const branchHeaders = withGidRetentionMin(options.branchHeaders);
+  return { ...request, options: { ...options, branchHeaders } };
+}
+
+/** Submits a transaction that was not prepared. */
+export function submitNew(
+  { coordinator }: Context,
+  id: RequestId,
+  request: TransactionRequest,
+  options: CallOptions,
+): Promise<void> {
+  return id.send(() => coordinator.submit(remembered(request, id), options));
 }
 
 /**
@@ -129,23 +148,37 @@ function counted(transaction: TransactionSpec, count: number): TransactionReques
   return { ...transaction, requestExtra: { branch_count: String(count) } };
 }
 
-/** A retried barrier call passes over the derived gids that its earlier attempts have rolled back. */
-async function prepared(
+/**
+ * Prepares a transaction. A repeated call passes over the derived gids that its earlier attempts
+ * have rolled back, and gives the next one to `onNewGid`.
+ */
+export function prepareNew(
   { coordinator }: Context,
-  first: TransactionSpec,
-  options: StartOptions,
-): Promise<TransactionSpec> {
-  const isDerived = options.gid === undefined && isDefaultGidDerived();
-  for (let [transaction, count] = [first, 1]; ; count += 1) {
-    try {
-      await coordinator.prepare(counted(transaction, 0), options);
-      return transaction;
-    } catch (error) {
-      const isRolledBack = error instanceof RefusedError && error.outcome === 'none';
-      if (!isDerived || !isRolledBack || count === DERIVED_ATTEMPTS_MAX) throw error;
-      transaction = { ...first, gid: gidFrom([first.gid, count]) };
+  id: RequestId,
+  request: TransactionRequest,
+  options: CallOptions,
+  onNewGid: (gid: string) => void,
+): Promise<void> {
+  const { position } = id;
+  const exists = async (gid: string): Promise<boolean> =>
+    coordinator instanceof HttpCoordinator && (await coordinator.query(gid, options)) !== undefined;
+  const prepare = async (): Promise<void> => {
+    for (let [gid, count] = [request.gid, 1]; ; count += 1) {
+      try {
+        return await coordinator.prepare(remembered({ ...request, gid }, id), options);
+      } catch (error) {
+        const isRefused = error instanceof RefusedError || error instanceof AlreadyEndedError;
+        const isRolledBack = isRefused && error.outcome === 'none';
+        if (position === undefined || !isRolledBack || count === DERIVED_ATTEMPTS_MAX) throw error;
+        gid = gidFrom([id.value, count]);
+        // An attempt that went on after the rollback may have paid in another way.
+        if ((await exists(position.next)) && !(await exists(gid))) throw error;
+        position.replaceBy(gid);
+        onNewGid(gid);
+      }
     }
-  }
+  };
+  return id.send(prepare, request.transactionType === 'msg');
 }
 
 /**
@@ -159,7 +192,11 @@ export async function runAndSubmit<T>(
   options: StartOptions,
 ): Promise<T> {
   const [calls, ids] = [new CallTracker(), new BranchIds()];
-  const transaction = await prepared(context, transactionSpecOf(transactionType, options), options);
+  const [first, id] = transactionSpecOf(transactionType, options);
+  const transaction = { ...first };
+  await prepareNew(context, id, counted(first, 0), options, (gid) => {
+    transaction.gid = gid;
+  });
   const branches = { calls, ids, signal: options.signal };
   let value: T;
   try {

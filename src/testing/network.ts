@@ -4,6 +4,7 @@
 // Invariant: a request to a URL at which the test serves nothing fails as a refused connection.
 
 import { asError } from '../base/errors.ts';
+import { outsideAttempt } from '../client/core/default-ids.ts';
 import {
   branchRefOf,
   CLUSTER_URL,
@@ -96,7 +97,7 @@ export class Network {
       const options = { isDetached: true, onKilled: () => reject(connectionReset()) };
       const name = `the handler of ${sent.method} ${call.url}`;
       this.#time.work
-        .run(name, () => handler(sent), options)
+        .run(name, () => outsideAttempt(() => handler(sent)), options)
         .then(resolve, (error: unknown) => {
           // Respond with 500, as a web framework does.
           call.error = error;

@@ -67,7 +67,7 @@ export const BUGS: readonly Bug[] = [
   {
     what: 'a repeatable signal gets no id, so a retry sends it twice',
     file: `${CLIENT}/typed-workflows/signal-request.ts`,
-    from: 'id: id ?? newId()',
+    from: 'id: chosen.value',
     to: 'id',
     caughtBy: 'failover: a workflow runs once when the first response to every request is lost',
     symptom: /'basic', 'basic'/,

@@ -2,11 +2,12 @@
 // for databases with asynchronous transactions.
 
 import type { Branch } from '../branches/branch.ts';
-import { deriveGids } from '../core/gid.ts';
+import { Attempt } from '../core/default-ids.ts';
 import { PromiseScope, unscoped } from '../core/promise-scope.ts';
 import { announceCommit } from './commit-channel.ts';
 import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
 import {
+  attemptKeyOf,
   BARRIER_CALL,
   type BarrierResult,
   type BarrierRow,
@@ -69,14 +70,18 @@ async function runHandler<Connection, T>(
 ): Promise<T> {
   const promises = new PromiseScope(reportUnhandled);
   // No rollback undoes a transaction that the handler starts, so a retry must find the same one.
-  deriveGids(promises, [own.gid, own.branchId, own.op, own.barrierId]);
+  const attempt = new Attempt(attemptKeyOf(own));
   const watched = (connection: Connection): Promise<T> =>
-    promises.run(async () => await handler(connection));
+    attempt.run(() => promises.run(async () => await handler(connection)));
   try {
     const value = await (rows.runGuarded?.(watched) ?? watched(rows.connection));
     for (const error of promises.unhandled()) throw error;
     announceCommit();
+    attempt.end(false);
     return value;
+  } catch (error) {
+    attempt.fail(error);
+    throw error;
   } finally {
     promises.close();
   }

@@ -215,3 +215,8 @@ export function checkBackResult(reason: unknown): void {
   if (reason === ROLLBACK) throw new FailureError('the local transaction did not commit');
   if (typeof reason !== 'string') throw new Error('the barrier row of the check-back is missing');
 }
+
+/** A repeat skips the barrier calls that have committed, so each derives its own default ids. */
+export function attemptKeyOf({ gid, branchId, op, barrierId }: BarrierRow): readonly string[] {
+  return [gid, branchId, op, barrierId];
+}

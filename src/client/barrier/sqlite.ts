@@ -3,6 +3,7 @@
 // other statements would join its transaction.
 
 import type { Branch } from '../branches/branch.ts';
+import { asAttempt } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
 import { announceCommit } from './commit-channel.ts';
 import { ClaimTakenError } from './pending.ts';
@@ -16,6 +17,7 @@ import {
 } from './results.ts';
 import {
   abortsMessage,
+  attemptKeyOf,
   type BarrierResult,
   type BarrierRow,
   type BarrierRows,
@@ -147,7 +149,7 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       if (!inserted.own) checkFoundRow(branch, own, this.#readReason(own));
       const why = skipReason(branch.op, inserted);
       if (why === undefined && isTaken) throw new ClaimTakenError();
-      const result = work(why, { origin, own });
+      const result = asAttempt(attemptKeyOf(own), () => work(why, { origin, own }));
       if (why === undefined) announceCommit();
       if (!this.#isStillOpen()) throw endedEarlyError();
       this.#database.exec('COMMIT');

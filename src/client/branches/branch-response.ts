@@ -94,11 +94,15 @@ export async function serveBranch(
   return { ...answer, headers: { [RECEIPT_HEADER]: receipt, ...answer.headers } };
 }
 
+function runHandler<T>(branch: Branch, execute: () => Promise<T>): Promise<T> {
+  return branch.calls.within(() => branch.attempt('handler', async () => await execute()));
+}
+
 async function successOf(
   branch: Branch,
   execute: (branch: Branch) => Promise<unknown>,
 ): Promise<BranchHttpAnswer> {
-  const value = await branch.calls.within(async () => await execute(branch));
+  const value = await runHandler(branch, () => execute(branch));
   if (value === undefined) return httpAnswerOf();
   return { status: 200, headers: JSON_HEADERS, body: successJson(value) };
 }
@@ -128,7 +132,7 @@ export function grpcBranchHandler<Request, Reply>(
     const run = async () => {
       const branch = branchFromMetadata(call.metadata);
       try {
-        return await branch.calls.within(async () => await execute(branch, call.request));
+        return await runHandler(branch, () => execute(branch, call.request));
       } finally {
         sendReceipt(call, branch);
       }

@@ -4,6 +4,7 @@
 
 import { type BarrierHints, hintsFrom, NO_HINTS } from '../barrier/evidence.ts';
 import { CallTracker } from '../core/calls.ts';
+import { asAttempt } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
 import type { LocalTransaction } from '../transactions/local-transaction.ts';
 
@@ -63,6 +64,12 @@ export class Branch {
   /** How many barrier calls have started. @internal */
   get barrierCount(): number {
     return this.#barriers;
+  }
+
+  /** Runs the code that serves this call, so that its default ids are those of every repeat. @internal */
+  attempt<T>(kind: string, code: () => T): T {
+    const problem = this.ambiguous && `the URL of its call has ${this.ambiguous} twice`;
+    return asAttempt([this.gid, this.branchId, this.op, kind], code, problem);
   }
 
   nextBarrierId(): string {

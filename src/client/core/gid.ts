@@ -4,7 +4,6 @@
 
 import { createHash, randomUUID } from 'node:crypto';
 import { UsageError } from './errors.ts';
-import { currentScope, type PromiseScope } from './promise-scope.ts';
 
 /** Base 57: no 0, 1, I, O or l. */
 const ALPHABET = '23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
@@ -27,27 +26,6 @@ export function gidOfUuid(uuid: string): string {
 /** Generates a gid locally, so that even the first request can be retried. */
 export function newGid(): string {
   return gidOfUuid(randomUUID());
-}
-
-const sequences = new WeakMap<PromiseScope, { readonly call: readonly string[]; count: number }>();
-
-/** Makes the default gids in `scope` the same in every attempt of `call`. */
-export function deriveGids(scope: PromiseScope, call: readonly string[]): void {
-  sequences.set(scope, { call, count: 0 });
-}
-
-/** The gid of a transaction for which the application has chosen none. */
-export function defaultGid(): string {
-  const scope = currentScope();
-  const sequence = scope && sequences.get(scope);
-  if (sequence === undefined) return newGid();
-  sequence.count += 1;
-  return gidFrom([...sequence.call, sequence.count]);
-}
-
-export function isDefaultGidDerived(): boolean {
-  const scope = currentScope();
-  return scope !== undefined && sequences.has(scope);
 }
 
 export function gidFrom(parts: readonly (string | number)[]): string {

@@ -64,11 +64,6 @@ export function unscoped<T>(code: () => T): T {
   }
 }
 
-/** The open scope whose code is running. */
-export function currentScope(): PromiseScope | undefined {
-  return current?.isOpen === true ? current : undefined;
-}
-
 /** Tracks the promises that a workflow creates, so that their rejections cannot crash Node. */
 export class PromiseScope {
   /** For each error, the last promise that it has propagated to. */
@@ -83,10 +78,6 @@ export class PromiseScope {
   constructor(onLateError?: (error: unknown) => void, races?: RaceWatcher) {
     this.#onLateError = onLateError;
     this.#races = races;
-  }
-
-  get isOpen(): boolean {
-    return this.#state === 'open';
   }
 
   /** The promises that `code` creates belong to this scope, and so do those of their continuations. */

@@ -20,6 +20,7 @@ import { jsonOf } from '../coordinator/http-response.ts';
 import { gidTaken } from '../coordinator/refusal.ts';
 import { checkString } from '../core/arguments.ts';
 import { pause } from '../core/clock.ts';
+import { asAttempt } from '../core/default-ids.ts';
 import {
   CancelledError,
   DtmError,
@@ -309,7 +310,9 @@ export class WorkflowEngine {
     let result: Uint8Array;
     try {
       const execute = (): Promise<StepValue> =>
-        promises.run(async () => await workflow.execute(run, data));
+        asAttempt([request.gid, 'workflow'], () =>
+          promises.run(async () => await workflow.execute(run, data)),
+        );
       result = stepBytes(await run.calls.within(execute));
       this.#checkAwaited(promises, request.gid);
     } catch (thrown) {

@@ -198,7 +198,8 @@ export class WorkflowRun {
     try {
       // `unscoped`, because a pool or queue that this code starts outlives the workflow, so its
       // promises must not count as the workflow's.
-      const run = () => unscoped(() => branch.calls.within(() => execute(branch)));
+      const attempt = () => branch.attempt('step', () => execute(branch));
+      const run = () => unscoped(() => branch.calls.within(attempt));
       result = { kind: 'succeed', data: await this.context.clock.working(run) };
     } catch (thrown) {
       const error = refusalIn(thrown);

@@ -4,6 +4,7 @@ import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import { checkStep, invalidOption } from '../core/arguments.ts';
+import { requestId } from '../core/default-ids.ts';
 import { CoordinatorError, UsageError } from '../core/errors.ts';
 import { isDate } from '../core/realms.ts';
 
@@ -126,8 +127,8 @@ export class ScheduleHandle {
 
   /** Queues one extra run, and resolves to its gid. It starts once the last run has ended. */
   async trigger(options: CallOptions = {}): Promise<string> {
-    const requestId = this.#context.newRunId();
-    const response = await this.#send('/trigger', { requestId }, options);
+    const id = requestId(undefined, `trigger ${this.id}`, this.#context.newRunId);
+    const response = await id.send(() => this.#send('/trigger', { requestId: id.value }, options));
     return (response as { readonly gid: string }).gid;
   }
 

@@ -6,12 +6,15 @@ import { Branch } from '../branches/branch.ts';
 import {
   abortAfter,
   type Context,
+  prepareNew,
   type StartOptions,
+  submitNew,
   type TransactionSpec,
   transactionSpecOf,
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { checkStep, checkString, checkUrl } from '../core/arguments.ts';
+import type { RequestId } from '../core/default-ids.ts';
 import {
   CommitUnknownError,
   DtmError,
@@ -52,7 +55,8 @@ export interface MsgOptions extends StartOptions {
 /** A two-phase message: calls that are made if, and only if, a local transaction commits. */
 export class Msg {
   readonly #context: Context;
-  readonly #transaction: TransactionSpec;
+  readonly #id: RequestId;
+  #transaction: TransactionSpec;
   readonly #concurrent: boolean;
   readonly #customData: string | undefined;
   readonly #steps: Step[] = [];
@@ -61,7 +65,7 @@ export class Msg {
 
   constructor(context: Context, options: MsgOptions) {
     this.#context = context;
-    this.#transaction = transactionSpecOf('msg', options);
+    [this.#transaction, this.#id] = transactionSpecOf('msg', options);
     this.#concurrent = options.concurrent ?? false;
     this.#customData = deliveryText(options);
     if (this.#concurrent && context.coordinator.protocol === 'grpc') {
@@ -98,7 +102,13 @@ export class Msg {
     const wasPrepared = this.#isPrepared;
     this.#isPrepared = true;
     try {
-      await this.#context.coordinator.prepare(request, options);
+      // A message that this object has prepared before stays the same one.
+      if (wasPrepared)
+        await this.#id.send(() => this.#context.coordinator.prepare(request, options));
+      else
+        await prepareNew(this.#context, this.#id, request, options, (gid) => {
+          this.#transaction = { ...this.#transaction, gid };
+        });
     } catch (error) {
       if (error instanceof DtmError && error.outcome === 'none') this.#isPrepared = wasPrepared;
       throw error;
@@ -107,7 +117,8 @@ export class Msg {
 
   async submit(options: CallOptions = {}): Promise<void> {
     try {
-      await this.#context.coordinator.submit(this.#request(), options);
+      if (this.#isPrepared) await this.#context.coordinator.submit(this.#request(), options);
+      else await submitNew(this.#context, this.#id, this.#request(), options);
     } catch (error) {
       // A prepared message may still be delivered after the coordinator's check-back, so the
       // outcome is unknown. Only a RefusedError proves that it will not be.
@@ -137,11 +148,11 @@ export class Msg {
     business: (branch: Branch) => Promise<T>,
     options: CallOptions = {},
   ): Promise<T> {
+    await this.prepare(queryPrepared, options);
     const { gid, transactionType } = this.#transaction;
     const branch = new Branch({ gid, transactionType, ...LOCAL_BRANCH });
     const local = new LocalTransaction();
     branch.local = local;
-    await this.prepare(queryPrepared, options);
     let value: T;
     try {
       const run = () => branch.calls.within(async () => await business(branch));

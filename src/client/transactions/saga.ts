@@ -5,12 +5,14 @@
 import {
   type Context,
   type StartOptions,
+  submitNew,
   type TransactionSpec,
   transactionSpecOf,
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import { checkDuration, checkStep, checkStepNumbers, checkUrl } from '../core/arguments.ts';
+import type { RequestId } from '../core/default-ids.ts';
 import { RefusedError, UsageError } from '../core/errors.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
@@ -35,6 +37,7 @@ export interface SagaOptions extends StartOptions {
 export class Saga {
   readonly #context: Context;
   readonly #transaction: TransactionSpec;
+  readonly #id: RequestId;
   readonly #concurrent: boolean;
   readonly #steps: Step[] = [];
   readonly #payloads: Uint8Array[] = [];
@@ -42,7 +45,7 @@ export class Saga {
 
   constructor(context: Context, options: SagaOptions) {
     this.#context = context;
-    this.#transaction = transactionSpecOf('saga', options);
+    [this.#transaction, this.#id] = transactionSpecOf('saga', options);
     this.#concurrent = options.concurrent ?? false;
   }
 
@@ -85,7 +88,7 @@ export class Saga {
   }
 
   async submit(options: CallOptions = {}): Promise<void> {
-    await this.#context.coordinator.submit(this.#request(), options);
+    await submitNew(this.#context, this.#id, this.#request(), options);
   }
 
   /**
@@ -104,7 +107,7 @@ export class Saga {
       // Submits without waiting, and then polls: a waiting submit that times out cannot distinguish
       // a slow service from a cluster that is down.
       const withoutWait = { ...request, options: { ...request.options, waitResult: false } };
-      await coordinator.submit(withoutWait, { signal: options.signal });
+      await submitNew(this.#context, this.#id, withoutWait, { signal: options.signal });
     } catch (error) {
       known = error instanceof RefusedError ? error.transaction : undefined;
       // A refusal is this saga's result only if the stored transaction is rolling back or has

@@ -131,7 +131,7 @@ export function headersOnWire(
   const given = branchHeaders?.['Assent-Options'];
   if (retentionMs !== undefined && given !== undefined)
     throw new UsageError('gidRetention cannot be combined with the header Assent-Options');
-  const others = concurrencyKey === undefined || given === undefined ? {} : jsonOf(given);
+  const others = given === undefined ? {} : jsonOf(given);
   if (others === undefined) throw new UsageError('the header Assent-Options is no JSON object');
   const json = JSON.stringify({
     ...others,
@@ -143,6 +143,22 @@ export function headersOnWire(
     }),
   });
   return { ...branchHeaders, 'Assent-Options': asciiJson(json) };
+}
+
+const GID_RETENTION_MS_MIN = 90 * 86_400_000;
+
+/** Has the cluster remember the gid long after the end, so that a late repeat does not run again. */
+export function withGidRetentionMin(
+  headers: Readonly<Record<string, string>> = {},
+): Readonly<Record<string, string>> {
+  const [name, own] = Object.entries(headers).find(
+    ([one]) => one.toLowerCase() === 'assent-options',
+  ) ?? ['Assent-Options', '{}'];
+  const fields = jsonOf(own);
+  // The cluster says what is wrong with an invalid header.
+  const merged =
+    fields && JSON.stringify({ gid_retention_ms_min: GID_RETENTION_MS_MIN, ...fields });
+  return { ...headers, [name]: asciiJson(merged ?? own) };
 }
 
 export function checkGid(gid: string): string {

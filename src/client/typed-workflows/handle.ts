@@ -11,10 +11,10 @@ import { type InputOf, type Schema, validate } from '../core/schema.ts';
 import { checkGid } from '../transactions/transaction.ts';
 import type { SignalOptions, Signals, Workflow } from './definition.ts';
 import { ProgressNotReachedError, WorkflowNotFoundError, workflowFailure } from './errors.ts';
-import { signalRequest } from './signal-request.ts';
+import { sendSignal } from './signal-request.ts';
 import { type Cancellation, statusOf, type WorkflowStatus } from './status.ts';
 import { readValue } from './values.ts';
-import type { WorkflowView, WorkflowWire } from './wire.ts';
+import type { SignalOnWire, WorkflowView, WorkflowWire } from './wire.ts';
 import type { Run } from './worker/run.ts';
 
 /** With `void`, programs can go on returning `cancel()` as a `Promise<void>`. */
@@ -91,8 +91,14 @@ export class WorkflowHandle<
     data: InputOf<Declared[Name]>,
     options: SignalOptions & CallOptions = {},
   ): Promise<void> {
-    const { wire, workflow, host, newId } = this.#deps;
-    const request = await signalRequest(workflow, signal, data, options, newId);
+    const { workflow, newId } = this.#deps;
+    await sendSignal({ workflow, gid: this.gid, name: signal, data }, options, newId, (request) =>
+      this.#signal(request, options),
+    );
+  }
+
+  async #signal(request: SignalOnWire, options: CallOptions): Promise<void> {
+    const { wire, workflow, host } = this.#deps;
     const send = (run: string | undefined): Promise<WorkflowView> =>
       wire.signal(
         { gid: this.gid, workflow: workflow.name, ...request, run },

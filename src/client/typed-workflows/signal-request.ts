@@ -1,28 +1,40 @@
-// Checks a signal for a typed workflow, and encodes it.
+// Checks a signal for a typed workflow, and gives it its id.
 
 import { checkString } from '../core/arguments.ts';
+import { requestId } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
 import { type SignalOptions, signalOf, type Workflow } from './definition.ts';
 import { validateTwice } from './validation.ts';
 import { canonical, fromJson, type SignalOnWire, toJson } from './wire.ts';
 
+interface Addressed {
+  readonly workflow: Workflow;
+  readonly gid: string;
+  readonly name: string;
+  readonly data: unknown;
+}
+
 /** @throws UsageError */
-export async function signalRequest(
-  workflow: Workflow,
-  signal: string,
-  data: unknown,
+export async function sendSignal(
+  { workflow, gid, name: signal, data }: Addressed,
   { key, id }: SignalOptions,
   newId: () => string,
-): Promise<SignalOnWire> {
+  send: (signal: SignalOnWire) => Promise<void>,
+): Promise<void> {
   const { name, schema, isRepeatable } = signalOf(workflow, signal, key);
   if (id !== undefined) checkString(id, 'id');
   if (id !== undefined && !isRepeatable)
     throw new UsageError(`the signal ${name} arrives only once, so it takes no id`);
-  // A repeatable signal always gets an id, so that the cluster deduplicates our own retries.
-  const named = isRepeatable ? { name: `${name}#`, id: id ?? newId() } : { name };
   const json = canonical(toJson(data ?? null));
-  const checked = await validateTwice(schema, () => fromJson(json));
-  if ('problem' in checked)
-    throw new UsageError(`the signal ${name} is invalid: ${checked.problem}`);
-  return { ...named, data: json };
+  const checkAndSend = async (named: Omit<SignalOnWire, 'data'>): Promise<void> => {
+    const checked = await validateTwice(schema, () => fromJson(json));
+    if ('problem' in checked)
+      throw new UsageError(`the signal ${name} is invalid: ${checked.problem}`);
+    await send({ ...named, data: json });
+  };
+  if (!isRepeatable) return await checkAndSend({ name });
+  // A repeatable signal always gets an id, so that the cluster deduplicates our own retries. An id
+  // conflicts only among the signals of one name and workflow, so these are counted on their own.
+  const chosen = requestId(id, `signal ${name} ${gid}`, newId);
+  await chosen.send(() => checkAndSend({ name: `${name}#`, id: chosen.value }));
 }

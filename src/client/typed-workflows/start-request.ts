@@ -1,21 +1,22 @@
 // The request that starts a typed workflow. Pure.
 
 import type { CallOptions } from '../coordinator/coordinator.ts';
-import { jsonOf } from '../coordinator/http-response.ts';
 import { checkUrl, type FieldsOf, invalidOption } from '../core/arguments.ts';
+import type { RequestId } from '../core/default-ids.ts';
 import { durationMs } from '../core/duration.ts';
-import { asciiJson } from '../core/payload.ts';
 import {
   type ConcurrencyOptions,
+  checkGid,
   concurrencyOptionsOf,
   type TransactionOptions,
   type TransactionRequest,
+  withGidRetentionMin,
 } from '../transactions/transaction.ts';
 import type { SignalOptions, Workflow } from './definition.ts';
 import { CALLBACK_TIMEOUT_SECONDS } from './worker/serverless.ts';
 
 export interface WorkflowStartOptions extends CallOptions, ConcurrencyOptions {
-  /** The idempotency key. Default: a locally generated one. */
+  /** The idempotency key. Default: a random one, or in a handler or a step one from its call. */
   readonly gid?: string;
   readonly labels?: Readonly<Record<string, string>>;
 }
@@ -35,6 +36,16 @@ export interface RemoteSignalWithStartOptions
   extends SignalWithStartOptions,
     Pick<RemoteStartOptions, 'callback' | 'serverless'> {}
 
+export interface ChosenGid {
+  readonly gid: string;
+  /** The gid follows from the call that starts the workflow. */
+  readonly isDefaultDerived?: boolean;
+}
+
+export function chosenGid({ value, position }: RequestId): ChosenGid {
+  return { gid: checkGid(value), isDefaultDerived: position !== undefined };
+}
+
 export const START_OPTIONS: FieldsOf<WorkflowStartOptions> = {
   gid: true,
   labels: true,
@@ -48,29 +59,21 @@ export function checkCallback(callback: string): void {
   if (!callback.includes('://')) throw invalidOption('callback', 'a URL', callback);
 }
 
-const GID_RETENTION_MS_MIN = 90 * 86_400_000;
-
 /** For a workflow with a gid of its own. One that is derived is covered by its parent's. */
 export function rootStartRequest(
   ...[workflow, input, options]: Parameters<typeof startRequest>
 ): TransactionRequest {
-  if (workflow.hasSafeDefaults !== true || workflow.gidRetention !== undefined)
+  const isRemembered = workflow.hasSafeDefaults === true || options.isDefaultDerived === true;
+  if (!isRemembered || workflow.gidRetention !== undefined)
     return startRequest(workflow, input, options);
-  const [name, own] = Object.entries(workflow.headers ?? {}).find(
-    ([one]) => one.toLowerCase() === 'assent-options',
-  ) ?? ['Assent-Options', '{}'];
-  const fields = jsonOf(own);
-  // The cluster says what is wrong with an invalid header.
-  const merged =
-    fields && JSON.stringify({ gid_retention_ms_min: GID_RETENTION_MS_MIN, ...fields });
-  const headers = { ...workflow.headers, [name]: asciiJson(merged ?? own) };
+  const headers = withGidRetentionMin(workflow.headers);
   return startRequest({ ...workflow, headers }, input, options);
 }
 
 export function startRequest(
   workflow: Omit<Workflow, 'run'>,
   input: string,
-  options: Partial<RemoteStartOptions> & { readonly gid: string },
+  options: Partial<RemoteStartOptions> & ChosenGid,
 ): TransactionRequest {
   return {
     gid: options.gid,

@@ -2,14 +2,16 @@
 
 import type { Context } from '../context.ts';
 import { checkFields, checkObject, type FieldsOf } from '../core/arguments.ts';
+import { requestId } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
-import { defaultGid } from '../core/gid.ts';
 import { checkGid } from '../transactions/transaction.ts';
 import { checkWorkflow, type Signals, type Workflow } from './definition.ts';
 import { WorkflowHandle } from './handle.ts';
-import { signalRequest } from './signal-request.ts';
+import { sendSignal } from './signal-request.ts';
 import {
+  type ChosenGid,
   checkCallback,
+  chosenGid,
   type RemoteSignalWithStartOptions,
   type RemoteStartOptions,
   rootStartRequest,
@@ -40,12 +42,14 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
   checkFields(checkObject(options, 'options'), 'the options of startWorkflow', REMOTE_OPTIONS);
   checkWorkflow(workflow);
   checkCallback(options.callback);
-  const gid = checkGid(options.gid ?? defaultGid());
+  const id = requestId(options.gid);
+  const chosen = chosenGid(id);
   const serverless = isServerless(options.serverless);
   const wire = new WorkflowWire(coordinator);
   const json = canonical(toJson(input));
-  await startSuspended(wire, newRunId(), workflow, json, { ...options, gid, serverless });
-  return new WorkflowHandle(gid, { wire, clock, newId: newRunId, workflow });
+  const remote = { ...options, ...chosen, serverless };
+  await id.send(() => startSuspended(wire, newRunId(), workflow, json, remote));
+  return new WorkflowHandle(chosen.gid, { wire, clock, newId: newRunId, workflow });
 }
 
 /** The cluster calls a worker back if the workflow is new, or the signal wakes it. */
@@ -60,11 +64,13 @@ export async function signalWithStart(
   checkCallback(options.callback);
   const gid = checkGid(options.gid);
   const json = canonical(toJson(input));
-  await checkInput(workflow, json);
-  const signal = await signalRequest(workflow, name, data, options, newRunId);
   const serverless = isServerless(options.serverless);
   const request = rootStartRequest(workflow, json, { ...options, gid, serverless });
-  await new WorkflowWire(coordinator).signalWithStart(request, signal, { signal: options.signal });
+  await sendSignal({ workflow, gid, name, data }, options, newRunId, async (signal) => {
+    await checkInput(workflow, json);
+    const wire = new WorkflowWire(coordinator);
+    await wire.signalWithStart(request, signal, { signal: options.signal });
+  });
 }
 
 async function checkInput({ name, input }: Workflow, json: string): Promise<void> {
@@ -82,7 +88,7 @@ export async function startSuspended(
   run: string,
   workflow: Workflow,
   json: string,
-  options: RemoteStartOptions & { readonly gid: string },
+  options: RemoteStartOptions & ChosenGid,
 ): Promise<void> {
   await checkInput(workflow, json);
   // With nothing to wait for, the cluster calls a worker at once.

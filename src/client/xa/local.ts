@@ -26,7 +26,7 @@ export async function xaLocal<Connection>(
       if (phase2Url === '') throw new UsageError('the request has no phase2_url');
       const fields = { url: phase2Url };
       await resource.prepare(branch, async (connection) => {
-        await business(connection);
+        await branch.attempt('xa', async () => await business(connection));
         const payload = undefined;
         await coordinator.registerBranch({ gid, transactionType: 'xa', branchId, payload, fields });
       });

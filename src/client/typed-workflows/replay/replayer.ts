@@ -13,6 +13,7 @@
 //   EX3. An invalid or nondeterministic step stops the execution. The function cannot catch that.
 
 import { invalidOption } from '../../core/arguments.ts';
+import { Attempt } from '../../core/default-ids.ts';
 import { NondeterminismError, UsageError } from '../../core/errors.ts';
 import { drainMicrotasks, PromiseScope } from '../../core/promise-scope.ts';
 import { isPromise } from '../../core/realms.ts';
@@ -64,6 +65,7 @@ export class Replayer {
   readonly #patches = new Map<string, boolean>();
   readonly #stallListeners = new Set<() => void>();
   #ending: Ending | undefined;
+  #attempt: Attempt | undefined;
 
   constructor(workflow: Workflow, gid: string, host: ExecutionHost, journal: Journal) {
     this.workflow = workflow;
@@ -114,14 +116,18 @@ export class Replayer {
       resultJson(await run(this.#flow(input.value) as never, input.value as never));
     // The flag stays set until the first `advance` is over.
     this.isAdvancing = true;
-    this.#scope.run(execute).then(
-      (result) => this.end({ kind: 'returned', result }),
-      (error: unknown) => this.end(endingOfError(error)),
-    );
+    this.#attempt = new Attempt([this.gid, `run ${this.journal.generation} of ${name}`]);
+    this.#attempt
+      .run(() => this.#scope.run(execute))
+      .then(
+        (result) => this.end({ kind: 'returned', result }),
+        (error: unknown) => this.end(endingOfError(error)),
+      );
   }
 
   close(): void {
     this.#scope.close();
+    this.#attempt?.end(this.#ending?.kind !== 'returned');
   }
 
   /**

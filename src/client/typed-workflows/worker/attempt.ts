@@ -192,7 +192,8 @@ async function outcomeOfCode(
       idempotencyKey: task.key?.key ?? stepKeyOf(task.workflow, task.gid, task.branchId, op),
       traceHeaders: task.trace ?? {},
     };
-    const execute = async (): Promise<unknown> => await code(branch, stepContext);
+    const execute = (): Promise<unknown> =>
+      branch.attempt(`${op} in ${task.workflow}`, async () => await code(branch, stepContext));
     const value = await clock.working(() => branch.calls.within(execute), branch);
     return { kind: 'done', data: op === 'action' ? recordOfValue(value) : '' };
   } catch (error) {

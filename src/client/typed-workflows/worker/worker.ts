@@ -9,17 +9,18 @@ import { type BranchHttpAnswer, httpAnswerOf } from '../../branches/branch-respo
 import type { Context } from '../../context.ts';
 import type { CallOptions } from '../../coordinator/coordinator.ts';
 import { checkFields, checkObject, type FieldsOf, invalidOption } from '../../core/arguments.ts';
+import { requestId } from '../../core/default-ids.ts';
 import { OngoingError, UnavailableError, UsageError } from '../../core/errors.ts';
-import { defaultGid } from '../../core/gid.ts';
 import type { InputOf } from '../../core/schema.ts';
 import type { ScheduleHandle } from '../../schedules/handle.ts';
-import { checkGid } from '../../transactions/transaction.ts';
 import { type Signals, type Workflow, workflowsByName } from '../definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from '../handle.ts';
 import { scheduleWorkflow, type WorkflowScheduleOptions } from '../schedule.ts';
 import { signalWithStart, startSuspended } from '../start.ts';
 import {
+  type ChosenGid,
   checkCallback,
+  chosenGid,
   rootStartRequest,
   type SignalWithStartOptions,
   START_OPTIONS,
@@ -128,10 +129,13 @@ export class Worker {
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     checkFields(checkObject(options, 'options'), 'the options of start', START_OPTIONS);
     this.#checkRegistered(workflow);
-    const gid = checkGid(options.gid ?? defaultGid());
+    const id = requestId(options.gid);
+    const chosen = { ...options, ...chosenGid(id) };
     const json = canonical(toJson(input));
-    await this.#verifyOnce();
-    return this.#create(workflow, json, { ...options, gid });
+    return await id.send(async () => {
+      await this.#verifyOnce();
+      return await this.#create(workflow, json, chosen);
+    });
   }
 
   /**
@@ -281,7 +285,7 @@ export class Worker {
   async #create<Result, Declared extends Signals, Progress = unknown>(
     workflow: Workflow<unknown, Result, Declared, Progress>,
     input: string,
-    options: WorkflowStartOptions & { readonly gid: string },
+    options: WorkflowStartOptions & ChosenGid,
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     if (this.#state === 'halted') throw new UnavailableError('this worker has halted', 'none');
     const { gid, signal } = options;
