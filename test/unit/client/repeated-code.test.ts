@@ -90,7 +90,7 @@ it('equal payments of a loop, of other steps and of the next run are all made', 
   expect(await paid()).toHaveLength(6);
 });
 
-it('a retry whose concurrent payments come in another order makes none twice', async () => {
+it('DI1: a retry whose concurrent payments change their order makes none twice', async () => {
   const { pay, paid, deliver } = await started();
   const all = (names: string[]) => () => Promise.allSettled(names.map(pay));
   await deliver(all(['ann']));
@@ -101,7 +101,7 @@ it('a retry whose concurrent payments come in another order makes none twice', a
   expect(await paid()).toEqual(['ann', 'bob']);
 });
 
-it('what a failed call leaves running starts nothing, for a minute', async () => {
+it('DI2: what a failed call leaves running starts nothing, for a minute', async () => {
   const { pay, paid, deliver } = await started();
   const [lookup, job] = [gate(), gate()];
   const left: Promise<void>[] = [];
