@@ -165,7 +165,8 @@ export function prepareNew(
   const prepare = async (): Promise<void> => {
     for (let [gid, count] = [request.gid, 1]; ; count += 1) {
       try {
-        return await coordinator.prepare(remembered({ ...request, gid }, id), options);
+        await coordinator.prepare(remembered({ ...request, gid }, id), options);
+        return;
       } catch (error) {
         const isRefused = error instanceof RefusedError || error instanceof AlreadyEndedError;
         const isRolledBack = isRefused && error.outcome === 'none';

@@ -32,7 +32,10 @@ export async function sendSignal(
       throw new UsageError(`the signal ${name} is invalid: ${checked.problem}`);
     await send({ ...named, data: json });
   };
-  if (!isRepeatable) return await checkAndSend({ name });
+  if (!isRepeatable) {
+    await checkAndSend({ name });
+    return;
+  }
   // A repeatable signal always gets an id, so that the cluster deduplicates our own retries. An id
   // conflicts only among the signals of one name and workflow, so these are counted on their own.
   const chosen = requestId(id, `signal ${name} ${gid}`, newId);

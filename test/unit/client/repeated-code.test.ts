@@ -186,7 +186,10 @@ it("a dtm workflow's function, step and rollback pay once each", async () => {
   engine.register('w', async (run) => {
     await pay('ann');
     const branch = run.newBranch().onRollback(() => pay('refund').then(inUndo));
-    await branch.do(() => pay('ann').then(() => void inStep()));
+    await branch.do(async () => {
+      await pay('ann').then(inStep);
+      return 'paid';
+    });
     throw new FailureError('sold out');
   });
   for (const message of ['lost', 'lost', 'sold out'])
@@ -201,7 +204,11 @@ it('each SQLite barrier of a handler pays once, although a repeat skips the firs
   const [barrier, loss] = [sqliteBarrier(database), lossOnce()];
   const handler = (branch: Branch) => {
     barrier.call(branch, () => void pay('ann'));
-    return Promise.resolve(barrier.call(branch, () => [void pay('ann'), loss()]));
+    const second = barrier.call(branch, () => {
+      void pay('ann');
+      loss();
+    });
+    return Promise.resolve(second);
   };
   expect(await deliver(handler)).toContain('lost');
   expect(await deliver(handler)).toContain('done');
