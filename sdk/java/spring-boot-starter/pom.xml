@@ -35,6 +35,10 @@
       <artifactId>assent-core</artifactId>
       <version>${project.version}</version>
     </dependency>
+    <dependency>
+      <groupId>net.bytebuddy</groupId>
+      <artifactId>byte-buddy</artifactId>
+    </dependency>
 
     <!-- The application's own starters bring these, in its versions. -->
     <dependency>

@@ -25,24 +25,40 @@ abstract class HandoffContract extends BankFixture {
   }
 
   @ParameterizedTest
-  @ValueSource(
-      strings = {
-        "managed",
-        "shared",
-        "transactional",
-        "jpa",
-        "function",
-        "no-bean",
-        "wrapped",
-        "common",
-        "reference",
-        "swallowed",
-        "stream",
-        "new"
-      })
+  @ValueSource(strings = {"managed", "shared", "transactional", "jpa", "function", "no-bean"})
   void aWriteOnAnotherThreadDoesNotRun(String way) throws Exception {
     expect(500, "another thread", call("/thread", way, "action", move(1)));
     assertEquals(100, balance());
+  }
+
+  @Test
+  void aServiceWritesOnNoThreadBeforeARefusalOrInARetry() throws Exception {
+    for (String way : context.getBean(Background.class).ways()) {
+      HttpResponse<String> refused = call("/service", way, "action", move(60));
+      HttpResponse<String> retried = call("/service", way, "action", move(1));
+      assertEquals(100, balance(), way);
+      expect(500, "another thread", refused);
+      expect(500, "another thread", retried);
+    }
+  }
+
+  @Test
+  void unrelatedWorkOnTheSameThreadsWritesDuringAndAfterACallThatFails() throws Exception {
+    Handoffs handoffs = context.getBean(Handoffs.class);
+    Background background = context.getBean(Background.class);
+    handoffs.signal = new CompletableFuture<>();
+    handoffs.signal.thenRun(() -> handoffs.debitElsewhere(gid));
+    handoffs.signal.thenRunAsync(() -> handoffs.debit(gid), handoffs.shared);
+    CompletableFuture<HttpResponse<String>> failing =
+        HTTP.sendAsync(
+            request("/crowded", "01", "action", move(1)), HttpResponse.BodyHandlers.ofString());
+    handoffs.entered.acquire();
+    background.ways().forEach(way -> background.run(way, () -> handoffs.debit(gid)));
+    handoffs.gate.release();
+    expect(409, "done", failing.get());
+    background.ways().forEach(way -> background.run(way, () -> handoffs.debit(gid)));
+    handoffs.shared.submit(() -> {}).get();
+    assertEquals(98 - 2 * background.ways().size(), balance());
   }
 
   @ParameterizedTest
@@ -61,7 +77,7 @@ abstract class HandoffContract extends BankFixture {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"managed", "new"})
+  @ValueSource(strings = {"managed", "shared", "new"})
   void aTaskThatOutlastsItsCallWritesOnlyAfterACommit(String way) throws Exception {
     Handoffs handoffs = context.getBean(Handoffs.class);
     expect(200, "", call("/late", way, "confirm", move(1)));

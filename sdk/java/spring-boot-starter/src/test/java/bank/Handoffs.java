@@ -16,10 +16,8 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
-import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -67,6 +65,7 @@ class Handoffs implements DisposableBean {
   final Semaphore gate = new Semaphore(0);
   final Semaphore idle = new Semaphore(0);
   final BlockingQueue<Runnable> queue = new LinkedBlockingQueue<>();
+  volatile CompletableFuture<Object> signal;
   volatile Future<?> late;
   volatile ExecutorService born;
 
@@ -76,6 +75,7 @@ class Handoffs implements DisposableBean {
   private final Bank.Ledger ledger;
   private final Bank.Accounts accounts;
   private final AssentClient assent;
+  private final Background background;
 
   Handoffs(
       JdbcTemplate jdbc,
@@ -83,13 +83,15 @@ class Handoffs implements DisposableBean {
       @Qualifier("managed") ThreadPoolTaskExecutor managed,
       Bank.Ledger ledger,
       Bank.Accounts accounts,
-      AssentClient assent) {
+      AssentClient assent,
+      Background background) {
     this.jdbc = jdbc;
     this.reports = reports;
     this.managed = managed;
     this.ledger = ledger;
     this.accounts = accounts;
     this.assent = assent;
+    this.background = background;
   }
 
   @Override
@@ -108,23 +110,6 @@ class Handoffs implements DisposableBean {
       case "jpa" -> shared.submit(() -> accounts.deleteById(account)).get();
       case "function" -> shared.submit(() -> jdbc.queryForList("SELECT debit(?)", account)).get();
       case "no-bean" -> shared.submit(() -> reports.update(DEBIT, account)).get();
-      case "wrapped" -> shared.submit(wrapped(() -> debit(account))).get();
-      case "common" ->
-          CompletableFuture.runAsync(() -> debit(account), ForkJoinPool.commonPool()).join();
-      case "reference" ->
-          CompletableFuture.completedFuture(account).thenApplyAsync(this::debit, shared).join();
-      case "swallowed" ->
-          CompletableFuture.runAsync(() -> debit(account)).exceptionally(e -> null).join();
-      case "stream" -> {
-        CountDownLatch both = new CountDownLatch(2);
-        List.of(account, account).parallelStream().forEach(one -> debitTogether(both, one));
-      }
-      case "new" -> {
-        Thread thread = new Thread(() -> debit(account));
-        thread.setUncaughtExceptionHandler((dead, e) -> {});
-        thread.start();
-        thread.join();
-      }
       case "read" -> {
         shared.submit(() -> accounts.findById(account)).get();
         managed.submit(() -> accounts.findById(account)).get();
@@ -137,6 +122,25 @@ class Handoffs implements DisposableBean {
       default -> throw new UnsupportedOperationException(call.branchId());
     }
     shared.submit(() -> {}).get();
+    throw new RefusalException("done");
+  }
+
+  /** The branch id names the way of a service. It refuses more than 50 cents. */
+  @BranchHandler("/service")
+  void service(Steps.Move move, Call call) {
+    background.run(call.branchId(), () -> debit(move.account()));
+    if (move.cents() > 50) {
+      throw new RefusalException("over the limit");
+    }
+  }
+
+  /** It uses every way, completes a future of the test, waits for the test, and refuses. */
+  @BranchHandler("/crowded")
+  void crowded() {
+    background.ways().forEach(way -> background.run(way, () -> {}));
+    signal.complete("");
+    entered.release();
+    gate.acquireUninterruptibly();
     throw new RefusalException("done");
   }
 
@@ -179,7 +183,7 @@ class Handoffs implements DisposableBean {
     inPlace(
         () -> {
           entered.release();
-          return CompletableFuture.runAsync(gate::acquireUninterruptibly).join();
+          return CompletableFuture.runAsync(gate::acquireUninterruptibly, managed).join();
         });
     debit(move.account());
   }
@@ -216,6 +220,10 @@ class Handoffs implements DisposableBean {
 
   record Start(String account, long cents, String url) {}
 
+  int debitElsewhere(String account) {
+    return reports.update(DEBIT, account);
+  }
+
   int debit(String account) {
     return jdbc.update(DEBIT, account);
   }
@@ -232,15 +240,6 @@ class Handoffs implements DisposableBean {
 
   CompletableFuture<Integer> debitLater(String account) {
     return CompletableFuture.supplyAsync(() -> debit(account), shared);
-  }
-
-  /** The latch makes a thread of the pool take one of the two elements. */
-  private void debitTogether(CountDownLatch both, String account) {
-    both.countDown();
-    while (both.getCount() > 0) {
-      Thread.yield();
-    }
-    debit(account);
   }
 
   /** Like a worker that is started on first use, and serves everybody. */

@@ -1,36 +1,22 @@
 package assent.internal;
 
-import java.lang.reflect.Method;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 
 /**
  * One run of a handler, or of a message's local transaction. Any thread can report a mistake, which
  * fails the attempt even if its exception is swallowed.
  */
-public final class Attempt {
+public final class Attempt implements Supplier<Thread> {
   private static final long COMMIT_WAIT_SECONDS = 30;
 
-  /** A new thread gets the scope of its creator, but {@link #current} ignores that. */
-  private static final ThreadLocal<Scope> SCOPE =
-      new InheritableThreadLocal<>() {
-        @Override
-        protected Scope childValue(Scope parent) {
-          return parent != null && parent.isOwn() ? parent : null;
-        }
-      };
-
-  /** {@code attempt} is null for work that has left it on purpose. */
-  private record Scope(Attempt attempt, Thread thread) {
-    boolean isOwn() {
-      return thread == Thread.currentThread();
-    }
-  }
+  private static volatile ThreadLocal<Object> scope = new ThreadLocal<>();
 
   /** Work that throws at most {@code E}. */
   @FunctionalInterface
-  public interface Work<T, E extends Exception> {
+  public interface Work<T, E extends Throwable> {
     T run() throws E;
   }
 
@@ -39,9 +25,6 @@ public final class Attempt {
 
   /** Null unless it serves a call. */
   public volatile StableIds ids;
-
-  /** Null unless a framework has set it. */
-  public volatile Method handler;
 
   private final CompletableFuture<Boolean> outcome = new CompletableFuture<>();
   private boolean hasReturned;
@@ -53,33 +36,29 @@ public final class Attempt {
 
   /** Returns the attempt for which this thread works, or null. */
   public static Attempt current() {
-    return isKnown() ? SCOPE.get().attempt : null;
+    return scope.get() instanceof Attempt attempt ? attempt : null;
   }
 
-  /** Returns whether this thread is within {@link #with}. */
-  public static boolean isKnown() {
-    Scope scope = SCOPE.get();
-    return scope != null && scope.isOwn();
+  /** Keeps the current attempt where an agent passes it on to tasks. */
+  public static void share(ThreadLocal<Object> ofAgent) {
+    scope = ofAgent;
   }
 
-  /** Returns the attempt that has created this thread, or null. It may be a thread of any pool. */
-  public static Attempt creator() {
-    Scope scope = SCOPE.get();
-    return scope == null || scope.isOwn() ? null : scope.attempt;
-  }
-
-  public static void forgetCreator() {
-    SCOPE.remove();
+  /** Gives its thread to the agent, which knows only the JDK's types. */
+  @Override
+  public Thread get() {
+    return thread;
   }
 
   /** Runs {@code work} for an attempt, or outside all if that is null. */
-  public static <T, E extends Exception> T with(Attempt attempt, Work<T, E> work) throws E {
-    Scope before = SCOPE.get();
-    SCOPE.set(new Scope(attempt, Thread.currentThread()));
+  public static <T, E extends Throwable> T with(Attempt attempt, Work<T, E> work) throws E {
+    ThreadLocal<Object> current = scope;
+    Object before = current.get();
+    current.set(attempt);
     try {
       return work.run();
     } finally {
-      SCOPE.set(before);
+      current.set(before);
     }
   }
 
@@ -100,10 +79,6 @@ public final class Attempt {
   /** Only the first call counts. */
   public void end(boolean hasCommitted) {
     outcome.complete(hasCommitted);
-  }
-
-  public boolean hasEnded() {
-    return outcome.isDone();
   }
 
   public boolean hasCommitted() {

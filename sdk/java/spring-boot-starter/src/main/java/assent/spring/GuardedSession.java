@@ -66,8 +66,14 @@ final class GuardedSession implements Transactions.Session {
         });
   }
 
-  /** Returns null unless the thread is in a barrier's transaction. */
+  /** Is {@link #ofThread}, but null while the thread runs a task or stage of somebody else. */
   static GuardedSession current() {
+    GuardedSession session = ofThread();
+    return session == null || session.isLent() ? null : session;
+  }
+
+  /** Returns null unless the thread is in a barrier's transaction. */
+  static GuardedSession ofThread() {
     if (TransactionSynchronizationManager.isSynchronizationActive()) {
       for (TransactionSynchronization one :
           TransactionSynchronizationManager.getSynchronizations()) {
@@ -90,7 +96,6 @@ final class GuardedSession implements Transactions.Session {
     route = transactions.route();
     others.install();
     attempt = Attempt.current();
-    OtherThreads.begin(attempt);
   }
 
   @Override
@@ -156,6 +161,17 @@ final class GuardedSession implements Transactions.Session {
     }
   }
 
+  private boolean isLent() {
+    return attempt != null && attempt != Attempt.current();
+  }
+
+  /** {@code attempt} is null if the transaction had no work of the application. */
+  private void end(boolean hasCommitted) {
+    if (attempt != null) {
+      attempt.end(hasCommitted);
+    }
+  }
+
   private void checkNotLeft() {
     if (misuse != null) {
       throw misuse;
@@ -175,7 +191,7 @@ final class GuardedSession implements Transactions.Session {
 
     @Override
     public void suspend() {
-      if (!maySuspend && !isEnding) {
+      if (!maySuspend && !isEnding && !isLent()) {
         throw failOutside("work with REQUIRES_NEW, NOT_SUPPORTED or another transaction manager");
       }
       others.release(false);
@@ -214,12 +230,12 @@ final class GuardedSession implements Transactions.Session {
       if (commitFailure != null) {
         throw commitFailure;
       }
-      OtherThreads.end(attempt, true);
+      end(true);
     }
 
     @Override
     public void afterCompletion(int status) {
-      OtherThreads.end(attempt, false);
+      end(false);
       others.release(true);
     }
   }

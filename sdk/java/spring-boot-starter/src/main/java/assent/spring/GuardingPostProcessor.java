@@ -1,5 +1,6 @@
 package assent.spring;
 
+import assent.internal.Attempt;
 import java.lang.reflect.Modifier;
 import java.sql.Connection;
 import java.util.Arrays;
@@ -159,7 +160,8 @@ final class GuardingPostProcessor implements BeanPostProcessor {
         && !(invocation.getThis() instanceof InfrastructureProxy)) {
       return invocation.getThis();
     }
-    Object result = invocation.proceed();
+    // A pool's own tasks open connections for everybody, and waiting in its queue ends no task.
+    Object result = Attempt.with(null, invocation::proceed);
     if (!(result instanceof Connection connection)) {
       return result;
     }

@@ -2,8 +2,10 @@ package assent.spring;
 
 import assent.handler.Barrier;
 import java.lang.reflect.Method;
+import java.util.List;
 import org.springframework.beans.factory.annotation.BeanFactoryAnnotationUtils;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.autoconfigure.AutoConfigurationPackages;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.interceptor.DefaultTransactionAttribute;
@@ -48,6 +50,10 @@ final class HandlerBarriers {
         Barrier.of(new SpringTransactions(manager, attribute)).withTable(table.table());
     if (isQualified && table.createTable()) {
       barrier.createTable();
+    }
+    Agent.install(List.of(type.getPackageName()));
+    if (AutoConfigurationPackages.has(beans)) {
+      Agent.install(AutoConfigurationPackages.get(beans));
     }
     return barrier;
   }

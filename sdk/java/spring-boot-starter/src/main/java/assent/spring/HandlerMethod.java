@@ -2,7 +2,6 @@ package assent.spring;
 
 import assent.handler.Call;
 import assent.handler.InvalidPayloadException;
-import assent.internal.Attempt;
 import java.lang.annotation.Annotation;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
@@ -71,7 +70,6 @@ final class HandlerMethod {
 
   /** Goes through the bean's proxy, so that its other annotations apply. */
   Object invoke(Call call) throws Exception {
-    Attempt.current().handler = method;
     Object target = beans.getBean(bean);
     Method invocable = AopUtils.selectInvocableMethod(method, target.getClass());
     ReflectionUtils.makeAccessible(invocable);

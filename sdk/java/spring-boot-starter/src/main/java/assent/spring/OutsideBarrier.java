@@ -23,7 +23,7 @@ public final class OutsideBarrier {
   }
 
   public static <T> T get(Supplier<T> work) {
-    GuardedSession session = GuardedSession.current();
+    GuardedSession session = GuardedSession.ofThread();
     return Attempt.with(null, () -> session == null ? work.get() : session.outside(work));
   }
 }

@@ -57,15 +57,6 @@ final class ReadOnlyConnection {
     this.dialect = dialect;
   }
 
-  /** Reports the first statement that is no query, and leaves the transaction as it is. */
-  static Connection watch(Connection connection, Runnable beforeWrite) {
-    return isForHibernateIds()
-        ? connection
-        : (Connection)
-            new ReadOnlyConnection(connection, beforeWrite, Dialect.OTHER)
-                .proxyOf(Connection.class, connection);
-  }
-
   /**
    * @param own the connection of the barrier's transaction, which may write, or null
    * @param beforeWrite throws to stop a write. If it returns, the connection is an ordinary one.

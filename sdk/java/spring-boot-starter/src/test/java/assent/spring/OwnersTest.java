@@ -1,0 +1,292 @@
+package assent.spring;
+
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import assent.internal.Attempt;
+import bank.Background;
+import java.lang.ref.WeakReference;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Timer;
+import java.util.TimerTask;
+import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.ForkJoinTask;
+import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.PriorityBlockingQueue;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.ThreadPoolExecutor;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.springframework.context.support.GenericApplicationContext;
+
+/** A task carries the attempt of whoever has created it, and no other. */
+@Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+class OwnersTest {
+  private static final String NOBODY = "nobody";
+  private static final BlockingQueue<Object> SEEN = new LinkedBlockingQueue<>();
+  private static final Runnable LOOK =
+      () -> SEEN.add(Attempt.current() == null ? NOBODY : Attempt.current());
+
+  private final Semaphore gate = new Semaphore(0);
+  private final List<Runnable> stops = new ArrayList<>();
+
+  @BeforeAll
+  static void install() {
+    Agent.install(List.of("assent.spring", "bank"));
+  }
+
+  @AfterEach
+  void stop() {
+    stops.forEach(Runnable::run);
+    assertEquals(List.of(), List.copyOf(SEEN));
+  }
+
+  @Test
+  void everyHandOverCarriesTheAttemptAndLeavesNoneBehind() throws Exception {
+    try (Background background = new Background()) {
+      for (String way : background.ways()) {
+        assertSame(handle(() -> background.run(way, LOOK)), SEEN.take(), way);
+        background.run(way, LOOK);
+        assertSame(NOBODY, SEEN.take(), way);
+        handle(() -> OutsideBarrier.run(() -> background.run(way, LOOK)));
+        assertSame(NOBODY, SEEN.take(), way);
+      }
+    }
+  }
+
+  @Test
+  void aStageIsNotTheirsWhoCompletesItsFuture() throws Exception {
+    CompletableFuture<Object> future = new CompletableFuture<>();
+    future.thenRun(LOOK).thenRunAsync(LOOK).thenRunAsync(LOOK, pool(new LinkedBlockingQueue<>()));
+    handle(() -> future.completeAsync(() -> ""));
+    expect(NOBODY, NOBODY, NOBODY);
+    CompletableFuture<Object> direct = new CompletableFuture<>();
+    direct.thenRun(LOOK);
+    Attempt attempt =
+        handle(
+            () -> {
+              direct.complete("");
+              LOOK.run();
+            });
+    expect(NOBODY, attempt);
+  }
+
+  @Test
+  void aTaskIsNotTheirsWhoHelpsToRunIt() throws Exception {
+    ForkJoinPool pool = new ForkJoinPool(1);
+    stops.add(pool::shutdown);
+    ForkJoinTask<?> foreign = ForkJoinTask.adapt(LOOK);
+    Runnable help =
+        () -> {
+          foreign.fork().join();
+          LOOK.run();
+        };
+    expect(NOBODY, handle(() -> pool.submit(help)));
+  }
+
+  @Test
+  void aSharedRunnableHasAsManyOwnedRunsAsTheHandlerHasQueued() throws Exception {
+    ThreadPoolExecutor pool = blocked(new LinkedBlockingQueue<>());
+    Attempt attempt = handle(() -> pool.execute(LOOK));
+    pool.execute(LOOK);
+    gate.release();
+    expect(attempt, NOBODY);
+  }
+
+  @Test
+  void aRunnableThatNeverRanLeavesNoOwner() throws Exception {
+    ThreadPoolExecutor pool = blocked(new ArrayBlockingQueue<>(1));
+    handle(() -> pool.execute(LOOK));
+    pool.getQueue().clear();
+    handle(
+        () -> {
+          pool.execute(LOOK);
+          assertTrue(pool.remove(LOOK));
+        });
+    pool.execute(LOOK);
+    handle(() -> assertThrows(RejectedExecutionException.class, () -> pool.execute(LOOK)));
+    gate.release();
+    expect(NOBODY);
+  }
+
+  @Test
+  void aPoolSeesTheRunnableItself() throws Exception {
+    record Ranked(int rank) implements Runnable, Comparable<Ranked> {
+      @Override
+      public void run() {
+        LOOK.run();
+      }
+
+      @Override
+      public int compareTo(Ranked other) {
+        return rank - other.rank;
+      }
+    }
+
+    ThreadPoolExecutor pool = blocked(new PriorityBlockingQueue<>());
+    pool.execute(new Ranked(2));
+    Attempt attempt = handle(() -> pool.execute(new Ranked(1)));
+    gate.release();
+    expect(attempt, NOBODY);
+    ThreadPoolExecutor stopped = blocked(new LinkedBlockingQueue<>());
+    handle(() -> stopped.execute(LOOK));
+    assertEquals(List.of(LOOK), stopped.shutdownNow());
+    gate.release();
+  }
+
+  @Test
+  void anInitializerWorksForEverybody() throws Exception {
+    class Lazy {
+      static {
+        CompletableFuture.runAsync(LOOK);
+        new Thread(LOOK).start();
+      }
+
+      Lazy() {
+        new Thread(LOOK).start();
+      }
+    }
+
+    handle(Lazy::new);
+    expect(NOBODY, NOBODY, NOBODY);
+    try (GenericApplicationContext context = new GenericApplicationContext()) {
+      context.registerBean(
+          Future.class, () -> CompletableFuture.runAsync(LOOK), bean -> bean.setLazyInit(true));
+      context.refresh();
+      handle(() -> context.getBean(Future.class));
+      expect(NOBODY);
+    }
+  }
+
+  @Test
+  void aPeriodicTaskWorksForEverybody() throws Exception {
+    ScheduledExecutorService scheduler = Executors.newScheduledThreadPool(1);
+    Timer timer = new Timer();
+    stops.addAll(List.of(scheduler::shutdownNow, timer::cancel));
+    TimerTask tick =
+        new TimerTask() {
+          @Override
+          public void run() {
+            LOOK.run();
+          }
+        };
+    handle(() -> scheduler.scheduleAtFixedRate(LOOK, 0, 600_000, MILLISECONDS));
+    handle(() -> timer.schedule(tick, 0, 600_000));
+    expect(NOBODY, NOBODY);
+    if (ForkJoinPool.commonPool() instanceof ScheduledExecutorService common) {
+      handle(
+          () -> {
+            Future<?> ticks = common.scheduleWithFixedDelay(LOOK, 0, 600_000, MILLISECONDS);
+            stops.add(() -> ticks.cancel(false));
+          });
+      expect(NOBODY);
+    }
+  }
+
+  @Test
+  void aLoopThatStartsOnFirstUseWorksForEverybody() throws Exception {
+    BlockingQueue<Runnable> queue = new LinkedBlockingQueue<>(List.of(LOOK, LOOK));
+    handle(() -> new Thread(() -> serve(queue)).start());
+    handle(() -> pool(new LinkedBlockingQueue<>()).submit(() -> serve(queue)));
+    handle(
+        () -> {
+          Thread daemon = new Thread(LOOK);
+          daemon.setDaemon(true);
+          daemon.start();
+        });
+    class OwnPool implements Executor {
+      @Override
+      public void execute(Runnable loop) {
+        new Thread(loop).start();
+      }
+    }
+
+    handle(() -> new OwnPool().execute(LOOK));
+    expect(NOBODY, NOBODY, NOBODY, NOBODY);
+    // JUnit stands for a library that starts a thread.
+    handle(() -> assertDoesNotThrow(new Thread(LOOK)::start));
+    expect(NOBODY);
+  }
+
+  @Test
+  void theHandlerKeepsItsAttemptWhileItWaitsForAQueue() throws Exception {
+    BlockingQueue<Runnable> queue = new LinkedBlockingQueue<>(List.of(LOOK));
+    expect(handle(() -> serve(queue)));
+    assertNull(Attempt.current());
+  }
+
+  @Test
+  void neitherAnIdleThreadNorAFinishedTaskHoldsTheAttempt() throws Exception {
+    List<Future<?>> kept = new ArrayList<>();
+    ThreadPoolExecutor pool = pool(new LinkedBlockingQueue<>());
+    try (Background background = new Background()) {
+      WeakReference<Attempt> attempt =
+          new WeakReference<>(
+              handle(
+                  () -> {
+                    kept.add(pool.submit(() -> {}));
+                    kept.add(ForkJoinPool.commonPool().submit(() -> {}));
+                    background.ways().forEach(way -> background.run(way, () -> {}));
+                  }));
+      while (!attempt.refersTo(null)) {
+        System.gc();
+        // The next call removes the entries of collected tasks.
+        handle(() -> pool.submit(() -> {}));
+      }
+    }
+    assertTrue(kept.stream().allMatch(Future::isDone));
+  }
+
+  private static Attempt handle(Runnable handler) {
+    Attempt attempt = new Attempt(true);
+    return Attempt.with(
+        attempt,
+        () -> {
+          handler.run();
+          return attempt;
+        });
+  }
+
+  private static void expect(Object... owners) throws InterruptedException {
+    for (Object owner : owners) {
+      assertSame(owner, SEEN.take());
+    }
+  }
+
+  private static void serve(BlockingQueue<Runnable> queue) {
+    try {
+      queue.take().run();
+    } catch (InterruptedException e) {
+      throw new IllegalStateException(e);
+    }
+  }
+
+  private ThreadPoolExecutor pool(BlockingQueue<Runnable> queue) {
+    ThreadPoolExecutor pool = new ThreadPoolExecutor(1, 1, 0, MILLISECONDS, queue);
+    stops.add(pool::shutdown);
+    return pool;
+  }
+
+  /** Its only worker waits at the gate. */
+  private ThreadPoolExecutor blocked(BlockingQueue<Runnable> queue) {
+    ThreadPoolExecutor pool = pool(queue);
+    pool.execute(gate::acquireUninterruptibly);
+    return pool;
+  }
+}
