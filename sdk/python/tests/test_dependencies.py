@@ -77,7 +77,7 @@ async def test_a_change_to_an_object_of_a_dependency_never_commits(bank, refuses
 
 @pytest.mark.parametrize("outcome", ["return", "refusal", "repeat"])
 @pytest.mark.parametrize("write", ["added", "flushed", "in a CTE", "at the end"])
-async def test_a_write_of_a_dependency_never_commits(bank, outcome, write):
+async def test_a_dependency_writes_only_after_the_commit(bank, outcome, write):
     cte = f"WITH e AS (INSERT INTO entry (gid, amount) VALUES ('{bank.gid}', 1)) SELECT 1"
     hooks = {
         "added": {"before": lambda other: other.add(bank.entry())},
@@ -89,7 +89,7 @@ async def test_a_write_of_a_dependency_never_commits(bank, outcome, write):
         await bank.run(lambda _: None)
     work = refuse if outcome == "refusal" else lambda _: None
     response = await bank.call(handler_of(bank, work, get_db(bank, **hooks, commits_always=True)))
-    assert bank.amounts() == []
+    assert bank.amounts() == ([1] if (outcome, write) == ("return", "at the end") else [])
     if outcome == "return":
         assert response.status_code == (200 if write == "at the end" else 500)
 
@@ -140,6 +140,15 @@ async def test_a_dependency_stays_read_only(bank, after):
         other.commit()
 
     response = await bank.call(handler_of(bank, lambda _: None, get_db(bank, before)))
+    await bank.check_retried(response, "writes in a dependency")
+
+
+async def test_no_refusal_rests_on_a_write_that_was_stopped(bank):
+    def before(other):
+        with suppress(UsageError):
+            other.execute(text("DELETE FROM entry WHERE id < 0"))
+
+    response = await bank.call(handler_of(bank, refuse, get_db(bank, before)))
     await bank.check_retried(response, "writes in a dependency")
 
 
@@ -246,6 +255,40 @@ async def test_background_tasks_follow_only_the_call_that_commits(bank, error):
     for _ in range(3):
         await bank.call(asynchronous if bank.is_async else blocking)
     assert bank.amounts() == ([1, 2] if error is KeyError else [])
+
+
+async def test_a_dependency_commits_what_a_background_task_has_added(bank):
+    dependency = get_db(bank, read)
+
+    def blocking(tasks: BackgroundTasks, other: Annotated[Any, Depends(dependency)]) -> None:
+        tasks.add_task(other.add, bank.entry())
+
+    async def asynchronous(tasks: BackgroundTasks, other: Annotated[Any, Depends(dependency)]):
+        blocking(tasks, other)
+
+    responses = [await bank.call(asynchronous if bank.is_async else blocking) for _ in range(2)]
+    assert ([one.status_code for one in responses], bank.amounts()) == ([200, 200], [1])
+
+
+async def test_a_background_task_neither_delays_nor_changes_the_response(async_bank):
+    sent = []
+
+    def observed(app):
+        async def observe(scope, receive, send):
+            await app(scope, receive, lambda one: (sent.append(one["type"]), send(one))[1])
+
+        return observe
+
+    def job():
+        sent.append("job")
+        raise KeyError("broken")
+
+    async def handler(tasks: BackgroundTasks) -> None:
+        tasks.add_task(job)
+
+    async_bank.app.add_middleware(observed)
+    assert (await async_bank.call(handler)).status_code == 200
+    assert sent == ["http.response.start", "http.response.body", "job"]
 
 
 async def test_commit_hooks_wait_for_the_barrier(bank):

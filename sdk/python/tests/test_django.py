@@ -18,7 +18,7 @@ import pytest
 from bank import amounts, ids
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
-from django.db import IntegrityError, connections, models, transaction
+from django.db import IntegrityError, OperationalError, connections, models, transaction
 from django.http import Http404
 from django.test import Client as Browser
 from django.test import TestCase
@@ -26,7 +26,16 @@ from django.urls import clear_url_caches, path
 from fastapi import Depends, FastAPI
 from sqlalchemy import make_url
 
-from assent import UNVERIFIED, Client, RefusalError, RolledBackError, State, Step, UsageError
+from assent import (
+    UNVERIFIED,
+    Client,
+    RefusalError,
+    RolledBackError,
+    State,
+    Step,
+    UsageError,
+    _watch,
+)
 from assent.django import Barrier, Handlers
 from assent.fastapi import BranchRouter
 
@@ -216,6 +225,36 @@ def test_a_thread_that_outlives_the_call_writes_only_after_a_commit(site, fails)
     assert site.amounts() == ([] if fails else [1])
 
 
+@pytest.mark.parametrize("commits", [True, False])
+def test_a_thread_waits_for_the_outcome_of_the_commit(site, monkeypatch, commits):
+    is_committing, is_waiting = threading.Event(), threading.Event()
+    deadline, commit = _watch.Deadline, connections[site.alias].commit
+    monkeypatch.setattr(_watch, "Deadline", lambda wait: (is_waiting.set(), deadline(wait))[1])
+
+    def slow_commit():
+        is_committing.set()
+        assert is_waiting.wait(30)
+        if not commits:
+            raise OperationalError
+        commit()
+
+    def job():
+        is_committing.wait(30)
+        try:
+            site.book()
+        finally:
+            is_waiting.set()
+            connections.close_all()
+
+    def work() -> None:
+        pool.submit(job)
+
+    monkeypatch.setattr(connections[site.alias], "commit", slow_commit)
+    with ThreadPoolExecutor() as pool:
+        assert site.call(work).status_code == (200 if commits else 500)
+    assert site.amounts() == ([1] if commits else [])
+
+
 def test_a_random_gid_is_safe_only_after_the_commit(site, assent_node):
     gid = str(uuid.uuid4())
     with Client(assent_node.url) as client:
@@ -244,12 +283,16 @@ def test_a_thread_may_use_any_gid_after_a_success_without_a_barrier(site):
     assert (response.status_code, jobs[0].exception()) == (200, None)
 
 
-@pytest.mark.parametrize("writes", [True, False])
+@pytest.mark.parametrize("writes", ["execute", "executemany", None])
 def test_a_dependency_of_fastapi_only_reads(site, writes):
     app, router = FastAPI(), BranchRouter(verifier=UNVERIFIED, barrier=site.barrier)
 
     def dependency():
-        site.book(2) if writes else Entry.objects.using(site.alias).count()
+        if writes == "executemany":
+            with connections[site.alias].cursor() as cursor:
+                cursor.executemany("INSERT INTO entry (gid, amount) VALUES (%s, 2)", [[site.gid]])
+        else:
+            site.book(2) if writes else Entry.objects.using(site.alias).count()
 
     @router.handler("/step")
     def step(_: Annotated[None, Depends(dependency)]) -> None:
@@ -262,7 +305,7 @@ def test_a_dependency_of_fastapi_only_reads(site, writes):
     app.include_router(router)
     response = asyncio.run(call())
     assert (response.status_code, site.amounts()) == ((500, []) if writes else (200, [1]))
-    assert ("writes in a dependency" in response.text) == writes
+    assert ("writes in a dependency" in response.text) == bool(writes)
 
 
 def test_a_try_without_a_barrier_is_confirmed_once(site):

@@ -6,7 +6,7 @@ import multiprocessing.pool
 import threading
 import time
 import uuid
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import suppress
 from types import SimpleNamespace
 from typing import Annotated
@@ -15,12 +15,23 @@ import httpx
 import pytest
 from bank import Entry
 from fastapi import BackgroundTasks, Depends
-from sqlalchemy import event, insert
+from sqlalchemy import create_engine, event, insert
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 
-from assent import Call, Client, Signal, Step, UsageError, Workflow, _watch, outside_barrier
+from assent import (
+    ActionResult,
+    Call,
+    Client,
+    Signal,
+    Step,
+    UsageError,
+    Workflow,
+    _watch,
+    outside_barrier,
+)
+from assent.sqlalchemy import Barrier
 
 pytestmark = pytest.mark.anyio
 
@@ -28,6 +39,11 @@ pytestmark = pytest.mark.anyio
 def pay(bank):
     with bank.observer.begin() as connection:
         connection.execute(insert(Entry).values(gid=bank.gid, amount=1))
+
+
+def quietly(job, *arguments):
+    with suppress(UsageError):
+        job(*arguments)
 
 
 @pytest.fixture
@@ -87,7 +103,10 @@ async def test_work_that_outlives_its_call_writes_only_after_a_commit(async_bank
 
 
 @pytest.mark.parametrize("commits", [True, False])
-async def test_a_write_during_the_commit_waits_for_its_outcome(bank, pool, monkeypatch, commits):
+@pytest.mark.parametrize("what", ["write", "message"])
+async def test_a_thread_waits_for_the_outcome_of_the_commit(
+    bank, pool, cluster, monkeypatch, what, commits
+):
     is_committing, is_waiting, jobs = threading.Event(), threading.Event(), []
     deadline = _watch.Deadline
     monkeypatch.setattr(_watch, "Deadline", lambda wait: (is_waiting.set(), deadline(wait))[1])
@@ -98,16 +117,52 @@ async def test_a_write_during_the_commit_waits_for_its_outcome(bank, pool, monke
         if not commits:
             raise ConnectionResetError
 
+    def job():
+        is_committing.wait(30)
+        try:
+            pay(bank) if what == "write" else STARTS["message"](cluster[0], "receipt-991")
+        finally:
+            is_waiting.set()
+
     def work(session):
         event.listen(session.connection(), "commit", before_commit)
-        jobs.append(pool.submit(lambda: (is_committing.wait(30), pay(bank))))
+        jobs.append(pool.submit(job))
 
     assert (await bank.run(work)).status_code == (200 if commits else 500)
     await asyncio.gather(asyncio.wrap_future(jobs[0]), return_exceptions=True)
-    assert bank.amounts() == ([1] if commits else [])
+    assert len(bank.amounts() + cluster[1]) == commits
 
 
-@pytest.mark.parametrize("how", ["thread", "task", "background"])
+@pytest.mark.parametrize("commits", [True, False])
+async def test_a_task_waits_for_the_outcome_of_the_commit(async_bank, monkeypatch, commits):
+    is_committing, is_waiting, jobs = asyncio.Event(), asyncio.Event(), []
+    deadline = _watch.Deadline
+    monkeypatch.setattr(_watch, "Deadline", lambda wait: (is_waiting.set(), deadline(wait))[1])
+
+    def before_commit(_):
+        is_committing.set()
+        await_only(is_waiting.wait())
+        if not commits:
+            raise ConnectionResetError
+
+    async def handler(session: AsyncSession) -> None:
+        async def task():
+            await is_committing.wait()
+            try:
+                async with AsyncSession(async_bank.engine) as other, other.begin():
+                    other.add(async_bank.entry())
+            finally:
+                is_waiting.set()
+
+        event.listen((await session.connection()).sync_connection, "commit", before_commit)
+        jobs.append(asyncio.create_task(task()))
+
+    assert (await async_bank.call(handler)).status_code == (200 if commits else 500)
+    await asyncio.gather(*jobs, return_exceptions=True)
+    assert async_bank.amounts() == ([1] if commits else [])
+
+
+@pytest.mark.parametrize("how", ["executor", "closure", "task", "background"])
 async def test_work_that_would_use_the_session_later_fails_the_call(bank, pool, monkeypatch, how):
     monkeypatch.setattr(_watch, "_STRAY_WAIT", 0.01)
     has_ended, jobs = threading.Event(), []
@@ -127,6 +182,8 @@ async def test_work_that_would_use_the_session_later_fails_the_call(bank, pool, 
             tasks.add_task(job, repository)
         elif how == "task" and bank.is_async:
             jobs.append(asyncio.create_task(task(repository)))
+        elif how == "closure":
+            threading.Thread(target=lambda: quietly(job, repository)).start()
         else:
             pool.submit(job, repository)
 
@@ -193,7 +250,7 @@ async def test_a_blocking_write_on_the_loop_is_neither_awaited_nor_lost(
 
 @pytest.mark.parametrize("where", ["failed call", "dependency of a repeat"])
 @pytest.mark.parametrize("how", ["ThreadPool", "consumer"])
-async def test_a_long_lived_worker_keeps_no_guard(async_bank, cluster, how, where):
+async def test_a_long_lived_worker_keeps_no_guard(async_bank, cluster, caplog, how, where):
     workers, has_job = [], asyncio.Event()
 
     def job():
@@ -228,6 +285,39 @@ async def test_a_long_lived_worker_keeps_no_guard(async_bank, cluster, how, wher
         has_job.set()
         await workers[0]
     assert (async_bank.amounts(), len(cluster[1])) == ([1], 1)
+    assert caplog.text.count("is no longer guarded") == (where == "failed call")
+
+
+def pay_in_process(url, gid):
+    pay(SimpleNamespace(observer=create_engine(url), gid=gid))
+
+
+@pytest.mark.filterwarnings("ignore:.*use of fork")
+async def test_a_process_that_a_call_has_forked_keeps_no_guard(async_bank):
+    with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as processes:
+        response = await async_bank.run(lambda _: processes.submit(abs, 1).result())
+        processes.submit(pay_in_process, async_bank.observer.url, async_bank.gid).result()
+    assert (response.status_code, async_bank.amounts()) == (200, [1])
+
+
+async def test_a_thread_outside_the_barrier_may_have_unwritten_changes(bank, pool):
+    has_added, has_ended, jobs = threading.Event(), threading.Event(), []
+
+    def audit():
+        with Session(bank.observer) as other, other.begin():
+            other.add(bank.entry())
+            has_added.set()
+            has_ended.wait(30)
+
+    def work(_):
+        with outside_barrier():
+            jobs.append(pool.submit(audit))
+        has_added.wait(30)
+
+    response = await bank.run(work)
+    has_ended.set()
+    jobs[0].result()
+    assert (response.status_code, bank.amounts()) == (200, [1])
 
 
 @pytest.mark.parametrize("has_expired", [False, True])
@@ -301,6 +391,37 @@ async def test_a_background_task_without_a_barrier_may_use_any_gid(async_bank, c
 
     assert (await async_bank.call(handler, barrier=False)).status_code == 200
     assert [one["gid"] for one in sent] == ["receipt-991"]
+
+
+async def test_a_gid_may_come_from_the_actions_result(async_bank, cluster):
+    client, sent = cluster
+
+    async def refund(payment: ActionResult[int]) -> None:
+        STARTS["message"](client, f"refund-{payment}")
+
+    await async_bank.run(lambda _: 991)
+    assert (await async_bank.call(refund, "compensate")).status_code == 200
+    assert [one["gid"] for one in sent] == ["refund-991"]
+
+
+async def test_a_workers_own_transaction_may_use_any_gid(async_bank, cluster):
+    client, sent = cluster
+    has_job, workers = asyncio.Event(), []
+
+    async def consume():
+        await has_job.wait()
+        check_back = {"barrier": Barrier(async_bank.observer), "check_back": URL}
+        with client.message_transaction(f"{async_bank.gid}-990", [Step(URL, {})], **check_back):
+            STARTS["message"](client, "receipt-991")
+
+    async def failing() -> None:
+        workers.append(asyncio.create_task(consume()))
+        raise KeyError("broken")
+
+    assert (await async_bank.call(failing)).status_code == 500
+    has_job.set()
+    await workers[0]
+    assert "receipt-991" in [one["gid"] for one in sent]
 
 
 async def test_only_a_stable_gid_is_sent_before_the_commit(async_bank, cluster):

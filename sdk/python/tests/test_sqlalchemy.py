@@ -111,6 +111,31 @@ async def test_a_refusal_may_follow_a_rollback_and_is_stored(bank):
     assert bank.amounts() == []
 
 
+async def test_a_refusal_is_not_sent_once_a_repeat_has_committed(async_bank, monkeypatch):
+    core = async_bank.barrier._core
+    settle = core.settle_refusal
+
+    async def overtaken(branch):
+        assert (await async_bank.run(async_bank.book)).status_code == 200
+        return await settle(branch)
+
+    def refuse(_):
+        raise RefusalError("no funds")
+
+    monkeypatch.setattr(core, "settle_refusal", overtaken)
+    response = await async_bank.run(refuse)
+    assert (response.status_code, async_bank.amounts()) == (500, [1])
+    assert "another request has made" in response.text
+
+
+async def test_a_rollback_of_the_driver_is_no_success(bank):
+    def work(session):
+        session.connection().connection.rollback()
+        bank.book(session)
+
+    await bank.check_retried(await bank.run(work), "was rolled back before")
+
+
 async def test_commit_hooks_run_around_the_real_commit(bank):
     seen = []
 

@@ -22,6 +22,8 @@ def passes(key):
         *("v2-payout-17", "payoutV12-17", "order17", "payoutEUR-17", "payout-17-3"),
         *(f"{GID}-0", f"{GID}-01-99", f"user{USER}-5"),
         *("payToMyId-17", "sendSMSAndPDFToCRM-17", "iOSPush17", "planB", "toPDF-toCSV"),
+        *("PO-00000017", f"pay-{uuid.UUID(USER).hex}", "p2p-transfer", "B2B-alice"),
+        *("fee0017", f"{GID}-fee10", f"{GID}-leg1of2"),
     ],
 )
 def test_a_stable_gid_passes(key):
@@ -34,6 +36,11 @@ def test_a_stable_gid_passes(key):
 )
 def test_a_time_or_the_id_of_a_new_row_fails(key):
     assert not passes(key)
+
+
+@pytest.mark.parametrize("suffix", ["a1bc2f", "e47bdc", "01JM4X7KQ2ZB8R5TNW3HVC6DYF"])
+def test_the_digits_of_a_random_suffix_are_no_loop_index(suffix):
+    assert not passes(f"{GID}-{suffix}")
 
 
 @pytest.mark.parametrize("prefix", ["pay", GID])

@@ -7,6 +7,7 @@ for the start of any of them, so the methods that start them are wrapped.
 import asyncio
 import gc
 import inspect
+import os
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -85,6 +86,14 @@ def follow_threads() -> None:
     wrap(ThreadPoolExecutor, "submit", _submit)
     wrap(Future, "add_done_callback", _add_done_callback)
     wrap(threading.Thread, "start", _start)
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(after_in_child=_forget_call)
+
+
+def _forget_call() -> None:
+    """A forked worker never learns that the call has ended, and would refuse every later write."""
+    for variable in _carried:
+        variable.set(None)
 
 
 def follow_tasks() -> None:

@@ -4,7 +4,10 @@ import re
 
 _WORD = re.compile("[0-9A-Za-z]+")
 _DIGITS = re.compile("[0-9]+")
-_VERSION = re.compile("(?:(?<![A-Za-z])[vV]|(?<=[a-z])V)[0-9]{1,2}(?![0-9])")
+_FIXED = re.compile("(?:(?<![A-Za-z])[vV]|(?<=[a-z])V)[0-9]{1,2}(?![0-9])|(?i:^[a-z]2[a-z]$)")
+"""A version, or a word such as p2p."""
+_TOKEN = re.compile("[0-9a-f]{6,}|(?:[a-z]*[0-9]+(?![0-9])){3}.*", re.I)
+"""A word whose digits are no loop index, such as a part of a UUID, or a ULID."""
 _HEXADECIMAL = re.compile(
     "[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
     "|(?<![0-9a-z])(?=[0-9a-f]*[0-9][a-f]+[0-9])[0-9a-f]{8,}(?![0-9a-z])",
@@ -24,7 +27,7 @@ def unstable_part(key: str, gid: str, data: list[str]) -> str | None:
     edge = "(?!)" if len(gid) >= _DISTINCT_LENGTH else "[0-9A-Za-z]"
     rest, anchors = re.subn(f"(?<!{edge}){re.escape(gid)}(?!{edge})", " ", key)
     for found in _HEXADECIMAL.findall(rest):
-        if found.lower() not in lower:
+        if found.lower().replace("-", "") not in lower.replace("-", ""):
             return str(found)
         anchors += 1
     rest = _HEXADECIMAL.sub(" ", rest)
@@ -33,10 +36,14 @@ def unstable_part(key: str, gid: str, data: list[str]) -> str | None:
     # A UUID has many short numbers, which would match the id of a new row.
     known = set(_DIGITS.findall(_HEXADECIMAL.sub(" ", text)))
     longest = max((len(run) for run in _DIGITS.findall(rest) if run in known), default=0)
-    for run in _DIGITS.findall(_VERSION.sub(" ", " ".join(words))):
-        is_index = len(run) <= _INDEX_DIGITS_MAX and (anchors > 0 or longest > len(run))
-        if run not in known and not is_index:
-            return str(run)
+    for word in words:
+        for run in _DIGITS.findall(_FIXED.sub(" ", word)):
+            if run in known or run.lstrip("0") in known:
+                continue
+            if _TOKEN.fullmatch(word):
+                return str(word)
+            if len(run) > _INDEX_DIGITS_MAX or not (anchors > 0 or longest > len(run)):
+                return str(run)
     mixed = [word for word in words if word not in (word.lower(), word.upper())]
     return max(mixed, key=len) if _looks_random(mixed) else None
 

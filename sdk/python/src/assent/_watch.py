@@ -169,21 +169,18 @@ def _is_released() -> bool:
     return scope.expiry is not None and not scope.expiry.left
 
 
-def has_call_committed() -> bool:
-    attempt = _attempt.get()
-    return attempt is not None and attempt.has_committed
-
-
 def must_only_read() -> bool:
     """Whether a retry would repeat a write of this code, which is in no barrier's transaction."""
-    if _is_outside.get() or _is_released():
+    if _is_outside.get():
         return False
-    if watch := _current.get():
+    watch, attempt = _current.get(), _attempt.get()
+    if _is_released():
+        if watch and may_serve_others.get():
+            watch.warn_of_worker()
+        return False
+    if watch:
         return not watch.has_committed
-    attempt = _attempt.get()
-    if attempt is None or not attempt.guards_dependencies:
-        return False
-    return attempt.is_open or not attempt.has_committed
+    return attempt is not None and attempt.guards_dependencies and not attempt.has_committed
 
 
 async def check_key(key: str, name: str, sleep: Sleep) -> None:
@@ -204,6 +201,8 @@ async def check_key(key: str, name: str, sleep: Sleep) -> None:
 
 def note_session(session: object) -> None:
     """Remember an ORM's session that this request, task or thread has used."""
+    if _is_outside.get():
+        return
     if (attempt := _attempt.get()) and attempt.is_open:
         if len(attempt.sessions) < _SESSIONS_MAX and ref(session) not in attempt.sessions:
             attempt.sessions.append(ref(session))
@@ -263,6 +262,7 @@ class Watch:
         """The objects without a session that the code has changed."""
         self._ends = _ENDS_MYSQL if is_mysql else ENDS_POSTGRESQL
         self._attempt: Attempt | None = None
+        self._has_warned = False
         self._work: Work = {}
         self._tasks: set[asyncio.Task[Any]] = set()
 
@@ -298,6 +298,17 @@ class Watch:
 
     def has_left_behind(self) -> bool:
         return _current.get() is self and not self.is_active
+
+    def warn_of_worker(self) -> None:
+        """Its write cannot be stopped, because it may be that of another request."""
+        if not self._has_warned:
+            self._has_warned = True
+            _log.warning(
+                "a thread or task has outlived the handler that started it, and is no longer"
+                " guarded, so a retry would repeat its writes. Start it after the commit, as with"
+                " BackgroundTasks or on_commit, or a long-lived worker in outside_barrier()",
+                stack_info=True,
+            )
 
     def before_commit(self) -> None:
         """Work that the code has left behind may have been stopped since its return."""

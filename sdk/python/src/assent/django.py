@@ -29,7 +29,6 @@ from ._watch import (
     Attempt,
     Watch,
     fail,
-    has_call_committed,
     is_left_behind,
     must_only_read,
     until_decided,
@@ -185,7 +184,7 @@ def _execute(
     execute: Callable[..., object], cursor: object, sql: object, *rest: Any, **options: Any
 ) -> object:
     """Stop the write of a dependency of FastAPI, by its text."""
-    if must_only_read() and not has_call_committed():
+    if must_only_read():
         # A barrier of this thread has guards of its own.
         is_watched = any(one in _watches for one in connections.all(initialized_only=True))
         if not is_watched and isinstance(sql, str) and not READS.match(sql):

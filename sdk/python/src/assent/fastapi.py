@@ -3,7 +3,7 @@
 import inspect
 import logging
 import re
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, TypeVar, get_args
@@ -160,13 +160,35 @@ class _Served:
 
     incoming: Incoming
     attempt: Attempt
+    send: Callable[[Response], Awaitable[None]]
     response: _http.Response | None = None
     tasks: BackgroundTasks | None = None
     is_complete: bool = False
     """FastAPI has got as far as sending the route's response."""
+    is_sent: bool = False
 
-    async def note_complete(self) -> None:
+    @property
+    def has_tasks_due(self) -> bool:
+        has_succeeded = self.response is not None and self.response.status == 200
+        return (
+            bool(self.tasks and self.tasks.tasks and self.attempt.has_committed) and has_succeeded
+        )
+
+    async def complete(self, *, has_barrier: bool) -> None:
         self.is_complete = True
+        # As on any route, a dependency then commits what a task has added to its session.
+        if has_barrier and self.has_tasks_due:
+            await self.respond()
+
+    async def respond(self) -> None:
+        if self.is_sent:
+            return
+        self.is_sent = True
+        assert self.response is not None
+        await self.send(_sent(self.response))
+        if self.tasks and self.has_tasks_due:
+            with self.attempt.running():
+                await self.tasks()
 
 
 class _UnsuccessfulError(Exception):
@@ -185,12 +207,13 @@ def _route_class(gate: Gate, *, has_barrier: bool) -> type[APIRoute]:
                 except Exception as error:
                     _note_failure(served, error, has_barrier=has_barrier)
                     raise _UnsuccessfulError from error
-                return Response(background=background.BackgroundTask(served.note_complete))
+                complete = background.BackgroundTask(served.complete, has_barrier=has_barrier)
+                return Response(background=complete)
 
             return run
 
         async def handle(self, scope: Scope, receive: Receive, send: Send) -> None:
-            """Respond only once the dependencies have ended, and whatever they make of an error."""
+            """Respond once the outcome is final, whatever the dependencies make of an error."""
             if scope["method"] not in METHODS:
                 await super().handle(scope, receive, send)
                 return
@@ -200,7 +223,8 @@ def _route_class(gate: Gate, *, has_barrier: bool) -> type[APIRoute]:
                 await _sent(error.response)(scope, receive, send)
                 return
             attempt = incoming.attempt(guards_dependencies=has_barrier)
-            served = scope[_SERVED] = _Served(incoming, attempt)
+            served = _Served(incoming, attempt, lambda response: response(scope, receive, send))
+            scope[_SERVED] = served
             unread: list[Message] = [{"type": "http.request", "body": incoming.body}]
 
             async def replay() -> Message:
@@ -220,11 +244,7 @@ def _route_class(gate: Gate, *, has_barrier: bool) -> type[APIRoute]:
                 _note_failure(served, error, has_barrier=has_barrier)
             finally:
                 attempt.close()
-            assert served.response is not None
-            await _sent(served.response)(scope, receive, send)
-            if served.tasks and attempt.has_committed and served.response.status == 200:
-                with attempt.running():
-                    await served.tasks()
+            await served.respond()
 
     return BranchRoute
 
@@ -238,7 +258,7 @@ def _note_failure(served: _Served, error: Exception, *, has_barrier: bool) -> No
         if not has_barrier:
             served.attempt.has_committed = False
     elif not isinstance(error, _UnsuccessfulError):
-        _log.error("a dependency has failed after %s", branch, exc_info=error)
+        _log.error("a dependency or background task has failed after %s", branch, exc_info=error)
 
 
 async def _accept(gate: Gate, request: Request) -> Incoming:
