@@ -270,6 +270,20 @@ async def test_a_dependency_commits_what_a_background_task_has_added(bank):
     assert ([one.status_code for one in responses], bank.amounts()) == ([200, 200], [1])
 
 
+async def test_a_dependency_may_add_a_background_task_at_its_end(async_bank):
+    ran = []
+
+    async def dependency(tasks: BackgroundTasks):
+        yield
+        tasks.add_task(ran.append, "late")
+
+    async def handler(tasks: BackgroundTasks, _: Annotated[None, Depends(dependency)]) -> None:
+        tasks.add_task(ran.append, "early")
+
+    statuses = [(await async_bank.call(handler)).status_code for _ in range(2)]
+    assert (statuses, ran) == ([200, 200], ["early", "late"])
+
+
 async def test_a_background_task_neither_delays_nor_changes_the_response(async_bank):
     sent = []
 

@@ -3,17 +3,22 @@
 import asyncio
 import json
 import multiprocessing.pool
+import queue
 import threading
 import time
 import uuid
 from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from types import SimpleNamespace
 from typing import Annotated
+from unittest.mock import Mock
 
+import anyio
 import httpx
 import pytest
-from bank import Entry
+from asgiref.sync import async_to_sync, sync_to_async
+from bank import Bank, Entry
 from fastapi import BackgroundTasks, Depends
 from sqlalchemy import create_engine, event, insert
 from sqlalchemy.ext.asyncio import AsyncSession
@@ -248,24 +253,131 @@ async def test_a_blocking_write_on_the_loop_is_neither_awaited_nor_lost(
         assert (response.status_code, async_bank.amounts()) == (200, [1])
 
 
+def pay_later(bank, may_pay, outcome):
+    may_pay.wait(30)
+    try:
+        outcome.set_result(pay(bank))
+    except UsageError as error:
+        outcome.set_result(error)
+
+
+async def through(how, job):
+    if how == "anyio":
+        await anyio.to_thread.run_sync(job)
+    elif how == "asgiref":
+        await sync_to_async(async_to_sync(sync_to_async(job)))()
+    else:
+        await asyncio.to_thread(job)
+
+
+@pytest.mark.parametrize("how", ["task", "anyio", "asgiref", "Thread", "Timer", "callback"])
+async def test_unawaited_work_pays_once_however_late(async_bank, pool, monkeypatch, how):
+    monkeypatch.setattr(_watch, "_REFUSAL_TIME", 0)
+    errors, may_pay, outcomes, tasks = [KeyError("first")], threading.Event(), [], []
+
+    async def handler() -> None:
+        # The handler is no worker, whatever it takes from a queue.
+        (replies := queue.Queue()).put(1)
+        replies.get()
+        outcomes.append(Future())
+        job = partial(pay_later, async_bank, may_pay, outcomes[-1])
+        if how == "Thread":
+            threading.Thread(target=job).start()
+        elif how == "Timer":
+            threading.Timer(0, job).start()
+        elif how == "callback":
+            pool.submit(may_pay.wait, 30).add_done_callback(lambda _: job())
+        else:
+            tasks.append(asyncio.create_task(through(how, job)))
+        if errors:
+            raise errors.pop()
+
+    statuses = [(await async_bank.call(handler)).status_code for _ in range(3)]
+    may_pay.set()
+    refused, _ = await asyncio.gather(*map(asyncio.wrap_future, outcomes))
+    await asyncio.gather(*tasks)
+    assert (statuses, async_bank.amounts()) == ([500, 200, 200], [1])
+    assert "outside_barrier()" in str(refused)
+
+
+@pytest.mark.parametrize("has_expired", [False, True])
+async def test_a_polling_loop_is_refused_for_a_time(async_bank, monkeypatch, has_expired):
+    monkeypatch.setattr(_watch, "_REFUSAL_TIME", 0 if has_expired else 600)
+    has_ended, tasks = asyncio.Event(), []
+
+    async def poll():
+        await has_ended.wait()
+        for _ in range(3):
+            await asyncio.create_task(asyncio.to_thread(quietly, pay, async_bank))
+
+    async def pay_last():
+        await tasks[0]
+        quietly(pay, async_bank)
+
+    async def handler() -> None:
+        tasks.extend(map(asyncio.create_task, (poll(), pay_last())))
+        raise KeyError("broken")
+
+    assert (await async_bank.call(handler)).status_code == 500
+    has_ended.set()
+    await tasks[1]
+    assert async_bank.amounts() == ([1, 1] if has_expired else [])
+
+
+async def test_a_connection_pool_is_no_queue_of_jobs(database, gid):
+    async with Bank(database, gid, is_async=True, pool_size=1, max_overflow=0) as bank:
+        tasks, connections = [], queue.LifoQueue()
+
+        async def task():
+            connections.put(1)
+            connections.get()
+            # It waits for the barrier's connection.
+            async with bank.engine.begin() as connection:
+                await connection.execute(insert(Entry).values(gid=gid, amount=1))
+
+        async def handler() -> None:
+            tasks.append(asyncio.create_task(task()))
+            raise KeyError("broken")
+
+        assert (await bank.call(handler)).status_code == 500
+        with pytest.raises(UsageError):
+            await tasks[0]
+        assert bank.amounts() == []
+
+
+async def test_a_consumer_is_guarded_during_the_handler(async_bank):
+    async def consume(jobs):
+        quietly(await jobs.get(), async_bank)
+
+    async def handler() -> None:
+        (jobs := asyncio.Queue()).put_nowait(pay)
+        await asyncio.create_task(consume(jobs))
+
+    await async_bank.check_retried(await async_bank.call(handler), "a second session")
+    await Mock(asyncio.Queue()).get()
+
+
 @pytest.mark.parametrize("where", ["failed call", "dependency of a repeat"])
-@pytest.mark.parametrize("how", ["ThreadPool", "consumer"])
-async def test_a_long_lived_worker_keeps_no_guard(async_bank, cluster, caplog, how, where):
-    workers, has_job = [], asyncio.Event()
+@pytest.mark.parametrize("how", ["ThreadPool", "Queue", "consumer", "wait_for"])
+async def test_a_long_lived_worker_keeps_no_guard(async_bank, cluster, how, where):
+    workers, jobs = [], queue.Queue() if how == "Queue" else asyncio.Queue()
 
     def job():
         pay(async_bank)
         STARTS["message"](cluster[0], "receipt-991")
 
     async def consume():
-        await has_job.wait()
-        await asyncio.to_thread(job)
+        taken = await (asyncio.wait_for(jobs.get(), 30) if how == "wait_for" else jobs.get())
+        await asyncio.to_thread(taken)
 
     async def start():
-        is_pool = how == "ThreadPool"
-        workers.append(
-            multiprocessing.pool.ThreadPool(1) if is_pool else asyncio.create_task(consume())
-        )
+        if how == "ThreadPool":
+            workers.append(multiprocessing.pool.ThreadPool(1))
+        elif how == "Queue":
+            workers.append(threading.Thread(target=lambda: jobs.get(timeout=30)()))
+            workers[0].start()
+        else:
+            workers.append(asyncio.create_task(consume()))
 
     async def failing() -> None:
         await start()
@@ -282,10 +394,9 @@ async def test_a_long_lived_worker_keeps_no_guard(async_bank, cluster, caplog, h
         with workers[0] as threads:
             threads.apply(job)
     else:
-        has_job.set()
-        await workers[0]
+        jobs.put_nowait(job)
+        await (asyncio.to_thread(workers[0].join) if how == "Queue" else workers[0])
     assert (async_bank.amounts(), len(cluster[1])) == ([1], 1)
-    assert caplog.text.count("is no longer guarded") == (where == "failed call")
 
 
 def pay_in_process(url, gid):
@@ -320,31 +431,32 @@ async def test_a_thread_outside_the_barrier_may_have_unwritten_changes(bank, poo
     assert (response.status_code, bank.amounts()) == (200, [1])
 
 
-@pytest.mark.parametrize("has_expired", [False, True])
-@pytest.mark.parametrize("how", ["closure", "callback"])
-async def test_the_work_of_a_failed_call_is_guarded_for_a_time(
-    async_bank, pool, monkeypatch, how, has_expired
-):
-    monkeypatch.setattr(_watch, "_GUARD_LIFE", 0 if has_expired else 600)
-    has_ended, outcome = threading.Event(), Future()
+@pytest.mark.filterwarnings("ignore:.*use of fork")
+async def test_a_forked_process_that_is_no_worker_cannot_write(async_bank):
+    def work(_):
+        arguments = (pay_in_process, async_bank.observer.url, async_bank.gid)
+        process = multiprocessing.get_context("fork").Process(target=quietly, args=arguments)
+        process.start()
+        process.join()
+        assert process.exitcode == 0
 
-    def write(*_):
-        try:
-            outcome.set_result(pay(async_bank))
-        except UsageError as error:
-            outcome.set_result(error)
+    assert ((await async_bank.run(work)).status_code, async_bank.amounts()) == (200, [])
 
-    async def handler() -> None:
-        if how == "closure":
-            threading.Thread(target=lambda: (has_ended.wait(30), write())).start()
-        else:
-            pool.submit(has_ended.wait, 30).add_done_callback(write)
-        raise KeyError("broken")
 
-    assert (await async_bank.call(handler)).status_code == 500
-    has_ended.set()
-    assert isinstance(outcome.result(30), UsageError) != has_expired
-    assert async_bank.amounts() == ([1] if has_expired else [])
+async def test_a_raw_connection_fails_the_call(bank):
+    async def asynchronous() -> None:
+        await bank.engine.raw_connection()
+
+    def blocking() -> None:
+        bank.engine.raw_connection()
+
+    def allowed(_):
+        with bank.observer.connect(), outside_barrier():
+            bank.observer.raw_connection().close()
+
+    response = await bank.call(asynchronous if bank.is_async else blocking)
+    await bank.check_retried(response, "a second session")
+    assert (await bank.run(allowed, "compensate")).status_code == 200
 
 
 @pytest.fixture
@@ -406,10 +518,10 @@ async def test_a_gid_may_come_from_the_actions_result(async_bank, cluster):
 
 async def test_a_workers_own_transaction_may_use_any_gid(async_bank, cluster):
     client, sent = cluster
-    has_job, workers = asyncio.Event(), []
+    jobs, workers = asyncio.Queue(), []
 
     async def consume():
-        await has_job.wait()
+        await jobs.get()
         check_back = {"barrier": Barrier(async_bank.observer), "check_back": URL}
         with client.message_transaction(f"{async_bank.gid}-990", [Step(URL, {})], **check_back):
             STARTS["message"](client, "receipt-991")
@@ -419,7 +531,7 @@ async def test_a_workers_own_transaction_may_use_any_gid(async_bank, cluster):
         raise KeyError("broken")
 
     assert (await async_bank.call(failing)).status_code == 500
-    has_job.set()
+    jobs.put_nowait(1)
     await workers[0]
     assert "receipt-991" in [one["gid"] for one in sent]
 

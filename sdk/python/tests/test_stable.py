@@ -23,7 +23,7 @@ def passes(key):
         *(f"{GID}-0", f"{GID}-01-99", f"user{USER}-5"),
         *("payToMyId-17", "sendSMSAndPDFToCRM-17", "iOSPush17", "planB", "toPDF-toCSV"),
         *("PO-00000017", f"pay-{uuid.UUID(USER).hex}", "p2p-transfer", "B2B-alice"),
-        *("fee0017", f"{GID}-fee10", f"{GID}-leg1of2"),
+        *("fee0017", f"{GID}-fee10", f"{GID}-leg1of2", f"{GID}-feed02"),
     ],
 )
 def test_a_stable_gid_passes(key):

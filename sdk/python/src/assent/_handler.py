@@ -22,7 +22,7 @@ from ._errors import (
     RolledBackError,
     UsageError,
 )
-from ._handoff import code_inside, follow_threads, handler_code, setting
+from ._handoff import follow_threads
 from ._http import Incoming, Response
 from ._io import NEVER_SENT
 from ._table import Rows
@@ -74,7 +74,6 @@ class Handler:
         follow_threads()
         self._try_has_barrier = try_has_barrier
         self._function = function
-        self._code = code_inside(function)
         self._barrier = barrier
         self.is_async = inspect.iscoroutinefunction(function)
         name = function.__name__
@@ -182,11 +181,10 @@ class Handler:
                 values["payload"] = _json.decode(text, self._roles["payload"][1])
             except (ValueError, RecursionError) as error:
                 raise _InvalidPayloadError(f"invalid payload: {error}") from None
-        with setting({handler_code: self._code}):
-            result: Any = self._function(
-                **injected, **{name: values[role] for role, (name, _) in self._roles.items()}
-            )
-            return await result if self.is_async else result
+        result: Any = self._function(
+            **injected, **{name: values[role] for role, (name, _) in self._roles.items()}
+        )
+        return await result if self.is_async else result
 
     def _encode(self, result: object) -> str | None:
         name = self._function.__name__

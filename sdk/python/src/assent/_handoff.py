@@ -7,16 +7,21 @@ for the start of any of them, so the methods that start them are wrapped.
 import asyncio
 import gc
 import inspect
+import multiprocessing.queues
 import os
+import queue
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import Context, ContextVar
+from dataclasses import dataclass, field
 from functools import cache, partial, wraps
 from itertools import chain, islice
-from types import CodeType, CoroutineType, FrameType, FunctionType, ModuleType
+from types import CoroutineType, FrameType, FunctionType, ModuleType
 from typing import Any
+
+from ._io import Deadline
 
 Work = dict[Future[Any] | asyncio.Future[Any], object]
 """Each job that has not ended, with its function and arguments."""
@@ -34,26 +39,31 @@ def carried(name: str) -> ContextVar[Any]:
     return _carried[-1]
 
 
+@dataclass
+class Origin:
+    """A call's own code, or one thread, task or job that this has started, with all it starts."""
+
+    is_own_code: bool = False
+    """The call is still running it."""
+    refused_until: Deadline | None = None
+    pid: int = field(default_factory=os.getpid)
+
+
 handed_off: ContextVar[Work | None] = carried("handed_off")
-handler_code: ContextVar[frozenset[CodeType] | None] = carried("handler_code")
-"""The functions that are defined inside the running handler."""
-may_serve_others: ContextVar[bool | None] = carried("may_serve_others")
-"""The call has started this thread or task, but it may be a long-lived worker."""
+origin: ContextVar[Origin | None] = carried("origin")
+is_worker: ContextVar[bool | None] = carried("is_worker")
+"""This work has waited for a job from a queue, so it serves other callers too."""
 
 
-def code_inside(function: Callable[..., object]) -> frozenset[CodeType]:
-    found = [getattr(inspect.unwrap(function), "__code__", None)]
-    for code in found:
-        found.extend(one for one in getattr(code, "co_consts", ()) if type(one) is CodeType)
-    return frozenset(filter(None, found[1:]))
-
-
-def _is_closure(target: Any) -> bool:
-    if type(target) is partial:
-        target = target.func
-    if type(target) is CoroutineType:
-        return target.cr_code in (handler_code.get() or ())
-    return type(target) is FunctionType and target.__code__ in (handler_code.get() or ())
+@contextmanager
+def as_own_code() -> Iterator[None]:
+    _follow_tasks()
+    own = Origin(is_own_code=True)
+    try:
+        with setting({origin: own, is_worker: None}):
+            yield
+    finally:
+        own.is_own_code = False
 
 
 @contextmanager
@@ -86,17 +96,34 @@ def follow_threads() -> None:
     wrap(ThreadPoolExecutor, "submit", _submit)
     wrap(Future, "add_done_callback", _add_done_callback)
     wrap(threading.Thread, "start", _start)
-    if hasattr(os, "register_at_fork"):
-        os.register_at_fork(after_in_child=_forget_call)
+    # The methods of a type in C cannot be replaced.
+    vars(queue)["SimpleQueue"] = type("SimpleQueue", (queue.SimpleQueue,), {})
+    for kind in (queue.Queue, queue.SimpleQueue, asyncio.Queue):
+        wrap(kind, "get", _get)
+    # It must run in its caller's task, also in wait_for, and still pass for a coroutine function.
+    vars(asyncio.Queue.get)["_is_coroutine"] = getattr(asyncio.coroutines, "_is_coroutine", None)
+    getattr(inspect, "markcoroutinefunction", id)(asyncio.Queue.get)
+    for shared in (multiprocessing.queues.Queue, multiprocessing.queues.SimpleQueue):
+        wrap(shared, "get", _get_in_process)
 
 
-def _forget_call() -> None:
+def _get(get: Callable[..., object], jobs: object, *arguments: Any, **options: Any) -> object:
+    if (started := origin.get()) and not started.is_own_code and not is_worker.get():
+        waits = arguments[0] if arguments else options.get("block", True)
+        # A stack is how redis, asyncpg and urllib3 pool their connections.
+        is_worker.set(waits and not isinstance(jobs, queue.LifoQueue | asyncio.LifoQueue))
+    return get(jobs, *arguments, **options)
+
+
+def _get_in_process(get: Callable[..., object], *arguments: Any, **options: Any) -> object:
     """A forked worker never learns that the call has ended, and would refuse every later write."""
-    for variable in _carried:
-        variable.set(None)
+    if (started := origin.get()) and started.pid != os.getpid():
+        for variable in _carried:
+            variable.set(None)
+    return get(*arguments, **options)
 
 
-def follow_tasks() -> None:
+def _follow_tasks() -> None:
     with suppress(RuntimeError):
         loop_type: type = type(asyncio.get_running_loop())
         _follow_tasks_of(loop_type)
@@ -108,7 +135,10 @@ def _follow_tasks_of(loop_type: type) -> None:
 
 
 def _inherited() -> dict[ContextVar[Any], Any]:
-    return {one: one.get() for one in _carried if one.get() is not None}
+    values = {one: one.get() for one in _carried if one.get() is not None}
+    if (started := origin.get()) and started.is_own_code:
+        values[origin] = Origin()
+    return values
 
 
 def _note(future: Any, job: object) -> None:
@@ -129,10 +159,10 @@ def _submit(submit: Any, pool: object, function: Any, /, *arguments: Any, **opti
 
 
 def _add_done_callback(add: Callable[..., None], future: object, fn: Any) -> None:
-    if not _inherited():
+    if not (values := _inherited()):
         return add(future, fn)
     # All of them, because another call may complete the future.
-    values = {one: one.get() for one in _carried}
+    values = dict.fromkeys(_carried) | values
     return add(future, setting(values)(lambda done: fn(done)))
 
 
@@ -140,8 +170,6 @@ def _start(start: Callable[..., None], thread: threading.Thread) -> None:
     if not (values := _inherited()):
         return start(thread)
     run, job = thread.run, list(vars(thread).values())
-    if not any(map(_is_closure, job)):
-        values[may_serve_others] = True
     ended: Future[None] = Future()
 
     def run_inheriting() -> None:
@@ -157,10 +185,9 @@ def _start(start: Callable[..., None], thread: threading.Thread) -> None:
 
 
 def _create_task(create: Callable[..., Any], *arguments: Any, **options: Any) -> object:
-    if not _inherited():
+    if not (values := _inherited()):
         return create(*arguments, **options)
-    is_own = any(map(_is_closure, (*arguments, *options.values())))
-    with setting({} if is_own else {may_serve_others: True}):
+    with setting(values):
         task = create(*arguments, **options)
     if isinstance(task, asyncio.Task):
         _note(task, task.get_coro())

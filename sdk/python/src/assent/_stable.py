@@ -6,7 +6,7 @@ _WORD = re.compile("[0-9A-Za-z]+")
 _DIGITS = re.compile("[0-9]+")
 _FIXED = re.compile("(?:(?<![A-Za-z])[vV]|(?<=[a-z])V)[0-9]{1,2}(?![0-9])|(?i:^[a-z]2[a-z]$)")
 """A version, or a word such as p2p."""
-_TOKEN = re.compile("[0-9a-f]{6,}|(?:[a-z]*[0-9]+(?![0-9])){3}.*", re.I)
+_TOKEN = re.compile("(?![a-f]+[0-9]{1,2}$)[0-9a-f]{6,}|(?:[a-z]*[0-9]+(?![0-9])){3}.*", re.I)
 """A word whose digits are no loop index, such as a part of a UUID, or a ULID."""
 _HEXADECIMAL = re.compile(
     "[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"

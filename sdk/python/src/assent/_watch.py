@@ -4,6 +4,7 @@ import asyncio
 import concurrent.futures
 import logging
 import re
+import sys
 import threading
 import warnings
 from collections.abc import Awaitable, Callable, Iterator
@@ -11,17 +12,19 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import cache
+from importlib import import_module
 from typing import Any, NoReturn
 from weakref import ref
 
 from ._errors import RefusalError, UsageError, open_refusals
 from ._handoff import (
     Work,
+    as_own_code,
     carried,
-    follow_tasks,
     handed_off,
     holds,
-    may_serve_others,
+    is_worker,
+    origin,
     setting,
     wrap,
 )
@@ -34,8 +37,8 @@ _log = logging.getLogger("assent")
 
 REPEATED_WRITE = (
     "a second session or connection writes in a dependency, or in a thread or task of a call that"
-    " has not committed, so every retry would repeat it. Write with the barrier's session, or in"
-    " outside_barrier() what may be repeated"
+    " has not committed, so every retry would repeat it. Write with the barrier's session, or use"
+    " outside_barrier() for what may be repeated, and to start a long-lived worker"
 )
 LEAD = r"(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*"
 READS = re.compile(
@@ -55,7 +58,7 @@ _ENDS_MYSQL = re.compile(rf"{LEAD}(?:{_ENDING}|{_IMPLICIT})\b", re.I)
 _UNDOES = re.compile("(ROLLBACK TO|RELEASE) SAVEPOINT ")
 _STRAY_WAIT = 1.0
 _COMMIT_WAIT, _COMMIT_POLL = 10.0, 0.005
-_GUARD_LIFE = 60.0
+_REFUSAL_TIME = 60.0
 _SESSIONS_MAX = 64
 _DETACHED_MAX = 1_000
 
@@ -64,6 +67,25 @@ _attempt: ContextVar["Attempt | None"] = carried("attempt")
 _is_outside: ContextVar[bool | None] = carried("is_outside")
 _dropped: ContextVar[list[str] | None] = ContextVar("dropped", default=None)
 _sessions: ContextVar[tuple[ref[Any], ...]] = ContextVar("sessions", default=())
+
+may_read: set[str] = set()
+"""The ORMs that are guarded without the application's asking. Only their writes are stopped."""
+
+
+def _guard_loaded_orms() -> None:
+    for orm, loaded in (("sqlalchemy", "sqlalchemy"), ("django", "django.db")):
+        if loaded in sys.modules:
+            _guard(orm)
+
+
+@cache
+def _guard(orm: str) -> None:
+    if f"{__package__}.{orm}" not in sys.modules:
+        may_read.add(orm)
+    try:
+        import_module(f".{orm}", __package__)
+    except Exception:
+        _log.warning("a handler's writes through %s are not guarded", orm, exc_info=True)
 
 
 @contextmanager
@@ -82,8 +104,7 @@ class Attempt:
     data: list[str]
     """What is the same in every attempt."""
     guards_dependencies: bool = False
-    expiry: Deadline | None = None
-    """When the work that it has left behind stops being guarded."""
+    is_open: bool = True
     has_committed: bool = False
     """Its function has committed with the barrier, or has succeeded without one."""
     misuse: UsageError | None = None
@@ -93,18 +114,14 @@ class Attempt:
     lock: threading.RLock = field(default_factory=threading.RLock)
     """Orders its success and the refusal of a gid in another thread."""
 
-    @property
-    def is_open(self) -> bool:
-        return self.expiry is None
-
     @contextmanager
     def running(self) -> Iterator[None]:
-        follow_tasks()
-        with setting({_attempt: self, _current: None, _is_outside: None, may_serve_others: None}):
+        _guard_loaded_orms()
+        with as_own_code(), setting({_attempt: self, _current: None, _is_outside: None}):
             yield
 
     def close(self) -> None:
-        self.expiry = Deadline(_GUARD_LIFE)
+        self.is_open = False
 
     def succeed_without_barrier(self) -> None:
         with self.lock:
@@ -127,6 +144,10 @@ def fail(message: str) -> NoReturn:
         watch.misuse = watch.misuse or error
     if attempt := _attempt.get():
         attempt.misuse = attempt.misuse or error
+    has_ended = watch.has_ended if watch else attempt and not attempt.is_open
+    if has_ended and (started := origin.get()):
+        # Counted from now, so that no timer outlasts it. What still tries after it is a loop.
+        started.refused_until = started.refused_until or Deadline(_REFUSAL_TIME)
     # The exception of a thread or task may reach nobody.
     _log.error(message, stack_info=True)
     raise error
@@ -162,22 +183,18 @@ def _is_released() -> bool:
     if watch and watch.is_committing and not watch.has_ended:
         # It cannot wait any longer, and it is too late to fail the call.
         return True
-    if (scope := watch or _attempt.get()) is None:
-        return False
-    if may_serve_others.get():
-        return not watch.is_active if watch else scope.expiry is not None
-    return scope.expiry is not None and not scope.expiry.left
+    attempt, started = _attempt.get(), origin.get()
+    if is_worker.get():
+        # Until then it may be one of the handler's own consumers.
+        return not (watch.is_active if watch else attempt and attempt.is_open)
+    return bool(started and started.refused_until and not started.refused_until.left)
 
 
 def must_only_read() -> bool:
     """Whether a retry would repeat a write of this code, which is in no barrier's transaction."""
-    if _is_outside.get():
+    if _is_outside.get() or _is_released():
         return False
     watch, attempt = _current.get(), _attempt.get()
-    if _is_released():
-        if watch and may_serve_others.get():
-            watch.warn_of_worker()
-        return False
     if watch:
         return not watch.has_committed
     return attempt is not None and attempt.guards_dependencies and not attempt.has_committed
@@ -256,13 +273,11 @@ class Watch:
 
     def __init__(self, *, is_mysql: bool) -> None:
         self.is_active = self.is_committing = self.has_ended = self.has_committed = False
-        self.expiry: Deadline | None = None
         self.misuse: UsageError | None = None
         self.detached: set[Any] = set()
         """The objects without a session that the code has changed."""
         self._ends = _ENDS_MYSQL if is_mysql else ENDS_POSTGRESQL
         self._attempt: Attempt | None = None
-        self._has_warned = False
         self._work: Work = {}
         self._tasks: set[asyncio.Task[Any]] = set()
 
@@ -274,16 +289,17 @@ class Watch:
 
     @contextmanager
     def running(self, attempt: Attempt | None = None) -> Iterator[None]:
-        follow_tasks()
+        _guard_loaded_orms()
         self._attempt = attempt
         # A worker's own transaction must not revive the call that has started that worker.
-        is_released = may_serve_others.get() or _is_released()
-        inherited = attempt or (None if is_released else _attempt.get())
+        outer = _attempt.get()
+        inherited = attempt or (outer if outer and outer.is_open and not is_worker.get() else None)
         self.is_active = True
         try:
             with (
                 setting({_current: self, _is_outside: None, handed_off: self._work}),
-                setting({_attempt: inherited, may_serve_others: None}),
+                setting({_attempt: inherited}),
+                as_own_code(),
                 nothing_swallowed(),
             ):
                 yield
@@ -299,17 +315,6 @@ class Watch:
     def has_left_behind(self) -> bool:
         return _current.get() is self and not self.is_active
 
-    def warn_of_worker(self) -> None:
-        """Its write cannot be stopped, because it may be that of another request."""
-        if not self._has_warned:
-            self._has_warned = True
-            _log.warning(
-                "a thread or task has outlived the handler that started it, and is no longer"
-                " guarded, so a retry would repeat its writes. Start it after the commit, as with"
-                " BackgroundTasks or on_commit, or a long-lived worker in outside_barrier()",
-                stack_info=True,
-            )
-
     def before_commit(self) -> None:
         """Work that the code has left behind may have been stopped since its return."""
         if self.misuse:
@@ -320,7 +325,6 @@ class Watch:
         self.has_committed |= has_committed
         if self._attempt:
             self._attempt.has_committed = self.has_committed
-        self.expiry = Deadline(_GUARD_LIFE)
         self.has_ended = True
 
     def fail(self, message: str) -> NoReturn:

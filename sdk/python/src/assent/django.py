@@ -30,6 +30,7 @@ from ._watch import (
     Watch,
     fail,
     is_left_behind,
+    may_read,
     must_only_read,
     until_decided,
 )
@@ -43,6 +44,7 @@ class Barrier(SyncBaseBarrier[None]):
     """Runs in an `atomic` block of the database `using`, which models join as usual."""
 
     def __init__(self, using: str = DEFAULT_DB_ALIAS, *, table: str = DEFAULT_NAME) -> None:
+        may_read.discard("django")
         super().__init__(_Database(using), table)
 
 
@@ -170,12 +172,12 @@ _watches: WeakKeyDictionary[object, Watch] = WeakKeyDictionary()
 
 def _cursor(cursor: Callable[[object], object], connection: object) -> object:
     """Execute wrappers see neither another thread's connections, nor `callproc()` or `copy()`."""
-    watch = Watch.current()
-    if watch and _watches.get(connection) is not watch:
+    watch, is_strict = Watch.current(), "django" not in may_read
+    if watch and is_strict and _watches.get(connection) is not watch:
         watch.before_other_statement()
     if is_left_behind() and connection not in _watches:
         run_sync(until_decided(BlockingIo.sleep))
-        if must_only_read():
+        if is_strict and must_only_read():
             fail(REPEATED_WRITE)
     return cursor(connection)
 
@@ -183,7 +185,7 @@ def _cursor(cursor: Callable[[object], object], connection: object) -> object:
 def _execute(
     execute: Callable[..., object], cursor: object, sql: object, *rest: Any, **options: Any
 ) -> object:
-    """Stop the write of a dependency of FastAPI, by its text."""
+    """Stop the write of a dependency of FastAPI, or under another ORM's barrier, by its text."""
     if must_only_read():
         # A barrier of this thread has guards of its own.
         is_watched = any(one in _watches for one in connections.all(initialized_only=True))

@@ -181,14 +181,17 @@ class _Served:
             await self.respond()
 
     async def respond(self) -> None:
-        if self.is_sent:
-            return
-        self.is_sent = True
-        assert self.response is not None
-        await self.send(_sent(self.response))
+        if not self.is_sent:
+            self.is_sent = True
+            assert self.response is not None
+            await self.send(_sent(self.response))
         if self.tasks and self.has_tasks_due:
-            with self.attempt.running():
-                await self.tasks()
+            try:
+                with self.attempt.running():
+                    await self.tasks()
+            finally:
+                # A dependency may add more at its end.
+                self.tasks.tasks.clear()
 
 
 class _UnsuccessfulError(Exception):

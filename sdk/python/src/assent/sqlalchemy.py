@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import sys
+import traceback
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from typing import Any, Generic, TypeVar
@@ -16,13 +18,15 @@ from sqlalchemy.orm import InstanceState, Session, SessionTransaction, sessionma
 from . import _read_only
 from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._errors import BarrierError
-from ._handoff import wrap
+from ._handoff import is_worker, setting, wrap
 from ._io import BlockingIo, despite_cancellation, run_sync
 from ._table import DEFAULT_NAME
 from ._watch import (
+    REPEATED_WRITE,
     Watch,
     fail,
     is_left_behind,
+    may_read,
     must_only_read,
     note_session,
     noted_sessions,
@@ -62,6 +66,7 @@ class AsyncBarrier(AsyncBaseBarrier[AsyncSession]):
 
 class _Source:
     def __init__(self, maker: Any, engine_type: type, session_type: type) -> None:
+        may_read.discard("sqlalchemy")
         self._maker = maker
         self._engine: Any = maker.kw.get("bind")
         self._session_type = session_type
@@ -272,7 +277,7 @@ class _Held:
 @event.listens_for(Engine, "before_cursor_execute")
 def _before_any_statement(used: Connection, _cursor: object, statement: str, *_: object) -> None:
     watch = Watch.current()
-    if watch and _watches.get(used) is not watch:
+    if watch and _watches.get(used) is not watch and "sqlalchemy" not in may_read:
         watch.before_other_statement()
     if used in _watches:
         return
@@ -281,6 +286,23 @@ def _before_any_statement(used: Connection, _cursor: object, statement: str, *_:
     elif is_left_behind():
         run_sync(until_decided(BlockingIo.sleep))
     _read_only.before_statement(used, statement, is_read_only=must_only_read())
+
+
+def _raw_connection(connect: Callable[..., T], *arguments: Any, **options: Any) -> T:
+    """No event sees its statements. A Connection gets its own in this way too."""
+    watch = Watch.current()
+    callers = (
+        frame.f_globals.get("__name__") for frame, _ in traceback.walk_stack(sys._getframe())
+    )
+    if (watch or is_left_behind()) and Connection.__module__ not in callers:
+        if watch:
+            watch.before_other_statement()
+        run_sync(until_decided(BlockingIo.sleep))
+        if must_only_read():
+            fail(REPEATED_WRITE)
+    # The pool may wait on a queue, but not for a job.
+    with setting({is_worker: is_worker.get()}):
+        return connect(*arguments, **options)
 
 
 @event.listens_for(Session, "before_attach")
@@ -325,6 +347,7 @@ def _note_merged(session: Session, instance: T) -> T:
 
 # SQLAlchemy has no event for these, nor one for the attributes of all classes.
 wrap(InstanceState, "_modified_event", _modify)
+wrap(Engine, "raw_connection", _raw_connection)
 wrap(Session, "delete", _delete)
 wrap(Session, "merge", _merge)
 for _name, _wrapper in (("delete_all", _delete), ("merge_all", _merge_all)):
