@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -27,7 +28,9 @@ func GIDFrom(ctx context.Context, name string) (string, error) {
 
 const idAdvice = "Give it a gid or an id from your own data"
 
-func (conn) WithID(ctx context.Context, target string, send func(id string, isDerived bool) error) error {
+var noRetention = regexp.MustCompile(`a gid retention, and this needs cluster version|no field \W*gid_retention_ms_min`)
+
+func (conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
 	id, release, err := core.DeriveID(ctx, target)
 	if err != nil {
 		// Another attempt may send it, so the caller must not pay in another way.
@@ -37,13 +40,17 @@ func (conn) WithID(ctx context.Context, target string, send func(id string, isDe
 	}
 	blocker := errors.New("it did not return")
 	defer func() { release(blocker) }()
-	err, blocker = send(id, true), nil
+	// A cluster before version 14, or a node before 0.23, cannot remember the gid.
+	if err = send(id, true); err != nil && noRetention.MatchString(err.Error()) {
+		err = send(id, false)
+	}
+	// After an error the position may be empty, or hold another request.
+	blocker = err
 	var refusal *Error
 	if errors.Is(err, ErrGIDTaken) || errors.As(err, &refusal) && refusal.Code == "SIGNAL_CONFLICT" {
 		err = fmt.Errorf("%w. An earlier attempt of the call has used this id. %s", err, idAdvice)
-		blocker = err
-	} else if errors.Is(err, ErrUnavailable) || ctx.Err() != nil {
-		blocker = err
+	} else if target != "" && errors.Is(err, ErrRefused) {
+		blocker = nil // The signal is too late, and so are the next ones.
 	}
 	return err
 }

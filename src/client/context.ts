@@ -2,13 +2,12 @@
 
 import type { BranchCaller } from './branches/branch-caller.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
-import { HttpCoordinator } from './coordinator/http-coordinator.ts';
 import { AlreadyEndedError } from './core/already-ended.ts';
 import { checkStartOptions, type FieldsOf } from './core/arguments.ts';
 import { CallTracker } from './core/calls.ts';
 import type { Clock } from './core/clock.ts';
-import { type RequestId, requestId } from './core/default-ids.ts';
-import { markOutcomeUnknown, messageOf, RefusedError } from './core/errors.ts';
+import { isRolledBack, type RequestId, requestId } from './core/default-ids.ts';
+import { GidTakenError, markOutcomeUnknown, messageOf, RefusedError } from './core/errors.ts';
 import { BranchIds, gidFrom } from './core/gid.ts';
 import {
   checkGid,
@@ -95,10 +94,9 @@ export function transactionSpecOf(
   return [{ gid: checkGid(id.value), transactionType, options: withOptionHeaders(options) }, id];
 }
 
-/** A call can be retried for longer than the cluster keeps a finished transaction. */
-function remembered(request: TransactionRequest, { position }: RequestId): TransactionRequest {
+function remembered(request: TransactionRequest, isRemembered: boolean): TransactionRequest {
   const { options } = request;
-  if (position === undefined || options.gidRetention !== undefined) return request;
+  if (!isRemembered || options.gidRetention !== undefined) return request;
   const branchHeaders = withGidRetentionMin(options.branchHeaders);
   return { ...request, options: { ...options, branchHeaders } };
 }
@@ -110,7 +108,7 @@ export function submitNew(
   request: TransactionRequest,
   options: CallOptions,
 ): Promise<void> {
-  return id.send(() => coordinator.submit(remembered(request, id), options));
+  return id.send((isRemembered) => coordinator.submit(remembered(request, isRemembered), options));
 }
 
 /**
@@ -149,37 +147,70 @@ function counted(transaction: TransactionSpec, count: number): TransactionReques
 }
 
 /**
- * Prepares a transaction. A repeated call passes over the derived gids that its earlier attempts
- * have rolled back, and gives the next one to `onNewGid`.
+ * Decides once, for all attempts of a call, whether the rollback of `gid` is final. The record is a
+ * TCC without branches, which commits for yes: every coordinator and protocol can do that atomically.
+ */
+async function isRollbackFinal(
+  { coordinator }: Context,
+  gid: string,
+  proposal: boolean,
+  isRemembered: boolean,
+): Promise<boolean> {
+  const record = { gid: gidFrom([gid, 'final']), transactionType: 'tcc', options: {} } as const;
+  try {
+    await coordinator.prepare(remembered(record, isRemembered));
+  } catch (error) {
+    if (isRolledBack(error)) return false;
+    if (error instanceof GidTakenError || error instanceof AlreadyEndedError) return true;
+    throw error;
+  }
+  await (proposal
+    ? coordinator.submit(record)
+    : coordinator.abort({ ...record, rollbackReason: `${gid} starts anew under another gid` }));
+  return proposal;
+}
+
+export interface Prepared {
+  readonly gid: string;
+  /** Call it when the application may learn that the transaction has rolled back. */
+  noteRollback(isCertain?: boolean): void;
+}
+
+/**
+ * Prepares a transaction. With `mayRestart`, a repeated call passes over the derived gids that its
+ * earlier attempts have rolled back, unless one of them has gone on after the rollback.
  */
 export function prepareNew(
-  { coordinator }: Context,
+  context: Context,
   id: RequestId,
   request: TransactionRequest,
   options: CallOptions,
-  onNewGid: (gid: string) => void,
-): Promise<void> {
-  const { position } = id;
-  const exists = async (gid: string): Promise<boolean> =>
-    coordinator instanceof HttpCoordinator && (await coordinator.query(gid, options)) !== undefined;
-  const prepare = async (): Promise<void> => {
-    for (let [gid, count] = [request.gid, 1]; ; count += 1) {
+  mayRestart = true,
+): Promise<Prepared> {
+  const { attempt, value } = id;
+  return id.send(async (isRemembered) => {
+    for (let count = 0; ; count += 1) {
+      const gid = count === 0 ? value : gidFrom([value, count]);
+      const decide = (proposal: boolean) => isRollbackFinal(context, gid, proposal, isRemembered);
+      const noteRollback = (isCertain = true): void =>
+        void attempt?.rollbacks.set(value, { isCertain, makeFinal: () => decide(true) });
+      attempt?.rollbacks.delete(value);
       try {
-        await coordinator.prepare(remembered({ ...request, gid }, id), options);
-        return;
+        await context.coordinator.prepare(remembered({ ...request, gid }, isRemembered), options);
+        attempt?.firstGids.set(gid, value);
+        return { gid, noteRollback };
       } catch (error) {
-        const isRefused = error instanceof RefusedError || error instanceof AlreadyEndedError;
-        const isRolledBack = isRefused && error.outcome === 'none';
-        if (position === undefined || !isRolledBack || count === DERIVED_ATTEMPTS_MAX) throw error;
-        gid = gidFrom([id.value, count]);
-        // An attempt that went on after the rollback may have paid in another way.
-        if ((await exists(position.next)) && !(await exists(gid))) throw error;
-        position.replaceBy(gid);
-        onNewGid(gid);
+        if (attempt === undefined || !isRolledBack(error)) throw error;
+        let isFinal = true;
+        try {
+          isFinal = !mayRestart || count + 1 === DERIVED_ATTEMPTS_MAX || (await decide(false));
+        } finally {
+          if (isFinal) noteRollback();
+        }
+        if (isFinal) throw error;
       }
     }
-  };
-  return id.send(prepare, request.transactionType === 'msg');
+  });
 }
 
 /**
@@ -194,10 +225,8 @@ export async function runAndSubmit<T>(
 ): Promise<T> {
   const [calls, ids] = [new CallTracker(), new BranchIds()];
   const [first, id] = transactionSpecOf(transactionType, options);
-  const transaction = { ...first };
-  await prepareNew(context, id, counted(first, 0), options, (gid) => {
-    transaction.gid = gid;
-  });
+  const prepared = await prepareNew(context, id, counted(first, 0), options);
+  const transaction = { ...first, gid: prepared.gid };
   const branches = { calls, ids, signal: options.signal };
   let value: T;
   try {
@@ -206,11 +235,13 @@ export async function runAndSubmit<T>(
     );
   } catch (error) {
     await abortAfter(context, transaction, messageOf(error));
+    prepared.noteRollback();
     throw error;
   }
   try {
     await context.coordinator.submit(counted(transaction, ids.count), options);
   } catch (error) {
+    prepared.noteRollback();
     // Only a RefusedError says whether the branches were rolled back. They have already run, so any
     // other error must not claim that nothing took effect.
     throw error instanceof RefusedError ? error : markOutcomeUnknown(error);

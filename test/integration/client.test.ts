@@ -3,7 +3,13 @@
 
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { DtmClient, FailureError, newGid, type WorkflowEngine } from '../../src/client/index.ts';
+import {
+  DtmClient,
+  FailureError,
+  newGid,
+  serveBranch,
+  type WorkflowEngine,
+} from '../../src/client/index.ts';
 import { type BranchService, startBranchService } from '../databases/lib/branch-service.ts';
 import { until } from '../helpers/local-cluster.ts';
 import { threeNodes } from './lib/fixture.ts';
@@ -106,6 +112,23 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
     await pay(10);
     await expect(pay(999)).rejects.toMatchObject({ code: 'GID_TAKEN', outcome: 'none' });
     expect(executed).toEqual(['in try 01', 'in confirm 01']);
+  });
+
+  it("starts a handler's tcc anew after a rollback, until its fallback has paid", async () => {
+    const query = `gid=${fresh('in try')}&trans_type=saga&branch_id=01&op=action`;
+    const tcc = () => client.tcc((on) => on.callBranch(tccBranch('in')), { waitResult });
+    const fallback = client.saga.bind(client, { waitResult });
+    const handler = () =>
+      tcc().catch(() =>
+        fallback()
+          .add({ action: url('out'), compensate: '' })
+          .submit(),
+      );
+    expect(await serveBranch(query, tcc)).toMatchObject({ status: 409 });
+    expect(await serveBranch(query, handler)).toMatchObject({ status: 200 });
+    refusing.clear();
+    expect(await serveBranch(query, handler)).toMatchObject({ status: 200 });
+    expect(executed).toEqual(['in cancel 01', 'in cancel 01', 'out action 01']);
   });
 
   it('says why a saga goes on, and knows it by every option that was given', async () => {

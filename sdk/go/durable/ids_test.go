@@ -9,6 +9,7 @@ import (
 	"assent.example/assent"
 	"assent.example/assent/durable"
 	"assent.example/assent/internal/core"
+	"assent.example/assent/workflow"
 )
 
 func TestDefaultIDs(t *testing.T) {
@@ -64,6 +65,20 @@ func TestDefaultIDs(t *testing.T) {
 			t.Fatal(h, err)
 		}
 		p.expectLedger("ann")
+	})
+
+	scene("no start follows one that has left its position empty", func(t *testing.T, p *program) {
+		w := payout(p)
+		worker := p.deploy(w)
+		first := delivery(p)
+		if _, err := payout(p).Start(first, worker, "", "ann"); !errors.Is(err, assent.ErrUsage) {
+			t.Fatal(err)
+		}
+		if _, err := w.Start(first, worker, "", "bob"); !errors.Is(err, assent.ErrUsage) {
+			t.Fatal(err)
+		}
+		p.await(must(w.Start(delivery(p), worker, "", "bob")), "succeed")
+		p.expectLedger("bob")
 	})
 
 	scene("a skipped barrier does not pass its gid to the next", func(t *testing.T, p *program) {
@@ -122,5 +137,25 @@ func TestDefaultIDs(t *testing.T) {
 		check(add.Send(t.Context(), h, "end"))
 		p.await(h, "succeed")
 		p.expectLedger("2")
+	})
+}
+
+// Package durable has every gid remembered, so this needs a plain workflow.
+func TestADerivedGIDIsRemembered(t *testing.T) {
+	scenes(t, "--retention.finishedMs", "86400000", "--retention.purgeIntervalMs", "100")("for 90 days", func(t *testing.T, p *program) {
+		w := workflow.Define("plain", func(*workflow.Flow, void) (void, error) { return void{}, nil })
+		worker := p.deploy(w)
+		ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: p.gid, TransType: "saga", BranchID: "01", Op: "action"})
+		h := must(w.Start(ctx, worker, "", void{}))
+		must(h.Result(t.Context()))
+		p.node.Skip(89 * 24 * time.Hour)
+		// The record is deleted in the background.
+		for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+			if _, err := w.Handle(worker, h.GID()).Result(t.Context()); errors.Is(err, assent.ErrAlreadyEnded) {
+				return
+			} else if err != nil || time.Now().After(deadline) {
+				t.Fatalf("got %v, want ErrAlreadyEnded", err)
+			}
+		}
 	})
 }

@@ -178,8 +178,8 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, in
 	if gid != "" {
 		return w.start(ctx, host, gid, input, s)
 	}
-	err = host.cluster().WithID(ctx, "", func(gid string, isDerived bool) (err error) {
-		s.isGIDDerived = isDerived
+	err = host.cluster().WithID(ctx, "", func(gid string, isRemembered bool) (err error) {
+		s.isGIDRemembered = isRemembered
 		h, err = w.start(ctx, host, gid, input, s)
 		return err
 	})

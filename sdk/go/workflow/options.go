@@ -36,7 +36,7 @@ const (
 )
 
 type settings struct {
-	isGIDDerived bool
+	isGIDRemembered bool
 
 	use use
 

@@ -263,7 +263,7 @@ const safeGIDRetention = 90 * 24 * time.Hour
 func newRootRequest(def *definition, gid, input string, s *settings) *startRequest {
 	r := newStartRequest(def, gid, input, s)
 	// A call can be retried for longer than the cluster keeps a finished workflow.
-	if (def.isSafe || s.isGIDDerived) && def.gidRetention == 0 {
+	if (def.isSafe || s.isGIDRemembered) && def.gidRetention == 0 {
 		r.BranchHeaders = core.WithGIDRetentionMin(r.BranchHeaders, safeGIDRetention)
 	}
 	r.BranchHeaders = core.WithConcurrencyKey(r.BranchHeaders, s.concurrencyKey, s.refuseIfHeld)

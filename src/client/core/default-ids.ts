@@ -3,22 +3,23 @@
 // earlier attempt has started. Elsewhere they are random.
 //
 // Invariants
-//   DI1. The requests of a sequence are sent one at a time, and none after one whose position holds
-//        other content, or may have stayed empty. So a repeat that takes another order fails before
-//        it sends a known request under a new id.
+//   DI1. The requests of a sequence are sent one at a time, and none after one whose position may
+//        hold other content, or may have stayed empty. So a repeat that takes another order fails
+//        before it sends a known request under a new id.
 //   DI2. Code that outlives a failed attempt sends nothing, because the repeat does that work.
+//   DI3. A start that follows a rollback may be its fallback. It is sent only once the cluster has
+//        recorded that no repeat starts the rolled-back transaction anew.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { AlreadyEndedError } from './already-ended.ts';
 import { SYSTEM_CLOCK } from './clock.ts';
 import {
-  CancelledError,
   GidTakenError,
   markOutcomeUnknown,
   messageOf,
   OngoingError,
   RefusedError,
   refusalIn,
-  UnavailableError,
   UsageError,
 } from './errors.ts';
 import { gidFrom, newGid } from './gid.ts';
@@ -27,6 +28,10 @@ import { isPromise } from './realms.ts';
 /** What runs even later is taken for independent work, such as a consumer that was started lazily. */
 const LATE_MS_MAX = 60_000;
 const SIGNAL_CONFLICT = /^the signal \S+ was sent before with /;
+const UNCOMPARED = /^current status '(succeed|submitted)', cannot /;
+/** From a cluster before version 14, and from a node before 0.23. */
+const NO_RETENTION =
+  /(a gid retention|options of steps), and this needs cluster version|no field \W*gid_retention_ms_min/;
 const ADVICE = 'Give it a gid or an id from your own data';
 const POLL_WARNING = `a call that polls has started a transaction or sent a signal without an id, so all its polls count as one. ${ADVICE}`;
 
@@ -37,25 +42,30 @@ const attempts = shared[SHARED] ?? new AsyncLocalStorage<Attempt | undefined>();
 shared[SHARED] = attempts;
 let hasWarned = false;
 
+type Request<T> = (isRemembered: boolean) => Promise<T>;
+
 export interface RequestId {
   readonly value: string;
   /** Set if the id is derived. */
-  readonly position?: Position;
-  /** Wraps the request that first stores the id. `hasContent`: a repeat can be told from another. */
-  send<T>(request: () => Promise<T>, hasContent?: boolean): Promise<T>;
+  readonly attempt?: Attempt;
+  /** Wraps the request that first stores the id. `isRemembered`: it must ask for a long retention. */
+  send<T>(request: Request<T>): Promise<T>;
 }
 
-interface Position {
-  /** The id that follows this one. */
-  readonly next: string;
-  /** Notes that `gid` stands for this one, which has rolled back. */
-  replaceBy(gid: string): void;
+interface Rollback {
+  /** False for a prepared message that may still be submitted. */
+  readonly isCertain: boolean;
+  /** Resolves to false if another attempt has started the transaction anew. */
+  makeFinal(): Promise<boolean>;
 }
 
 /** `given`, or else the next id for `target`, which is empty for gids. */
 export function requestId(given: string | undefined, target = '', random = newGid): RequestId {
-  const id = (given ?? undefined) === undefined ? attempts.getStore()?.nextId(target) : undefined;
-  return { value: id?.value ?? given ?? random(), send: (request) => request(), ...id };
+  const attempt = attempts.getStore();
+  const id = (given ?? undefined) === undefined ? attempt?.nextId(target) : undefined;
+  const send = <T>(request: Request<T>): Promise<T> =>
+    attempt === undefined ? request(false) : attempt.send(() => request(false));
+  return { value: id?.value ?? given ?? random(), send, ...id };
 }
 
 /** Runs one attempt of the call with this key. */
@@ -80,6 +90,10 @@ export function outsideAttempt<T>(code: () => T): T {
 export class Attempt {
   /** The first gids of the messages that were started anew, by their present ones. */
   readonly firstGids = new Map<string, string>();
+  /** By the first gids of their transactions. */
+  readonly rollbacks = new Map<string, Rollback>();
+  /** The rollbacks of the handler around a barrier's function. */
+  readonly #outerRollbacks: ReadonlyMap<string, Rollback> | undefined;
   readonly #key: readonly string[];
   readonly #problem: string | undefined;
   readonly #sequences = new Map<string, Sequence>();
@@ -87,7 +101,9 @@ export class Attempt {
 
   /** `key` begins with a gid. `problem` says why it does not identify the call. */
   constructor([gid = '', ...rest]: readonly string[], problem?: string) {
-    this.#key = [attempts.getStore()?.firstGids.get(gid) ?? gid, ...rest];
+    const outer = attempts.getStore();
+    this.#outerRollbacks = outer?.rollbacks;
+    this.#key = [outer?.firstGids.get(gid) ?? gid, ...rest];
     this.#problem = problem;
   }
 
@@ -97,9 +113,14 @@ export class Attempt {
 
   end(isRepeated: boolean): void {
     this.#lateUntilMs ??= isRepeated ? SYSTEM_CLOCK.nowMs() + LATE_MS_MAX : 0;
+    // The code may have paid without this client, and its response may get lost.
+    for (const rollback of this.rollbacks.values())
+      if (!isRepeated && rollback.isCertain) rollback.makeFinal().catch(() => undefined);
+    this.rollbacks.clear();
   }
 
   fail(error: unknown): void {
+    this.rollbacks.clear();
     this.end(refusalIn(error) === undefined);
     if (hasWarned || this.#sequences.size === 0 || !(error instanceof OngoingError)) return;
     hasWarned = true;
@@ -116,52 +137,76 @@ export class Attempt {
     this.#sequences.set(target, sequence);
     sequence.count += 1;
     // Transactions in flight have these gids, so the derivation must never change.
-    const idAt = (count: number): string =>
-      gidFrom([...this.#key, count, ...(target === '' ? [] : [target])]);
-    const value = idAt(sequence.count);
-    const replaceBy = (gid: string): void => void this.firstGids.set(gid, value);
-    return {
-      value,
-      position: { next: idAt(sequence.count + 1), replaceBy },
-      send: (request, hasContent = true) => sequence.send(value, request, hasContent),
-    };
+    const value = gidFrom([...this.#key, sequence.count, ...(target === '' ? [] : [target])]);
+    const send = <T>(request: Request<T>): Promise<T> =>
+      sequence.send(value, () => this.send(() => rememberedIfPossible(request), value));
+    return { value, attempt: this, send };
   }
+
+  /** Keeps DI3. What the request starts in this process, such as a workflow, is not part of the call. */
+  async send<T>(request: () => Promise<T>, id?: string): Promise<T> {
+    const outer = this.#outerRollbacks ?? [];
+    const rollbacks = this.#lateUntilMs === undefined ? [...outer, ...this.rollbacks] : [];
+    for (const [gid, rollback] of rollbacks) {
+      if (gid === id) continue;
+      const isFinal = await rollback.makeFinal().catch((error: unknown) => {
+        throw markOutcomeUnknown(error);
+      });
+      if (!isFinal) throw markOutcomeUnknown(new UsageError(`another attempt has retried ${gid}`));
+      this.rollbacks.delete(gid);
+    }
+    return await outsideAttempt(request);
+  }
+}
+
+/** A call can be retried for longer than the cluster keeps a finished transaction. */
+async function rememberedIfPossible<T>(request: Request<T>): Promise<T> {
+  try {
+    return await request(true);
+  } catch (error) {
+    if (!NO_RETENTION.test(messageOf(error))) throw error;
+    return await request(false);
+  }
+}
+
+export function isRolledBack(error: unknown): boolean {
+  const isRefused = error instanceof RefusedError || error instanceof AlreadyEndedError;
+  return isRefused && error.outcome === 'none';
+}
+
+/** Whether the error shows that the position holds this request, or one that has had no effect. */
+function isPositionSafe(error: unknown): boolean {
+  if (!(error instanceof RefusedError)) return error instanceof OngoingError || isRolledBack(error);
+  return error.transaction !== undefined || !UNCOMPARED.test(error.message);
 }
 
 /** Keeps DI1. */
 class Sequence {
   count = 0;
-  #openCount = 0;
   #last: Promise<unknown> = Promise.resolve();
   #blocker: { readonly id: string; readonly error: unknown } | undefined;
 
-  async send<T>(id: string, request: () => Promise<T>, hasContent: boolean): Promise<T> {
-    const run = () => this.#sendNow(id, request, hasContent);
-    this.#openCount += 1;
-    const sent = this.#openCount === 1 ? run() : this.#last.then(run);
+  send<T>(id: string, request: () => Promise<T>): Promise<T> {
+    const sent = this.#last.then(() => this.#sendNow(id, request));
     this.#last = sent.catch(() => undefined);
-    return await sent;
+    return sent;
   }
 
-  async #sendNow<T>(id: string, request: () => Promise<T>, hasContent: boolean): Promise<T> {
+  async #sendNow<T>(id: string, request: () => Promise<T>): Promise<T> {
     const blocker = this.#blocker;
+    if (blocker !== undefined && blocker.id !== id)
+      throw notSent(`an earlier one of its call has failed (${messageOf(blocker.error)})`);
+    this.#blocker = undefined;
     try {
-      if (blocker !== undefined && blocker.id !== id)
-        throw notSent(`an earlier one of its call has failed (${messageOf(blocker.error)})`);
-      this.#blocker = undefined;
       return await request();
     } catch (error) {
       const isTaken =
         error instanceof GidTakenError ||
         (error instanceof RefusedError && SIGNAL_CONFLICT.test(error.message));
       if (isTaken) error.message += `. An earlier attempt of the call has used this id. ${ADVICE}`;
-      // The repeat of a committed TCC is always taken, and the code may go on after it.
-      const hasDiverged = isTaken && (hasContent || this.#openCount > 1);
-      if (hasDiverged || error instanceof UnavailableError || error instanceof CancelledError)
-        this.#blocker = { id, error };
-      throw error;
-    } finally {
-      this.#openCount -= 1;
+      if (isTaken || !isPositionSafe(error)) this.#blocker = { id, error };
+      // The earlier attempt may have made this very payment.
+      throw isTaken ? markOutcomeUnknown(error) : error;
     }
   }
 }

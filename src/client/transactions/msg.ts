@@ -6,6 +6,7 @@ import { Branch } from '../branches/branch.ts';
 import {
   abortAfter,
   type Context,
+  type Prepared,
   prepareNew,
   type StartOptions,
   submitNew,
@@ -62,6 +63,8 @@ export class Msg {
   readonly #steps: Step[] = [];
   readonly #payloads: Uint8Array[] = [];
   #isPrepared = false;
+  #isGidRead = false;
+  #prepared: Prepared | undefined;
 
   constructor(context: Context, options: MsgOptions) {
     this.#context = context;
@@ -74,6 +77,7 @@ export class Msg {
   }
 
   get gid(): string {
+    this.#isGidRead = true;
     return this.#transaction.gid;
   }
 
@@ -97,18 +101,30 @@ export class Msg {
   }
 
   async prepare(queryPrepared: string, options: CallOptions = {}): Promise<void> {
+    await this.#prepare(queryPrepared, options);
+    // Only the application sees whether its local transaction fails.
+    this.#prepared?.noteRollback(false);
+  }
+
+  async #prepare(queryPrepared: string, options: CallOptions): Promise<void> {
     checkUrl(queryPrepared, 'queryPrepared');
     const request = this.#request(queryPrepared);
     const wasPrepared = this.#isPrepared;
     this.#isPrepared = true;
     try {
-      // A message that this object has prepared before stays the same one.
-      if (wasPrepared)
-        await this.#id.send(() => this.#context.coordinator.prepare(request, options));
-      else
-        await prepareNew(this.#context, this.#id, request, options, (gid) => {
-          this.#transaction = { ...this.#transaction, gid };
-        });
+      if (this.#prepared !== undefined) {
+        await this.#context.coordinator.prepare(request, options);
+        return;
+      }
+      // A gid that the application has read may be in its data, so it must not change.
+      this.#prepared = await prepareNew(
+        this.#context,
+        this.#id,
+        request,
+        options,
+        !this.#isGidRead,
+      );
+      this.#transaction = { ...this.#transaction, gid: this.#prepared.gid };
     } catch (error) {
       if (error instanceof DtmError && error.outcome === 'none') this.#isPrepared = wasPrepared;
       throw error;
@@ -117,8 +133,9 @@ export class Msg {
 
   async submit(options: CallOptions = {}): Promise<void> {
     try {
-      if (this.#isPrepared) await this.#context.coordinator.submit(this.#request(), options);
+      if (this.#prepared) await this.#context.coordinator.submit(this.#request(), options);
       else await submitNew(this.#context, this.#id, this.#request(), options);
+      this.#id.attempt?.rollbacks.delete(this.#id.value);
     } catch (error) {
       // A prepared message may still be delivered after the coordinator's check-back, so the
       // outcome is unknown. Only a RefusedError proves that it will not be.
@@ -148,7 +165,20 @@ export class Msg {
     business: (branch: Branch) => Promise<T>,
     options: CallOptions = {},
   ): Promise<T> {
-    await this.prepare(queryPrepared, options);
+    await this.#prepare(queryPrepared, options);
+    try {
+      return await this.#runAndSubmit(queryPrepared, business, options);
+    } catch (error) {
+      this.#prepared?.noteRollback();
+      throw error;
+    }
+  }
+
+  async #runAndSubmit<T>(
+    queryPrepared: string,
+    business: (branch: Branch) => Promise<T>,
+    options: CallOptions,
+  ): Promise<T> {
     const { gid, transactionType } = this.#transaction;
     const branch = new Branch({ gid, transactionType, ...LOCAL_BRANCH });
     const local = new LocalTransaction();

@@ -5,6 +5,7 @@ import type { CallOptions } from '../coordinator/coordinator.ts';
 import { AlreadyEndedError } from '../core/already-ended.ts';
 import { checkString, invalidOption } from '../core/arguments.ts';
 import { type Clock, pause } from '../core/clock.ts';
+import { outsideAttempt } from '../core/default-ids.ts';
 import { CancelledError, GidTakenError, markOutcomeUnknown, UsageError } from '../core/errors.ts';
 import { earlierTimes, outputAsOf } from '../core/past-validation.ts';
 import { type InputOf, type Schema, validate } from '../core/schema.ts';
@@ -93,7 +94,7 @@ export class WorkflowHandle<
   ): Promise<void> {
     const { workflow, newId } = this.#deps;
     await sendSignal({ workflow, gid: this.gid, name: signal, data }, options, newId, (request) =>
-      this.#signal(request, options),
+      outsideAttempt(() => this.#signal(request, options)),
     );
   }
 

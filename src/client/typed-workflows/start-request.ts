@@ -2,11 +2,9 @@
 
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { checkUrl, type FieldsOf, invalidOption } from '../core/arguments.ts';
-import type { RequestId } from '../core/default-ids.ts';
 import { durationMs } from '../core/duration.ts';
 import {
   type ConcurrencyOptions,
-  checkGid,
   concurrencyOptionsOf,
   type TransactionOptions,
   type TransactionRequest,
@@ -38,12 +36,8 @@ export interface RemoteSignalWithStartOptions
 
 export interface ChosenGid {
   readonly gid: string;
-  /** The gid follows from the call that starts the workflow. */
-  readonly isDefaultDerived?: boolean;
-}
-
-export function chosenGid({ value, position }: RequestId): ChosenGid {
-  return { gid: checkGid(value), isDefaultDerived: position !== undefined };
+  /** The cluster must remember the gid, because it follows from a call that may be repeated. */
+  readonly isRemembered?: boolean;
 }
 
 export const START_OPTIONS: FieldsOf<WorkflowStartOptions> = {
@@ -63,7 +57,7 @@ export function checkCallback(callback: string): void {
 export function rootStartRequest(
   ...[workflow, input, options]: Parameters<typeof startRequest>
 ): TransactionRequest {
-  const isRemembered = workflow.hasSafeDefaults === true || options.isDefaultDerived === true;
+  const isRemembered = workflow.hasSafeDefaults === true || options.isRemembered === true;
   if (!isRemembered || workflow.gidRetention !== undefined)
     return startRequest(workflow, input, options);
   const headers = withGidRetentionMin(workflow.headers);

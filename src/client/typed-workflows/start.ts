@@ -11,7 +11,6 @@ import { sendSignal } from './signal-request.ts';
 import {
   type ChosenGid,
   checkCallback,
-  chosenGid,
   type RemoteSignalWithStartOptions,
   type RemoteStartOptions,
   rootStartRequest,
@@ -43,13 +42,14 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
   checkWorkflow(workflow);
   checkCallback(options.callback);
   const id = requestId(options.gid);
-  const chosen = chosenGid(id);
+  const gid = checkGid(id.value);
   const serverless = isServerless(options.serverless);
   const wire = new WorkflowWire(coordinator);
   const json = canonical(toJson(input));
-  const remote = { ...options, ...chosen, serverless };
-  await id.send(() => startSuspended(wire, newRunId(), workflow, json, remote));
-  return new WorkflowHandle(chosen.gid, { wire, clock, newId: newRunId, workflow });
+  await id.send((isRemembered) =>
+    startSuspended(wire, newRunId(), workflow, json, { ...options, gid, isRemembered, serverless }),
+  );
+  return new WorkflowHandle(gid, { wire, clock, newId: newRunId, workflow });
 }
 
 /** The cluster calls a worker back if the workflow is new, or the signal wakes it. */

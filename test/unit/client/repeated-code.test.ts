@@ -2,12 +2,14 @@
 
 import Database from 'libsql';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
+import { outsideAttempt } from '../../../src/client/core/default-ids.ts';
 import {
   Branch,
   barrierSchema,
-  type DtmClient,
   defineWorkflow,
   FailureError,
+  InvalidRequestError,
   mongoBarrier,
   OngoingError,
   repeatable,
@@ -16,6 +18,8 @@ import {
   typed,
 } from '../../../src/client/index.ts';
 import type { XaResource } from '../../../src/client/xa/resource.ts';
+import { notFinalized } from '../../../src/engine/operations/coordinator.ts';
+import { VERSION_GATES } from '../../../src/engine/operations/version-gates.ts';
 import { MemoryMongo } from './lib/memory-mongo.ts';
 import { begun, S, status, workflowOf, world } from './typed-workflows/world.ts';
 
@@ -30,9 +34,9 @@ async function started() {
     ...at,
     at,
     client,
-    pay: (to: string) =>
+    pay: (to: string, options = {}) =>
       client
-        .saga()
+        .saga(options)
         .add({ action: `${S}/${to}`, compensate: '' })
         .submit(),
     /** One delivery of the same call. Returns the body of the response. */
@@ -92,7 +96,7 @@ it('equal payments of a loop, of other steps and of the next run are all made', 
 
 it('DI1: a retry whose concurrent payments change their order makes none twice', async () => {
   const { pay, paid, deliver } = await started();
-  const all = (names: string[]) => () => Promise.allSettled(names.map(pay));
+  const all = (names: string[]) => () => Promise.allSettled(names.map((to) => pay(to)));
   await deliver(all(['ann']));
   const swapped = await deliver(all(['bob', 'ann']));
   expect(swapped.match(/rejected/g)).toHaveLength(2);
@@ -280,14 +284,106 @@ it('an aborted message starts anew, and its local function pays once', async () 
   expect(await paid()).toEqual(['ann', 'bob', 'check']);
 });
 
-it('a TCC that has rolled back stays so once its fallback has paid', async () => {
+it.each(['derived', 'chosen', 'direct'])(
+  'DI3: a TCC that has rolled back stays so once its %s fallback has paid',
+  async (kind) => {
+    const { cluster, client, pay, paid, deliver } = await started();
+    const [loss, crash] = [lossOnce(), lossOnce()];
+    const fallback = async () => {
+      if (kind === 'direct') return;
+      // Leaves the next position empty.
+      client.saga();
+      if (kind === 'derived') await pay('fallback');
+      else await pay('fallback', { gid: 'own' });
+      crash();
+    };
+    const handler = () => client.tcc((tcc) => tcc.callBranch(TCC).then(loss)).catch(fallback);
+    await deliver(handler);
+    await cluster.skip('1s');
+    expect(await deliver(handler)).toContain('SUCCESS');
+    expect(await paid()).toEqual(['cancel', ...(kind === 'direct' ? [] : ['fallback']), 'try']);
+  },
+);
+
+it('DI3: a fallback is not sent once a duplicate has started the TCC anew', async () => {
   const { client, pay, paid, deliver } = await started();
   const loss = lossOnce();
-  const attempt = (own: DtmClient) => () =>
-    own.tcc((tcc) => tcc.callBranch(TCC).then(loss)).catch(() => pay('fallback'));
-  await deliver(attempt(client));
-  await deliver(attempt(client));
-  expect(await paid()).toEqual(['cancel', 'fallback', 'try']);
+  const tcc = () => client.tcc((own) => own.callBranch(TCC).then(loss));
+  const duplicate = () => outsideAttempt(() => serveBranch(QUERY, tcc));
+  const slow = () => tcc().catch(() => duplicate().then(() => pay('fallback')));
+  expect(await deliver(slow)).toContain('another attempt');
+  expect(await paid()).toEqual(['cancel', 'confirm', 'try', 'try']);
+});
+
+it('DI3: a message stays rolled back once its fallback has paid', async () => {
+  const { cluster, client, answers, pay, paid, deliver } = await started();
+  answers.set('/check', status(409));
+  const loss = lossOnce();
+  const message = async () => {
+    const msg = client.msg().add({ action: `${S}/bob` });
+    await msg.prepare(`${S}/check`);
+    loss();
+    await msg.submit();
+  };
+  const handler = () => message().catch(() => pay('fallback'));
+  await deliver(handler);
+  await cluster.skip('5m');
+  expect(await deliver(handler)).toContain('SUCCESS');
+  expect(await paid()).toEqual(['check', 'fallback']);
+});
+
+it('a TCC starts anew although its function has started a saga', async () => {
+  const { client, pay, paid, deliver } = await started();
+  const loss = lossOnce();
+  const handler = () =>
+    client.tcc((tcc) => Promise.all([tcc.callBranch(TCC), pay('ann')]).then(loss));
+  expect(await deliver(handler)).toContain('lost');
+  expect(await deliver(handler)).toContain('SUCCESS');
+  expect(await paid()).toEqual(['ann', 'cancel', 'confirm', 'try', 'try']);
+});
+
+it('a message keeps a gid that was read', async () => {
+  const { cluster, client, answers, paid, deliver } = await started();
+  answers.set('/check', status(409));
+  const handler = async () => {
+    const msg = client.msg();
+    await msg.add({ action: `${S}/bob`, payload: { gid: msg.gid } }).prepare(`${S}/check`);
+  };
+  await deliver(handler);
+  await cluster.skip('5m');
+  expect(await deliver(handler)).toContain('cannot prepare');
+  expect(await paid()).toEqual(['check']);
+});
+
+it('DI1: the repeat of a committed TCC does not pay its fallback', async () => {
+  const { client, pay, paid, deliver } = await started();
+  const handler = () => client.tcc((tcc) => tcc.callBranch(TCC)).catch(() => pay('fallback'));
+  await deliver(handler);
+  expect(await deliver(handler)).toContain('was not sent');
+  expect(await paid()).toEqual(['confirm', 'try']);
+});
+
+it('DI1: no start follows one that was rejected, or whose content has expired', async () => {
+  const { cluster, pay, paid, deliver } = await started();
+  const invalid = { name: 'x'.repeat(1_000) };
+  await deliver(() => Promise.allSettled([pay('ann', invalid), pay('bob')]));
+  await deliver(() => Promise.allSettled([pay('bob'), pay('ann', invalid)]));
+  await cluster.skip('3d');
+  await deliver(() => Promise.allSettled([pay('ann'), pay('bob')]));
+  expect(await paid()).toEqual(['bob']);
+});
+
+it.each([
+  `${VERSION_GATES.at(-1)?.feature}, and ${notFinalized(14)}`,
+  'Assent-Options has no field "gid_retention_ms_min"; there are name, labels',
+])('a start goes without the retention if the cluster says: %s', async (message) => {
+  const { pay, paid, deliver } = await started();
+  const submit = vi.spyOn(HttpCoordinator.prototype, 'submit');
+  onTestFinished(() => submit.mockRestore());
+  submit.mockRejectedValueOnce(new InvalidRequestError(message, 'none'));
+  expect(await deliver(() => pay('ann'))).toContain('SUCCESS');
+  expect(submit.mock.lastCall?.[0].options.branchHeaders).toBeUndefined();
+  expect(await paid()).toEqual(['ann']);
 });
 
 it("a URL that hides the call's gid cannot derive one", async () => {

@@ -29,7 +29,7 @@ type Conn interface {
 	NewID() string
 	// WithID calls send with the id for a request that has none: a derived one in a handler or a step, and otherwise a
 	// random one. Target is empty for a gid.
-	WithID(ctx context.Context, target string, send func(id string, isDerived bool) error) error
+	WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error
 	Logger() *slog.Logger
 	// Trace returns the trace context that a request with this context would carry.
 	Trace(ctx context.Context) Trace

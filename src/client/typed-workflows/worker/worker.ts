@@ -13,6 +13,7 @@ import { requestId } from '../../core/default-ids.ts';
 import { OngoingError, UnavailableError, UsageError } from '../../core/errors.ts';
 import type { InputOf } from '../../core/schema.ts';
 import type { ScheduleHandle } from '../../schedules/handle.ts';
+import { checkGid } from '../../transactions/transaction.ts';
 import { type Signals, type Workflow, workflowsByName } from '../definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from '../handle.ts';
 import { scheduleWorkflow, type WorkflowScheduleOptions } from '../schedule.ts';
@@ -20,7 +21,6 @@ import { signalWithStart, startSuspended } from '../start.ts';
 import {
   type ChosenGid,
   checkCallback,
-  chosenGid,
   rootStartRequest,
   type SignalWithStartOptions,
   START_OPTIONS,
@@ -130,11 +130,11 @@ export class Worker {
     checkFields(checkObject(options, 'options'), 'the options of start', START_OPTIONS);
     this.#checkRegistered(workflow);
     const id = requestId(options.gid);
-    const chosen = { ...options, ...chosenGid(id) };
+    const gid = checkGid(id.value);
     const json = canonical(toJson(input));
-    return await id.send(async () => {
+    return await id.send(async (isRemembered) => {
       await this.#verifyOnce();
-      return await this.#create(workflow, json, chosen);
+      return await this.#create(workflow, json, { ...options, gid, isRemembered });
     });
   }
 
