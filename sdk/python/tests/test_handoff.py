@@ -8,7 +8,7 @@ import threading
 import time
 import uuid
 from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
 from types import SimpleNamespace
 from typing import Annotated
@@ -443,20 +443,28 @@ async def test_a_forked_process_that_is_no_worker_cannot_write(async_bank):
     assert ((await async_bank.run(work)).status_code, async_bank.amounts()) == (200, [])
 
 
-async def test_a_raw_connection_fails_the_call(bank):
-    async def asynchronous() -> None:
-        await bank.engine.raw_connection()
+async def test_a_raw_connection_may_only_read(bank):
+    def send(statement):
+        with closing(bank.observer.raw_connection()) as raw, raw.cursor() as cursor:
+            cursor.execute(statement)
+            rows = [tuple(row) for row in cursor] if cursor.description else []
+            raw.commit()
+            return rows
 
-    def blocking() -> None:
-        bank.engine.raw_connection()
+    pay = f"INSERT INTO entry (gid, amount) VALUES ('{bank.gid}', 5)"
+
+    def swallowing(_):
+        with suppress(UsageError):
+            send(pay)
 
     def allowed(_):
-        with bank.observer.connect(), outside_barrier():
-            bank.observer.raw_connection().close()
+        assert send("SELECT 7") == [(7,)]
+        with outside_barrier():
+            send(pay)
 
-    response = await bank.call(asynchronous if bank.is_async else blocking)
-    await bank.check_retried(response, "a second session")
+    await bank.check_retried(await bank.run(swallowing), "every retry would repeat it")
     assert (await bank.run(allowed, "compensate")).status_code == 200
+    assert bank.amounts() == [1, 5]
 
 
 @pytest.fixture

@@ -20,9 +20,9 @@ from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._errors import BarrierError
 from ._handoff import is_worker, setting, wrap
 from ._io import BlockingIo, despite_cancellation, run_sync
+from ._raw import ReadOnly
 from ._table import DEFAULT_NAME
 from ._watch import (
-    REPEATED_WRITE,
     Watch,
     fail,
     is_left_behind,
@@ -288,21 +288,16 @@ def _before_any_statement(used: Connection, _cursor: object, statement: str, *_:
     _read_only.before_statement(used, statement, is_read_only=must_only_read())
 
 
-def _raw_connection(connect: Callable[..., T], *arguments: Any, **options: Any) -> T:
-    """No event sees its statements. A Connection gets its own in this way too."""
-    watch = Watch.current()
+def _raw_connection(connect: Callable[..., object], *arguments: Any, **options: Any) -> object:
+    """A Connection gets its own in this way too, and the events guard that one."""
     callers = (
         frame.f_globals.get("__name__") for frame, _ in traceback.walk_stack(sys._getframe())
     )
-    if (watch or is_left_behind()) and Connection.__module__ not in callers:
-        if watch:
-            watch.before_other_statement()
-        run_sync(until_decided(BlockingIo.sleep))
-        if must_only_read():
-            fail(REPEATED_WRITE)
+    is_guarded = must_only_read() and Connection.__module__ not in callers
     # The pool may wait on a queue, but not for a job.
     with setting({is_worker: is_worker.get()}):
-        return connect(*arguments, **options)
+        connection = connect(*arguments, **options)
+    return ReadOnly(connection) if is_guarded else connection
 
 
 @event.listens_for(Session, "before_attach")
