@@ -8,6 +8,7 @@ import java.util.Timer;
 import java.util.TimerTask;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorCompletionService;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ForkJoinPool;
@@ -43,6 +44,10 @@ public class Background implements AutoCloseable {
     ways.put("subclass", task -> subclass(task).start());
     ways.put("noBean", new SimpleAsyncTaskExecutor());
     ways.put("nested", task -> pool.execute(() -> new Thread(() -> pool.submit(task)).start()));
+    ways.put("daemon", Background::inDaemon);
+    ways.put("wrapper", new Wrapper(pool));
+    ways.put("constructor", Started::new);
+    ways.put("afterResult", task -> pool.submit(() -> afterResult(task)));
     if (Runtime.version().feature() >= 21) {
       Method start = ReflectionUtils.findMethod(Thread.class, "startVirtualThread", Runnable.class);
       Method create =
@@ -81,6 +86,34 @@ public class Background implements AutoCloseable {
         done.complete(e);
       }
     }
+  }
+
+  /** Like an executor that carries a logging context. */
+  private record Wrapper(Executor pool) implements Executor {
+    @Override
+    public void execute(Runnable task) {
+      pool.execute(() -> task.run());
+    }
+  }
+
+  private record Started(Runnable task) {
+    Started {
+      new Thread(task).start();
+    }
+  }
+
+  private static void inDaemon(Runnable task) {
+    Thread thread = new Thread(task);
+    thread.setDaemon(true);
+    thread.start();
+  }
+
+  /** Like the JDK's HTTP client, a completion service waits in a BlockingQueue. */
+  private static boolean afterResult(Runnable task) throws InterruptedException {
+    ExecutorCompletionService<String> results = new ExecutorCompletionService<>(Runnable::run);
+    results.submit(() -> "");
+    results.take();
+    return ran(task);
   }
 
   private static boolean ran(Runnable task) {
@@ -123,7 +156,7 @@ public class Background implements AutoCloseable {
             });
   }
 
-  private static TimerTask timerTask(Runnable task) {
+  public static TimerTask timerTask(Runnable task) {
     return new TimerTask() {
       @Override
       public void run() {

@@ -25,7 +25,8 @@ abstract class HandoffContract extends BankFixture {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"managed", "shared", "transactional", "jpa", "function", "no-bean"})
+  @ValueSource(
+      strings = {"managed", "shared", "transactional", "jpa", "function", "no-bean", "private"})
   void aWriteOnAnotherThreadDoesNotRun(String way) throws Exception {
     expect(500, "another thread", call("/thread", way, "action", move(1)));
     assertEquals(100, balance());
@@ -66,6 +67,19 @@ abstract class HandoffContract extends BankFixture {
   void anotherThreadMayReadAndDoWhatIsDeclared(String way) throws Exception {
     expect(409, "done", call("/thread", way, "action", move(1)));
     assertEquals(99, balance());
+  }
+
+  @Test
+  void theTaskOfAHandlerWithoutABarrierWrites() throws Exception {
+    expect(200, "", call("/unguarded", "01", "action", move(1)));
+    assertEquals(99, balance());
+  }
+
+  @Test
+  void theTaskOfAListenerDoesNotOutlastACommitThatFails() throws Exception {
+    expect(500, "broken", call("/committing", "01", "action", move(1)));
+    assertThrows(ExecutionException.class, context.getBean(Handoffs.class).late::get);
+    assertEquals(100, balance());
   }
 
   @Test

@@ -31,6 +31,8 @@ import org.springframework.core.env.Environment;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
 import org.springframework.stereotype.Component;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /** Handlers that hand work to other threads, and to other transactions. */
 @Component
@@ -71,6 +73,7 @@ class Handoffs implements DisposableBean {
 
   private final JdbcTemplate jdbc;
   private final JdbcTemplate reports;
+  private final JdbcTemplate unknown;
   private final ThreadPoolTaskExecutor managed;
   private final Bank.Ledger ledger;
   private final Bank.Accounts accounts;
@@ -84,7 +87,9 @@ class Handoffs implements DisposableBean {
       Bank.Ledger ledger,
       Bank.Accounts accounts,
       AssentClient assent,
-      Background background) {
+      Background background,
+      Environment settings) {
+    unknown = new JdbcTemplate(Elsewhere.unpooled(settings));
     this.jdbc = jdbc;
     this.reports = reports;
     this.managed = managed;
@@ -110,7 +115,9 @@ class Handoffs implements DisposableBean {
       case "jpa" -> shared.submit(() -> accounts.deleteById(account)).get();
       case "function" -> shared.submit(() -> jdbc.queryForList("SELECT debit(?)", account)).get();
       case "no-bean" -> shared.submit(() -> reports.update(DEBIT, account)).get();
+      case "private" -> shared.submit(() -> unknown.update(DEBIT, account)).get();
       case "read" -> {
+        shared.submit(() -> unknown.queryForList("SELECT 1")).get();
         shared.submit(() -> accounts.findById(account)).get();
         managed.submit(() -> accounts.findById(account)).get();
         OutsideBarrier.run(() -> debit(account));
@@ -132,6 +139,24 @@ class Handoffs implements DisposableBean {
     if (move.cents() > 50) {
       throw new RefusalException("over the limit");
     }
+  }
+
+  @BranchHandler(value = "/unguarded", barrier = false)
+  void unguarded(Steps.Move move) throws Exception {
+    shared.submit(() -> debit(move.account())).get();
+  }
+
+  /** A listener starts its task just before a commit that fails. */
+  @BranchHandler("/committing")
+  void committing(Steps.Move move) {
+    TransactionSynchronizationManager.registerSynchronization(
+        new TransactionSynchronization() {
+          @Override
+          public void beforeCommit(boolean readOnly) {
+            late = shared.submit(() -> debit(move.account()));
+            throw new IllegalStateException("broken");
+          }
+        });
   }
 
   /** It uses every way, completes a future of the test, waits for the test, and refuses. */

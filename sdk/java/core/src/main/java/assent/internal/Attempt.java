@@ -1,16 +1,18 @@
 package assent.internal;
 
+import java.lang.System.Logger.Level;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
+import java.util.function.LongSupplier;
 
 /**
  * One run of a handler, or of a message's local transaction. Any thread can report a mistake, which
  * fails the attempt even if its exception is swallowed.
  */
-public final class Attempt implements Supplier<Thread> {
-  private static final long COMMIT_WAIT_SECONDS = 30;
+public final class Attempt {
+  private static final long COMMIT_WAIT_MILLIS = 30_000;
+  private static final long CLAIM_NANOS = TimeUnit.SECONDS.toNanos(60);
 
   private static volatile ThreadLocal<Object> scope = new ThreadLocal<>();
 
@@ -26,17 +28,34 @@ public final class Attempt implements Supplier<Thread> {
   /** Null unless it serves a call. */
   public volatile StableIds ids;
 
+  final LongSupplier clock;
+
+  private final long commitWaitMillis;
   private final CompletableFuture<Boolean> outcome = new CompletableFuture<>();
+  private volatile long endedAt;
   private boolean hasReturned;
   private RuntimeException mistake;
 
   public Attempt(boolean hasBarrier) {
+    this(hasBarrier, System::nanoTime, COMMIT_WAIT_MILLIS);
+  }
+
+  /** The clock counts nanoseconds. */
+  public Attempt(boolean hasBarrier, LongSupplier clock, long commitWaitMillis) {
     this.hasBarrier = hasBarrier;
+    this.clock = clock;
+    this.commitWaitMillis = commitWaitMillis;
   }
 
   /** Returns the attempt for which this thread works, or null. */
   public static Attempt current() {
-    return scope.get() instanceof Attempt attempt ? attempt : null;
+    Claim claim = claim();
+    return claim == null ? null : claim.attempt;
+  }
+
+  /** Returns the claim that holds on this thread, or null. */
+  public static Claim claim() {
+    return scope.get() instanceof Claim claim && claim.holds() ? claim : null;
   }
 
   /** Keeps the current attempt where an agent passes it on to tasks. */
@@ -44,17 +63,11 @@ public final class Attempt implements Supplier<Thread> {
     scope = ofAgent;
   }
 
-  /** Gives its thread to the agent, which knows only the JDK's types. */
-  @Override
-  public Thread get() {
-    return thread;
-  }
-
   /** Runs {@code work} for an attempt, or outside all if that is null. */
   public static <T, E extends Throwable> T with(Attempt attempt, Work<T, E> work) throws E {
     ThreadLocal<Object> current = scope;
     Object before = current.get();
-    current.set(attempt);
+    current.set(attempt == null ? null : new Claim(attempt));
     try {
       return work.run();
     } finally {
@@ -78,7 +91,19 @@ public final class Attempt implements Supplier<Thread> {
 
   /** Only the first call counts. */
   public void end(boolean hasCommitted) {
-    outcome.complete(hasCommitted);
+    if (!outcome.isDone()) {
+      endedAt = clock.getAsLong();
+      outcome.complete(hasCommitted);
+    }
+  }
+
+  /** This ends, so that a task that schedules itself again gets free too. */
+  public boolean claimsNewTasks() {
+    return !outcome.isDone() || isRecent(endedAt);
+  }
+
+  boolean isRecent(long time) {
+    return clock.getAsLong() - time < CLAIM_NANOS;
   }
 
   public boolean hasCommitted() {
@@ -96,9 +121,22 @@ public final class Attempt implements Supplier<Thread> {
         return true;
       }
     }
-    if (thread == Thread.currentThread()) {
-      return !hasCommitted();
+    boolean hasCommitted =
+        thread == Thread.currentThread()
+            ? hasCommitted()
+            : outcome
+                .copy()
+                .completeOnTimeout(false, commitWaitMillis, TimeUnit.MILLISECONDS)
+                .join();
+    if (!hasCommitted) {
+      // No response reports it, and nobody may read the task's exception.
+      System.getLogger("assent")
+          .log(
+              Level.WARNING,
+              "a task is stopped, because the call that has started it has not committed. If it"
+                  + " serves other callers, start it in OutsideBarrier",
+              why);
     }
-    return !outcome.copy().completeOnTimeout(false, COMMIT_WAIT_SECONDS, TimeUnit.SECONDS).join();
+    return !hasCommitted;
   }
 }

@@ -2,10 +2,15 @@ package assent.handler;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import assent.internal.Attempt;
 import assent.internal.StableIds;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -61,5 +66,33 @@ class StableIdsTest {
                     name -> null,
                     new ByteArrayInputStream(PAYLOAD.getBytes(UTF_8))));
     assertEquals(status, response.status(), response.body());
+  }
+
+  @Test
+  void twoBranchesOfAGidSendDifferentSignals() {
+    assertEquals(signalOf("01", "action"), signalOf("01", "action"));
+    assertNotEquals(signalOf("01", "action"), signalOf("02", "action"));
+    assertNotEquals(signalOf("01", "action"), signalOf("01", "compensate"));
+  }
+
+  @Test
+  void aTransactionDoesNotStartWhileTheCommitIsOverdue() throws Exception {
+    Attempt attempt = new Attempt(true, () -> 0, 1);
+    attempt.ids = new StableIds("t", "01", "action", PAYLOAD.getBytes(UTF_8));
+    attempt.run(() -> null);
+    CompletableFuture.runAsync(
+            () ->
+                Attempt.with(
+                    attempt,
+                    () ->
+                        assertThrows(
+                            IllegalStateException.class, () -> StableIds.checkGid("7777"))))
+        .join();
+  }
+
+  private static String signalOf(String branch, String op) {
+    Attempt attempt = new Attempt(true);
+    attempt.ids = new StableIds("t", branch, op, new byte[0]);
+    return Attempt.with(attempt, () -> StableIds.ofSignal("cart", "add"));
   }
 }

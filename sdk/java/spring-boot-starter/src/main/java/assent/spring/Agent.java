@@ -28,6 +28,7 @@ final class Agent {
       List.of("Owners", "Callers", "WeakIdentityMap", "WeakIdentityMap$Key");
 
   private static boolean hasFailed;
+  private static boolean isInSpring;
 
   private Agent() {}
 
@@ -51,6 +52,11 @@ final class Agent {
       Set<String> known = (Set<String>) shared("Callers").getField("PACKAGES").get(null);
       packages.forEach(name -> known.add(name.replaceFirst("^([^.]+\\.[^.]+)\\..*", "$1") + "."));
       Attempt.share((ThreadLocal<Object>) shared("Owners").getField("CURRENT").get(null));
+      if (!isInSpring) {
+        isInSpring = true;
+        Hooks.installInSpring(
+            (Instrumentation) shared("Owners").getField("instrumentation").get(null));
+      }
     } catch (Exception | LinkageError e) {
       hasFailed = true;
       System.getLogger("assent")
@@ -77,6 +83,7 @@ final class Agent {
         try (JarFile file = new JarFile(jar)) {
           jvm.appendToBootstrapClassLoaderSearch(file);
         }
+        shared("Owners").getField("instrumentation").set(null, jvm);
       }
       for (String name : CLASSES) {
         shared(name);

@@ -10,6 +10,8 @@ import assent.spring.agent.Owners;
 import java.lang.instrument.ClassFileTransformer;
 import java.lang.instrument.Instrumentation;
 import java.security.ProtectionDomain;
+import java.sql.Connection;
+import java.sql.SQLException;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Timer;
@@ -28,6 +30,7 @@ import net.bytebuddy.description.type.TypeDescription;
 import net.bytebuddy.dynamic.ClassFileLocator;
 import net.bytebuddy.implementation.Implementation;
 import net.bytebuddy.matcher.ElementMatcher;
+import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.util.Assert;
 
 /** Makes the JDK's threads, tasks and pools report to {@link Owners}. */
@@ -55,9 +58,30 @@ final class Hooks implements ClassFileTransformer {
     hooks.addThreads();
     // It stays, or another agent's retransformation would undo it.
     jvm.addTransformer(hooks, true);
-    jvm.retransformClasses(hooks.visitors.keySet().toArray(Class<?>[]::new));
-    if (hooks.failure != null) {
-      throw new IllegalStateException(hooks.failure);
+    hooks.apply(jvm);
+  }
+
+  /** Guards what JdbcTemplate and MyBatis take, in a task, from a DataSource that has no proxy. */
+  static void installInSpring(Instrumentation jvm) throws Exception {
+    // In a parent loader, Spring could not see the advice.
+    if (DataSourceUtils.class.getClassLoader() != Hooks.class.getClassLoader()) {
+      return;
+    }
+    Hooks hooks = new Hooks();
+    hooks.add(DataSourceUtils.class, named("fetchConnection"), Fetch.class);
+    jvm.addTransformer(hooks, true);
+    try {
+      hooks.apply(jvm);
+    } finally {
+      // It would keep the class loader of an application that is redeployed.
+      jvm.removeTransformer(hooks);
+    }
+  }
+
+  private void apply(Instrumentation jvm) throws Exception {
+    jvm.retransformClasses(visitors.keySet().toArray(Class<?>[]::new));
+    if (failure != null) {
+      throw new IllegalStateException(failure);
     }
   }
 
@@ -79,14 +103,14 @@ final class Hooks implements ClassFileTransformer {
     add(Timer.class, named("sched"), Schedule.class);
     Class<?> timerQueue = Class.forName("java.util.TaskQueue");
     add(timerQueue, named("removeMin"), Expire.class);
-    add(timerQueue, named("isEmpty"), AwaitWork.class);
+    add(timerQueue, named("isEmpty"), Idle.class);
   }
 
   private void addPools(Instrumentation jvm) throws ClassNotFoundException {
     Class<?> pool = ThreadPoolExecutor.class;
     add(pool, named("execute"), Execute.class);
     add(pool, namedOneOf("reject", "remove"), Withdraw.class);
-    add(pool, named("getTask"), AwaitWork.class);
+    add(pool, named("getTask"), Idle.class);
     add(pool, named("getTask"), NextTask.class);
     add(Class.forName(pool.getName() + "$Worker"), named("run"), FirstTask.class);
     // A worker that is idle now stays in the old code of getTask until it has a task.
@@ -102,13 +126,12 @@ final class Hooks implements ClassFileTransformer {
       add(
           Class.forName("java.util.concurrent." + queue),
           nameMatches("take.*|drainTo").or(takesArguments(long.class, TimeUnit.class)),
-          AwaitWork.class);
+          Take.class);
     }
   }
 
   private void addThreads() throws ClassNotFoundException {
     add(Thread.class, named("start"), Start.class);
-    add(Thread.class, named("setDaemon"), SetDaemon.class);
     if (Runtime.version().feature() >= 21) {
       add(
           Class.forName("java.lang.VirtualThread"),
@@ -213,10 +236,17 @@ final class Hooks implements ClassFileTransformer {
     }
   }
 
-  private interface AwaitWork {
+  private interface Idle {
     @Advice.OnMethodEnter
     static void enter() {
-      Owners.awaitingWork();
+      Owners.idle();
+    }
+  }
+
+  private interface Take {
+    @Advice.OnMethodEnter
+    static void enter() {
+      Owners.taking();
     }
   }
 
@@ -263,12 +293,15 @@ final class Hooks implements ClassFileTransformer {
     }
   }
 
-  private interface SetDaemon {
+  /** It is public, because Spring's class calls {@code guard}. */
+  public interface Fetch {
     @Advice.OnMethodExit
-    static void exit(@Advice.This Thread thread, @Advice.Argument(0) boolean isDaemon) {
-      if (isDaemon) {
-        Owners.declaredDaemon(thread);
-      }
+    static void exit(@Advice.Return(readOnly = false) Connection connection) throws SQLException {
+      connection = guard(connection);
+    }
+
+    static Connection guard(Connection connection) throws SQLException {
+      return OtherThreads.guard(connection);
     }
   }
 }

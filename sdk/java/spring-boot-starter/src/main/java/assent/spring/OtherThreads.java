@@ -1,6 +1,7 @@
 package assent.spring;
 
 import assent.internal.Attempt;
+import assent.internal.Claim;
 import assent.spring.agent.Callers;
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -26,7 +27,10 @@ final class OtherThreads {
   /** A priority queue could not compare the wrapper. */
   private static Runnable carry(Runnable task) {
     Attempt attempt = Attempt.current();
-    if (attempt == null || task instanceof Comparable || !Callers.mayOwnTask()) {
+    if (attempt == null
+        || !attempt.claimsNewTasks()
+        || task instanceof Comparable
+        || !Callers.mayOwnTask()) {
       return task;
     }
     return () ->
@@ -40,20 +44,20 @@ final class OtherThreads {
 
   /** Takes a connection of a thread that is not in a barrier's transaction. */
   static Connection guard(Connection connection) throws SQLException {
-    Attempt attempt = Attempt.current();
-    return attempt == null
-            || !attempt.hasBarrier
-            || attempt.hasCommitted()
-            || attempt.thread == Thread.currentThread()
+    Claim claim = Attempt.claim();
+    return claim == null
+            || !claim.attempt.hasBarrier
+            || claim.attempt.hasCommitted()
+            || claim.attempt.thread == Thread.currentThread()
         ? connection
-        : ReadOnlyConnection.of(connection, null, () -> stop(attempt));
+        : ReadOnlyConnection.of(connection, null, () -> stop(claim));
   }
 
-  private static void stop(Attempt attempt) {
+  private static void stop(Claim claim) {
     RuntimeException mistake =
         new IllegalTransactionStateException(
             "a write that a handler has handed to another thread" + GuardedSession.ADVICE);
-    if (attempt.fail(mistake)) {
+    if (claim.holds() && claim.attempt.fail(mistake)) {
       throw mistake;
     }
   }

@@ -11,14 +11,13 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import assent.internal.Attempt;
 import bank.Background;
 import java.lang.ref.WeakReference;
+import java.sql.Connection;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Timer;
-import java.util.TimerTask;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.ForkJoinTask;
@@ -29,11 +28,16 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import javax.sql.DataSource;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.springframework.context.support.GenericApplicationContext;
+import org.springframework.jdbc.datasource.DelegatingDataSource;
+import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
 
 /** A task carries the attempt of whoever has created it, and no other. */
 @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
@@ -43,6 +47,7 @@ class OwnersTest {
   private static final Runnable LOOK =
       () -> SEEN.add(Attempt.current() == null ? NOBODY : Attempt.current());
 
+  private final AtomicLong seconds = new AtomicLong();
   private final Semaphore gate = new Semaphore(0);
   private final List<Runnable> stops = new ArrayList<>();
 
@@ -157,14 +162,10 @@ class OwnersTest {
         CompletableFuture.runAsync(LOOK);
         new Thread(LOOK).start();
       }
-
-      Lazy() {
-        new Thread(LOOK).start();
-      }
     }
 
     handle(Lazy::new);
-    expect(NOBODY, NOBODY, NOBODY);
+    expect(NOBODY, NOBODY);
     try (GenericApplicationContext context = new GenericApplicationContext()) {
       context.registerBean(
           Future.class, () -> CompletableFuture.runAsync(LOOK), bean -> bean.setLazyInit(true));
@@ -179,15 +180,8 @@ class OwnersTest {
     ScheduledExecutorService scheduler = Executors.newScheduledThreadPool(1);
     Timer timer = new Timer();
     stops.addAll(List.of(scheduler::shutdownNow, timer::cancel));
-    TimerTask tick =
-        new TimerTask() {
-          @Override
-          public void run() {
-            LOOK.run();
-          }
-        };
     handle(() -> scheduler.scheduleAtFixedRate(LOOK, 0, 600_000, MILLISECONDS));
-    handle(() -> timer.schedule(tick, 0, 600_000));
+    handle(() -> timer.schedule(Background.timerTask(LOOK), 0, 600_000));
     expect(NOBODY, NOBODY);
     if (ForkJoinPool.commonPool() instanceof ScheduledExecutorService common) {
       handle(
@@ -204,23 +198,92 @@ class OwnersTest {
     BlockingQueue<Runnable> queue = new LinkedBlockingQueue<>(List.of(LOOK, LOOK));
     handle(() -> new Thread(() -> serve(queue)).start());
     handle(() -> pool(new LinkedBlockingQueue<>()).submit(() -> serve(queue)));
-    handle(
+    expect(NOBODY, NOBODY);
+    // JUnit stands for a library that starts a thread.
+    handle(() -> assertDoesNotThrow(new Thread(LOOK)::start));
+    expect(NOBODY);
+  }
+
+  @Test
+  void anyOtherLoopIsFreeAMinuteAfterItsCall() throws Exception {
+    Runnable loop =
         () -> {
-          Thread daemon = new Thread(LOOK);
-          daemon.setDaemon(true);
-          daemon.start();
-        });
-    class OwnPool implements Executor {
+          for (int turn = 0; turn < 3; turn++) {
+            gate.acquireUninterruptibly();
+            LOOK.run();
+          }
+        };
+    Attempt attempt = handleOnClock(() -> new Thread(loop).start());
+    seconds.set(1000);
+    gate.release();
+    expect(attempt);
+    attempt.end(false);
+    seconds.set(1059);
+    attempt.end(false);
+    gate.release();
+    expect(attempt);
+    seconds.set(1060);
+    gate.release();
+    expect(NOBODY);
+  }
+
+  @Test
+  void aTaskThatStartsLateHasItsMinuteButPassesNothingOn() throws Exception {
+    ThreadPoolExecutor pool = blocked(new LinkedBlockingQueue<>());
+    ThreadPoolTaskExecutor spring = new ThreadPoolTaskExecutor();
+    OtherThreads.decorate(spring);
+    spring.initialize();
+    stops.add(spring::shutdown);
+    Runnable late =
+        () -> {
+          LOOK.run();
+          spring.submitCompletable(LOOK).join();
+          seconds.addAndGet(60);
+          LOOK.run();
+        };
+    Attempt attempt =
+        handleOnClock(
+            () -> {
+              pool.execute(late);
+              pool.submit(late);
+            });
+    attempt.end(false);
+    seconds.set(3600);
+    gate.release();
+    expect(attempt, NOBODY, NOBODY, attempt, NOBODY, NOBODY);
+  }
+
+  @Test
+  void aTimerRunsAPeriodicTaskForEverybodyAfterThatOfAHandler() throws Exception {
+    Timer timer = new Timer();
+    stops.add(timer::cancel);
+    expect(handle(() -> timer.schedule(Background.timerTask(LOOK), 0)));
+    timer.schedule(Background.timerTask(LOOK), 0, 600_000);
+    expect(NOBODY);
+  }
+
+  @Test
+  void aRejectedRunLeavesTheOwnerOfAQueuedOne() throws Exception {
+    ThreadPoolExecutor pool = blocked(new ArrayBlockingQueue<>(1));
+    Attempt attempt = handle(() -> pool.execute(LOOK));
+    assertThrows(RejectedExecutionException.class, () -> pool.execute(LOOK));
+    gate.release();
+    expect(attempt);
+  }
+
+  @Test
+  void theTasksOfAConnectionPoolWorkForEverybody() throws Exception {
+    class Pool extends DelegatingDataSource {
       @Override
-      public void execute(Runnable loop) {
-        new Thread(loop).start();
+      public Connection getConnection() {
+        CompletableFuture.runAsync(LOOK);
+        return null;
       }
     }
 
-    handle(() -> new OwnPool().execute(LOOK));
-    expect(NOBODY, NOBODY, NOBODY, NOBODY);
-    // JUnit stands for a library that starts a thread.
-    handle(() -> assertDoesNotThrow(new Thread(LOOK)::start));
+    DataSource source =
+        (DataSource) new GuardingPostProcessor().postProcessAfterInitialization(new Pool(), "pool");
+    handle(() -> assertDoesNotThrow(() -> source.getConnection()));
     expect(NOBODY);
   }
 
@@ -253,8 +316,15 @@ class OwnersTest {
     assertTrue(kept.stream().allMatch(Future::isDone));
   }
 
+  private Attempt handleOnClock(Runnable handler) {
+    return handle(new Attempt(true, () -> TimeUnit.SECONDS.toNanos(seconds.get()), 0), handler);
+  }
+
   private static Attempt handle(Runnable handler) {
-    Attempt attempt = new Attempt(true);
+    return handle(new Attempt(true), handler);
+  }
+
+  private static Attempt handle(Attempt attempt, Runnable handler) {
     return Attempt.with(
         attempt,
         () -> {

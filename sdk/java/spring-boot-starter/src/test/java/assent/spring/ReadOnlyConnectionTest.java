@@ -3,6 +3,7 @@ package assent.spring;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import assent.internal.Attempt;
 import java.net.URI;
 import java.sql.Connection;
 import java.sql.DriverManager;
@@ -11,11 +12,15 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Savepoint;
 import java.sql.Statement;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.transaction.IllegalTransactionStateException;
 
 /** A task's transaction that begins before its handler commits, and writes afterwards. */
 @Timeout(60)
@@ -102,6 +107,23 @@ class ReadOnlyConnectionTest {
       batch.executeBatch();
     }
     task.commit();
+    assertEquals(99, run(other, READ));
+  }
+
+  @Test
+  void aConnectionThatALoopKeepsWritesAMinuteAfterAFailedCall() throws SQLException {
+    open("postgresql", Connection.TRANSACTION_READ_COMMITTED);
+    task.close();
+    AtomicLong now = new AtomicLong();
+    Attempt attempt =
+        CompletableFuture.supplyAsync(
+                () -> new Attempt(true, now::get, 0), one -> new Thread(one).start())
+            .join();
+    task = Attempt.with(attempt, () -> OtherThreads.guard(connect("postgresql")));
+    attempt.end(false);
+    assertThrows(IllegalTransactionStateException.class, () -> run(task, WRITE));
+    now.set(TimeUnit.MINUTES.toNanos(1));
+    run(task, WRITE);
     assertEquals(99, run(other, READ));
   }
 

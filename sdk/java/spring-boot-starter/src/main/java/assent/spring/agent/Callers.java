@@ -1,11 +1,10 @@
 package assent.spring.agent;
 
 import java.lang.StackWalker.StackFrame;
-import java.util.List;
 import java.util.Set;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executor;
-import java.util.concurrent.ThreadPoolExecutor;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
@@ -21,7 +20,7 @@ public final class Callers {
       StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
   private static final Pattern PASSES_ON =
       Pattern.compile(
-          "java\\.|jdk\\.(proxy|internal\\.(misc|vm)\\.)|assent\\.spring\\.agent\\."
+          "java\\.|jdk\\.(proxy|internal\\.(misc|vm)\\.)"
               + "|org\\.springframework\\.(aop|core\\.task|(scheduling|security)\\.concurrent)\\.");
 
   private Callers() {}
@@ -31,22 +30,25 @@ public final class Callers {
     return WALKER.walk(frames -> ofThisTask(frames).noneMatch(Callers::isShared));
   }
 
-  /**
-   * A thread or a bare Runnable is also how a library, a constructor or a custom executor starts
-   * its loop, so the application must have handed it over directly.
-   */
-  static boolean mayOwnRunnable() {
-    List<StackFrame> frames = WALKER.walk(all -> ofThisTask(all).toList());
-    return frames.stream().noneMatch(one -> isShared(one) || one.getMethodName().equals("<init>"))
-        && frames.stream()
-            .map(StackFrame::getDeclaringClass)
-            .filter(type -> !PASSES_ON.matcher(type.getName()).lookingAt())
-            .filter(type -> !ThreadPoolExecutor.class.isAssignableFrom(type))
-            .limit(1)
-            .allMatch(
-                type ->
-                    !Executor.class.isAssignableFrom(type)
-                        && PACKAGES.stream().anyMatch((type.getPackageName() + ".")::startsWith));
+  /** A thread that a library starts is mostly its event loop, or a worker of its own pool. */
+  static boolean isApplication() {
+    return isApplicationBehind(type -> PASSES_ON.matcher(type.getName()).lookingAt());
+  }
+
+  static boolean isApplicationAtQueue() {
+    return isApplicationBehind(BlockingQueue.class::isAssignableFrom);
+  }
+
+  private static boolean isApplicationBehind(Predicate<Class<?>> isSkipped) {
+    return WALKER.walk(
+        frames ->
+            frames
+                .map(StackFrame::getDeclaringClass)
+                .filter(type -> type != Callers.class && type != Owners.class)
+                .dropWhile(isSkipped)
+                .limit(1)
+                .map(type -> type.getPackageName() + ".")
+                .anyMatch(name -> PACKAGES.stream().anyMatch(name::startsWith)));
   }
 
   private static Stream<StackFrame> ofThisTask(Stream<StackFrame> frames) {

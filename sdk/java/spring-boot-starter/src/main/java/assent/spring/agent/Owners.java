@@ -6,15 +6,16 @@ import java.util.Deque;
 import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.ThreadPoolExecutor;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /**
- * Carries an owner from the thread that creates a task to the thread that runs it. An owner is an
- * {@code Attempt} of any class loader, and supplies its handler's thread.
+ * Carries an owner from the thread that creates a task to the thread that runs it. An owner is a
+ * {@code Claim} of any class loader.
  */
 public final class Owners {
-  private static final Object DAEMON = new Object();
   private static final WeakIdentityMap<Object> TASKS = new WeakIdentityMap<>();
 
   /**
@@ -38,29 +39,23 @@ public final class Owners {
 
   public static void created(Object task) {
     Object owner = CURRENT.get();
-    if (owner != null && Callers.mayOwnTask()) {
+    if (passesOn(owner)) {
       TASKS.update(task, none -> owner);
     }
   }
 
   public static void starting(Thread thread) {
     Object owner = CURRENT.get();
-    if (owner != null && thread.getState() == Thread.State.NEW && Callers.mayOwnRunnable()) {
-      TASKS.update(thread, known -> known == null ? owner : known);
-    }
-  }
-
-  /** {@code isDaemon} would not tell, because it is inherited from the web server's thread. */
-  public static void declaredDaemon(Thread thread) {
-    if (CURRENT.get() != null) {
-      TASKS.update(thread, any -> DAEMON);
+    if (passesOn(owner) && thread.getState() == Thread.State.NEW && Callers.isApplication()) {
+      Object renewed = renew(owner);
+      TASKS.update(thread, none -> renewed);
     }
   }
 
   /** Returns the owner that {@link #exit} restores. */
   public static Object enter(Object task) {
     Object before = CURRENT.get();
-    CURRENT.set(task == null ? null : TASKS.get(task));
+    CURRENT.set(task == null ? null : renew(TASKS.get(task)));
     return before;
   }
 
@@ -72,9 +67,20 @@ public final class Owners {
     CURRENT.set(before);
   }
 
-  /** What a task does after it has waited for work may be anybody's. */
-  public static void awaitingWork() {
-    if (CURRENT.get() instanceof Supplier<?> owner && owner.get() != Thread.currentThread()) {
+  /** A worker of a pool or a timer has finished its task. */
+  public static void idle() {
+    CURRENT.set(null);
+  }
+
+  /**
+   * What a task takes from a queue may be anybody's. A library that it calls only waits for a
+   * result there, such as an HTTP response.
+   */
+  @SuppressWarnings("unchecked")
+  public static void taking() {
+    if (CURRENT.get() instanceof Predicate<?> isHandler
+        && !((Predicate<Thread>) isHandler).test(Thread.currentThread())
+        && Callers.isApplicationAtQueue()) {
       CURRENT.set(null);
     }
   }
@@ -88,7 +94,7 @@ public final class Owners {
     if (isQueued(pool, task) && !pool.getQueue().contains(task)) {
       change(pool, task, owners -> owners.removeIf(other -> other != owner));
     }
-    if (owner != null && Callers.mayOwnRunnable()) {
+    if (passesOn(owner)) {
       change(pool, task, owners -> owners.add(owner));
     }
   }
@@ -100,11 +106,19 @@ public final class Owners {
     }
   }
 
-  /** It may be called several times before a run. {@link #awaitingWork} follows the run. */
+  /** It may be called several times before a run. {@link #idle} follows the run. */
   public static void dequeued(Object pool, Runnable task) {
     if (isQueued(pool, task) && CURRENT.get() == null) {
-      change(pool, task, owners -> CURRENT.set(owners.poll()));
+      change(pool, task, owners -> CURRENT.set(renew(owners.poll())));
     }
+  }
+
+  private static boolean passesOn(Object owner) {
+    return owner instanceof BooleanSupplier isOpen && isOpen.getAsBoolean() && Callers.mayOwnTask();
+  }
+
+  private static Object renew(Object owner) {
+    return owner instanceof Supplier<?> claim ? claim.get() : null;
   }
 
   private static boolean isQueued(Object pool, Runnable task) {
@@ -129,6 +143,6 @@ public final class Owners {
     if (owner != null) {
       TASKS.update(task, any -> null);
     }
-    return owner == DAEMON ? null : owner;
+    return owner;
   }
 }
