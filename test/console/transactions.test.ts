@@ -381,7 +381,7 @@ describe('a group that is stuck', () => {
       await sees(page.getByLabel(name), MARKUP);
     await button(page, 'Force-stop').click();
     await carryOut(page, 'Force-stop', gid);
-    await sees(page, 'was force-stopped');
+    await sees(page, 'so nothing more is called or undone');
     await hasNoMarkup(page);
   });
 
