@@ -10,6 +10,7 @@ import {
   barrierSchema,
   FailureError,
   type SqliteBarrier,
+  serveBranch,
   sqliteBarrier,
 } from '../../src/client/index.ts';
 
@@ -55,6 +56,20 @@ it('compensates nothing where nothing ran, and stops the late action', () => {
   const empty = barrier.call(branch('compensate'), add(30));
   expect(empty).toEqual({ kind: 'skipped', why: 'nothing-to-compensate' });
   expect(barrier.call(branch('action'), add(-30)).kind).toBe('skipped');
+  expect(balance()).toBe(100);
+});
+
+it('has nothing to compensate after a stored refusal', async () => {
+  const url = new URL("http://bank/try?gid=g'1&trans_type=tcc&branch_id=01&op=try");
+  const { status } = await serveBranch(url, async (call) => {
+    barrier.call(call, () => {
+      throw new FailureError('no funds');
+    });
+  });
+  expect(status).toBe(409);
+  const cancel = barrier.call(branch('cancel'), add(30));
+  expect(cancel).toEqual({ kind: 'skipped', why: 'nothing-to-compensate' });
+  expect(() => barrier.call(branch('try'), add(-30))).toThrow('refused in an earlier request');
   expect(balance()).toBe(100);
 });
 

@@ -210,8 +210,9 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
       const isTaken = claim !== undefined && !(await this.#insert(claim, session));
       const inserted = { origin: originInserted, own: await this.#insert(own, session) };
       checkAgainstHints(branch, { origin, own }, inserted);
-      if (!inserted.own) checkFoundRow(branch, own, (await rows.readStored(own))?.reason);
-      const why = skipReason(branch.op, inserted);
+      const found = inserted.own ? undefined : (await rows.readStored(own))?.reason;
+      checkFoundRow(branch, own, found);
+      const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
       return await work({ origin, own, why, rows });
     } catch (error) {

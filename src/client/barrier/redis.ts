@@ -171,13 +171,12 @@ export class RedisBarrier {
     if (reply === 'PENDING') throw new ClaimTakenError();
     if (reply === 'FAILURE') throw new FailureError(`the amount at ${key} does not suffice`);
     const inserted = { own: reply !== 'REPEATED', origin: reply === 'EMPTY' };
-    const why = skipReason(own.op, inserted);
+    const why = skipReason(own.op, inserted, undefined);
     if (why === undefined) return { kind: 'done', value: Number(reply) };
     if (await this.#isRefused(own)) checkFoundRow(branch, own, REFUSED);
-    if (origin !== undefined && (await this.#isRefused(origin))) {
-      checkFoundRow(branch, own, ACTION_REFUSED);
-    }
-    return { kind: 'skipped', why };
+    if (origin === undefined || !(await this.#isRefused(origin))) return { kind: 'skipped', why };
+    checkFoundRow(branch, own, ACTION_REFUSED);
+    return { kind: 'skipped', why: 'nothing-to-compensate' };
   }
 
   async #wouldUndo({ origin, own }: BarrierRows): Promise<boolean> {

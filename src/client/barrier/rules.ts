@@ -201,11 +201,18 @@ export interface InsertResult {
   readonly own: boolean;
 }
 
-/** Undefined if the handler should run. Throws for a message that is already decided. */
-export function skipReason(op: string, inserted: InsertResult): SkipReason | undefined {
+/**
+ * Undefined if the handler should run. Throws for a message that is already decided. `found` is the
+ * reason in the call's own row, if that existed.
+ */
+export function skipReason(
+  op: string,
+  inserted: InsertResult,
+  found: unknown,
+): SkipReason | undefined {
   if (!inserted.own) {
     if (op === MSG_OP) throw new DuplicateError('the message was committed or refused before');
-    return 'repeated';
+    return found === ACTION_REFUSED ? 'nothing-to-compensate' : 'repeated';
   }
   return inserted.origin ? 'nothing-to-compensate' : undefined;
 }

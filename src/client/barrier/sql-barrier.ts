@@ -104,11 +104,10 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
       const inserted = { origin: originInserted, own: await session.insert(own) };
       checkAgainstHints(branch, { origin, own }, inserted);
       if (origin !== undefined && !inserted.origin) await session.checkDuplicate?.(origin);
-      if (!inserted.own) {
-        await session.checkDuplicate?.(own);
-        checkFoundRow(branch, own, await session.readReason(own));
-      }
-      const why = skipReason(branch.op, inserted);
+      if (!inserted.own) await session.checkDuplicate?.(own);
+      const found = inserted.own ? undefined : await session.readReason(own);
+      checkFoundRow(branch, own, found);
+      const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
       if (why === undefined) await session.mark?.(own);
       try {

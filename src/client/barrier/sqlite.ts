@@ -146,8 +146,9 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
       const isTaken = claim !== undefined && !this.#insert(claim);
       const inserted = { origin: originInserted, own: this.#insert(own) };
       checkAgainstHints(branch, { origin, own }, inserted);
-      if (!inserted.own) checkFoundRow(branch, own, this.#readReason(own));
-      const why = skipReason(branch.op, inserted);
+      const found = inserted.own ? undefined : this.#readReason(own);
+      checkFoundRow(branch, own, found);
+      const why = skipReason(branch.op, inserted, found);
       if (why === undefined && isTaken) throw new ClaimTakenError();
       const result = asAttempt(attemptKeyOf(own), () => work(why, { origin, own }));
       if (why === undefined) announceCommit();
