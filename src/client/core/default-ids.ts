@@ -121,8 +121,10 @@ export class Attempt {
 
   fail(error: unknown): void {
     this.rollbacks.clear();
-    this.end(refusalIn(error) === undefined);
-    if (hasWarned || this.#sequences.size === 0 || !(error instanceof OngoingError)) return;
+    const isRepeated = refusalIn(error) === undefined;
+    this.end(isRepeated);
+    const isPoll = isRepeated && error instanceof OngoingError;
+    if (hasWarned || this.#sequences.size === 0 || !isPoll) return;
     hasWarned = true;
     process.emitWarning(POLL_WARNING, 'DtmWarning');
   }

@@ -101,7 +101,8 @@ export function wrappedFailureIn(error: unknown, depth = 0): FailureError | unde
  */
 export function refusalIn(error: unknown): FailureError | undefined {
   const failure = failureIn(error);
-  if (failure === undefined || !isAggregateError(error))
+  // A barrier notices who reads the fields of its refusal (stand-in.ts), so this must not.
+  if (failure === undefined || failure === error || !isAggregateError(error))
     return failure?.outcome === 'none' ? failure : undefined;
   return (error.errors as readonly unknown[]).every(refusalIn) ? failure : undefined;
 }
