@@ -5,6 +5,7 @@ import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, posix, relative, sep } from 'node:path';
 import { type BuildOptions, build, type Plugin } from 'esbuild';
 import { HEAD, TAIL } from './program.ts';
+import { withLinesOnly } from './source-map.ts';
 
 export const ROOT = join(import.meta.dirname, '../..');
 
@@ -143,6 +144,7 @@ async function bundleProgram(source: string, entry: string): Promise<readonly st
     metafile: true,
   });
   await writeFile(outfile, ascii(await readFile(outfile, 'utf8')));
+  await writeFile(`${outfile}.map`, withLinesOnly(await readFile(`${outfile}.map`, 'utf8')));
   await buildScript('deploy/package/launcher.ts', entry);
   return Object.keys(metafile.inputs);
 }
