@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-940024f7
+  name: assent-record-6bf03d87
   namespace: assent
 spec:
   backoffLimit: 20
