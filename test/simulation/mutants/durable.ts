@@ -53,7 +53,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'if (wakes && !isWorkerFailing(stored)) draft.planCallback(at.timeMs);',
     '',
   ]),
-  mutant('suspendOverSignal', 1, 'a run is suspended although a signal came during its last step', [
+  mutant('suspendOverSignal', 8, 'a run is suspended although a signal came during its last step', [
     CHECKPOINT,
     "=== 'prepared') return !hasUnseenResults;",
     "=== 'prepared') return true;",
@@ -69,7 +69,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     ],
     [TIMERS, 'if (signalMs < endMs && (hasFired || !isCaughtUp))', 'if (false)'],
   ),
-  mutant('acceptLateSignal', 1, 'a signal is accepted after its wait has timed out', [
+  mutant('acceptLateSignal', 4, 'a signal is accepted after its wait has timed out', [
     SIGNAL,
     'endMs !== undefined && endMs <= timeMs',
     'false',

@@ -91,7 +91,7 @@ export const FAMILY_MUTANTS: readonly Mutant[] = [
     'progress.details?.isCleanup === true',
     'false',
   ]),
-  mutant('nextRunLosesSignals', 2, 'continueAsNew drops the signals that no wait has taken', [
+  mutant('nextRunLosesSignals', 1, 'continueAsNew drops the signals that no wait has taken', [
     CONTINUATION,
     ', ...unconsumedSignals(ended)]',
     ']',

@@ -26,7 +26,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
     replace: '!mayHaveEffect(keyedStateOf(action))',
     by: "keyedStateOf(action).kind === 'never_sent'",
   }),
-  mutant('trustsFormerLeadersSilence', "a leader takes its predecessor's call for unsent", 2, {
+  mutant('trustsFormerLeadersSilence', "a leader takes its predecessor's call for unsent", 3, {
     file: 'engine/execution/keys.ts',
     replace: 'asAnnounced(key, timeMs, term)',
     by: '{ ...key, sinceMs: timeMs, term, sender: term + 1 }',
@@ -80,7 +80,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'codeRefundOvertakesCharge',
     'a run compensates code before it knows its outcome',
-    1,
+    2,
     {
       file: 'server/dtm/http/workflow-view.ts',
       replace: 'const called = rowToCall(transaction, row);',
@@ -92,7 +92,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
       by: '[row]',
     },
   ),
-  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 123, {
+  mutant('trustsRunsLastAttempt', 'a refused connection counts for the earlier attempts too', 25, {
     file: 'engine/execution/durable/step-results.ts',
     replace: "keyStateOf(key).kind === 'issued'",
     by: 'event.isUnsent && key !== undefined',
@@ -105,7 +105,7 @@ export const PAYMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'runRepeatsExpiredKey',
     'a run repeats a call after the lifetime of its key',
-    4,
+    2,
     {
       file: 'engine/execution/durable/keyed.ts',
       replace: 'keyMayHaveExpired(key, moment, isFirstCall) ||',

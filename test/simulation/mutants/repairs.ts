@@ -46,7 +46,7 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     name: 'acceptUncallable',
     level: 'repair',
     what: 'a message is accepted although its payload can never be sent',
-    knownSeed: 15,
+    knownSeed: 16,
     edits: [
       {
         file: 'engine/execution/creation.ts',
