@@ -45,7 +45,8 @@ function constantsFor(retentionMs: number): readonly Constant[] {
     },
     {
       file: 'server/config/sections/serving.js',
-      pattern: /\b(finishedMs: ?live\(ms\(DAY_MS\d*, ?)DAY_MS\d*/g,
+      // The bundler may inline the constant.
+      pattern: /\b(finishedMs:\s*live\(\s*ms\(\s*\w+,\s*)(?:DAY_MS\d*|864e5)/g,
       value: retentionMs,
     },
     field('history', 'fileSpanMs', Math.round(retentionMs / 6)),
