@@ -100,7 +100,7 @@ async function workflow(order: Order): Promise<End> {
 async function trackedWorkflow(order: Order): Promise<End> {
   const { gid, debit, credit, http, site } = order;
   const input = { url: bookUrl(order), debit, credit };
-  const options = { gid, callback: `${site.workerUrl}/callback`, id: gid };
+  const options = { gid, callback: `${site.workerUrl}/callback` };
   await insist(() =>
     http.signalWithStart(trackedTransferWorkflow, input, 'approval', true, options),
   );
