@@ -4,14 +4,17 @@ import type { BranchCaller } from './branches/branch-caller.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
 import { AlreadyEndedError } from './core/already-ended.ts';
 import { checkStartOptions, type FieldsOf } from './core/arguments.ts';
-import { CallTracker } from './core/calls.ts';
+import type { CallTracker } from './core/calls.ts';
 import type { Clock } from './core/clock.ts';
-import { isRolledBack, type RequestId, requestId } from './core/default-ids.ts';
-import { GidTakenError, markOutcomeUnknown, messageOf, RefusedError } from './core/errors.ts';
-import { BranchIds, gidFrom } from './core/gid.ts';
+import { type Claim, type RequestId, requestId } from './core/default-ids.ts';
+import { RefusedError } from './core/errors.ts';
+import type { BranchIds } from './core/gid.ts';
+import { notSent } from './core/id-sequence.ts';
+import { payloadBytes } from './core/payload.ts';
 import {
   checkGid,
   concurrencyOptionsOf,
+  type NewTransaction,
   type TransactionOptions,
   type TransactionRequest,
   withGidRetentionMin,
@@ -21,7 +24,6 @@ import type { TransactionType } from './transactions/transaction-record.ts';
 
 /** dtm cannot store more than 1024 characters in an SQL database (docs/protocol.md §12.23). */
 const REASON_CHARS_MAX = 1_023;
-const DERIVED_ATTEMPTS_MAX = 100;
 
 /** The dependencies that a client passes to every transaction pattern. */
 export interface Context {
@@ -84,17 +86,41 @@ export interface BranchContext {
   readonly signal?: AbortSignal | undefined;
 }
 
-export function transactionSpecOf(
-  transactionType: TransactionType,
-  options: StartOptions,
-): readonly [TransactionSpec, RequestId] {
-  checkStartOptions(options, START_OPTIONS);
-  concurrencyOptionsOf(options);
-  const id = requestId(options.gid);
-  return [{ gid: checkGid(id.value), transactionType, options: withOptionHeaders(options) }, id];
+/** The claim is a saga that calls nothing, so the cluster compares its payload with a repeat's. */
+function claimOn({ coordinator }: Context): Claim {
+  return async (position, gid, isRemembered) => {
+    const claim = {
+      gid: position,
+      transactionType: 'saga',
+      options: {},
+      steps: [{ action: '', compensate: '' }],
+      payloads: [payloadBytes({ payload: { gid } })],
+    } as const;
+    try {
+      await coordinator.submit(remembered(claim, isRemembered));
+    } catch (error) {
+      // These would pass for the outcome of the application's transaction.
+      if (error instanceof RefusedError || error instanceof AlreadyEndedError)
+        throw notSent(`its position cannot be compared with an earlier attempt's (${position})`);
+      throw error;
+    }
+  };
 }
 
-function remembered(request: TransactionRequest, isRemembered: boolean): TransactionRequest {
+/** A default gid is settled only when the transaction is sent, or the application reads it. */
+export function newTransaction(
+  context: Context,
+  transactionType: TransactionType,
+  options: StartOptions,
+): readonly [Omit<TransactionSpec, 'gid'>, RequestId] {
+  checkStartOptions(options, START_OPTIONS);
+  concurrencyOptionsOf(options);
+  const id = requestId(options.gid, { claim: claimOn(context) });
+  if (id.attempt === undefined) checkGid(id.value);
+  return [{ transactionType, options: withOptionHeaders(options) }, id];
+}
+
+export function remembered(request: TransactionRequest, isRemembered: boolean): TransactionRequest {
   const { options } = request;
   if (!isRemembered || options.gidRetention !== undefined) return request;
   const branchHeaders = withGidRetentionMin(options.branchHeaders);
@@ -105,10 +131,18 @@ function remembered(request: TransactionRequest, isRemembered: boolean): Transac
 export function submitNew(
   { coordinator }: Context,
   id: RequestId,
-  request: TransactionRequest,
+  request: NewTransaction,
   options: CallOptions,
 ): Promise<void> {
-  return id.send((isRemembered) => coordinator.submit(remembered(request, isRemembered), options));
+  const { steps = [], payloads = [] } = request;
+  return id.send(
+    (isRemembered, gid) =>
+      coordinator.submit(remembered({ ...request, gid }, isRemembered), options),
+    () => [
+      ...steps.map(({ action }) => action),
+      ...payloads.map((bytes) => Buffer.from(bytes).toString('base64')),
+    ],
+  );
 }
 
 /**
@@ -126,125 +160,19 @@ export function branchProtocolOf(
 
 /**
  * Best-effort abort after an error, which the caller rethrows. The coordinator's timeout is the
- * fallback.
+ * fallback. Resolves to whether the abort has succeeded.
  */
 export async function abortAfter(
   context: Context,
   transaction: TransactionSpec,
   rollbackReason: string,
-): Promise<void> {
+): Promise<boolean> {
   try {
     const reason = rollbackReason.slice(0, REASON_CHARS_MAX);
     await context.coordinator.abort({ ...transaction, rollbackReason: reason });
+    return true;
   } catch (error) {
     context.onHiddenError(error, `abort of ${transaction.gid}`);
+    return false;
   }
-}
-
-/** The cluster aborts if an earlier attempt with this gid has left other branches. */
-function counted(transaction: TransactionSpec, count: number): TransactionRequest {
-  return { ...transaction, requestExtra: { branch_count: String(count) } };
-}
-
-/**
- * Decides once, for all attempts of a call, whether the rollback of `gid` is final. The record is a
- * TCC without branches, which commits for yes: every coordinator and protocol can do that atomically.
- */
-async function isRollbackFinal(
-  { coordinator }: Context,
-  gid: string,
-  proposal: boolean,
-  isRemembered: boolean,
-): Promise<boolean> {
-  const record = { gid: gidFrom([gid, 'final']), transactionType: 'tcc', options: {} } as const;
-  try {
-    await coordinator.prepare(remembered(record, isRemembered));
-  } catch (error) {
-    if (isRolledBack(error)) return false;
-    if (error instanceof GidTakenError || error instanceof AlreadyEndedError) return true;
-    throw error;
-  }
-  await (proposal
-    ? coordinator.submit(record)
-    : coordinator.abort({ ...record, rollbackReason: `${gid} starts anew under another gid` }));
-  return proposal;
-}
-
-export interface Prepared {
-  readonly gid: string;
-  /** Call it when the application may learn that the transaction has rolled back. */
-  noteRollback(isCertain?: boolean): void;
-}
-
-/**
- * Prepares a transaction. With `mayRestart`, a repeated call passes over the derived gids that its
- * earlier attempts have rolled back, unless one of them has gone on after the rollback.
- */
-export function prepareNew(
-  context: Context,
-  id: RequestId,
-  request: TransactionRequest,
-  options: CallOptions,
-  mayRestart = true,
-): Promise<Prepared> {
-  const { attempt, value } = id;
-  return id.send(async (isRemembered) => {
-    for (let count = 0; ; count += 1) {
-      const gid = count === 0 ? value : gidFrom([value, count]);
-      const decide = (proposal: boolean) => isRollbackFinal(context, gid, proposal, isRemembered);
-      const noteRollback = (isCertain = true): void =>
-        void attempt?.rollbacks.set(value, { isCertain, makeFinal: () => decide(true) });
-      attempt?.rollbacks.delete(value);
-      try {
-        await context.coordinator.prepare(remembered({ ...request, gid }, isRemembered), options);
-        attempt?.firstGids.set(gid, value);
-        return { gid, noteRollback };
-      } catch (error) {
-        if (attempt === undefined || !isRolledBack(error)) throw error;
-        let isFinal = true;
-        try {
-          isFinal = !mayRestart || count + 1 === DERIVED_ATTEMPTS_MAX || (await decide(false));
-        } finally {
-          if (isFinal) noteRollback();
-        }
-        if (isFinal) throw error;
-      }
-    }
-  });
-}
-
-/**
- * Prepares, runs `execute`, then submits. Aborts and throws if `execute` throws or leaves a call
- * unawaited. A submit with an unknown outcome is not aborted.
- */
-export async function runAndSubmit<T>(
-  context: Context,
-  transactionType: 'tcc' | 'xa',
-  execute: (transaction: TransactionSpec, branches: BranchContext) => Promise<T>,
-  options: StartOptions,
-): Promise<T> {
-  const [calls, ids] = [new CallTracker(), new BranchIds()];
-  const [first, id] = transactionSpecOf(transactionType, options);
-  const prepared = await prepareNew(context, id, counted(first, 0), options);
-  const transaction = { ...first, gid: prepared.gid };
-  const branches = { calls, ids, signal: options.signal };
-  let value: T;
-  try {
-    value = await context.clock.working(() =>
-      calls.within(async () => await execute(transaction, branches)),
-    );
-  } catch (error) {
-    await abortAfter(context, transaction, messageOf(error));
-    prepared.noteRollback();
-    throw error;
-  }
-  try {
-    await context.coordinator.submit(counted(transaction, ids.count), options);
-  } catch (error) {
-    prepared.noteRollback();
-    // Only a RefusedError says whether the branches were rolled back. They have already run, so any
-    // other error must not claim that nothing took effect.
-    throw error instanceof RefusedError ? error : markOutcomeUnknown(error);
-  }
-  return value;
 }

@@ -80,7 +80,7 @@ async function runHandler<Connection, T>(
     attempt.end(false);
     return value;
   } catch (error) {
-    attempt.fail(error);
+    await attempt.fail(error);
     throw error;
   } finally {
     promises.close();

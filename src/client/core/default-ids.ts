@@ -1,55 +1,60 @@
 // The gids and signal ids that the application has not chosen. In code that is repeated, such as a
-// handler or a step, they follow from the call and their position in it, so a repeat finds what an
-// earlier attempt has started. Elsewhere they are random.
+// handler or a step, they follow from the call and their position in it (id-sequence.ts), so a
+// repeat finds what an earlier attempt has started. Elsewhere they are random.
 //
 // Invariants
-//   DI1. The requests of a sequence are sent one at a time, and none after one whose position may
-//        hold other content, or may have stayed empty. So a repeat that takes another order fails
-//        before it sends a known request under a new id.
 //   DI2. Code that outlives a failed attempt sends nothing, because the repeat does that work.
 //   DI3. A start that follows a rollback may be its fallback. It is sent only once the cluster has
 //        recorded that no repeat starts the rolled-back transaction anew.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { AlreadyEndedError } from './already-ended.ts';
 import { SYSTEM_CLOCK } from './clock.ts';
-import {
-  GidTakenError,
-  markOutcomeUnknown,
-  messageOf,
-  OngoingError,
-  RefusedError,
-  refusalIn,
-  UsageError,
-} from './errors.ts';
+import { markOutcomeUnknown, messageOf, OngoingError, refusalIn, UsageError } from './errors.ts';
 import { gidFrom, newGid } from './gid.ts';
+import { ADVICE, notSent, type Position, Sequence } from './id-sequence.ts';
 import { isPromise } from './realms.ts';
 
 /** What runs even later is taken for independent work, such as a consumer that was started lazily. */
 const LATE_MS_MAX = 60_000;
-const SIGNAL_CONFLICT = /^the signal \S+ was sent before with /;
-const UNCOMPARED = /^current status '(succeed|submitted)', cannot /;
 /** From a cluster before version 14, and from a node before 0.23. */
 const NO_RETENTION =
   /(a gid retention|options of steps), and this needs cluster version|no field \W*gid_retention_ms_min/;
-const ADVICE = 'Give it a gid or an id from your own data';
 const POLL_WARNING = `a call that polls has started a transaction or sent a signal without an id, so all its polls count as one. ${ADVICE}`;
+const EQUAL_WARNING = `a call has started two equal transactions without a gid, so a repeat that skips the first would take the second for it. ${ADVICE}`;
+/** The target of the gids that the application reads before their request is sent. */
+const READ_GIDS = 'read';
 
-/** Copies of the client in one process share it, as when a library brings its own. */
+/**
+ * Copies of the client in one process share it, as when a library brings its own. They may be of
+ * other releases, so the public members of Attempt can only gain optional parts.
+ */
 const SHARED = Symbol.for('assent.attempts.1');
 const shared = globalThis as { [SHARED]?: AsyncLocalStorage<Attempt | undefined> };
 const attempts = shared[SHARED] ?? new AsyncLocalStorage<Attempt | undefined>();
 shared[SHARED] = attempts;
-let hasWarned = false;
+const warnings = new Set<string>();
 
-type Request<T> = (isRemembered: boolean) => Promise<T>;
+/** `isRemembered`: the request must ask for a long retention. */
+type Request<T> = (isRemembered: boolean, id: string) => Promise<T>;
+
+/** Stores at `position` that its request has the gid `gid`. Throws a GidTakenError if another has. */
+export type Claim = (position: string, gid: string, isRemembered: boolean) => Promise<void>;
 
 export interface RequestId {
+  /** Reading it fixes it. A request gets its id as an argument instead. */
   readonly value: string;
   /** Set if the id is derived. */
   readonly attempt?: Attempt;
-  /** Wraps the request that first stores the id. `isRemembered`: it must ask for a long retention. */
-  send<T>(request: Request<T>): Promise<T>;
+  /** Wraps the request that first stores the id. `content` is equal for equal transactions. */
+  send<T>(request: Request<T>, content?: () => readonly string[]): Promise<T>;
+}
+
+/** Has only `send` if that rejects. An Attempt of 0.29 passes no id to the request. */
+interface DerivedId extends Partial<Omit<RequestId, 'send'>> {
+  send<T>(
+    request: (isRemembered: boolean, id?: string) => Promise<T>,
+    content?: () => readonly string[],
+  ): Promise<T>;
 }
 
 interface Rollback {
@@ -57,15 +62,38 @@ interface Rollback {
   readonly isCertain: boolean;
   /** Resolves to false if another attempt has started the transaction anew. */
   makeFinal(): Promise<boolean>;
+  /** Lets a repeat start it anew, if the attempt's error shows that no fallback has run. */
+  releaseAfter?(error: unknown): Promise<void>;
 }
 
-/** `given`, or else the next id for `target`, which is empty for gids. */
-export function requestId(given: string | undefined, target = '', random = newGid): RequestId {
+interface IdOptions {
+  /** Ids are counted for each target. It is empty for gids. */
+  readonly target?: string;
+  readonly random?: () => string;
+  /** Needed if the application can read the id before its request is sent. */
+  readonly claim?: Claim;
+}
+
+/** `given`, or else a default id. */
+export function requestId(given: string | undefined, options: IdOptions = {}): RequestId {
+  const { target = '', random = newGid, claim } = options;
   const attempt = attempts.getStore();
-  const id = (given ?? undefined) === undefined ? attempt?.nextId(target) : undefined;
-  const send = <T>(request: Request<T>): Promise<T> =>
-    attempt === undefined ? request(false) : attempt.send(() => request(false));
-  return { value: id?.value ?? given ?? random(), send, ...id };
+  const id = (given ?? undefined) === undefined ? attempt?.nextId(target, claim) : undefined;
+  if (id?.attempt !== undefined)
+    return {
+      attempt: id.attempt,
+      get value(): string {
+        return id.value ?? '';
+      },
+      send: (request, content) =>
+        id.send((isRemembered, own = id.value ?? '') => request(isRemembered, own), content),
+    };
+  const value = given ?? random();
+  const send = <T>(request: Request<T>): Promise<T> => {
+    const sendNow = (): Promise<T> => request(false, value);
+    return (id ?? attempt)?.send(sendNow) ?? sendNow();
+  };
+  return { value, send };
 }
 
 /** Runs one attempt of the call with this key. */
@@ -73,17 +101,22 @@ export function asAttempt<T>(key: readonly string[], code: () => T, problem?: st
   const attempt = new Attempt(key, problem);
   try {
     const value = attempt.run(code);
-    if (isPromise(value)) value.then(attempt.end.bind(attempt, false), attempt.fail.bind(attempt));
-    else attempt.end(false);
+    if (isPromise(value)) return attempt.endWith(value) as T;
+    attempt.end(false);
     return value;
   } catch (error) {
-    attempt.fail(error);
+    void attempt.fail(error);
     throw error;
   }
 }
 
 export function outsideAttempt<T>(code: () => T): T {
   return attempts.run(undefined, code);
+}
+
+function warnOnce(warning: string): void {
+  if (!warnings.has(warning)) process.emitWarning(warning, 'DtmWarning');
+  warnings.add(warning);
 }
 
 /** One execution of code that may be repeated. */
@@ -97,6 +130,9 @@ export class Attempt {
   readonly #key: readonly string[];
   readonly #problem: string | undefined;
   readonly #sequences = new Map<string, Sequence>();
+  /** The rollbacks at its failure. A request that was waiting then must not overtake their release. */
+  #lastRollbacks: readonly (readonly [string, Rollback])[] = [];
+  #contents: Set<string> | undefined;
   #lateUntilMs: number | undefined;
 
   /** `key` begins with a gid. `problem` says why it does not identify the call. */
@@ -111,6 +147,17 @@ export class Attempt {
     return attempts.run(this, code);
   }
 
+  async endWith<T>(result: PromiseLike<T>): Promise<T> {
+    try {
+      const value = await result;
+      this.end(false);
+      return value;
+    } catch (error) {
+      await this.fail(error);
+      throw error;
+    }
+  }
+
   end(isRepeated: boolean): void {
     this.#lateUntilMs ??= isRepeated ? SYSTEM_CLOCK.nowMs() + LATE_MS_MAX : 0;
     // The code may have paid without this client, and its response may get lost.
@@ -119,36 +166,85 @@ export class Attempt {
     this.rollbacks.clear();
   }
 
-  fail(error: unknown): void {
+  /** Await it before the call is repeated. It never rejects. */
+  async fail(error: unknown): Promise<void> {
+    this.#lastRollbacks = [...this.rollbacks];
+    const releases = this.#lastRollbacks.map(([, one]) => one.releaseAfter?.(error));
     this.rollbacks.clear();
     const isRepeated = refusalIn(error) === undefined;
     this.end(isRepeated);
-    const isPoll = isRepeated && error instanceof OngoingError;
-    if (hasWarned || this.#sequences.size === 0 || !isPoll) return;
-    hasWarned = true;
-    process.emitWarning(POLL_WARNING, 'DtmWarning');
+    if (this.#sequences.size > 0 && isRepeated && error instanceof OngoingError)
+      warnOnce(POLL_WARNING);
+    for (const release of releases) await release;
   }
 
-  nextId(target: string): Partial<RequestId> | undefined {
+  nextId(target: string, claim?: Claim): DerivedId | undefined {
     const lateUntilMs = this.#lateUntilMs;
     if (lateUntilMs !== undefined && SYSTEM_CLOCK.nowMs() >= lateUntilMs) return undefined;
     const problem =
       lateUntilMs === undefined ? this.#problem : 'the call that it belongs to has failed';
     if (problem !== undefined) return { send: () => Promise.reject(notSent(problem)) };
-    const sequence = this.#sequences.get(target) ?? new Sequence();
-    this.#sequences.set(target, sequence);
-    sequence.count += 1;
+    return this.#derive(target, claim);
+  }
+
+  /**
+   * The position is taken when the request is sent, so that none stays empty (DI1). A gid that is
+   * read before cannot be that of a position, so the position stores a claim for it.
+   */
+  #derive(target: string, claim: Claim | undefined): DerivedId {
+    let position: Position | undefined;
+    let readGid: string | undefined;
+    let isClaimed = false;
+    const nextPosition = (of = target): Position => this.#sequenceOf(of).nextPosition();
+    const send: DerivedId['send'] = (request, content) => {
+      if (position === undefined) this.#warnIfEqual(content);
+      else position.isFixed = true;
+      position ??= nextPosition();
+      const own = position;
+      const sendNow = async (isRemembered: boolean) => {
+        if (readGid !== undefined && !isClaimed) await claim?.(own.id, readGid, isRemembered);
+        isClaimed = true;
+        return await request(isRemembered, readGid ?? own.id);
+      };
+      return this.#sequenceOf(target).send(own, () =>
+        this.send(() => rememberedIfPossible(sendNow), readGid ?? own.id),
+      );
+    };
+    return {
+      attempt: this,
+      send,
+      get value(): string {
+        if (position === undefined && claim !== undefined) readGid ??= nextPosition(READ_GIDS).id;
+        if (readGid !== undefined) return readGid;
+        position ??= nextPosition();
+        position.isFixed = true;
+        return position.id;
+      },
+    };
+  }
+
+  #sequenceOf(target: string): Sequence {
     // Transactions in flight have these gids, so the derivation must never change.
-    const value = gidFrom([...this.#key, sequence.count, ...(target === '' ? [] : [target])]);
-    const send = <T>(request: Request<T>): Promise<T> =>
-      sequence.send(value, () => this.send(() => rememberedIfPossible(request), value));
-    return { value, attempt: this, send };
+    const idAt = (count: number): string =>
+      gidFrom([...this.#key, count, ...(target === '' ? [] : [target])]);
+    const sequence = this.#sequences.get(target) ?? new Sequence(idAt);
+    this.#sequences.set(target, sequence);
+    return sequence;
+  }
+
+  #warnIfEqual(content: (() => readonly string[]) | undefined): void {
+    if (content === undefined || warnings.has(EQUAL_WARNING)) return;
+    const hash = gidFrom(content());
+    this.#contents ??= new Set();
+    if (this.#contents.has(hash)) warnOnce(EQUAL_WARNING);
+    this.#contents.add(hash);
   }
 
   /** Keeps DI3. What the request starts in this process, such as a workflow, is not part of the call. */
   async send<T>(request: () => Promise<T>, id?: string): Promise<T> {
     const outer = this.#outerRollbacks ?? [];
-    const rollbacks = this.#lateUntilMs === undefined ? [...outer, ...this.rollbacks] : [];
+    const late = id === undefined ? [] : [...this.#lastRollbacks, ...this.rollbacks];
+    const rollbacks = this.#lateUntilMs === undefined ? [...outer, ...this.rollbacks] : late;
     for (const [gid, rollback] of rollbacks) {
       if (gid === id) continue;
       const isFinal = await rollback.makeFinal().catch((error: unknown) => {
@@ -162,59 +258,11 @@ export class Attempt {
 }
 
 /** A call can be retried for longer than the cluster keeps a finished transaction. */
-async function rememberedIfPossible<T>(request: Request<T>): Promise<T> {
+async function rememberedIfPossible<T>(request: (isRemembered: boolean) => Promise<T>): Promise<T> {
   try {
     return await request(true);
   } catch (error) {
     if (!NO_RETENTION.test(messageOf(error))) throw error;
     return await request(false);
   }
-}
-
-export function isRolledBack(error: unknown): boolean {
-  const isRefused = error instanceof RefusedError || error instanceof AlreadyEndedError;
-  return isRefused && error.outcome === 'none';
-}
-
-/** Whether the error shows that the position holds this request, or one that has had no effect. */
-function isPositionSafe(error: unknown): boolean {
-  if (!(error instanceof RefusedError)) return error instanceof OngoingError || isRolledBack(error);
-  return error.transaction !== undefined || !UNCOMPARED.test(error.message);
-}
-
-/** Keeps DI1. */
-class Sequence {
-  count = 0;
-  #last: Promise<unknown> = Promise.resolve();
-  #blocker: { readonly id: string; readonly error: unknown } | undefined;
-
-  send<T>(id: string, request: () => Promise<T>): Promise<T> {
-    const sent = this.#last.then(() => this.#sendNow(id, request));
-    this.#last = sent.catch(() => undefined);
-    return sent;
-  }
-
-  async #sendNow<T>(id: string, request: () => Promise<T>): Promise<T> {
-    const blocker = this.#blocker;
-    if (blocker !== undefined && blocker.id !== id)
-      throw notSent(`an earlier one of its call has failed (${messageOf(blocker.error)})`);
-    this.#blocker = undefined;
-    try {
-      return await request();
-    } catch (error) {
-      const isTaken =
-        error instanceof GidTakenError ||
-        (error instanceof RefusedError && SIGNAL_CONFLICT.test(error.message));
-      if (isTaken) error.message += `. An earlier attempt of the call has used this id. ${ADVICE}`;
-      if (isTaken || !isPositionSafe(error)) this.#blocker = { id, error };
-      // The earlier attempt may have made this very payment.
-      throw isTaken ? markOutcomeUnknown(error) : error;
-    }
-  }
-}
-
-/** Another attempt may send it, so the caller must not pay in another way. */
-function notSent(problem: string): UsageError {
-  const message = `a transaction or a signal without an id was not sent, because ${problem}. ${ADVICE}`;
-  return markOutcomeUnknown(new UsageError(message));
 }

@@ -5,7 +5,7 @@ import type { CallOptions } from '../coordinator/coordinator.ts';
 import { transactionBody } from '../coordinator/http-body.ts';
 import { checkStep, type FieldsOf } from '../core/arguments.ts';
 import { type Duration, durationMs } from '../core/duration.ts';
-import type { TransactionRequest } from '../transactions/transaction.ts';
+import type { NewTransaction } from '../transactions/transaction.ts';
 import { type ScheduleDescription, ScheduleHandle, sendToSchedule } from './handle.ts';
 
 /** What an occurrence does while the schedule's last run has not ended. */
@@ -47,7 +47,7 @@ export const SCHEDULE_OPTIONS: FieldsOf<ScheduleOptions> = {
 
 export async function declareSchedule(
   context: Context,
-  request: TransactionRequest,
+  request: NewTransaction,
   options: ScheduleOptions,
 ): Promise<ScheduleHandle> {
   checkStep(options, 'the options of a schedule', SCHEDULE_OPTIONS);
@@ -66,7 +66,7 @@ export async function declareSchedule(
     catchupWindowMs: msOf('catchupWindow'),
     paused,
     version,
-    transaction: { ...transactionBody(request), gid: undefined },
+    transaction: { ...transactionBody({ ...request, gid: '' }), gid: undefined },
   };
   await sendToSchedule(context, id, '', body, { signal });
   return handle;

@@ -127,7 +127,10 @@ export class ScheduleHandle {
 
   /** Queues one extra run, and resolves to its gid. It starts once the last run has ended. */
   async trigger(options: CallOptions = {}): Promise<string> {
-    const id = requestId(undefined, `trigger ${this.id}`, this.#context.newRunId);
+    const id = requestId(undefined, {
+      target: `trigger ${this.id}`,
+      random: this.#context.newRunId,
+    });
     const response = await id.send(() => this.#send('/trigger', { requestId: id.value }, options));
     return (response as { readonly gid: string }).gid;
   }

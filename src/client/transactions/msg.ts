@@ -6,12 +6,10 @@ import { Branch } from '../branches/branch.ts';
 import {
   abortAfter,
   type Context,
-  type Prepared,
-  prepareNew,
+  newTransaction,
   type StartOptions,
   submitNew,
   type TransactionSpec,
-  transactionSpecOf,
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { checkStep, checkString, checkUrl } from '../core/arguments.ts';
@@ -31,8 +29,9 @@ import { type Payload, payloadBytes } from '../core/payload.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
 import { LocalTransaction } from './local-transaction.ts';
+import { type Prepared, prepareNew } from './prepare.ts';
 import { STEP_OPTIONS, type StepOptions, stepOptionsOnWire } from './step-options.ts';
-import type { Step, TransactionRequest } from './transaction.ts';
+import type { NewTransaction, Step, TransactionRequest } from './transaction.ts';
 
 const LOCAL_BRANCH = { branchId: '00', op: 'msg' } as const;
 const NOT_COMMITTED =
@@ -57,7 +56,7 @@ export interface MsgOptions extends StartOptions {
 export class Msg {
   readonly #context: Context;
   readonly #id: RequestId;
-  #transaction: TransactionSpec;
+  readonly #spec: Omit<TransactionSpec, 'gid'>;
   readonly #concurrent: boolean;
   readonly #customData: string | undefined;
   readonly #steps: Step[] = [];
@@ -68,7 +67,7 @@ export class Msg {
 
   constructor(context: Context, options: MsgOptions) {
     this.#context = context;
-    [this.#transaction, this.#id] = transactionSpecOf('msg', options);
+    [this.#spec, this.#id] = newTransaction(context, 'msg', options);
     this.#concurrent = options.concurrent ?? false;
     this.#customData = deliveryText(options);
     if (this.#concurrent && context.coordinator.protocol === 'grpc') {
@@ -81,13 +80,17 @@ export class Msg {
     return this.#transaction.gid;
   }
 
+  get #transaction(): TransactionSpec {
+    return { ...this.#spec, gid: this.#prepared?.gid ?? this.#id.value };
+  }
+
   add(step: MsgStep): this {
     if (this.#isPrepared)
       throw new UsageError('this message is prepared, so its steps are fixed: add them before');
     checkStep(step, 'a step of a message', { action: true, payload: true, ...STEP_OPTIONS });
     const { action } = step;
     checkUrl(action, 'action');
-    const options = stepOptionsOnWire(step, this.#transaction.options);
+    const options = stepOptionsOnWire(step, this.#spec.options);
     this.#payloads.push(payloadBytes(step));
     this.#steps.push({ action, ...options });
     return this;
@@ -113,7 +116,7 @@ export class Msg {
     this.#isPrepared = true;
     try {
       if (this.#prepared !== undefined) {
-        await this.#context.coordinator.prepare(request, options);
+        await this.#context.coordinator.prepare({ ...request, gid: this.gid }, options);
         return;
       }
       // A gid that the application has read may be in its data, so it must not change.
@@ -124,7 +127,6 @@ export class Msg {
         options,
         !this.#isGidRead,
       );
-      this.#transaction = { ...this.#transaction, gid: this.#prepared.gid };
     } catch (error) {
       if (error instanceof DtmError && error.outcome === 'none') this.#isPrepared = wasPrepared;
       throw error;
@@ -133,7 +135,7 @@ export class Msg {
 
   async submit(options: CallOptions = {}): Promise<void> {
     try {
-      if (this.#prepared) await this.#context.coordinator.submit(this.#request(), options);
+      if (this.#prepared) await this.#context.coordinator.submit(this.#preparedRequest(), options);
       else await submitNew(this.#context, this.#id, this.#request(), options);
       this.#id.attempt?.rollbacks.delete(this.#id.value);
     } catch (error) {
@@ -169,8 +171,7 @@ export class Msg {
     try {
       return await this.#runAndSubmit(queryPrepared, business, options);
     } catch (error) {
-      this.#prepared?.noteRollback();
-      throw error;
+      throw this.#prepared === undefined ? error : await this.#prepared.reportRollback(error);
     }
   }
 
@@ -197,12 +198,12 @@ export class Msg {
     if (hasCommitted === undefined) {
       // Not an error for a sender with its own barrier implementation: only the coordinator has to
       // be able to reach the check-back URL.
-      if (local.state === 'unseen' && this.#transaction.options.waitResult !== true) return value;
+      if (local.state === 'unseen' && this.#spec.options.waitResult !== true) return value;
       throw new CommitUnknownError(UNDECIDED);
     }
     if (!hasCommitted) throw await this.#abort(new UsageError(NOT_COMMITTED), local);
     try {
-      await this.#context.coordinator.submit(this.#request(queryPrepared), options);
+      await this.#context.coordinator.submit(this.#preparedRequest(queryPrepared), options);
     } catch (error) {
       throw afterCommit(error);
     }
@@ -232,7 +233,7 @@ export class Msg {
         ? markOutcomeUnknown(error)
         : new CommitUnknownError(UNDECIDED, error);
     try {
-      await this.#context.coordinator.submit(this.#request(queryPrepared));
+      await this.#context.coordinator.submit(this.#preparedRequest(queryPrepared));
     } catch (submitError) {
       this.#context.onHiddenError(submitError, `submit of ${this.gid}`);
     }
@@ -281,11 +282,15 @@ export class Msg {
     }
   }
 
-  #request(queryPrepared?: string): TransactionRequest {
+  #preparedRequest(queryPrepared?: string): TransactionRequest {
+    return { ...this.#request(queryPrepared), ...this.#transaction };
+  }
+
+  #request(queryPrepared?: string): NewTransaction {
     if (this.#steps.length === 0) throw new UsageError('a message needs at least one step');
     const customData = this.#customData;
     return {
-      ...this.#transaction,
+      ...this.#spec,
       steps: this.#steps,
       payloads: this.#payloads,
       concurrent: this.#concurrent,

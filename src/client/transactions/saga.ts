@@ -4,10 +4,10 @@
 
 import {
   type Context,
+  newTransaction,
   type StartOptions,
   submitNew,
   type TransactionSpec,
-  transactionSpecOf,
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
@@ -19,7 +19,7 @@ import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
 import { awaitSaga, type RunOptions, type SagaResult } from './saga-result.ts';
 import { type SagaStepOptions, STEP_OPTIONS, stepOptionsOnWire } from './step-options.ts';
-import type { Step, TransactionRequest } from './transaction.ts';
+import type { NewTransaction, Step } from './transaction.ts';
 import type { TransactionRecord } from './transaction-record.ts';
 
 export interface SagaStep extends SagaStepOptions {
@@ -36,7 +36,7 @@ export interface SagaOptions extends StartOptions {
 
 export class Saga {
   readonly #context: Context;
-  readonly #transaction: TransactionSpec;
+  readonly #transaction: Omit<TransactionSpec, 'gid'>;
   readonly #id: RequestId;
   readonly #concurrent: boolean;
   readonly #steps: Step[] = [];
@@ -45,12 +45,12 @@ export class Saga {
 
   constructor(context: Context, options: SagaOptions) {
     this.#context = context;
-    [this.#transaction, this.#id] = transactionSpecOf('saga', options);
+    [this.#transaction, this.#id] = newTransaction(context, 'saga', options);
     this.#concurrent = options.concurrent ?? false;
   }
 
   get gid(): string {
-    return this.#transaction.gid;
+    return this.#id.value;
   }
 
   add(step: SagaStep): this {
@@ -127,7 +127,7 @@ export class Saga {
     return await declareSchedule(this.#context, this.#request(), options);
   }
 
-  #request(): TransactionRequest {
+  #request(): NewTransaction {
     if (this.#steps.length === 0) throw new UsageError('a saga needs at least one step');
     const ordered = this.#concurrent || this.#orders.size > 0;
     const orders = Object.fromEntries(this.#orders);

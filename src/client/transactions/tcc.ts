@@ -7,7 +7,6 @@ import {
   type BranchContext,
   branchProtocolOf,
   type Context,
-  runAndSubmit,
   type StartOptions,
   type TransactionSpec,
 } from '../context.ts';
@@ -16,6 +15,7 @@ import { checkHttpBranchUrl, checkStep, checkUrl, type FieldsOf } from '../core/
 import type { CallTracker } from '../core/calls.ts';
 import { BranchIds } from '../core/gid.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
+import { runAndSubmit } from './two-phase.ts';
 
 export interface TccBranch extends CallOptions {
   readonly try: string;

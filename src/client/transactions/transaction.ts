@@ -75,6 +75,9 @@ export interface TransactionRequest {
   readonly requestExtra?: Readonly<Record<string, string>>;
 }
 
+/** One whose gid may not be settled yet. */
+export type NewTransaction = Omit<TransactionRequest, 'gid'>;
+
 export interface BranchRegistration {
   readonly gid: string;
   readonly transactionType: TransactionType;

@@ -7,7 +7,6 @@ import {
   type BranchContext,
   branchProtocolOf,
   type Context,
-  runAndSubmit,
   type StartOptions,
   type TransactionSpec,
 } from '../context.ts';
@@ -16,6 +15,7 @@ import { checkHttpBranchUrl, checkStep, checkUrl } from '../core/arguments.ts';
 import type { CallTracker } from '../core/calls.ts';
 import { BranchIds } from '../core/gid.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
+import { runAndSubmit } from './two-phase.ts';
 
 export interface XaBranch extends CallOptions {
   /** Called with op `action`, and by the coordinator with `commit` or `rollback`. */

@@ -38,6 +38,6 @@ export async function sendSignal(
   }
   // A repeatable signal always gets an id, so that the cluster deduplicates our own retries. An id
   // conflicts only among the signals of one name and workflow, so these are counted on their own.
-  const chosen = requestId(id, `signal ${name} ${gid}`, newId);
+  const chosen = requestId(id, { target: `signal ${name} ${gid}`, random: newId });
   await chosen.send(() => checkAndSend({ name: `${name}#`, id: chosen.value }));
 }

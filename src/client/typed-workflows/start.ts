@@ -42,14 +42,21 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
   checkWorkflow(workflow);
   checkCallback(options.callback);
   const id = requestId(options.gid);
-  const gid = checkGid(id.value);
+  if (id.attempt === undefined) checkGid(id.value);
   const serverless = isServerless(options.serverless);
   const wire = new WorkflowWire(coordinator);
   const json = canonical(toJson(input));
-  await id.send((isRemembered) =>
-    startSuspended(wire, newRunId(), workflow, json, { ...options, gid, isRemembered, serverless }),
+  await id.send(
+    (isRemembered, gid) =>
+      startSuspended(wire, newRunId(), workflow, json, {
+        ...options,
+        gid,
+        isRemembered,
+        serverless,
+      }),
+    () => [workflow.name, json],
   );
-  return new WorkflowHandle(gid, { wire, clock, newId: newRunId, workflow });
+  return new WorkflowHandle(id.value, { wire, clock, newId: newRunId, workflow });
 }
 
 /** The cluster calls a worker back if the workflow is new, or the signal wakes it. */

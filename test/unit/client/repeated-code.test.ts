@@ -1,7 +1,7 @@
 // Transactions and signals that repeated code starts without choosing an id.
 
 import Database from 'libsql';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
 import { outsideAttempt } from '../../../src/client/core/default-ids.ts';
 import {
@@ -81,6 +81,8 @@ it('a retried step pays once, and so does its compensation', async () => {
 
 it('equal payments of a loop, of other steps and of the next run are all made', async () => {
   const { cluster, deploy, pay, paid } = await started();
+  const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warning.mockRestore());
   const workflow = defineWorkflow({
     name: 'w',
     input: typed<number>(),
@@ -92,17 +94,89 @@ it('equal payments of a loop, of other steps and of the next run are all made', 
   });
   await cluster.run((await cluster.run(deploy(workflow).start(workflow, 1))).result());
   expect(await paid()).toHaveLength(6);
+  expect(warning.mock.calls).toEqual([[expect.stringContaining('two equal'), 'DtmWarning']]);
 });
 
-it('DI1: a retry whose concurrent payments change their order makes none twice', async () => {
+it('DI1: a retry whose concurrent payments change their order makes each once', async () => {
+  const { pay, paid, deliver } = await started();
+  const all = (names: string[]) => () => Promise.allSettled(names.map((to) => pay(to)));
+  await deliver(all(['ann', 'bob', 'cy']));
+  expect(await deliver(all(['dee', 'cy', 'bob', 'ann']))).not.toContain('rejected');
+  expect(await paid()).toEqual(['ann', 'bob', 'cy', 'dee']);
+});
+
+it('DI1: a retry whose first payment has changed sends no other', async () => {
   const { pay, paid, deliver } = await started();
   const all = (names: string[]) => () => Promise.allSettled(names.map((to) => pay(to)));
   await deliver(all(['ann']));
-  const swapped = await deliver(all(['bob', 'ann']));
-  expect(swapped.match(/rejected/g)).toHaveLength(2);
+  expect((await deliver(all(['ann-at-noon', 'bob']))).match(/rejected/g)).toHaveLength(2);
   expect(await paid()).toEqual(['ann']);
-  await deliver(all(['ann', 'bob']));
-  expect(await paid()).toEqual(['ann', 'bob']);
+});
+
+describe.each(['saga', 'msg'] as const)('DI1: a %s that is created before it is sent', (kind) => {
+  const orders = [
+    ['ann', 'bob'],
+    ['bob', 'ann'],
+  ];
+  const reads = [[], ['ann'], ['bob'], ['ann', 'bob']];
+
+  it.each(reads.map((one) => [one]))(
+    'pays once in any order, if the gids of %j are read',
+    async (read) => {
+      const { client, paid, deliver } = await started();
+      let calls = 0;
+      const expected: string[] = [];
+      for (const [created, sent] of orders.flatMap((one) => orders.map((other) => [one, other]))) {
+        calls += 1;
+        const query = QUERY.replace('01', `0${calls}`);
+        const attempt = (creation: string[], submission: string[]) =>
+          deliver(async () => {
+            const all = new Map(
+              creation.map((to) => {
+                const action = `${S}/${calls}${to}`;
+                const one =
+                  kind === 'saga'
+                    ? client.saga().add({ action, compensate: '' })
+                    : client.msg().add({ action });
+                return [to, { one, gid: read.includes(to) ? one.gid : undefined }];
+              }),
+            );
+            for (const to of submission) {
+              const { one, gid } = all.get(to)!;
+              await one.submit();
+              expect(one.gid).toBe(gid ?? one.gid);
+            }
+          }, query);
+        await attempt(['ann', 'bob'], ['bob']);
+        await attempt(created!, sent!);
+        expect(await attempt(['ann', 'bob'], ['bob', 'ann'])).toContain('SUCCESS');
+        expected.push(`${calls}ann`, `${calls}bob`);
+      }
+      expect(await paid()).toEqual(expected);
+    },
+  );
+});
+
+it('the claim of a gid that was read does not pass for its transaction', async () => {
+  const { cluster, client, paid, deliver } = await started();
+  const handler = (name: string) => () => {
+    const saga = client.saga({ name });
+    return saga.add({ action: `${S}/ann`, compensate: '', payload: saga.gid }).submit();
+  };
+  await deliver(handler('x'.repeat(1_000)));
+  await cluster.skip('3d');
+  expect(await deliver(handler('valid'))).toContain('was not sent');
+  expect(await paid()).toEqual([]);
+});
+
+it('the gids of 0.29 stay the same', async () => {
+  const { client, deliver } = await started();
+  const body = await deliver(async () => {
+    const saga = client.saga().add({ action: `${S}/ann`, compensate: '' });
+    await saga.submit();
+    return [saga.gid, await client.tcc((tcc) => Promise.resolve(tcc.gid))];
+  });
+  expect(JSON.parse(body)).toEqual(['Z2Fyt2NBRMKWx65izKSNJh', 'Mi2rZ6NDdtF8dtmTvmrB7r']);
 });
 
 it('DI2: what a failed call leaves running starts nothing, for a minute', async () => {
@@ -305,14 +379,131 @@ it.each(['derived', 'chosen', 'direct'])(
   },
 );
 
-it('DI3: a fallback is not sent once a duplicate has started the TCC anew', async () => {
+it('DI4: a duplicate does not start a TCC anew while its fallback may run', async () => {
   const { client, pay, paid, deliver } = await started();
   const loss = lossOnce();
   const tcc = () => client.tcc((own) => own.callBranch(TCC).then(loss));
   const duplicate = () => outsideAttempt(() => serveBranch(QUERY, tcc));
   const slow = () => tcc().catch(() => duplicate().then(() => pay('fallback')));
-  expect(await deliver(slow)).toContain('another attempt');
+  expect(await deliver(slow)).toContain('SUCCESS');
+  expect(await paid()).toEqual(['cancel', 'fallback', 'try']);
+});
+
+it('DI4: an attempt does not fall back once a repeat has started its TCC anew', async () => {
+  const { cluster, client, pay, paid, deliver } = await started();
+  const [hang, called] = [gate(), gate()];
+  const { abort } = HttpCoordinator.prototype;
+  const spy = vi.spyOn(HttpCoordinator.prototype, 'abort');
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementationOnce(async function (this: HttpCoordinator, ...args) {
+    await abort.apply(this, args);
+    called.open();
+    await hang.opened;
+  });
+  const loss = lossOnce();
+  const tcc = () => client.tcc((own) => own.callBranch(TCC).then(loss));
+  const errors: unknown[] = [];
+  const first = serveBranch(QUERY, () =>
+    tcc().catch((error: unknown) => {
+      errors.push(error);
+      return pay('fallback');
+    }),
+  );
+  await cluster.run(called.opened);
+  expect(await deliver(tcc)).toContain('SUCCESS');
+  hang.open();
+  expect((await cluster.run(first)).body).toContain('another attempt');
+  expect(errors).toMatchObject([{ code: 'UNAVAILABLE', outcome: 'unknown' }]);
   expect(await paid()).toEqual(['cancel', 'confirm', 'try', 'try']);
+});
+
+describe.each(['tcc', 'msg'] as const)('DI4: after the rollback of a %s', (kind) => {
+  const io = () => new Promise((resolve) => setImmediate(resolve));
+  const fail = (error: unknown) => Promise.reject(error);
+
+  async function repeatAfter(onError: (error: unknown) => Promise<unknown>) {
+    const { cluster, client, answers, paid, deliver } = await started();
+    answers.set('/check', status(409));
+    const [barrier, loss] = [mongoBarrier(new MemoryMongo()), lossOnce()];
+    const work = () => Promise.resolve().then(loss);
+    const handler = () =>
+      kind === 'tcc'
+        ? client.tcc((tcc) => tcc.callBranch(TCC).then(work))
+        : client
+            .msg()
+            .add({ action: `${S}/confirm` })
+            .doAndSubmit(`${S}/check`, (branch) => barrier.call(branch, work));
+    const handled = gate();
+    const first = serveBranch(QUERY, () =>
+      handler().catch((error: unknown) => {
+        handled.open();
+        return onError(error);
+      }),
+    );
+    await cluster.run(onError === crash ? handled.opened : first);
+    await deliver(handler);
+    return await paid();
+  }
+  const crash = () => new Promise(() => undefined);
+
+  it.each([
+    ['has crashed', crash],
+    ['has awaited a provider, and then failed', () => io().then(() => fail(new Error('timeout')))],
+    [
+      'has reported two failures',
+      (error: unknown) => io().then(() => fail(new AggregateError([error, 'timeout']))),
+    ],
+  ])('a repeat does not pay if the attempt %s', async (_, onError) => {
+    expect(await repeatAfter(onError)).not.toContain('confirm');
+  });
+
+  it.each([
+    ['has logged and rethrown', (error: unknown) => io().then(() => fail(error))],
+    ['has wrapped the error', (cause: unknown) => io().then(() => fail(new Error('x', { cause })))],
+    ['has thrown another error at once', () => fail(new Error('payment failed'))],
+  ])('a repeat starts anew if the attempt %s', async (_, onError) => {
+    expect(await repeatAfter(onError)).toContain('confirm');
+  });
+});
+
+it('DI3: a fallback is not sent while the TCC could not be aborted', async () => {
+  const { client, pay, paid, deliver } = await started();
+  const spy = vi.spyOn(HttpCoordinator.prototype, 'abort');
+  onTestFinished(() => spy.mockRestore());
+  spy.mockRejectedValue(new Error('no route'));
+  const loss = lossOnce();
+  const handler = () =>
+    client.tcc((own) => own.callBranch(TCC).then(loss)).catch(() => pay('fallback'));
+  expect(await deliver(handler)).toContain('no route');
+  expect(await paid()).not.toContain('fallback');
+});
+
+it.each(['all', 'allSettled'] as const)(
+  'DI5: concurrent TCCs under Promise.%s commit at most once, although their order changes',
+  async (combine) => {
+    const { client, paid, deliver } = await started();
+    const loss = lossOnce();
+    const tcc = (to: string) =>
+      client.tcc(async (own) => {
+        await own.callBranch({ ...TCC, confirm: `${S}/${to}` });
+        if (to === 'ann') loss();
+      });
+    const all = (names: string[]) => async () => {
+      await (combine === 'all' ? Promise.all(names.map(tcc)) : Promise.allSettled(names.map(tcc)));
+      throw new Error('the response is lost');
+    };
+    await deliver(all(['ann', 'bob']));
+    await deliver(all(['bob', 'ann']));
+    const confirmed = (await paid()).filter((path) => !['try', 'cancel'].includes(path));
+    expect(confirmed).toEqual(combine === 'all' ? ['ann', 'bob'] : ['bob']);
+  },
+);
+
+it("DI5: a TCC's function can run TCCs of its own", async () => {
+  const { client, paid, deliver } = await started();
+  const inner = () => client.tcc((tcc) => tcc.callBranch(TCC));
+  await deliver(() => client.tcc(() => Promise.all([inner(), inner()])));
+  expect(await paid()).toEqual(['confirm', 'confirm', 'try', 'try']);
 });
 
 it('DI3: a message stays rolled back once its fallback has paid', async () => {

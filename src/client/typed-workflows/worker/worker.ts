@@ -130,12 +130,15 @@ export class Worker {
     checkFields(checkObject(options, 'options'), 'the options of start', START_OPTIONS);
     this.#checkRegistered(workflow);
     const id = requestId(options.gid);
-    const gid = checkGid(id.value);
+    if (id.attempt === undefined) checkGid(id.value);
     const json = canonical(toJson(input));
-    return await id.send(async (isRemembered) => {
-      await this.#verifyOnce();
-      return await this.#create(workflow, json, { ...options, gid, isRemembered });
-    });
+    return await id.send(
+      async (isRemembered, gid) => {
+        await this.#verifyOnce();
+        return await this.#create(workflow, json, { ...options, gid, isRemembered });
+      },
+      () => [workflow.name, json],
+    );
   }
 
   /**

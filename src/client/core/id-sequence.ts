@@ -1,0 +1,124 @@
+// Numbers and orders the requests without an id that one attempt of a call sends.
+//
+// Invariants
+//   DI1. The requests of a sequence are sent one at a time, by position, and none after one whose
+//        position may hold other content, or may have stayed empty. So a repeat that takes another
+//        order cannot send a known request under a new id.
+
+import { AlreadyEndedError } from './already-ended.ts';
+import {
+  GidTakenError,
+  markOutcomeUnknown,
+  messageOf,
+  OngoingError,
+  RefusedError,
+  UsageError,
+} from './errors.ts';
+
+const SIGNAL_CONFLICT = /^the signal \S+ was sent before with /;
+const UNCOMPARED = /^current status '(succeed|submitted)', cannot /;
+export const ADVICE = 'Give it a gid or an id from your own data';
+
+export interface Position {
+  id: string;
+  /** The id is in use, so the request cannot move to another position. */
+  isFixed: boolean;
+}
+
+interface Waiter {
+  readonly position: Position;
+  /** The last id that held another request. */
+  takenId?: string;
+  wake?: () => void;
+}
+
+export function isRolledBack(error: unknown): boolean {
+  const isRefused = error instanceof RefusedError || error instanceof AlreadyEndedError;
+  return isRefused && error.outcome === 'none';
+}
+
+/** Another attempt may send it, so the caller must not pay in another way. */
+export function notSent(problem: string): UsageError {
+  const message = `a transaction or a signal without an id was not sent, because ${problem}. ${ADVICE}`;
+  return markOutcomeUnknown(new UsageError(message));
+}
+
+/** Whether the error shows that the position holds this request, or one that has had no effect. */
+function isPositionSafe(error: unknown): boolean {
+  if (!(error instanceof RefusedError)) return error instanceof OngoingError || isRolledBack(error);
+  return error.transaction !== undefined || !UNCOMPARED.test(error.message);
+}
+
+export class Sequence {
+  readonly #idAt: (count: number) => string;
+  /** The first one is being sent. */
+  readonly #queue: Waiter[] = [];
+  #count = 0;
+  #blocker: { readonly id: string; readonly error: unknown } | undefined;
+
+  constructor(idAt: (count: number) => string) {
+    this.#idAt = idAt;
+  }
+
+  /** Send its request before you take the next one. */
+  nextPosition(): Position {
+    this.#count += 1;
+    return { id: this.#idAt(this.#count), isFixed: false };
+  }
+
+  /** `request` must read the position's id each time that it is called. */
+  async send<T>(position: Position, request: () => Promise<T>): Promise<T> {
+    const waiter: Waiter = { position };
+    this.#queue.push(waiter);
+    try {
+      for (;;) {
+        await this.#turnOf(waiter);
+        try {
+          return await request();
+        } catch (error) {
+          if (!(error instanceof GidTakenError && this.#swap(waiter)))
+            throw this.#noteFailure(position, error);
+        }
+      }
+    } finally {
+      position.isFixed = true;
+      this.#queue.shift();
+      this.#queue[0]?.wake?.();
+    }
+  }
+
+  async #turnOf(waiter: Waiter): Promise<void> {
+    if (this.#queue[0] !== waiter)
+      await new Promise<void>((resolve) => {
+        waiter.wake = resolve;
+      });
+    const blocker = this.#blocker;
+    if (blocker !== undefined && blocker.id !== waiter.position.id)
+      throw notSent(`an earlier one of its call has failed (${messageOf(blocker.error)})`);
+    this.#blocker = undefined;
+  }
+
+  /** Gives the position to a waiting request, which an earlier attempt may have sent there. */
+  #swap(first: Waiter): boolean {
+    const { position } = first;
+    first.takenId = position.id;
+    const other = this.#queue.find((one) => !one.position.isFixed && one.takenId !== position.id);
+    if (position.isFixed || other === undefined) return false;
+    [position.id, other.position.id] = [other.position.id, position.id];
+    this.#queue[this.#queue.indexOf(other)] = first;
+    this.#queue[0] = other;
+    other.wake?.();
+    return true;
+  }
+
+  /** Returns the error to throw. */
+  #noteFailure({ id }: Position, error: unknown): unknown {
+    const isTaken =
+      error instanceof GidTakenError ||
+      (error instanceof RefusedError && SIGNAL_CONFLICT.test(error.message));
+    if (isTaken) error.message += `. An earlier attempt of the call has used this id. ${ADVICE}`;
+    if (isTaken || !isPositionSafe(error)) this.#blocker = { id, error };
+    // The earlier attempt may have made this very payment.
+    return isTaken ? markOutcomeUnknown(error) : error;
+  }
+}

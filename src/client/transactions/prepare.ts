@@ -1,0 +1,141 @@
+// Prepares a TCC, an XA transaction or a message. With a derived gid, a repeated call starts it
+// anew after a rollback, unless a fallback may have paid in its place.
+//
+// Invariants
+//   DI4. The application learns of a rollback only once the cluster has recorded that. A repeat
+//        then starts the transaction anew only if that attempt has released it.
+
+import { type Context, remembered } from '../context.ts';
+import type { CallOptions } from '../coordinator/coordinator.ts';
+import { AlreadyEndedError } from '../core/already-ended.ts';
+import type { RequestId } from '../core/default-ids.ts';
+import { GidTakenError, messageOf, UnavailableError } from '../core/errors.ts';
+import { gidFrom } from '../core/gid.ts';
+import { isRolledBack } from '../core/id-sequence.ts';
+import { isError } from '../core/realms.ts';
+import type { NewTransaction } from './transaction.ts';
+
+const DERIVED_ATTEMPTS_MAX = 100;
+const CAUSES_MAX = 32;
+
+/** Whether an attempt has seen the rollback, and whether the rollback is final. */
+type Question = 'seen' | 'final';
+type Decide = (question: Question, proposal: boolean) => Promise<boolean>;
+
+export interface Prepared {
+  readonly gid: string;
+  /** Call it when the transaction may roll back without the client's knowing. */
+  noteRollback(isCertain?: boolean): void;
+  /**
+   * Returns what to throw for the error that tells the application of a rollback.
+   * `ensureAborted` repeats an abort that has failed.
+   */
+  reportRollback(error: unknown, ensureAborted?: () => Promise<void>): Promise<unknown>;
+}
+
+/**
+ * Decides a question about `gid` once, for all attempts of a call. The record is a TCC without
+ * branches, which commits for yes: every coordinator and protocol can do that atomically.
+ */
+function deciderOf({ coordinator }: Context, gid: string, isRemembered: boolean): Decide {
+  return async (question, proposal) => {
+    const record = { gid: gidFrom([gid, question]), transactionType: 'tcc', options: {} } as const;
+    try {
+      await coordinator.prepare(remembered(record, isRemembered));
+    } catch (error) {
+      if (isRolledBack(error)) return false;
+      if (error instanceof GidTakenError || error instanceof AlreadyEndedError) return true;
+      throw error;
+    }
+    const rollbackReason = `the rollback of ${gid} is not ${question}`;
+    await (proposal
+      ? coordinator.submit(record)
+      : coordinator.abort({ ...record, rollbackReason }));
+    return proposal;
+  };
+}
+
+/** Returns a test for errors that the application cannot have thrown after a fallback of its own. */
+function followsFrom(error: unknown): (thrown: unknown) => boolean {
+  let mayHaveAwaitedIo = false;
+  // It runs once the pending promise callbacks have.
+  process.nextTick(() => {
+    mayHaveAwaitedIo = true;
+  });
+  const isCausedBy = (thrown: unknown, depth: number): boolean =>
+    thrown === error ||
+    (depth < CAUSES_MAX && isError(thrown) && isCausedBy(thrown.cause, depth + 1));
+  return (thrown) => !mayHaveAwaitedIo || isCausedBy(thrown, 0);
+}
+
+function preparedOf(
+  { onHiddenError }: Context,
+  { attempt }: RequestId,
+  [firstGid, gid]: readonly [string, string],
+  decide: Decide,
+): Prepared {
+  const noteRollback = (isCertain = true): void =>
+    void attempt?.rollbacks.set(firstGid, { isCertain, makeFinal: () => decide('final', true) });
+  const release = async (): Promise<void> => {
+    await decide('final', false).catch((error: unknown) => {
+      onHiddenError(error, `release of ${gid}`);
+    });
+  };
+  async function reportRollback(error: unknown, ensureAborted?: () => Promise<void>) {
+    if (attempt === undefined) return error;
+    const makeFinal = async (): Promise<boolean> => {
+      await ensureAborted?.();
+      return await decide('final', true);
+    };
+    let problem: string | undefined;
+    try {
+      await ensureAborted?.();
+      if (!(await decide('seen', true))) problem = 'another attempt has retried it';
+    } catch (recordError) {
+      problem = `that could not be recorded (${messageOf(recordError)})`;
+    }
+    const message = `${gid} has failed, but a repeat of the call may commit it, because ${problem}`;
+    const reported =
+      problem === undefined ? error : new UnavailableError(message, 'unknown', error);
+    const isUncaught = followsFrom(reported);
+    const releaseAfter = (thrown: unknown): Promise<void> =>
+      isUncaught(thrown) ? release() : Promise.resolve();
+    attempt.rollbacks.set(firstGid, { isCertain: true, makeFinal, releaseAfter });
+    return reported;
+  }
+  return { gid, noteRollback, reportRollback };
+}
+
+/** With `mayRestart`, a repeated call passes over the derived gids whose rollback is not final. */
+export function prepareNew(
+  context: Context,
+  id: RequestId,
+  request: NewTransaction,
+  options: CallOptions,
+  mayRestart = true,
+): Promise<Prepared> {
+  const { attempt } = id;
+  return id.send(async (isRemembered, firstGid) => {
+    for (let count = 0; ; count += 1) {
+      const gid = count === 0 ? firstGid : gidFrom([firstGid, count]);
+      const decide = deciderOf(context, gid, isRemembered);
+      const prepared = preparedOf(context, id, [firstGid, gid], decide);
+      attempt?.rollbacks.delete(firstGid);
+      try {
+        await context.coordinator.prepare(remembered({ ...request, gid }, isRemembered), options);
+        attempt?.firstGids.set(gid, firstGid);
+        return prepared;
+      } catch (error) {
+        if (attempt === undefined || !isRolledBack(error)) throw error;
+        let isFinal = true;
+        try {
+          const isLast = !mayRestart || count + 1 === DERIVED_ATTEMPTS_MAX;
+          isFinal = isLast || (await decide('final', await decide('seen', false)));
+        } finally {
+          if (isFinal) prepared.noteRollback();
+        }
+        if (isFinal) throw error;
+      }
+    }
+  });
+}
