@@ -48,7 +48,8 @@ func (conn) WithID(ctx context.Context, target string, send func(id string, isRe
 	blocker = err
 	var refusal *Error
 	if errors.Is(err, ErrGIDTaken) || errors.As(err, &refusal) && refusal.Code == "SIGNAL_CONFLICT" {
-		err = fmt.Errorf("%w. An earlier attempt of the call has used this id. %s", err, idAdvice)
+		// The earlier attempt may have made this very payment.
+		err = afterEffect(fmt.Errorf("%w. An earlier attempt of the call has used this id. %s", err, idAdvice))
 	} else if target != "" && errors.Is(err, ErrRefused) {
 		blocker = nil // The signal is too late, and so are the next ones.
 	}

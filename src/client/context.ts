@@ -2,22 +2,18 @@
 
 import type { BranchCaller } from './branches/branch-caller.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
-import { AlreadyEndedError } from './core/already-ended.ts';
 import { checkStartOptions, type FieldsOf } from './core/arguments.ts';
 import type { CallTracker } from './core/calls.ts';
 import type { Clock } from './core/clock.ts';
-import { type Claim, type RequestId, requestId } from './core/default-ids.ts';
-import { RefusedError } from './core/errors.ts';
+import { type RequestId, requestId } from './core/default-ids.ts';
 import type { BranchIds } from './core/gid.ts';
-import { notSent } from './core/id-sequence.ts';
-import { payloadBytes } from './core/payload.ts';
+import { claimOn } from './transactions/claim.ts';
 import {
   checkGid,
   concurrencyOptionsOf,
   type NewTransaction,
+  remembered,
   type TransactionOptions,
-  type TransactionRequest,
-  withGidRetentionMin,
   withOptionHeaders,
 } from './transactions/transaction.ts';
 import type { TransactionType } from './transactions/transaction-record.ts';
@@ -86,27 +82,6 @@ export interface BranchContext {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The claim is a saga that calls nothing, so the cluster compares its payload with a repeat's. */
-function claimOn({ coordinator }: Context): Claim {
-  return async (position, gid, isRemembered) => {
-    const claim = {
-      gid: position,
-      transactionType: 'saga',
-      options: {},
-      steps: [{ action: '', compensate: '' }],
-      payloads: [payloadBytes({ payload: { gid } })],
-    } as const;
-    try {
-      await coordinator.submit(remembered(claim, isRemembered));
-    } catch (error) {
-      // These would pass for the outcome of the application's transaction.
-      if (error instanceof RefusedError || error instanceof AlreadyEndedError)
-        throw notSent(`its position cannot be compared with an earlier attempt's (${position})`);
-      throw error;
-    }
-  };
-}
-
 /** A default gid is settled only when the transaction is sent, or the application reads it. */
 export function newTransaction(
   context: Context,
@@ -115,16 +90,9 @@ export function newTransaction(
 ): readonly [Omit<TransactionSpec, 'gid'>, RequestId] {
   checkStartOptions(options, START_OPTIONS);
   concurrencyOptionsOf(options);
-  const id = requestId(options.gid, { claim: claimOn(context) });
+  const id = requestId(options.gid, { claim: claimOn(context.coordinator) });
   if (id.attempt === undefined) checkGid(id.value);
   return [{ transactionType, options: withOptionHeaders(options) }, id];
-}
-
-export function remembered(request: TransactionRequest, isRemembered: boolean): TransactionRequest {
-  const { options } = request;
-  if (!isRemembered || options.gidRetention !== undefined) return request;
-  const branchHeaders = withGidRetentionMin(options.branchHeaders);
-  return { ...request, options: { ...options, branchHeaders } };
 }
 
 /** Submits a transaction that was not prepared. */

@@ -58,7 +58,7 @@ func TestDefaultIDs(t *testing.T) {
 		worker := p.deploy(w)
 		p.await(must(w.Start(delivery(p), worker, "", "ann")), "succeed")
 		repeat := delivery(p)
-		if _, err := w.Start(repeat, worker, "", "bob"); !errors.Is(err, assent.ErrGIDTaken) {
+		if _, err := w.Start(repeat, worker, "", "bob"); !errors.Is(err, assent.ErrGIDTaken) || !errors.Is(err, assent.ErrOutcomeUnknown) {
 			t.Fatal(err)
 		}
 		if h, err := w.Start(repeat, worker, "", "ann"); h.GID() != "" || !errors.Is(err, assent.ErrUsage) {

@@ -2,7 +2,7 @@
 // for databases with asynchronous transactions.
 
 import type { Branch } from '../branches/branch.ts';
-import { Attempt } from '../core/default-ids.ts';
+import { Attempt, noteBarrierError } from '../core/default-ids.ts';
 import { PromiseScope, unscoped } from '../core/promise-scope.ts';
 import { announceCommit } from './commit-channel.ts';
 import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
@@ -70,7 +70,7 @@ async function runHandler<Connection, T>(
 ): Promise<T> {
   const promises = new PromiseScope(reportUnhandled);
   // No rollback undoes a transaction that the handler starts, so a retry must find the same one.
-  const attempt = new Attempt(attemptKeyOf(own));
+  const attempt = new Attempt(attemptKeyOf(own), { isBarrier: true });
   const watched = (connection: Connection): Promise<T> =>
     attempt.run(() => promises.run(async () => await handler(connection)));
   try {
@@ -176,6 +176,9 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
           read: (row) => this.readRow(row),
           remove: (row) => this.removeRow(row),
           checkBack: () => this.queryPrepared(branch),
+        }).catch((error: unknown) => {
+          noteBarrierError(error);
+          throw error;
         }),
     );
   }

@@ -38,7 +38,13 @@ import {
 } from './grpc-messages.ts';
 import { GrpcStatus } from './grpc-status.ts';
 import { type HeaderSource, type Token, withToken } from './identity.ts';
-import { gidUsedBefore, type Mutation, provesGidReuse, refusedOutcome } from './refusal.ts';
+import {
+  gidTakenIn,
+  gidUsedBefore,
+  type Mutation,
+  provesGidReuse,
+  refusedOutcome,
+} from './refusal.ts';
 
 const EMPTY = new Uint8Array();
 
@@ -197,12 +203,13 @@ export class GrpcCoordinator implements Coordinator {
     const { gid, transactionType } = request;
     const waitsForResult = mutation === 'submit' && request.options.waitResult === true;
     const refused = (details: string, earlier: Outcome) =>
-      provesGidReuse(mutation, transactionType, details, earlier)
+      gidTakenIn(gid, details) ??
+      (provesGidReuse(mutation, transactionType, details, earlier)
         ? gidUsedBefore(gid, details)
         : new RefusedError(
             details,
             combineOutcomes(earlier, refusedOutcome(details, waitsForResult)),
-          );
+          ));
     const method = METHODS[mutation];
     await this.#call(method, transactionMessage(request), options, { waitsForResult, refused });
   }

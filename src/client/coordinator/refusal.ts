@@ -60,6 +60,19 @@ export function provesGidReuse(
   return mutation === 'prepare' || (transactionType === 'saga' && earlier === 'none');
 }
 
+/** Assent appends it over gRPC. Anchored, so that a participant's text cannot match. */
+const OTHER_CONTENT =
+  /^current status '\w+', cannot .* \(this gid belongs to another transaction: (its \w+ differs?)\. Nothing was done for this request\)$/s;
+
+/** The error for a rejection that says by itself that the gid has other content. */
+export function gidTakenIn(gid: string, message: string): GidTakenError | undefined {
+  const difference = OTHER_CONTENT.exec(message)?.[1];
+  if (difference === undefined) return undefined;
+  return new GidTakenError(
+    `gid ${gid} belongs to another transaction: ${difference} from this request, so this call did nothing`,
+  );
+}
+
 /** The error for a used gid whose content cannot be compared. */
 export function gidUsedBefore(
   gid: string,

@@ -12,6 +12,7 @@ import { SYSTEM_CLOCK } from './clock.ts';
 import { markOutcomeUnknown, messageOf, OngoingError, refusalIn, UsageError } from './errors.ts';
 import { gidFrom, newGid } from './gid.ts';
 import { ADVICE, notSent, type Position, Sequence } from './id-sequence.ts';
+import { followsFrom } from './passed-on.ts';
 import { isPromise } from './realms.ts';
 
 /** What runs even later is taken for independent work, such as a consumer that was started lazily. */
@@ -21,6 +22,7 @@ const NO_RETENTION =
   /(a gid retention|options of steps), and this needs cluster version|no field \W*gid_retention_ms_min/;
 const POLL_WARNING = `a call that polls has started a transaction or sent a signal without an id, so all its polls count as one. ${ADVICE}`;
 const EQUAL_WARNING = `a call has started two equal transactions without a gid, so a repeat that skips the first would take the second for it. ${ADVICE}`;
+const CALL_FAILED = 'the call that it belongs to has failed';
 /** The target of the gids that the application reads before their request is sent. */
 const READ_GIDS = 'read';
 
@@ -37,7 +39,10 @@ const warnings = new Set<string>();
 /** `isRemembered`: the request must ask for a long retention. */
 type Request<T> = (isRemembered: boolean, id: string) => Promise<T>;
 
-/** Stores at `position` that its request has the gid `gid`. Throws a GidTakenError if another has. */
+/**
+ * Stores at `position` that its request has the gid `gid`, or with an empty one that it has no
+ * request. Throws a GidTakenError if the position holds something else.
+ */
 export type Claim = (position: string, gid: string, isRemembered: boolean) => Promise<void>;
 
 export interface RequestId {
@@ -62,8 +67,19 @@ interface Rollback {
   readonly isCertain: boolean;
   /** Resolves to false if another attempt has started the transaction anew. */
   makeFinal(): Promise<boolean>;
-  /** Lets a repeat start it anew, if the attempt's error shows that no fallback has run. */
-  releaseAfter?(error: unknown): Promise<void>;
+  /** Whether this error of the attempt shows that no fallback has run. */
+  isPassedOnBy?: (error: unknown) => boolean;
+  /** Lets a repeat start it anew. It never rejects. */
+  release?(): Promise<void>;
+  /** The key of the barrier's function that has passed it on to this attempt. */
+  readonly barrier?: string;
+}
+
+interface AttemptOptions {
+  /** Why the key does not identify the call. */
+  readonly problem?: string | undefined;
+  /** The code is a barrier's function, so the attempt around it can catch its error. */
+  readonly isBarrier?: boolean;
 }
 
 interface IdOptions {
@@ -98,7 +114,7 @@ export function requestId(given: string | undefined, options: IdOptions = {}): R
 
 /** Runs one attempt of the call with this key. */
 export function asAttempt<T>(key: readonly string[], code: () => T, problem?: string): T {
-  const attempt = new Attempt(key, problem);
+  const attempt = new Attempt(key, { problem });
   try {
     const value = attempt.run(code);
     if (isPromise(value)) return attempt.endWith(value) as T;
@@ -114,6 +130,13 @@ export function outsideAttempt<T>(code: () => T): T {
   return attempts.run(undefined, code);
 }
 
+/** Call it with the error of a barrier's call, just before the application gets that. */
+export function noteBarrierError(error: unknown): void {
+  for (const rollback of attempts.getStore()?.rollbacks.values() ?? [])
+    if (rollback.barrier !== undefined && rollback.isPassedOnBy?.(error) === true)
+      rollback.isPassedOnBy = followsFrom(error);
+}
+
 function warnOnce(warning: string): void {
   if (!warnings.has(warning)) process.emitWarning(warning, 'DtmWarning');
   warnings.add(warning);
@@ -125,22 +148,43 @@ export class Attempt {
   readonly firstGids = new Map<string, string>();
   /** By the first gids of their transactions. */
   readonly rollbacks = new Map<string, Rollback>();
+  /** An Attempt of 0.29 lacks it. */
+  readonly canRelease?: true = true;
   /** The rollbacks of the handler around a barrier's function. */
   readonly #outerRollbacks: ReadonlyMap<string, Rollback> | undefined;
+  /** The attempt that gets the rollbacks which this one passes on. */
+  readonly #catcher: Attempt | undefined;
   readonly #key: readonly string[];
   readonly #problem: string | undefined;
   readonly #sequences = new Map<string, Sequence>();
-  /** The rollbacks at its failure. A request that was waiting then must not overtake their release. */
+  /** The rollbacks at its failure, for the requests that were waiting then. */
   #lastRollbacks: readonly (readonly [string, Rollback])[] = [];
+  /** No request may overtake them, because it would make their rollbacks final. */
+  readonly #releases: Promise<void>[] = [];
+  #hasPassedOn = false;
+  #createdGids = 0;
+  #lastClaim: Claim | undefined;
   #contents: Set<string> | undefined;
   #lateUntilMs: number | undefined;
 
-  /** `key` begins with a gid. `problem` says why it does not identify the call. */
-  constructor([gid = '', ...rest]: readonly string[], problem?: string) {
+  /** `key` begins with a gid. */
+  constructor([gid = '', ...rest]: readonly string[], { problem, isBarrier }: AttemptOptions = {}) {
     const outer = attempts.getStore();
     this.#outerRollbacks = outer?.rollbacks;
     this.#key = [outer?.firstGids.get(gid) ?? gid, ...rest];
     this.#problem = problem;
+    if (isBarrier !== true || outer?.canRelease !== true) return;
+    this.#catcher = outer;
+    // The barrier runs its function again, so the handler has not got the earlier error.
+    for (const [first, rollback] of outer.rollbacks) {
+      if (rollback.barrier !== gidFrom(this.#key)) continue;
+      outer.rollbacks.delete(first);
+      this.#release(rollback);
+    }
+  }
+
+  get isRunning(): boolean {
+    return this.#lateUntilMs === undefined;
   }
 
   run<T>(code: () => T): T {
@@ -169,20 +213,30 @@ export class Attempt {
   /** Await it before the call is repeated. It never rejects. */
   async fail(error: unknown): Promise<void> {
     this.#lastRollbacks = [...this.rollbacks];
-    const releases = this.#lastRollbacks.map(([, one]) => one.releaseAfter?.(error));
+    for (const [gid, rollback] of this.#lastRollbacks) {
+      if (rollback.isPassedOnBy?.(error) !== true) continue;
+      this.#hasPassedOn = true;
+      const passedOn = { isPassedOnBy: followsFrom(error), barrier: gidFrom(this.#key) };
+      if (this.#catcher?.isRunning === true)
+        this.#catcher.rollbacks.set(gid, { ...rollback, ...passedOn });
+      else this.#release(rollback);
+    }
     this.rollbacks.clear();
     const isRepeated = refusalIn(error) === undefined;
     this.end(isRepeated);
     if (this.#sequences.size > 0 && isRepeated && error instanceof OngoingError)
       warnOnce(POLL_WARNING);
-    for (const release of releases) await release;
+    await Promise.all(this.#releases);
+  }
+
+  #release(rollback: Rollback): void {
+    if (rollback.release !== undefined) this.#releases.push(rollback.release());
   }
 
   nextId(target: string, claim?: Claim): DerivedId | undefined {
     const lateUntilMs = this.#lateUntilMs;
     if (lateUntilMs !== undefined && SYSTEM_CLOCK.nowMs() >= lateUntilMs) return undefined;
-    const problem =
-      lateUntilMs === undefined ? this.#problem : 'the call that it belongs to has failed';
+    const problem = lateUntilMs === undefined ? this.#problem : CALL_FAILED;
     if (problem !== undefined) return { send: () => Promise.reject(notSent(problem)) };
     return this.#derive(target, claim);
   }
@@ -195,10 +249,15 @@ export class Attempt {
     let position: Position | undefined;
     let readGid: string | undefined;
     let isClaimed = false;
+    if (target === '') this.#createdGids += 1;
+    const created = target === '' ? this.#createdGids : 0;
+    this.#lastClaim = claim ?? this.#lastClaim;
     const nextPosition = (of = target): Position => this.#sequenceOf(of).nextPosition();
     const send: DerivedId['send'] = (request, content) => {
-      if (position === undefined) this.#warnIfEqual(content);
-      else position.isFixed = true;
+      if (position === undefined) {
+        this.#warnIfEqual(content);
+        this.#fillBefore(created);
+      } else position.isFixed = true;
       position ??= nextPosition();
       const own = position;
       const sendNow = async (isRemembered: boolean) => {
@@ -223,6 +282,23 @@ export class Attempt {
     };
   }
 
+  /**
+   * 0.29 takes the position when a start is created, and may have stored the start there. So it
+   * must not be sent at an earlier one, and empty claims fill the gap.
+   */
+  #fillBefore(created: number): void {
+    const claim = this.#lastClaim;
+    if (claim === undefined || created === 0) return;
+    const sequence = this.#sequenceOf('');
+    while (sequence.count + 1 < created) {
+      const position = sequence.nextPosition();
+      const fill = (): Promise<void> =>
+        rememberedIfPossible((isRemembered) => claim(position.id, '', isRemembered));
+      // The start that follows reports a failure (DI1).
+      sequence.send(position, () => this.send(fill, position.id)).catch(() => undefined);
+    }
+  }
+
   #sequenceOf(target: string): Sequence {
     // Transactions in flight have these gids, so the derivation must never change.
     const idAt = (count: number): string =>
@@ -242,9 +318,12 @@ export class Attempt {
 
   /** Keeps DI3. What the request starts in this process, such as a workflow, is not part of the call. */
   async send<T>(request: () => Promise<T>, id?: string): Promise<T> {
+    // It would pass for a fallback.
+    if (this.#hasPassedOn && id !== undefined) throw notSent(CALL_FAILED);
+    if (this.#releases.length > 0) await Promise.all(this.#releases);
     const outer = this.#outerRollbacks ?? [];
     const late = id === undefined ? [] : [...this.#lastRollbacks, ...this.rollbacks];
-    const rollbacks = this.#lateUntilMs === undefined ? [...outer, ...this.rollbacks] : late;
+    const rollbacks = this.isRunning ? [...outer, ...this.rollbacks] : late;
     for (const [gid, rollback] of rollbacks) {
       if (gid === id) continue;
       const isFinal = await rollback.makeFinal().catch((error: unknown) => {

@@ -16,13 +16,14 @@ import {
 } from './errors.ts';
 
 const SIGNAL_CONFLICT = /^the signal \S+ was sent before with /;
-const UNCOMPARED = /^current status '(succeed|submitted)', cannot /;
+const NOT_ROLLED_BACK = /^current status '(prepared|succeed|submitted)', cannot /;
 export const ADVICE = 'Give it a gid or an id from your own data';
 
 export interface Position {
   id: string;
   /** The id is in use, so the request cannot move to another position. */
   isFixed: boolean;
+  hasHadTurn?: true;
 }
 
 interface Waiter {
@@ -34,7 +35,7 @@ interface Waiter {
 
 export function isRolledBack(error: unknown): boolean {
   const isRefused = error instanceof RefusedError || error instanceof AlreadyEndedError;
-  return isRefused && error.outcome === 'none';
+  return isRefused && error.outcome === 'none' && !NOT_ROLLED_BACK.test(error.message);
 }
 
 /** Another attempt may send it, so the caller must not pay in another way. */
@@ -46,7 +47,7 @@ export function notSent(problem: string): UsageError {
 /** Whether the error shows that the position holds this request, or one that has had no effect. */
 function isPositionSafe(error: unknown): boolean {
   if (!(error instanceof RefusedError)) return error instanceof OngoingError || isRolledBack(error);
-  return error.transaction !== undefined || !UNCOMPARED.test(error.message);
+  return error.transaction !== undefined || !NOT_ROLLED_BACK.test(error.message);
 }
 
 export class Sequence {
@@ -54,10 +55,17 @@ export class Sequence {
   /** The first one is being sent. */
   readonly #queue: Waiter[] = [];
   #count = 0;
-  #blocker: { readonly id: string; readonly error: unknown } | undefined;
+  /** The positions that may be empty or hold another request. Only the first can be sent. */
+  readonly #doubtfulIds: string[] = [];
+  #lastError: unknown;
 
   constructor(idAt: (count: number) => string) {
     this.#idAt = idAt;
+  }
+
+  /** How many positions are taken. */
+  get count(): number {
+    return this.#count;
   }
 
   /** Send its request before you take the next one. */
@@ -82,6 +90,7 @@ export class Sequence {
       }
     } finally {
       position.isFixed = true;
+      position.hasHadTurn = true;
       this.#queue.shift();
       this.#queue[0]?.wake?.();
     }
@@ -92,10 +101,13 @@ export class Sequence {
       await new Promise<void>((resolve) => {
         waiter.wake = resolve;
       });
-    const blocker = this.#blocker;
-    if (blocker !== undefined && blocker.id !== waiter.position.id)
-      throw notSent(`an earlier one of its call has failed (${messageOf(blocker.error)})`);
-    this.#blocker = undefined;
+    const { id, hasHadTurn } = waiter.position;
+    if ((this.#doubtfulIds[0] ?? id) === id) {
+      this.#doubtfulIds.shift();
+      return;
+    }
+    if (hasHadTurn !== true) this.#doubtfulIds.push(id);
+    throw notSent(`an earlier one of its call has failed (${messageOf(this.#lastError)})`);
   }
 
   /** Gives the position to a waiting request, which an earlier attempt may have sent there. */
@@ -117,8 +129,10 @@ export class Sequence {
       error instanceof GidTakenError ||
       (error instanceof RefusedError && SIGNAL_CONFLICT.test(error.message));
     if (isTaken) error.message += `. An earlier attempt of the call has used this id. ${ADVICE}`;
-    if (isTaken || !isPositionSafe(error)) this.#blocker = { id, error };
+    if (!isTaken && isPositionSafe(error)) return error;
+    this.#doubtfulIds.unshift(id);
+    this.#lastError = error;
     // The earlier attempt may have made this very payment.
-    return isTaken ? markOutcomeUnknown(error) : error;
+    return isTaken || error instanceof RefusedError ? markOutcomeUnknown(error) : error;
   }
 }

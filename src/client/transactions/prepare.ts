@@ -5,18 +5,17 @@
 //   DI4. The application learns of a rollback only once the cluster has recorded that. A repeat
 //        then starts the transaction anew only if that attempt has released it.
 
-import { type Context, remembered } from '../context.ts';
+import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { AlreadyEndedError } from '../core/already-ended.ts';
 import type { RequestId } from '../core/default-ids.ts';
 import { GidTakenError, messageOf, UnavailableError } from '../core/errors.ts';
 import { gidFrom } from '../core/gid.ts';
 import { isRolledBack } from '../core/id-sequence.ts';
-import { isError } from '../core/realms.ts';
-import type { NewTransaction } from './transaction.ts';
+import { followsFrom } from '../core/passed-on.ts';
+import { type NewTransaction, remembered } from './transaction.ts';
 
 const DERIVED_ATTEMPTS_MAX = 100;
-const CAUSES_MAX = 32;
 
 /** Whether an attempt has seen the rollback, and whether the rollback is final. */
 type Question = 'seen' | 'final';
@@ -55,19 +54,6 @@ function deciderOf({ coordinator }: Context, gid: string, isRemembered: boolean)
   };
 }
 
-/** Returns a test for errors that the application cannot have thrown after a fallback of its own. */
-function followsFrom(error: unknown): (thrown: unknown) => boolean {
-  let mayHaveAwaitedIo = false;
-  // It runs once the pending promise callbacks have.
-  process.nextTick(() => {
-    mayHaveAwaitedIo = true;
-  });
-  const isCausedBy = (thrown: unknown, depth: number): boolean =>
-    thrown === error ||
-    (depth < CAUSES_MAX && isError(thrown) && isCausedBy(thrown.cause, depth + 1));
-  return (thrown) => !mayHaveAwaitedIo || isCausedBy(thrown, 0);
-}
-
 function preparedOf(
   { onHiddenError }: Context,
   { attempt }: RequestId,
@@ -87,6 +73,10 @@ function preparedOf(
       await ensureAborted?.();
       return await decide('final', true);
     };
+    if (attempt.canRelease !== true) {
+      attempt.rollbacks.set(firstGid, { isCertain: true, makeFinal });
+      return error;
+    }
     let problem: string | undefined;
     try {
       await ensureAborted?.();
@@ -97,10 +87,8 @@ function preparedOf(
     const message = `${gid} has failed, but a repeat of the call may commit it, because ${problem}`;
     const reported =
       problem === undefined ? error : new UnavailableError(message, 'unknown', error);
-    const isUncaught = followsFrom(reported);
-    const releaseAfter = (thrown: unknown): Promise<void> =>
-      isUncaught(thrown) ? release() : Promise.resolve();
-    attempt.rollbacks.set(firstGid, { isCertain: true, makeFinal, releaseAfter });
+    const isPassedOnBy = followsFrom(reported);
+    attempt.rollbacks.set(firstGid, { isCertain: true, makeFinal, isPassedOnBy, release });
     return reported;
   }
   return { gid, noteRollback, reportRollback };

@@ -164,6 +164,14 @@ export function withGidRetentionMin(
   return { ...headers, [name]: asciiJson(merged ?? own) };
 }
 
+/** With `isRemembered`, the request asks for that retention, unless it has its own. */
+export function remembered(request: TransactionRequest, isRemembered: boolean): TransactionRequest {
+  const { options } = request;
+  if (!isRemembered || options.gidRetention !== undefined) return request;
+  const branchHeaders = withGidRetentionMin(options.branchHeaders);
+  return { ...request, options: { ...options, branchHeaders } };
+}
+
 export function checkGid(gid: string): string {
   checkString(gid, 'gid', 'a non-empty string');
   if (gid === '') throw new UsageError('the gid is empty');

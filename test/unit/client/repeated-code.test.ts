@@ -3,69 +3,22 @@
 import Database from 'libsql';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
-import { outsideAttempt } from '../../../src/client/core/default-ids.ts';
 import {
   Branch,
   barrierSchema,
   defineWorkflow,
   FailureError,
   InvalidRequestError,
-  mongoBarrier,
   OngoingError,
   repeatable,
-  serveBranch,
   sqliteBarrier,
   typed,
 } from '../../../src/client/index.ts';
 import type { XaResource } from '../../../src/client/xa/resource.ts';
 import { notFinalized } from '../../../src/engine/operations/coordinator.ts';
 import { VERSION_GATES } from '../../../src/engine/operations/version-gates.ts';
-import { MemoryMongo } from './lib/memory-mongo.ts';
-import { begun, S, status, workflowOf, world } from './typed-workflows/world.ts';
-
-const QUERY = 'gid=g&trans_type=saga&branch_id=01&op=action';
-const TCC = { try: `${S}/try`, confirm: `${S}/confirm`, cancel: `${S}/cancel` };
-
-async function started() {
-  const at = await world();
-  const { cluster } = at;
-  const { client } = cluster;
-  return {
-    ...at,
-    at,
-    client,
-    pay: (to: string, options = {}) =>
-      client
-        .saga(options)
-        .add({ action: `${S}/${to}`, compensate: '' })
-        .submit(),
-    /** One delivery of the same call. Returns the body of the response. */
-    deliver: async (handler: (branch: Branch) => Promise<unknown>, query = QUERY) =>
-      (await cluster.run(serveBranch(query, handler))).body,
-    paid: async () => {
-      await cluster.skip('1m');
-      const urls = cluster.calls.map(({ url }) => url).filter((url) => url.startsWith(S));
-      return urls.map((url) => new URL(url).pathname.slice(1)).sort();
-    },
-  };
-}
-
-/** Throws at its first call. */
-function lossOnce(): () => void {
-  let count = 0;
-  return () => {
-    count += 1;
-    if (count === 1) throw new Error('lost');
-  };
-}
-
-function gate() {
-  let open = (): void => undefined;
-  const opened = new Promise<void>((resolve) => {
-    open = resolve;
-  });
-  return { open, opened };
-}
+import { gate, lossOnce, QUERY, started, TCC } from './lib/repeated-calls.ts';
+import { begun, S, workflowOf } from './typed-workflows/world.ts';
 
 it('a retried step pays once, and so does its compensation', async () => {
   const { at, pay, paid } = await started();
@@ -343,209 +296,6 @@ it('a repeated handler triggers a schedule once', async () => {
   expect(await deliver(() => schedule.trigger())).toBe(first);
 });
 
-it('an aborted message starts anew, and its local function pays once', async () => {
-  const { client, answers, pay, paid, deliver } = await started();
-  answers.set('/check', status(409));
-  const [barrier, loss] = [mongoBarrier(new MemoryMongo()), lossOnce()];
-  const handler = () =>
-    client
-      .msg()
-      .add({ action: `${S}/bob` })
-      .doAndSubmit(`${S}/check`, (branch) => barrier.call(branch, () => pay('ann').then(loss)));
-  expect(await deliver(handler)).toContain('lost');
-  expect(await deliver(handler)).toContain('done');
-  expect(await deliver(handler)).toContain('cannot prepare');
-  expect(await paid()).toEqual(['ann', 'bob', 'check']);
-});
-
-it.each(['derived', 'chosen', 'direct'])(
-  'DI3: a TCC that has rolled back stays so once its %s fallback has paid',
-  async (kind) => {
-    const { cluster, client, pay, paid, deliver } = await started();
-    const [loss, crash] = [lossOnce(), lossOnce()];
-    const fallback = async () => {
-      if (kind === 'direct') return;
-      // Leaves the next position empty.
-      client.saga();
-      if (kind === 'derived') await pay('fallback');
-      else await pay('fallback', { gid: 'own' });
-      crash();
-    };
-    const handler = () => client.tcc((tcc) => tcc.callBranch(TCC).then(loss)).catch(fallback);
-    await deliver(handler);
-    await cluster.skip('1s');
-    expect(await deliver(handler)).toContain('SUCCESS');
-    expect(await paid()).toEqual(['cancel', ...(kind === 'direct' ? [] : ['fallback']), 'try']);
-  },
-);
-
-it('DI4: a duplicate does not start a TCC anew while its fallback may run', async () => {
-  const { client, pay, paid, deliver } = await started();
-  const loss = lossOnce();
-  const tcc = () => client.tcc((own) => own.callBranch(TCC).then(loss));
-  const duplicate = () => outsideAttempt(() => serveBranch(QUERY, tcc));
-  const slow = () => tcc().catch(() => duplicate().then(() => pay('fallback')));
-  expect(await deliver(slow)).toContain('SUCCESS');
-  expect(await paid()).toEqual(['cancel', 'fallback', 'try']);
-});
-
-it('DI4: an attempt does not fall back once a repeat has started its TCC anew', async () => {
-  const { cluster, client, pay, paid, deliver } = await started();
-  const [hang, called] = [gate(), gate()];
-  const { abort } = HttpCoordinator.prototype;
-  const spy = vi.spyOn(HttpCoordinator.prototype, 'abort');
-  onTestFinished(() => spy.mockRestore());
-  spy.mockImplementationOnce(async function (this: HttpCoordinator, ...args) {
-    await abort.apply(this, args);
-    called.open();
-    await hang.opened;
-  });
-  const loss = lossOnce();
-  const tcc = () => client.tcc((own) => own.callBranch(TCC).then(loss));
-  const errors: unknown[] = [];
-  const first = serveBranch(QUERY, () =>
-    tcc().catch((error: unknown) => {
-      errors.push(error);
-      return pay('fallback');
-    }),
-  );
-  await cluster.run(called.opened);
-  expect(await deliver(tcc)).toContain('SUCCESS');
-  hang.open();
-  expect((await cluster.run(first)).body).toContain('another attempt');
-  expect(errors).toMatchObject([{ code: 'UNAVAILABLE', outcome: 'unknown' }]);
-  expect(await paid()).toEqual(['cancel', 'confirm', 'try', 'try']);
-});
-
-describe.each(['tcc', 'msg'] as const)('DI4: after the rollback of a %s', (kind) => {
-  const io = () => new Promise((resolve) => setImmediate(resolve));
-  const fail = (error: unknown) => Promise.reject(error);
-
-  async function repeatAfter(onError: (error: unknown) => Promise<unknown>) {
-    const { cluster, client, answers, paid, deliver } = await started();
-    answers.set('/check', status(409));
-    const [barrier, loss] = [mongoBarrier(new MemoryMongo()), lossOnce()];
-    const work = () => Promise.resolve().then(loss);
-    const handler = () =>
-      kind === 'tcc'
-        ? client.tcc((tcc) => tcc.callBranch(TCC).then(work))
-        : client
-            .msg()
-            .add({ action: `${S}/confirm` })
-            .doAndSubmit(`${S}/check`, (branch) => barrier.call(branch, work));
-    const handled = gate();
-    const first = serveBranch(QUERY, () =>
-      handler().catch((error: unknown) => {
-        handled.open();
-        return onError(error);
-      }),
-    );
-    await cluster.run(onError === crash ? handled.opened : first);
-    await deliver(handler);
-    return await paid();
-  }
-  const crash = () => new Promise(() => undefined);
-
-  it.each([
-    ['has crashed', crash],
-    ['has awaited a provider, and then failed', () => io().then(() => fail(new Error('timeout')))],
-    [
-      'has reported two failures',
-      (error: unknown) => io().then(() => fail(new AggregateError([error, 'timeout']))),
-    ],
-  ])('a repeat does not pay if the attempt %s', async (_, onError) => {
-    expect(await repeatAfter(onError)).not.toContain('confirm');
-  });
-
-  it.each([
-    ['has logged and rethrown', (error: unknown) => io().then(() => fail(error))],
-    ['has wrapped the error', (cause: unknown) => io().then(() => fail(new Error('x', { cause })))],
-    ['has thrown another error at once', () => fail(new Error('payment failed'))],
-  ])('a repeat starts anew if the attempt %s', async (_, onError) => {
-    expect(await repeatAfter(onError)).toContain('confirm');
-  });
-});
-
-it('DI3: a fallback is not sent while the TCC could not be aborted', async () => {
-  const { client, pay, paid, deliver } = await started();
-  const spy = vi.spyOn(HttpCoordinator.prototype, 'abort');
-  onTestFinished(() => spy.mockRestore());
-  spy.mockRejectedValue(new Error('no route'));
-  const loss = lossOnce();
-  const handler = () =>
-    client.tcc((own) => own.callBranch(TCC).then(loss)).catch(() => pay('fallback'));
-  expect(await deliver(handler)).toContain('no route');
-  expect(await paid()).not.toContain('fallback');
-});
-
-it.each(['all', 'allSettled'] as const)(
-  'DI5: concurrent TCCs under Promise.%s commit at most once, although their order changes',
-  async (combine) => {
-    const { client, paid, deliver } = await started();
-    const loss = lossOnce();
-    const tcc = (to: string) =>
-      client.tcc(async (own) => {
-        await own.callBranch({ ...TCC, confirm: `${S}/${to}` });
-        if (to === 'ann') loss();
-      });
-    const all = (names: string[]) => async () => {
-      await (combine === 'all' ? Promise.all(names.map(tcc)) : Promise.allSettled(names.map(tcc)));
-      throw new Error('the response is lost');
-    };
-    await deliver(all(['ann', 'bob']));
-    await deliver(all(['bob', 'ann']));
-    const confirmed = (await paid()).filter((path) => !['try', 'cancel'].includes(path));
-    expect(confirmed).toEqual(combine === 'all' ? ['ann', 'bob'] : ['bob']);
-  },
-);
-
-it("DI5: a TCC's function can run TCCs of its own", async () => {
-  const { client, paid, deliver } = await started();
-  const inner = () => client.tcc((tcc) => tcc.callBranch(TCC));
-  await deliver(() => client.tcc(() => Promise.all([inner(), inner()])));
-  expect(await paid()).toEqual(['confirm', 'confirm', 'try', 'try']);
-});
-
-it('DI3: a message stays rolled back once its fallback has paid', async () => {
-  const { cluster, client, answers, pay, paid, deliver } = await started();
-  answers.set('/check', status(409));
-  const loss = lossOnce();
-  const message = async () => {
-    const msg = client.msg().add({ action: `${S}/bob` });
-    await msg.prepare(`${S}/check`);
-    loss();
-    await msg.submit();
-  };
-  const handler = () => message().catch(() => pay('fallback'));
-  await deliver(handler);
-  await cluster.skip('5m');
-  expect(await deliver(handler)).toContain('SUCCESS');
-  expect(await paid()).toEqual(['check', 'fallback']);
-});
-
-it('a TCC starts anew although its function has started a saga', async () => {
-  const { client, pay, paid, deliver } = await started();
-  const loss = lossOnce();
-  const handler = () =>
-    client.tcc((tcc) => Promise.all([tcc.callBranch(TCC), pay('ann')]).then(loss));
-  expect(await deliver(handler)).toContain('lost');
-  expect(await deliver(handler)).toContain('SUCCESS');
-  expect(await paid()).toEqual(['ann', 'cancel', 'confirm', 'try', 'try']);
-});
-
-it('a message keeps a gid that was read', async () => {
-  const { cluster, client, answers, paid, deliver } = await started();
-  answers.set('/check', status(409));
-  const handler = async () => {
-    const msg = client.msg();
-    await msg.add({ action: `${S}/bob`, payload: { gid: msg.gid } }).prepare(`${S}/check`);
-  };
-  await deliver(handler);
-  await cluster.skip('5m');
-  expect(await deliver(handler)).toContain('cannot prepare');
-  expect(await paid()).toEqual(['check']);
-});
-
 it('DI1: the repeat of a committed TCC does not pay its fallback', async () => {
   const { client, pay, paid, deliver } = await started();
   const handler = () => client.tcc((tcc) => tcc.callBranch(TCC)).catch(() => pay('fallback'));
@@ -597,4 +347,67 @@ it('a service of the test kit is not part of the step that calls it', async () =
   );
   await cluster.run((await cluster.run(at.deploy(workflow).start(workflow, undefined))).result());
   expect(gids.size).toBe(2);
+});
+
+it('DI1: a start that was not sent keeps later ones from leaving its position empty', async () => {
+  const { client, pay, paid, deliver } = await started();
+  const submit = vi.spyOn(HttpCoordinator.prototype, 'submit');
+  onTestFinished(() => submit.mockRestore());
+  submit.mockRejectedValueOnce(new Error('no route'));
+  const handler = async () => {
+    const saga = client.saga().add({ action: `${S}/ann`, compensate: '' });
+    const [ann, bob] = await Promise.allSettled([saga.submit(), pay('bob')]);
+    if (ann.status === 'rejected') await saga.submit();
+    if (bob.status === 'rejected') await pay('bob');
+  };
+  await deliver(handler);
+  expect(await deliver(handler)).toContain('SUCCESS');
+  expect(await paid()).toEqual(['ann', 'bob']);
+});
+
+it('DI1: starts that have failed or were not sent can be sent again in their order', async () => {
+  const { client, pay, paid, deliver } = await started();
+  const submit = vi.spyOn(HttpCoordinator.prototype, 'submit');
+  onTestFinished(() => submit.mockRestore());
+  const body = await deliver(async () => {
+    const [ann, ...others] = ['ann', 'bob', 'cy'].map((to) =>
+      client.saga().add({ action: `${S}/${to}`, compensate: '' }),
+    );
+    await ann!.submit();
+    submit.mockRejectedValueOnce(new Error('no route'));
+    await Promise.allSettled([...others, ann!].map((saga) => saga.submit()));
+    for (const saga of others) await saga.submit();
+    await pay('dee');
+  });
+  expect(body).toContain('SUCCESS');
+  expect(await paid()).toEqual(['ann', 'bob', 'cy', 'dee']);
+});
+
+it('DI1: a gid that is read while its start waits does not change', async () => {
+  const { client, pay, paid, deliver } = await started();
+  await deliver(() => Promise.all([pay('ann'), pay('bob')]));
+  const gids: string[] = [];
+  await deliver(async () => {
+    const sagas = ['bob', 'ann'].map((to) =>
+      client.saga().add({ action: `${S}/${to}`, compensate: '' }),
+    );
+    const sent = Promise.allSettled(sagas.map((saga) => saga.submit()));
+    gids.push(sagas[1]!.gid);
+    await sent;
+    gids.push(sagas[1]!.gid);
+  });
+  expect(gids).toEqual([expect.any(String), gids[0]]);
+  expect(await paid()).toEqual(['ann', 'bob']);
+});
+
+it('a call can poll a saga whose gid it has read for longer than the retention', async () => {
+  const { cluster, client, answers, deliver } = await started();
+  answers.set('/slow', () => new Response(null, { status: 425 }));
+  const handler = () => {
+    const saga = client.saga({ retryIntervalSeconds: 3_600, timeoutToFailSeconds: 500_000 });
+    return saga.add({ action: `${S}/slow`, compensate: '', payload: saga.gid }).submit();
+  };
+  await deliver(handler);
+  await cluster.skip('3d');
+  expect(await deliver(handler)).toContain('SUCCESS');
 });
