@@ -149,7 +149,7 @@ export class Attempt {
   /** By the first gids of their transactions. */
   readonly rollbacks = new Map<string, Rollback>();
   /** An Attempt of 0.29 lacks it. */
-  readonly canRelease?: true = true;
+  readonly canRelease?: boolean = true;
   /** The rollbacks of the handler around a barrier's function. */
   readonly #outerRollbacks: ReadonlyMap<string, Rollback> | undefined;
   /** The attempt that gets the rollbacks which this one passes on. */
@@ -173,7 +173,7 @@ export class Attempt {
     this.#outerRollbacks = outer?.rollbacks;
     this.#key = [outer?.firstGids.get(gid) ?? gid, ...rest];
     this.#problem = problem;
-    if (isBarrier !== true || outer?.canRelease !== true) return;
+    if (isBarrier !== true || outer?.canRelease !== true || outer.isOver) return;
     this.#catcher = outer;
     // The barrier runs its function again, so the handler has not got the earlier error.
     for (const [first, rollback] of outer.rollbacks) {
@@ -183,8 +183,9 @@ export class Attempt {
     }
   }
 
-  get isRunning(): boolean {
-    return this.#lateUntilMs === undefined;
+  /** Whether code in its context is independent work by now. */
+  get isOver(): boolean {
+    return this.#lateUntilMs !== undefined && SYSTEM_CLOCK.nowMs() >= this.#lateUntilMs;
   }
 
   run<T>(code: () => T): T {
@@ -217,9 +218,8 @@ export class Attempt {
       if (rollback.isPassedOnBy?.(error) !== true) continue;
       this.#hasPassedOn = true;
       const passedOn = { isPassedOnBy: followsFrom(error), barrier: gidFrom(this.#key) };
-      if (this.#catcher?.isRunning === true)
-        this.#catcher.rollbacks.set(gid, { ...rollback, ...passedOn });
-      else this.#release(rollback);
+      if (this.#catcher === undefined) this.#release(rollback);
+      else this.#catcher.rollbacks.set(gid, { ...rollback, ...passedOn });
     }
     this.rollbacks.clear();
     const isRepeated = refusalIn(error) === undefined;
@@ -234,9 +234,8 @@ export class Attempt {
   }
 
   nextId(target: string, claim?: Claim): DerivedId | undefined {
-    const lateUntilMs = this.#lateUntilMs;
-    if (lateUntilMs !== undefined && SYSTEM_CLOCK.nowMs() >= lateUntilMs) return undefined;
-    const problem = lateUntilMs === undefined ? this.#problem : CALL_FAILED;
+    if (this.isOver) return undefined;
+    const problem = this.#lateUntilMs === undefined ? this.#problem : CALL_FAILED;
     if (problem !== undefined) return { send: () => Promise.reject(notSent(problem)) };
     return this.#derive(target, claim);
   }
@@ -323,7 +322,7 @@ export class Attempt {
     if (this.#releases.length > 0) await Promise.all(this.#releases);
     const outer = this.#outerRollbacks ?? [];
     const late = id === undefined ? [] : [...this.#lastRollbacks, ...this.rollbacks];
-    const rollbacks = this.isRunning ? [...outer, ...this.rollbacks] : late;
+    const rollbacks = this.#lateUntilMs === undefined ? [...outer, ...this.rollbacks] : late;
     for (const [gid, rollback] of rollbacks) {
       if (gid === id) continue;
       const isFinal = await rollback.makeFinal().catch((error: unknown) => {

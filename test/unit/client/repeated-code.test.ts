@@ -383,7 +383,7 @@ it('DI1: starts that have failed or were not sent can be sent again in their ord
   expect(await paid()).toEqual(['ann', 'bob', 'cy', 'dee']);
 });
 
-it('DI1: a gid that is read while its start waits does not change', async () => {
+it.each([0, 1])('DI1: a gid that is read while start %i waits does not change', async (at) => {
   const { client, pay, paid, deliver } = await started();
   await deliver(() => Promise.all([pay('ann'), pay('bob')]));
   const gids: string[] = [];
@@ -392,9 +392,9 @@ it('DI1: a gid that is read while its start waits does not change', async () => 
       client.saga().add({ action: `${S}/${to}`, compensate: '' }),
     );
     const sent = Promise.allSettled(sagas.map((saga) => saga.submit()));
-    gids.push(sagas[1]!.gid);
+    gids.push(sagas[at]!.gid);
     await sent;
-    gids.push(sagas[1]!.gid);
+    gids.push(sagas[at]!.gid);
   });
   expect(gids).toEqual([expect.any(String), gids[0]]);
   expect(await paid()).toEqual(['ann', 'bob']);

@@ -36,7 +36,7 @@ it.each([
 
 it("a claim is compared by its branch if the record has no payloads, as in dtm's SQL stores", async () => {
   const { client, paid, deliver } = await started();
-  const { submit } = HttpCoordinator.prototype;
+  const submit = Reflect.get(HttpCoordinator.prototype, 'submit');
   const spy = vi.spyOn(HttpCoordinator.prototype, 'submit');
   onTestFinished(() => spy.mockRestore());
   let isDown = true;

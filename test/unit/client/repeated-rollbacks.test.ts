@@ -3,10 +3,29 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
 import { Attempt, outsideAttempt } from '../../../src/client/core/default-ids.ts';
-import { type Branch, mongoBarrier, RefusedError, serveBranch } from '../../../src/client/index.ts';
+import {
+  type Branch,
+  branchFromQuery,
+  mongoBarrier,
+  RefusedError,
+  serveBranch,
+} from '../../../src/client/index.ts';
 import { MemoryMongo } from './lib/memory-mongo.ts';
 import { gate, lossOnce, QUERY, started, TCC } from './lib/repeated-calls.ts';
-import { S, status } from './typed-workflows/world.ts';
+import { S, status, type World } from './typed-workflows/world.ts';
+
+const io = () => new Promise((resolve) => setImmediate(resolve));
+const fail = (error: unknown) => Promise.reject(error as Error);
+
+function slowAborts(cluster: World['cluster']): void {
+  const abort = Reflect.get(HttpCoordinator.prototype, 'abort');
+  const spy = vi.spyOn(HttpCoordinator.prototype, 'abort');
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(async function (this: HttpCoordinator, ...args) {
+    await cluster.sleep('1s');
+    await abort.apply(this, args);
+  });
+}
 
 it('an aborted message starts anew, and its local function pays once', async () => {
   const { client, answers, pay, paid, deliver } = await started();
@@ -57,7 +76,7 @@ it('DI4: a duplicate does not start a TCC anew while its fallback may run', asyn
 it('DI4: an attempt does not fall back once a repeat has started its TCC anew', async () => {
   const { cluster, client, pay, paid, deliver } = await started();
   const [hang, called] = [gate(), gate()];
-  const { abort } = HttpCoordinator.prototype;
+  const abort = Reflect.get(HttpCoordinator.prototype, 'abort');
   const spy = vi.spyOn(HttpCoordinator.prototype, 'abort');
   onTestFinished(() => spy.mockRestore());
   spy.mockImplementationOnce(async function (this: HttpCoordinator, ...args) {
@@ -83,9 +102,6 @@ it('DI4: an attempt does not fall back once a repeat has started its TCC anew', 
 });
 
 describe.each(['tcc', 'msg'] as const)('DI4: after the rollback of a %s', (kind) => {
-  const io = () => new Promise((resolve) => setImmediate(resolve));
-  const fail = (error: unknown) => Promise.reject(error);
-
   async function repeatAfter(onError: (error: unknown) => Promise<unknown>) {
     const { cluster, client, answers, paid, deliver } = await started();
     answers.set('/check', status(409));
@@ -137,9 +153,16 @@ it('DI3: a fallback is not sent while the TCC could not be aborted', async () =>
   onTestFinished(() => spy.mockRestore());
   spy.mockRejectedValue(new Error('no route'));
   const loss = lossOnce();
+  const errors: unknown[] = [];
   const handler = () =>
-    client.tcc((own) => own.callBranch(TCC).then(loss)).catch(() => pay('fallback'));
+    client
+      .tcc((own) => own.callBranch(TCC).then(loss))
+      .catch((error: unknown) => {
+        errors.push(error);
+        return pay('fallback');
+      });
   expect(await deliver(handler)).toContain('no route');
+  expect(errors).toMatchObject([{ code: 'UNAVAILABLE', outcome: 'unknown' }]);
   expect(await paid()).not.toContain('fallback');
 });
 
@@ -212,8 +235,6 @@ it('a message keeps a gid that was read', async () => {
 });
 
 describe("DI4: after the rollback of a TCC in a barrier's function", () => {
-  const io = () => new Promise((resolve) => setImmediate(resolve));
-
   async function inBarrier() {
     const all = await started();
     const [barrier, loss] = [mongoBarrier(new MemoryMongo()), lossOnce()];
@@ -230,7 +251,7 @@ describe("DI4: after the rollback of a TCC in a barrier's function", () => {
   });
 
   it.each([
-    ['rethrows', (error: unknown) => io().then(() => Promise.reject(error))],
+    ['rethrows', (error: unknown) => io().then(() => fail(error))],
     ['throws another error at once', () => Promise.reject(new Error('payment failed'))],
   ])('a repeat starts anew if the handler %s', async (_, onError) => {
     const { paid, deliver, tcc } = await inBarrier();
@@ -251,14 +272,34 @@ describe("DI4: after the rollback of a TCC in a barrier's function", () => {
     const handler = (branch: Branch) =>
       barrier
         .call(branch, () => Promise.all([tcc(), tcc()]))
-        .catch((error: unknown) => io().then(() => Promise.reject(error)));
+        .catch((error: unknown) => io().then(() => fail(error)));
     await deliver(handler);
     expect(await deliver(handler)).toContain('done');
     expect(await paid()).toEqual(['cancel', 'confirm', 'confirm', 'try', 'try', 'try']);
   });
 
+  it('it is final if a failed handler has left a fallback running', async () => {
+    const { paid, deliver, call } = await inBarrier();
+    await deliver((branch) =>
+      Promise.all([call(branch).catch(io), Promise.reject(new Error('x'))]),
+    );
+    expect(await deliver(call)).toContain('cannot prepare');
+    expect(await paid()).toEqual(['cancel', 'try']);
+  });
+
+  it('a repeat starts anew in a server that an ended call has created', async () => {
+    const { cluster, paid, call } = await inBarrier();
+    const ended = new Attempt(['other']);
+    ended.end(false);
+    const serve = () => cluster.run(ended.run(() => call(branchFromQuery(QUERY))));
+    await expect(serve()).rejects.toThrow('lost');
+    await serve();
+    expect(await paid()).toContain('confirm');
+  });
+
   it("the barrier's own retry starts anew", async () => {
-    const { paid, deliver, tcc } = await inBarrier();
+    const { cluster, paid, deliver, tcc } = await inBarrier();
+    slowAborts(cluster);
     const once = () => {
       const attempt = new Attempt(['g', '01', 'action', '01'], { isBarrier: true });
       return attempt.endWith(attempt.run(tcc));
@@ -270,21 +311,12 @@ describe("DI4: after the rollback of a TCC in a barrier's function", () => {
 
 it('DI4: a TCC that was waiting does not overtake the release of the one before it', async () => {
   const { cluster, client, paid, deliver } = await started();
-  const { abort } = HttpCoordinator.prototype;
-  const spy = vi.spyOn(HttpCoordinator.prototype, 'abort');
-  onTestFinished(() => spy.mockRestore());
-  spy.mockImplementation(async function (this: HttpCoordinator, ...args) {
-    await cluster.sleep('1s');
-    await abort.apply(this, args);
-  });
+  slowAborts(cluster);
   const loss = lossOnce();
   const tcc = (to: string) =>
     client.tcc((own) => own.callBranch({ ...TCC, confirm: `${S}/${to}` }).then(loss));
   const handler = () => Promise.all([tcc('ann'), tcc('bob')]);
-  const hidden = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  onTestFinished(() => hidden.mockRestore());
   await deliver(handler);
-  await cluster.skip('5s');
   await deliver(handler);
   expect(await paid()).toEqual(['ann', 'bob', 'cancel', 'try', 'try', 'try']);
 });
@@ -311,4 +343,45 @@ it('a prepared message with other content does not pass for a rollback', async (
   });
   expect(errors).toMatchObject([{ outcome: 'unknown' }]);
   expect(await paid()).toEqual(['bob']);
+});
+
+it('DI4: a TCC that has timed out stays rolled back after a direct fallback', async () => {
+  const { cluster, client, paid, deliver } = await started();
+  const tcc = (wait: '1ms' | '1h') =>
+    client.tcc((own) => own.callBranch(TCC).then(() => cluster.sleep(wait)));
+  const provider = () => io().then(() => Promise.reject(new Error('timeout')));
+  expect(await deliver(() => tcc('1h').catch(provider))).toContain('timeout');
+  await deliver(() => tcc('1ms'));
+  expect(await paid()).toEqual(['cancel', 'try']);
+});
+
+it("DI3: a message's fallback that outlives its attempt makes the rollback final", async () => {
+  const { cluster, client, answers, paid, deliver } = await started();
+  answers.set('/check', status(409));
+  const prepare = () =>
+    client
+      .msg()
+      .add({ action: `${S}/bob` })
+      .prepare(`${S}/check`);
+  const [running, release] = [gate(), gate()];
+  await deliver(async () => {
+    void client.tcc(() => {
+      running.open();
+      return release.opened;
+    });
+    await running.opened;
+    await prepare();
+    void client.tcc((own) => own.callBranch(TCC));
+    throw new Error('lost');
+  });
+  release.open();
+  await cluster.skip('5m');
+  const repeat = await deliver(async () => {
+    const attempt = new Attempt(['g', '01', 'action', 'handler']);
+    // Takes the position of the TCC that has committed.
+    expect(attempt.nextId('')?.value).toBeDefined();
+    await attempt.run(prepare);
+  });
+  expect(repeat).toContain('cannot prepare');
+  expect(await paid()).toEqual(['check', 'confirm', 'try']);
 });
