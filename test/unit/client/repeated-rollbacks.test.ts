@@ -15,7 +15,9 @@ import { gate, lossOnce, QUERY, started, TCC } from './lib/repeated-calls.ts';
 import { S, status, type World } from './typed-workflows/world.ts';
 
 const io = () => new Promise((resolve) => setImmediate(resolve));
-const fail = (error: unknown) => Promise.reject(error as Error);
+const fail = (error: unknown): never => {
+  throw error;
+};
 
 function slowAborts(cluster: World['cluster']): void {
   const abort = Reflect.get(HttpCoordinator.prototype, 'abort');
@@ -141,7 +143,7 @@ describe.each(['tcc', 'msg'] as const)('DI4: after the rollback of a %s', (kind)
   it.each([
     ['has logged and rethrown', (error: unknown) => io().then(() => fail(error))],
     ['has wrapped the error', (cause: unknown) => io().then(() => fail(new Error('x', { cause })))],
-    ['has thrown another error at once', () => fail(new Error('payment failed'))],
+    ['has thrown another error at once', () => Promise.reject(new Error('payment failed'))],
   ])('a repeat starts anew if the attempt %s', async (_, onError) => {
     expect(await repeatAfter(onError)).toContain('confirm');
   });
