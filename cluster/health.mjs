@@ -21,7 +21,8 @@ async function problemOf(id, commitIndex) {
     return `node ${id} is not ready (${failed.join(', ')})`;
   }
   for (const giveUpAt = performance.now() + CATCH_UP_MS; ; await delay(50)) {
-    const { appliedIndex = 0 } = await look(node);
+    const { appliedIndex = 0, state } = await look(node);
+    if (state === 'needs ASSENT_TOKEN') return `node ${id} needs an admin token in ASSENT_TOKEN`;
     if (appliedIndex >= commitIndex) return undefined;
     if (performance.now() > giveUpAt) {
       return `node ${id} has applied ${appliedIndex} of ${commitIndex} entries`;

@@ -288,6 +288,7 @@ export const TRANSACTION_ENDPOINTS = {
       ...activity,
       obstacle,
       url: z.string().nullable().describe('URL of the stuck call, without credentials and query.'),
+      idempotencyKey: z.string().optional().describe('The key of the stuck call, if it has one.'),
       nowMs: time,
     }),
   },

@@ -75,6 +75,8 @@ it('a job releases those that slept, and those that wait only when it is told to
       .flatMap((one) => (one.uncertain ? [one.gid] : []))
       .sort();
 
+  const ownRelease = '"assent txn release"';
+  expect(await cli('txn explain sleeps')).toContain(ownRelease);
   const preview = await cli('txn release --name subscription --dry-run');
   expect(preview).toMatch(/2 transactions match, and 1 will be released.*Cancellations.*are lost/);
   expect(preview).toMatch(/1 it waits for a signal.* waits/);
@@ -94,6 +96,8 @@ it('a job releases those that slept, and those that wait only when it is told to
   expect(await cli('txn release --name subscription --yes')).toContain(
     '1 of 2 changed, 0 skipped, 1 failed',
   );
+  expect(await cli('txn explain sleeps')).not.toContain(ownRelease);
+  expect(await cli('txn explain waits')).toContain(ownRelease);
   await cli('quarantine release --yes');
   expect(await uncertain()).toEqual(['waits']);
   expect(await cli('txn release --all --include-waiting --yes')).toContain(

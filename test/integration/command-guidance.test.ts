@@ -107,6 +107,12 @@ it('top counts the groups that it leaves out, and ends at q and at Ctrl-C', asyn
   }
 });
 
+it('an error response is shown by its body, and an explanation says where to read it', async () => {
+  await stick(500);
+  await expect.poll(() => said('stuck --wide')).toContain(' answered 500: {}');
+  expect(await said('txn explain g500')).toContain('See the error: assent txn show g500');
+});
+
 it('a retry names the open circuit or the pause that holds it back', async () => {
   const target = 'http://127.0.0.1:1';
   for (let at = 0; at < 8; at += 1) await submit(`down-${at}`, [target]);
@@ -149,4 +155,22 @@ it('the scripts send a token that is asked for, and refuse TLS before they touch
   }
   write('tls: { certificatesFile: "" }\npeerTls:\n  certificatesFile: /a.pem');
   await scripts.run('source cluster/lib.sh; require_plain_http');
+});
+
+it('a rolling restart says that a node wants a token', async () => {
+  const strict = await startCluster([1], {
+    'security.adminToken': ADMIN_TOKEN,
+    'security.profile': 'strict',
+  });
+  onTestFinished(() => strict.close());
+  const { httpPort } = strict.nodes[0]!.config.listen;
+  const scripts = await ScriptCluster.create();
+  onTestFinished(() => scripts.destroy());
+  await expect
+    .poll(
+      async () =>
+        (await scripts.attempt(`node cluster/health.mjs 0 1,${httpPort},0,${process.pid},node-1`))
+          .output,
+    )
+    .toContain('node 1 needs an admin token in ASSENT_TOKEN');
 });

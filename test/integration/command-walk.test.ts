@@ -299,7 +299,7 @@ it.each(['people', 'scripts'])(
     await step('schedule pause sync --reason audit', /sync is paused/);
     await step('schedule trigger sync --yes', /The run sync@\S+-t1 is queued/);
     await bank.called('sync', 1);
-    await step('schedule list', /sync +paused .* 0 0 29 2 \* in Asia\/Tokyo/);
+    await step('schedule list', /sync +paused +- .* 0 0 29 2 \* in Asia\/Tokyo/);
     const backfill = 'schedule backfill sync --from 2020-01-01T00:00:00Z --to 2021-01-01T00:00:00Z';
     await step(`${backfill} --yes`, /0 runs queued.*1 in doubt/);
     await step(`${backfill} --include-in-doubt --yes`, /1 run queued/);

@@ -30,6 +30,7 @@ async function respond(request: IncomingMessage, response: ServerResponse) {
   const url = new URL(request.url ?? '/', origin);
   const body = await text(request);
   if (url.pathname === '/typo') return void response.end('Welcome');
+  if (url.pathname === '/gateway') return void response.writeHead(502).end();
   if (url.pathname === '/assent') {
     callbacks += 1;
     const answer = (await serving?.serveCallback(url)) ?? { status: 502, headers: {}, body: '' };
@@ -231,6 +232,28 @@ it('shows where a step has thrown, and lets an operator record its result', asyn
   const audit = await cli(`audit list --subject ${gid} --json`);
   expect(audit).toContain('txn.resolve-branch');
   expect(audit).not.toContain('ch_1');
+});
+
+it('gives an operator the URL and the key of a call with an unknown outcome, and no retry time', async () => {
+  const url = `${origin}/gateway`;
+  const pay = defineWorkflow({
+    name: 'pay',
+    run: (flow) => flow.call('charge', { url, idempotency: { lifetime: '3s' }, pivot: true }),
+  });
+  serving = deploy().client.worker({ callback: `${origin}/assent`, workflows: [pay] });
+  const handle = await serving.start(pay, undefined);
+  const { gid } = handle;
+  await expect
+    .poll(() => cli('stuck --wide'))
+    .toMatch(/outcome_unknown +1 .* \d+ +- +pay +charge .*…/);
+  const explained = await cli(`txn explain ${gid}`);
+  expect(explained).toContain(`The URL is ${url}\n`);
+  const [, key] = /The idempotency key is ([\da-f-]{36})\n/.exec(explained) ?? [];
+  const shown = await cli(`txn show ${gid}`);
+  expect(shown).toContain(`Idempotency key of charge action: ${key}\n`);
+  expect(shown).toMatch(/charge +action +awaited +\d+ +- /);
+  await cli(`txn resolve ${gid} charge action --outcome refused --reason declined --yes`);
+  await expect(handle.result()).rejects.toMatchObject({ kind: 'refused' });
 });
 
 it('lets an operator abort it, and mark a failing compensation as done', async () => {

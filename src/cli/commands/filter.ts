@@ -28,7 +28,15 @@ export const FILTER_OPTIONS = {
   ),
   path: optional(text('prefix', 'With --target: only calls under this path prefix.')),
   error: optional(text('kind', 'Filter by error kind, as shown by "assent stuck".')),
-  status: optional(list(choice('status', 'Filter by status.', STATUSES))),
+  status: optional(
+    list(
+      choice(
+        'status',
+        'Filter by status. A workflow that runs, sleeps or waits is prepared.',
+        STATUSES,
+      ),
+    ),
+  ),
   outcome: optional(
     choice('outcome', 'Only failed transactions. With unknown, steps of them were not undone.', [
       'none',

@@ -174,7 +174,7 @@ export const SCHEDULE_COMMANDS = [
       view.table(schedules, {
         id: ({ id }) => id,
         state: ({ state }) => view.state(state),
-        next: ({ nextMs }) => view.when(nextMs),
+        next: ({ state, nextMs }) => (state === 'paused' ? null : view.when(nextMs)),
         started: ({ counts }) => counts.started,
         failed: ({ counts }) => counts.failed,
         skipped: ({ counts }) => counts.skipped,

@@ -14,6 +14,14 @@ function namesOf({ names = [] }: { readonly names?: readonly string[] }): string
 
 const RESPONSE_CHARS_MAX = 60;
 
+/** What precedes the body of an error response. The other columns have its route and status. */
+const BEFORE_BODY = /^\w+ \S+ (answered [45]\d\d); only 200 means done(?=: )/;
+
+function shortResponse(answer: string): string {
+  const text = answer.replace(BEFORE_BODY, '$1').replace(/\s+/g, ' ');
+  return text.length > RESPONSE_CHARS_MAX ? `${text.slice(0, RESPONSE_CHARS_MAX)}…` : text;
+}
+
 /** `charge (file:///app/src/pay.js:3:9)` becomes `charge (pay.js:3:9)`. */
 function withoutFolders(frame: string): string {
   return frame.replace(/[^(]*[\\/]/, '');
@@ -39,9 +47,7 @@ export function stuckTable(
     ...columnIfUsed(groups, 'names', namesOf),
     ...columnIfUsed(groups, 'step', ({ step }) => step),
     ...columnIfUsed(groups, 'thrown at', ({ thrownAt }) => thrownAt && withoutFolders(thrownAt)),
-    ...columnIfUsed(groups, 'last answer', ({ answer }) =>
-      answer?.replace(/\s+/g, ' ').slice(0, RESPONSE_CHARS_MAX),
-    ),
+    ...columnIfUsed(groups, 'last answer', ({ answer }) => answer && shortResponse(answer)),
   });
 }
 

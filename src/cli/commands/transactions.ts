@@ -143,6 +143,9 @@ function nextPageHint(cursor: string): string {
 const PERMANENT_ERROR =
   /^(http_(3..|40[045]|41[0345]|422)|grpc_(unimplemented|not_found|invalid_argument)|dns|egress_denied|invalid_call|refused)$/;
 
+/** Errors whose cause is in the text of the attempt, which an explanation never quotes. */
+const ERROR_WITH_TEXT = /^(http_|grpc_|exception$|nondeterminism$)/;
+
 type Stuck = Pick<Summary, 'gid' | 'type' | 'obstacle'>;
 
 /** Suggests commands that repair the stuck call (the API's `obstacle`). */
@@ -274,8 +277,9 @@ function showRows(detail: Detail, view: View): Lines {
     ),
     showTraces(attempts, view),
     view.section(
-      rows.flatMap(({ branchId, op, payload, headers, inputs, values }) =>
+      rows.flatMap(({ branchId, op, awaited, idempotencyKey, payload, headers, inputs, values }) =>
         [
+          awaited && idempotencyKey && `Idempotency key of ${branchId} ${op}: ${idempotencyKey}`,
           payload && `Payload of ${branchId} ${op} (${payload.encoding}): ${payload.data}`,
           headers && `Headers of ${branchId} ${op}: ${pairsText(headers, ': ', '; ')}`,
           inputs && `Inputs of ${branchId} ${op}: ${pairsText(inputs, ' from ', ', ')}`,
@@ -367,17 +371,20 @@ const explain = command({
   args: { gid: GID },
   prints: ['GET /v1/transactions/{gid}/explanation'],
   run: (input, { cluster }) => cluster.call('GET /v1/transactions/{gid}/explanation', input),
-  show: (explained, view) => [
-    view.wrapped(explained.sentence),
-    PERMANENT_ERROR.test(explained.obstacle?.errorKind ?? '') &&
-      `The URL is ${explained.url ?? ''}`,
-    view.next({
-      ...(explained.obstacle?.errorKind === 'exception' && {
-        'See the error': `txn show ${operand(explained.gid)}`,
+  show(explained, view) {
+    const { gid, url, idempotencyKey } = explained;
+    const errorKind = explained.obstacle?.errorKind ?? '';
+    const isUnknown = errorKind === 'outcome_unknown';
+    return [
+      view.wrapped(explained.sentence),
+      (isUnknown || PERMANENT_ERROR.test(errorKind)) && `The URL is ${url ?? ''}`,
+      isUnknown && idempotencyKey !== undefined && `The idempotency key is ${idempotencyKey}`,
+      view.next({
+        'See the error': ERROR_WITH_TEXT.test(errorKind) && `txn show ${operand(gid)}`,
+        ...suggestedCommands(explained, url),
       }),
-      ...suggestedCommands(explained, explained.url),
-    }),
-  ],
+    ];
+  },
 });
 
 export const TRANSACTION_COMMANDS = [list, show, explain];

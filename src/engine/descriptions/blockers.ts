@@ -5,6 +5,7 @@ import { isDurable, needsWorker } from '../patterns/index.ts';
 import {
   awaitsOperator,
   awaitsPermit,
+  type BranchProgress,
   calledPathOf,
   calledTargetOf,
   headerOptionsOf,
@@ -13,7 +14,7 @@ import {
   type Transaction,
 } from '../transaction/index.ts';
 import { blocksTransaction, plannedActions } from './describe.ts';
-import { errorKindOf } from './error-kind.ts';
+import { errorKindOf, isLeftToOperator } from './error-kind.ts';
 
 /** A call on which a transaction is stuck. */
 export interface Blocker {
@@ -96,6 +97,13 @@ export function pathOfRow({ definition }: Transaction, row: number): string {
   return calledPathOf(definition.protocol, definition.branches[row]?.url ?? '');
 }
 
+/** Undefined if the call waits for a permit or for an operator, and not for a time. */
+export function nextTryOf(progress: BranchProgress): number | undefined {
+  const last = lastAttempt(progress);
+  const isUnplanned = awaitsPermit(progress) || (last !== undefined && isLeftToOperator(last));
+  return isUnplanned ? undefined : progress.retryAtMs;
+}
+
 /**
  * One blocker per stuck row. A row without a failed attempt is `not_called` if its target is
  * throttled, or a timely call would have been recorded by now.
@@ -113,7 +121,7 @@ export function blockersOf(
     if (blockers.length >= countMax) break;
     const progress = branches[row];
     if (progress === undefined) continue;
-    const { attemptCount, retryAtMs } = progress;
+    const { attemptCount } = progress;
     const target = targetOfRow(transaction, row);
     const path = pathOfRow(transaction, row);
     const last = isFailing(transaction, row) ? lastAttempt(progress) : undefined;
@@ -121,7 +129,7 @@ export function blockersOf(
       const errorKind = errorKindOf(last) ?? 'ongoing';
       const { attempt, thrownAt: frame } = progress.details?.exception ?? {};
       const thrownAt = attempt === last.attempt ? frame : undefined;
-      const nextTryMs = awaitsPermit(progress) ? undefined : retryAtMs;
+      const nextTryMs = nextTryOf(progress);
       blockers.push({ row, target, path, errorKind, attemptCount, nextTryMs, thrownAt });
       continue;
     }

@@ -9,6 +9,7 @@ export {
   type IsThrottled,
   isFailing,
   isRunByWorker,
+  nextTryOf,
   overdueAtMs,
   pathOfRow,
   targetOfRow,
@@ -20,7 +21,7 @@ export {
   plannedActions,
   rowError,
 } from './describe.ts';
-export { errorKindOf, isConnectFailure } from './error-kind.ts';
+export { errorKindOf, isConnectFailure, isLeftToOperator } from './error-kind.ts';
 export { matches, type TransactionFilter, unfinishedOf } from './filter.ts';
 export { activityOf } from './workflow-activity.ts';
 export { isCancelled, parseRollbackReason } from './workflow-failure.ts';

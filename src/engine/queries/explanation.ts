@@ -17,7 +17,7 @@ import {
   plannedActions,
   targetOfRow,
 } from '../descriptions/index.ts';
-import { isHeld as awaitsRelease } from '../execution/index.ts';
+import { isUncertain } from '../execution/index.ts';
 import {
   awaitedPivotRow,
   committedSteps,
@@ -29,7 +29,7 @@ import {
   openTimers,
   sagaPivotOf,
 } from '../patterns/index.ts';
-import type { KeyLock } from '../state/index.ts';
+import type { KeyLock, RestorePoint } from '../state/index.ts';
 import { limitText, type TransactionWait } from '../targets/index.ts';
 import {
   awaitsOperator,
@@ -68,6 +68,8 @@ export interface QueryContext {
   readonly waits?: readonly TransactionWait[];
   /** Who holds the transaction's concurrency key. */
   readonly lock?: KeyLock | undefined;
+  /** During a quarantine, only this tells which transactions need a release of their own. */
+  readonly restorePoint?: RestorePoint | undefined;
 }
 
 interface Explanation {
@@ -138,17 +140,18 @@ function endText(transaction: Transaction, nowMs: number): string {
 }
 
 function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
-  const { nowMs, isQuarantined, holdOf, isThrottled } = queryContext;
+  const { nowMs, isQuarantined, holdOf, isThrottled, restorePoint } = queryContext;
+  const awaitsRelease = isUncertain(restorePoint, transaction);
   if (isQuarantined) {
     return {
       cause: 'quarantine',
       waitsFor: 'the end of the quarantine, in which the cluster calls nobody',
-      unblock: awaitsRelease(transaction)
+      unblock: awaitsRelease
         ? 'an operator compares it with the services, and runs "assent txn release" and "assent quarantine release"'
         : 'an operator runs "assent quarantine release"',
     };
   }
-  if (awaitsRelease(transaction)) {
+  if (awaitsRelease) {
     return {
       cause: 'quarantine',
       waitsFor: 'a release of its own, because it comes from restored data',

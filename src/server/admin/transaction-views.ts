@@ -16,7 +16,9 @@ import {
   errorKindOf,
   isCancelled,
   isFailing,
+  isLeftToOperator,
   isRunByWorker,
+  nextTryOf,
   targetOfRow,
 } from '../../engine/descriptions/index.ts';
 import { isHeld as awaitsRelease } from '../../engine/execution/index.ts';
@@ -35,7 +37,6 @@ import {
 import { explain, holdOn, type QueryContext, rollbackText } from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
-  awaitsPermit,
   concurrencyKeyOf,
   hasPrefix,
   isKeySent,
@@ -300,6 +301,10 @@ function openSteps(transaction: Transaction): readonly number[] {
   );
 }
 
+export function idempotencyKeyView(transaction: Transaction, row: number): string | undefined {
+  return isKeySent(transaction.state.branches[row]?.key) ? keyTextOf(transaction, row) : undefined;
+}
+
 function stepView(
   { definition, state }: Transaction,
   row: number,
@@ -308,13 +313,12 @@ function stepView(
   const { headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
   const extraInputs = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
   const progress = state.branches[row];
-  const hasIdempotencyKey = isKeySent(progress?.key);
   const isResult = isDurable({ definition }) && definition.branches[row]?.op === 'action';
   const name = nameOfStep({ definition, state }, row) ?? null;
   const isBranchId = isDurable({ definition }) && name === definition.branches[row]?.branchId;
   return {
     stepName: isBranchId ? null : name,
-    idempotencyKey: hasIdempotencyKey ? keyTextOf({ definition, state }, row) : undefined,
+    idempotencyKey: idempotencyKeyView({ definition, state }, row),
     inputs: extraInputs === undefined ? inputs : { ...inputs, ...extraInputs },
     needsResponse: isResult || valuesIn(definition, row, '') !== undefined ? true : undefined,
     ...(visibility.payloads ? { headers, values: progress && lastAttempt(progress)?.values } : {}),
@@ -331,7 +335,7 @@ function progressView(progress: Progress, awaited: boolean, visibility: Visibili
     pivot: isPivot(progress) || undefined,
     createdMs: progress.createTimeMs,
     finishedMs: progress.finishTimeMs ?? null,
-    nextTryMs: awaited && !awaitsPermit(progress) ? (progress.retryAtMs ?? null) : null,
+    nextTryMs: awaited ? (nextTryOf(progress) ?? null) : null,
     attemptCount: progress.attemptCount,
     attempts: [...progress.firstAttempts, ...progress.lastAttempts].map((one) => ({
       attempt: one.attempt,
@@ -347,7 +351,7 @@ function progressView(progress: Progress, awaited: boolean, visibility: Visibili
           : (errorKindOf(one) ?? null),
       answer: visibility.texts ? one.detail : null,
       stack: visibility.texts ? stackOf(progress, one.attempt) : undefined,
-      nextTryMs: one.retryAtMs ?? null,
+      nextTryMs: isLeftToOperator(one) ? null : (one.retryAtMs ?? null),
     })),
   };
 }

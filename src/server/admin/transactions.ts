@@ -7,7 +7,7 @@ import {
   type QueryContext,
   searchTransactions,
 } from '../../engine/queries/index.ts';
-import { lockOf, readRemembered } from '../../engine/state/index.ts';
+import { lockOf, readRemembered, restorePointOf } from '../../engine/state/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import { concurrencyKeyOf, redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
@@ -16,7 +16,12 @@ import { ApiError, type Call, type Handlers } from './call.ts';
 import { childViews } from './child-views.ts';
 import { withLineage } from './lineage-views.ts';
 import { withTargetName } from './targets.ts';
-import { detailView, explanationView, summaryView } from './transaction-views.ts';
+import {
+  detailView,
+  explanationView,
+  idempotencyKeyView,
+  summaryView,
+} from './transaction-views.ts';
 
 export function transactionHandlers() {
   const lists = new ConcurrencyLimit({ concurrencyMax: 2, waitingMax: 64 });
@@ -120,6 +125,7 @@ async function explainTransaction(call: Call, gid: string) {
     ...withLineage(explanationView(transaction, queryContext), transaction, children),
     obstacle,
     url,
+    idempotencyKey: idempotencyKeyView(transaction, obstacle?.row ?? -1),
     nowMs: queryContext.nowMs,
   };
 }
@@ -141,7 +147,11 @@ async function queryContextOf(transaction: Transaction, call: Call): Promise<Que
   const { monitor, targets, admin } = call.replica;
   const key = concurrencyKeyOf(transaction);
   const lock = key === undefined ? undefined : lockOf(admin.state, key);
-  const queryContext = { ...monitor.queryContext(), lock };
+  const queryContext = {
+    ...monitor.queryContext(),
+    lock,
+    restorePoint: restorePointOf(admin.state),
+  };
   const called = awaitedRows(transaction, queryContext.nowMs).map((row) =>
     targetOfRow(transaction, row),
   );
