@@ -16,7 +16,10 @@ replace() {
   { git grep -lzF "$1" -- ':!test/fixtures' ':!deploy/package/set-repository.sh' || true; } |
     xargs -0r sed -i "s|${1//./\\.}|$2|g"
 }
+sed -i '/^The repository has no public URL yet/,+1d' CONTRIBUTING.md
+replace assent.example/assent-vet "${url#https://}/sdk/go/vet"
 replace assent.example/assent "${url#https://}/sdk/go"
 replace git+URL "git+$url.git"
 npm pkg set "repository=git+$url.git"
-gofmt -w sdk/go examples bench test
+git diff -z --name-only -- '*.go' | xargs -0r gofmt -w
+git diff -z --name-only -- '*.ts' | xargs -0r npx --no biome format --write
