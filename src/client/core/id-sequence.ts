@@ -17,6 +17,8 @@ import {
 
 const SIGNAL_CONFLICT = /^the signal \S+ was sent before with /;
 const NOT_ROLLED_BACK = /^current status '(prepared|succeed|submitted)', cannot /;
+const UNCOMPARED = /^gid \S+ was already used/;
+const EMPTY_CLAIM = Buffer.from(JSON.stringify({ gid: '' }));
 export const ADVICE = 'Give it a gid or an id from your own data';
 
 export interface Position {
@@ -48,6 +50,13 @@ export function notSent(problem: string): UsageError {
 function isPositionSafe(error: unknown): boolean {
   if (!(error instanceof RefusedError)) return error instanceof OngoingError || isRolledBack(error);
   return error.transaction !== undefined || !NOT_ROLLED_BACK.test(error.message);
+}
+
+/** Whether an earlier attempt has stored that the position has no request (transactions/claim.ts). */
+function isGap({ transaction }: GidTakenError): boolean {
+  return (transaction?.branches ?? []).some(
+    ({ url, payload }) => url === '' && payload !== undefined && EMPTY_CLAIM.equals(payload),
+  );
 }
 
 export class Sequence {
@@ -84,8 +93,7 @@ export class Sequence {
         try {
           return await request();
         } catch (error) {
-          if (!(error instanceof GidTakenError && this.#swap(waiter)))
-            throw this.#noteFailure(position, error);
+          if (!this.#move(waiter, error)) throw this.#noteFailure(position, error);
         }
       }
     } finally {
@@ -110,12 +118,24 @@ export class Sequence {
     throw notSent(`an earlier one of its call has failed (${messageOf(this.#lastError)})`);
   }
 
+  /** Moves a request whose position holds something else, if that is safe. */
+  #move(first: Waiter, error: unknown): boolean {
+    const isOther = error instanceof GidTakenError && !UNCOMPARED.test(error.message);
+    if (!isOther || first.position.isFixed) return false;
+    if (!isGap(error)) return this.#swap(first);
+    first.position.id = this.nextPosition().id;
+    this.#queue.shift();
+    this.#queue.push(first);
+    this.#queue[0]?.wake?.();
+    return true;
+  }
+
   /** Gives the position to a waiting request, which an earlier attempt may have sent there. */
   #swap(first: Waiter): boolean {
     const { position } = first;
     first.takenId = position.id;
     const other = this.#queue.find((one) => !one.position.isFixed && one.takenId !== position.id);
-    if (position.isFixed || other === undefined) return false;
+    if (other === undefined) return false;
     [position.id, other.position.id] = [other.position.id, position.id];
     this.#queue[this.#queue.indexOf(other)] = first;
     this.#queue[0] = other;

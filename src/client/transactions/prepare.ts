@@ -4,22 +4,31 @@
 // Invariants
 //   DI4. The application learns of a rollback only once the cluster has recorded that. A repeat
 //        then starts the transaction anew only if that attempt has released it.
+//   DI6. The prepare of a TCC or XA transaction has no content, so a repeat with another order can get
+//        the rollback of another one. So either a repeat gets such a rollback, or another one of them
+//        follows it, and never both.
 
 import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { AlreadyEndedError } from '../core/already-ended.ts';
-import type { RequestId } from '../core/default-ids.ts';
-import { GidTakenError, messageOf, UnavailableError } from '../core/errors.ts';
+import type { Attempt, RequestId } from '../core/default-ids.ts';
+import { GidTakenError, markOutcomeUnknown, messageOf, UnavailableError } from '../core/errors.ts';
 import { gidFrom } from '../core/gid.ts';
-import { isRolledBack } from '../core/id-sequence.ts';
+import { isRolledBack, notSent } from '../core/id-sequence.ts';
 import { followsFrom } from '../core/passed-on.ts';
 import { type NewTransaction, remembered } from './transaction.ts';
 
 const DERIVED_ATTEMPTS_MAX = 100;
 
-/** Whether an attempt has seen the rollback, and whether the rollback is final. */
-type Question = 'seen' | 'final';
+const SEVERAL =
+  'its call has several TCCs or XA transactions, and a repeat cannot tell which one has rolled back';
+
+/** Whether an attempt has seen the rollback, whether it is final, and whether a TCC follows it. */
+type Question = 'seen' | 'final' | 'followed';
 type Decide = (question: Question, proposal: boolean) => Promise<boolean>;
+
+/** The rollbacks of TCCs and XA transactions that no other one has followed yet. */
+const unfollowed = new WeakMap<Attempt, Decide[]>();
 
 export interface Prepared {
   readonly gid: string;
@@ -58,10 +67,16 @@ function preparedOf(
   { onHiddenError }: Context,
   { attempt }: RequestId,
   [firstGid, gid]: readonly [string, string],
-  decide: Decide,
+  [decide, hasContent]: readonly [Decide, boolean],
 ): Prepared {
-  const noteRollback = (isCertain = true): void =>
-    void attempt?.rollbacks.set(firstGid, { isCertain, makeFinal: () => decide('final', true) });
+  const noteUnfollowed = (): void => {
+    if (attempt !== undefined && !hasContent)
+      unfollowed.set(attempt, [...(unfollowed.get(attempt) ?? []), decide]);
+  };
+  const noteRollback = (isCertain = true): void => {
+    noteUnfollowed();
+    attempt?.rollbacks.set(firstGid, { isCertain, makeFinal: () => decide('final', true) });
+  };
   const release = async (): Promise<void> => {
     await decide('final', false).catch((error: unknown) => {
       onHiddenError(error, `release of ${gid}`);
@@ -69,6 +84,7 @@ function preparedOf(
   };
   async function reportRollback(error: unknown, ensureAborted?: () => Promise<void>) {
     if (attempt === undefined) return error;
+    noteUnfollowed();
     const makeFinal = async (): Promise<boolean> => {
       await ensureAborted?.();
       return await decide('final', true);
@@ -94,6 +110,18 @@ function preparedOf(
   return { gid, noteRollback, reportRollback };
 }
 
+/** Keeps DI6. */
+async function followRollbacks(attempt: Attempt): Promise<void> {
+  const deciders = unfollowed.get(attempt) ?? [];
+  for (const decide of deciders) {
+    const isFollowed = await decide('followed', true).catch((error: unknown) => {
+      throw markOutcomeUnknown(error);
+    });
+    if (!isFollowed) throw notSent(SEVERAL);
+  }
+  unfollowed.set(attempt, (unfollowed.get(attempt) ?? []).slice(deciders.length));
+}
+
 /** With `mayRestart`, a repeated call passes over the derived gids whose rollback is not final. */
 export function prepareNew(
   context: Context,
@@ -103,11 +131,13 @@ export function prepareNew(
   mayRestart = true,
 ): Promise<Prepared> {
   const { attempt } = id;
+  const hasContent = request.steps !== undefined;
   return id.send(async (isRemembered, firstGid) => {
+    if (attempt !== undefined && !hasContent) await followRollbacks(attempt);
     for (let count = 0; ; count += 1) {
       const gid = count === 0 ? firstGid : gidFrom([firstGid, count]);
       const decide = deciderOf(context, gid, isRemembered);
-      const prepared = preparedOf(context, id, [firstGid, gid], decide);
+      const prepared = preparedOf(context, id, [firstGid, gid], [decide, hasContent]);
       attempt?.rollbacks.delete(firstGid);
       try {
         await context.coordinator.prepare(remembered({ ...request, gid }, isRemembered), options);
@@ -115,14 +145,18 @@ export function prepareNew(
         return prepared;
       } catch (error) {
         if (attempt === undefined || !isRolledBack(error)) throw error;
-        let isFinal = true;
+        let [isFinal, isFollowed] = [true, false];
         try {
           const isLast = !mayRestart || count + 1 === DERIVED_ATTEMPTS_MAX;
           isFinal = isLast || (await decide('final', await decide('seen', false)));
+          isFollowed = isFinal && !hasContent && (await decide('followed', false));
+        } catch (recordError) {
+          // It is still open whether a repeat commits it.
+          throw markOutcomeUnknown(recordError);
         } finally {
           if (isFinal) prepared.noteRollback();
         }
-        if (isFinal) throw error;
+        if (isFinal) throw isFollowed ? notSent(SEVERAL) : error;
       }
     }
   });

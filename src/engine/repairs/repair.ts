@@ -13,7 +13,7 @@ import {
   refuseAsEnded,
   unchanged,
 } from '../commands/index.ts';
-import { awaitedRows, pathOfRow, targetOfRow } from '../descriptions/index.ts';
+import { awaitedRows, isLeftToOperator, pathOfRow, targetOfRow } from '../descriptions/index.ts';
 import {
   isHeld,
   isUncertain,
@@ -29,6 +29,7 @@ import { restorePointOf } from '../state/index.ts';
 import {
   hashPayload,
   isFinal,
+  lastAttempt,
   type Repair,
   type Transaction,
   truncateText,
@@ -135,6 +136,17 @@ function blockingTargetText(
   return undefined;
 }
 
+function unknownOutcomeText({ state }: Transaction, rows: readonly number[]): string | undefined {
+  const isUnknown = rows.some((row) => {
+    const progress = state.branches[row];
+    const last = progress && lastAttempt(progress);
+    return last !== undefined && isLeftToOperator(last);
+  });
+  return isUnknown
+    ? 'a call with an unknown outcome is not sent until you record the outcome ("assent txn resolve")'
+    : undefined;
+}
+
 function planRetry(stored: Transaction, context: RepairContext): Plan {
   const { timeMs } = context;
   const { definition, state } = stored;
@@ -150,7 +162,7 @@ function planRetry(stored: Transaction, context: RepairContext): Plan {
   const rows = awaitedRows(after, timeMs);
   const branchIds = rows.map((row) => definition.branches[row]?.branchId ?? '');
   if (branchIds.length === 0) return unchanged(stored, 'it does not wait for a call');
-  const hold = blockingTargetText(stored, rows, context);
+  const hold = blockingTargetText(stored, rows, context) ?? unknownOutcomeText(stored, rows);
   const summary =
     hold === undefined
       ? `It is tried again now, in ${branchesText(branchIds)}. A call that is running is not repeated.`

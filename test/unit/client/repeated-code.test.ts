@@ -58,6 +58,23 @@ it('DI1: a retry whose concurrent payments change their order makes each once', 
   expect(await paid()).toEqual(['ann', 'bob', 'cy', 'dee']);
 });
 
+it('DI1: sagas that are created in one order can be sent in another in each attempt', async () => {
+  const { client, paid, deliver } = await started();
+  const names = ['ann', 'bob', 'cy', 'dee'];
+  const sentIn = (order: number[]) => () => {
+    const sagas = names.map((to) => client.saga().add({ action: `${S}/${to}`, compensate: '' }));
+    return Promise.all(order.map((at) => sagas[at]!.submit())).then(() => 'all paid');
+  };
+  await deliver(sentIn([2, 0]));
+  for (const order of [
+    [0, 1, 2, 3],
+    [3, 2, 1, 0],
+    [1, 3, 0, 2],
+  ])
+    expect(await deliver(sentIn(order))).toContain('all paid');
+  expect(await paid()).toEqual(names);
+});
+
 it('DI1: a retry whose first payment has changed sends no other', async () => {
   const { pay, paid, deliver } = await started();
   const all = (names: string[]) => () => Promise.allSettled(names.map((to) => pay(to)));

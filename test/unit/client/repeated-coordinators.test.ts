@@ -34,6 +34,25 @@ it.each([
   expect(dtm.received).toHaveLength(1);
 });
 
+it('a start does not give up a position whose content cannot be compared', async () => {
+  const details = "current status 'submitted', cannot prepare. FAILURE";
+  // dtm accepts any submit for a gid that is submitted.
+  const dtm: FakeGrpcDtm = await FakeGrpcDtm.start(() =>
+    dtm.received.length === 1 ? { kind: 'status', code: Status.ABORTED, details } : EMPTY_REPLY,
+  );
+  onTestFinished(() => dtm.stop());
+  const client = new DtmClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
+  onTestFinished(() => client.close());
+  const { body } = await serveBranch(QUERY, () =>
+    Promise.allSettled([
+      client.tcc(() => Promise.resolve()),
+      client.saga().add({ action: 'bank:1/a.B/Pay', compensate: '' }).submit(),
+    ]),
+  );
+  expect(body.match(/rejected/g)).toHaveLength(2);
+  expect(dtm.received).toHaveLength(1);
+});
+
 it("a claim is compared by its branch if the record has no payloads, as in dtm's SQL stores", async () => {
   const { client, paid, deliver } = await started();
   const submit = Reflect.get(HttpCoordinator.prototype, 'submit');

@@ -6,6 +6,7 @@ import { Attempt, outsideAttempt } from '../../../src/client/core/default-ids.ts
 import {
   type Branch,
   branchFromQuery,
+  DtmError,
   mongoBarrier,
   RefusedError,
   serveBranch,
@@ -186,6 +187,33 @@ it.each(['all', 'allSettled'] as const)(
     await deliver(all(['bob', 'ann']));
     const confirmed = (await paid()).filter((path) => !['try', 'cancel'].includes(path));
     expect(confirmed).toEqual(combine === 'all' ? ['ann', 'bob'] : ['bob']);
+  },
+);
+
+it.each(['before', 'after'])(
+  "DI6: a repeat in another order pays no item twice, if the first attempt ends %s bob's TCC",
+  async (when) => {
+    const { client, pay, paid, deliver } = await started();
+    const loss = lossOnce();
+    const payOrFallBack = async (to: string) => {
+      try {
+        await client.tcc(async (own) => {
+          await own.callBranch({ ...TCC, confirm: `${S}/${to}` });
+          if (to === 'ann') loss();
+        });
+      } catch (error) {
+        if (error instanceof DtmError && error.outcome === 'unknown') throw error;
+        await outsideAttempt(() => pay(to, { gid: `direct-${to}` }));
+      }
+    };
+    const inOrder = (names: string[]) => async () => {
+      for (const to of names) await payOrFallBack(to);
+      throw new Error('the response is lost');
+    };
+    await deliver(inOrder(when === 'before' ? ['ann'] : ['ann', 'bob']));
+    expect(await deliver(inOrder(['bob', 'ann']))).toContain('several TCCs');
+    const payments = (await paid()).filter((path) => !['try', 'cancel'].includes(path));
+    expect(payments).toEqual(['ann', 'bob']);
   },
 );
 

@@ -32,6 +32,15 @@ async function following(node: KeyedLeader, request: RepairRequest): Promise<rea
   return [await node.status(), ...node.lines.slice(length)];
 }
 
+it('a retry says that it does not send a call with an unknown outcome, and does not', async () => {
+  const node = await stuck();
+  const occasion = { state: node.state, timeMs: node.clock.nowMs, by: 'ann', reason: '' };
+  expect(planRepair(node.committedNow('g')!, { action: 'retry' }, occasion)).toMatchObject({
+    summary: expect.stringContaining('is not sent until you record'),
+  });
+  expect(await following(node, { action: 'retry' })).toEqual(['submitted']);
+});
+
 describe('resolving', () => {
   it.each([
     ['succeeded', ['succeed', 'action 02']],
