@@ -128,7 +128,8 @@ export function isRefusal(error: unknown): error is FailureError {
 }
 
 /** Whether the cluster takes a refusal of this branch for final. It retries the others. */
-export function isFinalRefusal({ hints, op, transactionType }: Branch): boolean {
+export function isFinalRefusal(branch: Branch): boolean {
+  const { hints, op, transactionType } = branch;
   if (op === 'action' && transactionType !== 'msg') return !hints.isRetried;
   return hints.isPivot || op === 'try';
 }

@@ -121,6 +121,23 @@ describe('the package assent', () => {
     expect(readdirSync(checkout).filter((name) => !existsSync(join(ROOT, name)))).toEqual([]);
   });
 
+  // A declaration can name an @internal member, which the build strips.
+  it('has declarations that compile without skipLibCheck', { tags: 'smoke' }, async () => {
+    const project = join(prefix, 'lib');
+    const program =
+      "export * as client from 'assent/client';\nexport * as kit from 'assent/testing';\n";
+    const files = ['types.mts', 'types.cts'];
+    for (const file of files) writeFileSync(join(project, file), program);
+    const types = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')];
+    const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2022', ...types];
+    const errors = await run(
+      join(ROOT, 'node_modules/.bin/tsc'),
+      [...flags, ...files],
+      project,
+    ).catch((error: { readonly stdout: string }) => error.stdout || 'tsc has failed');
+    expect(errors).toBe('');
+  });
+
   it('brings the versions of the lock file, and nothing for development', { tags: 'smoke' }, () => {
     const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')) as {
       readonly packages: Record<string, Manifest & { readonly dev?: true }>;
