@@ -112,7 +112,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     name: 'skipValueChecksum',
     level: 'replica',
     what: 'values that the disk has changed are believed',
-    knownSeed: 34,
+    knownSeed: 175,
     edits: [
       {
         file: 'engine/store/verifying-reader.ts',
