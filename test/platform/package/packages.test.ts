@@ -134,7 +134,7 @@ describe('the package assent', () => {
       join(ROOT, 'node_modules/.bin/tsc'),
       [...flags, ...files],
       project,
-    ).catch((error: { readonly stdout: string }) => error.stdout || 'tsc has failed');
+    ).catch((error: unknown) => (error as { readonly stdout: string }).stdout || 'tsc has failed');
     expect(errors).toBe('');
   });
 

@@ -35,9 +35,8 @@ async function following(node: KeyedLeader, request: RepairRequest): Promise<rea
 it('a retry says that it does not send a call with an unknown outcome, and does not', async () => {
   const node = await stuck();
   const occasion = { state: node.state, timeMs: node.clock.nowMs, by: 'ann', reason: '' };
-  expect(planRepair(node.committedNow('g')!, { action: 'retry' }, occasion)).toMatchObject({
-    summary: expect.stringContaining('is not sent until you record'),
-  });
+  const plan = planRepair(node.committedNow('g')!, { action: 'retry' }, occasion);
+  expect(plan).toHaveProperty('summary', expect.stringContaining('is not sent until you record'));
   expect(await following(node, { action: 'retry' })).toEqual(['submitted']);
 });
 
