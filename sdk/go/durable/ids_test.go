@@ -143,6 +143,7 @@ func TestDefaultIDs(t *testing.T) {
 // Package durable has every gid remembered, so this needs a plain workflow.
 func TestADerivedGIDIsRemembered(t *testing.T) {
 	scenes(t, "--retention.finishedMs", "86400000", "--retention.purgeIntervalMs", "100")("for 90 days", func(t *testing.T, p *program) {
+		//lint:ignore SA1019 Only the deprecated entry point shows the difference.
 		w := workflow.Define("plain", func(*workflow.Flow, void) (void, error) { return void{}, nil })
 		worker := p.deploy(w)
 		ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: p.gid, TransType: "saga", BranchID: "01", Op: "action"})
