@@ -7,6 +7,7 @@ import { repositoryAt, writeInputs } from '../files.ts';
 import { slugOf } from '../markdown.ts';
 import { navigationOf } from '../navigation.ts';
 import { inputsOf } from '../pages.ts';
+import { boostDocument, processTerm, tokenize } from '../search.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const PAGES = join(ROOT, 'site/.vitepress/pages');
@@ -44,7 +45,13 @@ export default defineConfig({
     ...navigationOf(repository),
     logo: '/logo.svg',
     outline: [2, 3],
-    search: { provider: 'local', options: { detailedView: true } },
+    search: {
+      provider: 'local',
+      options: {
+        detailedView: true,
+        miniSearch: { options: { tokenize, processTerm }, searchOptions: { boostDocument } },
+      },
+    },
   },
   // Mermaid and the search index are large, and are loaded only when they are needed.
   vite: { build: { chunkSizeWarningLimit: 2_000 } },

@@ -79,6 +79,25 @@ describe('in a browser', () => {
     await expect.poll(() => page.title()).toBe('Glossary | Assent');
   });
 
+  it.each([
+    ['replace a node', '/docs/operations/members.html#replace-a-node'],
+    ['kubernetes', '/deploy/helm/assent/#assent-on-kubernetes'],
+    ['幂等', '/README.zh-CN.html#使用须知'],
+  ])('the first result for "%s" is %s', async (query, link) => {
+    const page = await open('');
+    await page.getByRole('button', { name: 'Search' }).click();
+    await page.getByRole('searchbox').fill(query);
+    expect(await page.locator('.results a.result').first().getAttribute('href')).toBe(link);
+  });
+
+  it.each([375, 1_280])("a setting's meaning has most of the width at %i pixels", async (width) => {
+    const page = await open('docs/configuration.html', width);
+    const table = page.locator('table:has(th:nth-child(5))').first();
+    const whole = await table.boundingBox();
+    const meaning = await table.locator('td:nth-child(5)').first().boundingBox();
+    expect((meaning?.width ?? 0) / (whole?.width ?? Number.NaN)).toBeGreaterThan(0.9);
+  });
+
   it.each(['', 'docs/tutorial.html', 'docs/configuration.html', 'examples/saga.ts.html'])(
     '/%s fits a phone',
     async (path) => {
