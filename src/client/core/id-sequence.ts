@@ -7,13 +7,17 @@
 
 import { AlreadyEndedError } from './already-ended.ts';
 import {
+  CancelledError,
+  CoordinatorError,
   GidTakenError,
   markOutcomeUnknown,
   messageOf,
   OngoingError,
   RefusedError,
+  UnavailableError,
   UsageError,
 } from './errors.ts';
+import { KeyHeldError } from './key-held.ts';
 
 const SIGNAL_CONFLICT = /^the signal \S+ was sent before with /;
 const NOT_ROLLED_BACK = /^current status '(prepared|succeed|submitted)', cannot /;
@@ -50,6 +54,12 @@ export function notSent(problem: string): UsageError {
 function isPositionSafe(error: unknown): boolean {
   if (!(error instanceof RefusedError)) return error instanceof OngoingError || isRolledBack(error);
   return error.transaction !== undefined || !NOT_ROLLED_BACK.test(error.message);
+}
+
+/** Whether the request has failed before the cluster could look at its position. */
+function isUnanswered(error: unknown): boolean {
+  if (error instanceof CoordinatorError) return !(error instanceof KeyHeldError);
+  return error instanceof UnavailableError || error instanceof CancelledError;
 }
 
 /** Whether an earlier attempt has stored that the position has no request (transactions/claim.ts). */
@@ -152,7 +162,8 @@ export class Sequence {
     if (!isTaken && isPositionSafe(error)) return error;
     this.#doubtfulIds.unshift(id);
     this.#lastError = error;
-    // The earlier attempt may have made this very payment.
-    return isTaken || error instanceof RefusedError ? markOutcomeUnknown(error) : error;
+    // Another attempt may have made this very payment.
+    const mayBePaid = isTaken || error instanceof RefusedError || isUnanswered(error);
+    return mayBePaid ? markOutcomeUnknown(error) : error;
   }
 }

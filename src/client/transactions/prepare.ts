@@ -12,7 +12,13 @@ import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { AlreadyEndedError } from '../core/already-ended.ts';
 import type { Attempt, RequestId } from '../core/default-ids.ts';
-import { GidTakenError, markOutcomeUnknown, messageOf, UnavailableError } from '../core/errors.ts';
+import {
+  GidTakenError,
+  markOutcomeUnknown,
+  messageOf,
+  RefusedError,
+  UnavailableError,
+} from '../core/errors.ts';
 import { gidFrom } from '../core/gid.ts';
 import { isRolledBack, notSent } from '../core/id-sequence.ts';
 import { followsFrom } from '../core/passed-on.ts';
@@ -46,7 +52,7 @@ export interface Prepared {
  * branches, which commits for yes: every coordinator and protocol can do that atomically.
  */
 function deciderOf({ coordinator }: Context, gid: string, isRemembered: boolean): Decide {
-  return async (question, proposal) => {
+  const decide: Decide = async (question, proposal) => {
     const record = { gid: gidFrom([gid, question]), transactionType: 'tcc', options: {} } as const;
     try {
       await coordinator.prepare(remembered(record, isRemembered));
@@ -61,6 +67,13 @@ function deciderOf({ coordinator }: Context, gid: string, isRemembered: boolean)
       : coordinator.abort({ ...record, rollbackReason }));
     return proposal;
   };
+  return (question, proposal) =>
+    decide(question, proposal).catch((error: unknown) => {
+      if (!(error instanceof RefusedError)) throw error;
+      // The record's refusal would pass for the rollback of the start that waits for it (DI1).
+      const message = `whether the rollback of ${gid} is ${question} could not be recorded (${error.message})`;
+      throw new UnavailableError(message, 'unknown', error);
+    });
 }
 
 function preparedOf(
