@@ -82,7 +82,7 @@ func (c *Client) send(ctx context.Context, method string, request core.Request, 
 		wasShed = err.Code == "OVERLOADED"
 		// A node without a leader waits for one before it responds, so a shorter attempt would be cut off.
 		if !c.waitForRetry(ctx, tried, wasShed, giveUp.Add(-max(lastAttemptMin, misses[c.current.Load()].took))) {
-			problem := "no endpoint responded in"
+			problem := "no endpoint was available in"
 			if wasShed {
 				problem = "the cluster is overloaded, after"
 			}

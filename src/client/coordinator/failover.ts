@@ -156,7 +156,9 @@ export class Failover {
         if (await this.#waitForRetry(waits)) continue;
         const elapsedMs = Math.round(clock.nowMs() - startedAtMs);
         const after = `${attemptCount} attempts in ${elapsedMs} ms (totalTimeoutMs is ${totalTimeoutMs})`;
-        const problem = wasShed ? 'the cluster is overloaded, after' : 'no endpoint responded in';
+        const problem = wasShed
+          ? 'the cluster is overloaded, after'
+          : 'no endpoint was available in';
         const message = `${problem} ${after}: ${failuresText(lastFailures)}`;
         throw new UnavailableError(message, outcome, error);
       }

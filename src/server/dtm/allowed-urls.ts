@@ -41,7 +41,8 @@ export function forbiddenUrlOf(
     at += 1;
   }
   const refusal = type === 'msg' || type === 'workflow' ? refusalOf(queryPrepared) : undefined;
-  return refusal === undefined ? undefined : `query_prepared ${refusal}`;
+  if (refusal === undefined) return undefined;
+  return `${type === 'workflow' ? 'the callback URL in ' : ''}query_prepared ${refusal}`;
 }
 
 /**

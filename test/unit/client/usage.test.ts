@@ -188,7 +188,7 @@ describe('when nobody answers', () => {
     expect(error).toMatchObject({ code: 'UNAVAILABLE', outcome: 'none' });
     const { message, cause } = error as Error;
     expect(message).toMatch(
-      /^no endpoint responded in \d+ attempts in \d+ ms \(totalTimeoutMs is 30000\): /,
+      /^no endpoint was available in \d+ attempts in \d+ ms \(totalTimeoutMs is 30000\): /,
     );
     expect(message).toContain(`${refusing.url}/api/dtmsvr said 503: ${text}`);
     expect(message).toMatch(new RegExp(`POST ${dead}/api/dtmsvr/submit: .*ECONNREFUSED`));

@@ -34,8 +34,8 @@ async function following(node: KeyedLeader, request: RepairRequest): Promise<rea
 
 it('a retry says that it does not send a call with an unknown outcome, and does not', async () => {
   const node = await stuck();
-  const occasion = { state: node.state, timeMs: node.clock.nowMs, by: 'ann', reason: '' };
-  const plan = planRepair(node.committedNow('g')!, { action: 'retry' }, occasion);
+  const context = { state: node.state, timeMs: node.clock.nowMs, by: 'ann', reason: '' };
+  const plan = planRepair(node.committedNow('g')!, { action: 'retry' }, context);
   expect(plan).toHaveProperty('summary', expect.stringContaining('is not sent until you record'));
   expect(await following(node, { action: 'retry' })).toEqual(['submitted']);
 });
@@ -135,10 +135,10 @@ describe('resolving', () => {
     const node = await new KeyedLeader().start(TWO, { 'action 01': UNKNOWN });
     const previewed = (request: RepairRequest) => {
       const stored = node.committedNow('g')!;
-      const occasion = { state: node.state, timeMs: node.clock.nowMs, by: 'ann', reason: '' };
-      const plan = planRepair(stored, request, occasion);
+      const context = { state: node.state, timeMs: node.clock.nowMs, by: 'ann', reason: '' };
+      const plan = planRepair(stored, request, context);
       if (plan.kind === 'refused') throw new Error(plan.message);
-      return { planHash: repairReport(stored, request, plan, occasion).planHash };
+      return { planHash: repairReport(stored, request, plan, context).planHash };
     };
     const confirmed = { ...NOT_DONE, ...previewed(NOT_DONE) };
     expect(() => node.repair({ ...NOT_DONE, ...previewed(RESOLVE) })).toThrow('has changed');

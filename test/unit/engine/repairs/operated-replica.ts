@@ -10,7 +10,7 @@ export const STEPS = [0, 1, 2].map((at) => ({
   compensate: at === 2 ? '' : `http://s${at}/undo`,
 }));
 
-export const occasionOf = ({ state, nowMs }: Replica): RepairContext => ({
+export const repairContextOf = ({ state, nowMs }: Replica): RepairContext => ({
   state,
   timeMs: nowMs,
   by: 'ann',

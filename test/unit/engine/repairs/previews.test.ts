@@ -6,13 +6,13 @@ import type { RepairRequest } from '../../../../src/engine/commands/index.ts';
 import { planRepair, repairReport } from '../../../../src/engine/repairs/index.ts';
 import type { AttemptError } from '../../../../src/engine/transaction/index.ts';
 import { bytes, Replica, result, sagaInput } from '../machine/fixtures.ts';
-import { occasionOf, propose, STEPS } from './operated-replica.ts';
+import { propose, repairContextOf, STEPS } from './operated-replica.ts';
 
 function dryRun(replica: Replica, request: RepairRequest) {
   const stored = replica.get('g');
-  const plan = planRepair(stored, request, occasionOf(replica));
+  const plan = planRepair(stored, request, repairContextOf(replica));
   if (plan.kind === 'refused') throw new Error(plan.message);
-  return repairReport(stored, request, plan, occasionOf(replica));
+  return repairReport(stored, request, plan, repairContextOf(replica));
 }
 
 describe('the hash of a dry run', () => {

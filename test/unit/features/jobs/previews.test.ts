@@ -11,7 +11,7 @@ import {
 import { JOBS_ENGINE } from '../../../../src/features/jobs/engine.ts';
 import { previewJob } from '../../../../src/features/jobs/preview.ts';
 import { Replica, result, sagaInput } from '../../engine/machine/fixtures.ts';
-import { occasionOf, propose, STEPS } from '../../engine/repairs/operated-replica.ts';
+import { propose, repairContextOf, STEPS } from '../../engine/repairs/operated-replica.ts';
 
 describe('a job with the members of its preview', () => {
   async function previewed(replica: Replica, filter: object) {
@@ -26,7 +26,7 @@ describe('a job with the members of its preview', () => {
     const preview = await previewJob(
       () => reader,
       order,
-      occasionOf(replica),
+      repairContextOf(replica),
       new TimeSlice({ monotonicMs: () => 0, after: () => expect.unreachable() }, REQUEST_PACE),
     );
     const { count, newestMs, notUndoneCount: notUndoneMax, members } = preview!;

@@ -38,7 +38,7 @@ import {
   sagaInput,
 } from '../../engine/machine/fixtures.ts';
 import { readerOf } from '../../engine/queries/reader.ts';
-import { occasionOf, propose } from '../../engine/repairs/operated-replica.ts';
+import { propose, repairContextOf } from '../../engine/repairs/operated-replica.ts';
 
 const SUSPEND: WorkflowEvent = { type: 'suspend', retries: [] };
 const STEP: WorkflowEvent = {
@@ -112,7 +112,7 @@ class Restored extends Replica {
   }
 
   verdict(terms: ReleaseOptions, stored = this.get('g')): string {
-    const plan = planBulkRelease(stored, terms, occasionOf(this));
+    const plan = planBulkRelease(stored, terms, repairContextOf(this));
     return plan.kind === 'refused' ? plan.message : 'released';
   }
 }
@@ -255,7 +255,11 @@ describe('a single release while cluster time lags', () => {
   it('waits for the cluster time where the lag cannot be stored', () => {
     const node = lagging(30);
     node.clusterVersion = LONG_WORKFLOWS_VERSION - 1;
-    const occasion = { ...occasionOf(node), behindMs: DAY_MS, clusterVersion: node.clusterVersion };
+    const occasion = {
+      ...repairContextOf(node),
+      behindMs: DAY_MS,
+      clusterVersion: node.clusterVersion,
+    };
     expect(planRepair(node.get('g'), RELEASE, occasion)).toMatchObject({
       kind: 'refused',
       message: expect.stringContaining('cluster time') as string,
@@ -284,7 +288,7 @@ it('the preview groups those that stay held by their reason, and is bound to its
     REQUEST_PACE,
   );
   const preview = (release: ReleaseOptions) =>
-    previewJob(() => readerOf(node.state), { ...ORDER, release }, occasionOf(node), timeSlice);
+    previewJob(() => readerOf(node.state), { ...ORDER, release }, repairContextOf(node), timeSlice);
   const [strict, wide] = [await preview({}), await preview(ANY)];
   expect(strict).toMatchObject({
     count: 14,
