@@ -8,6 +8,7 @@ import { batch, checkout, payout } from './workflows.ts';
 const Authorization = { prefix: 'Bearer', env: 'STRIPE_KEY' };
 const client = new assent.AssentClient({
   endpoints: (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split(','),
+  requireIds: true,
   signingKeys: { file: 'shop-keys.json' },
   targets: [{ target: STRIPE, headers: { Authorization } }],
 });
@@ -50,13 +51,9 @@ app.setErrorHandler((error, _request, reply) => {
   return reply.send({ error: String(error) });
 });
 
+app.addHook('onClose', () => db.$client.end());
 await app.listen({ host: '127.0.0.1', port: PORT });
-process.once('SIGTERM', () => {
-  // The worker closes first, because its running steps need the server.
-  void worker.close().then(async () => {
-    await app.close();
-    await db.$client.end();
-  });
-});
+// The worker closes first, because its running steps need the server.
+process.once('SIGTERM', () => void worker.close().then(() => app.close()));
 await worker.verify();
 console.log(`ready at ${SELF}`);

@@ -17,7 +17,7 @@ import {
   type TlsOptions,
   type Token,
 } from './coordinator/identity.ts';
-import { checkClientOptions, type FieldsOf } from './core/arguments.ts';
+import { checkClientOptions, type FieldsOf, flagOf } from './core/arguments.ts';
 import { UsageError, warn } from './core/errors.ts';
 import type { InputOf } from './core/schema.ts';
 import type { SecretSource } from './credentials/secret.ts';
@@ -89,6 +89,11 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    * background or in an auxiliary request. Default: a process warning.
    */
   readonly onHiddenError?: (error: unknown, operation: string) => void;
+  /**
+   * In handlers, steps and other repeated code, a transaction without a `gid` and a repeatable
+   * signal without an `id` throw a UsageError. Default: they get an id from their position.
+   */
+  readonly requireIds?: boolean;
 }
 
 const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
@@ -106,6 +111,7 @@ const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
   signingKeys: true,
   targets: true,
   onHiddenError: true,
+  requireIds: true,
 };
 
 const BRANCH_TIMEOUT_MS = 10_000;
@@ -138,7 +144,8 @@ export class DtmClient {
     const coordinator = this.#ownCoordinator();
     const onHiddenError = options.onHiddenError ?? warn;
     const { clock, newRunId } = deps;
-    this.#context = { coordinator, caller, clock, newRunId, onHiddenError };
+    const requiresIds = flagOf(options.requireIds, 'requireIds') ?? false;
+    this.#context = { coordinator, caller, clock, newRunId, requiresIds, onHiddenError };
   }
 
   saga(options: SagaOptions = {}): Saga {
@@ -202,8 +209,12 @@ export class DtmClient {
     workflow: Workflow<unknown, Result, Declared, Progress>,
     gid: string,
   ): WorkflowHandle<Result, Declared, Progress> {
-    const { coordinator, clock, newRunId: newId } = this.#context;
-    return new WorkflowHandle(gid, { wire: new WorkflowWire(coordinator), clock, newId, workflow });
+    const context = this.#context;
+    return new WorkflowHandle(gid, {
+      wire: new WorkflowWire(context.coordinator),
+      context,
+      workflow,
+    });
   }
 
   /** As `worker.start`, for a process that does not run the workflow. The cluster calls a worker. */

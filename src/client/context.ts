@@ -28,6 +28,8 @@ export interface Context {
   readonly clock: Clock;
   /** Returns a unique id for one execution of a workflow. */
   readonly newRunId: () => string;
+  /** Repeated code gets no default ids. */
+  readonly requiresIds: boolean;
   /** Receives an error that no caller gets, such as a failed abort after a failure. */
   readonly onHiddenError: (error: unknown, operation: string) => void;
 }
@@ -90,7 +92,8 @@ export function newTransaction(
 ): readonly [Omit<TransactionSpec, 'gid'>, RequestId] {
   checkStartOptions(options, START_OPTIONS);
   concurrencyOptionsOf(options);
-  const id = requestId(options.gid, { claim: claimOn(context.coordinator) });
+  const claim = claimOn(context.coordinator);
+  const id = requestId(options.gid, { claim, isRequired: context.requiresIds });
   if (id.attempt === undefined) checkGid(id.value);
   return [{ transactionType, options: withOptionHeaders(options) }, id];
 }
@@ -102,14 +105,8 @@ export function submitNew(
   request: NewTransaction,
   options: CallOptions,
 ): Promise<void> {
-  const { steps = [], payloads = [] } = request;
-  return id.send(
-    (isRemembered, gid) =>
-      coordinator.submit(remembered({ ...request, gid }, isRemembered), options),
-    () => [
-      ...steps.map(({ action }) => action),
-      ...payloads.map((bytes) => Buffer.from(bytes).toString('base64')),
-    ],
+  return id.send((isRemembered, gid) =>
+    coordinator.submit(remembered({ ...request, gid }, isRemembered), options),
   );
 }
 

@@ -29,8 +29,8 @@ export const COORDINATION_BUGS: readonly (Edit & {
   {
     what: 'the signal of a start gets no id, so a retry sends it twice',
     file: `${WORKFLOWS}/start.ts`,
-    from: 'options, newRunId, async',
-    to: 'options, () => undefined, async',
+    from: 'const ids = { newRunId, requiresIds }',
+    to: 'const ids = { newRunId: () => undefined, requiresIds }',
     caughtBy: 'signal-with-start: a lost response does not send the signal twice',
     symptom: /the cart/,
   },

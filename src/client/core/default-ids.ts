@@ -11,7 +11,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { SYSTEM_CLOCK } from './clock.ts';
 import { markOutcomeUnknown, messageOf, OngoingError, refusalIn, UsageError } from './errors.ts';
 import { gidFrom, newGid } from './gid.ts';
-import { ADVICE, notSent, type Position, Sequence } from './id-sequence.ts';
+import { ADVICE, isUnanswered, notSent, type Position, Sequence } from './id-sequence.ts';
 import { followsFrom } from './passed-on.ts';
 import { isPromise } from './realms.ts';
 
@@ -21,7 +21,8 @@ const LATE_MS_MAX = 60_000;
 const NO_RETENTION =
   /(a gid retention|options of steps), and this needs cluster version|no field \W*gid_retention_ms_min/;
 const POLL_WARNING = `a call that polls has started a transaction or sent a signal without an id, so all its polls count as one. ${ADVICE}`;
-const EQUAL_WARNING = `a call has started two equal transactions without a gid, so a repeat that skips the first would take the second for it. ${ADVICE}`;
+const SEVERAL_WARNING = `a call has sent several transactions or signals without an id. If a repeat skips one, as in a loop over unpaid items, the next can be taken for it. ${ADVICE}`;
+const IS_REQUIRED = 'the client has the option requireIds';
 const CALL_FAILED = 'the call that it belongs to has failed';
 /** The target of the gids that the application reads before their request is sent. */
 const READ_GIDS = 'read';
@@ -50,16 +51,13 @@ export interface RequestId {
   readonly value: string;
   /** Set if the id is derived. */
   readonly attempt?: Attempt;
-  /** Wraps the request that first stores the id. `content` is equal for equal transactions. */
-  send<T>(request: Request<T>, content?: () => readonly string[]): Promise<T>;
+  /** Wraps the request that first stores the id. */
+  send<T>(request: Request<T>): Promise<T>;
 }
 
 /** Has only `send` if that rejects. An Attempt of 0.29 passes no id to the request. */
 interface DerivedId extends Partial<Omit<RequestId, 'send'>> {
-  send<T>(
-    request: (isRemembered: boolean, id?: string) => Promise<T>,
-    content?: () => readonly string[],
-  ): Promise<T>;
+  send<T>(request: (isRemembered: boolean, id?: string) => Promise<T>): Promise<T>;
 }
 
 interface Rollback {
@@ -88,28 +86,42 @@ interface IdOptions {
   readonly random?: () => string;
   /** Needed if the application can read the id before its request is sent. */
   readonly claim?: Claim;
+  /** Repeated code must give the id. */
+  readonly isRequired?: boolean;
 }
 
 /** `given`, or else a default id. */
 export function requestId(given: string | undefined, options: IdOptions = {}): RequestId {
-  const { target = '', random = newGid, claim } = options;
   const attempt = attempts.getStore();
-  const id = (given ?? undefined) === undefined ? attempt?.nextId(target, claim) : undefined;
+  const id = (given ?? undefined) === undefined ? defaultId(attempt, options) : undefined;
   if (id?.attempt !== undefined)
     return {
       attempt: id.attempt,
       get value(): string {
         return id.value ?? '';
       },
-      send: (request, content) =>
-        id.send((isRemembered, own = id.value ?? '') => request(isRemembered, own), content),
+      send: (request) =>
+        id.send((isRemembered, own = id.value ?? '') => request(isRemembered, own)),
     };
-  const value = given ?? random();
+  const value = given ?? (options.random ?? newGid)();
   const send = <T>(request: Request<T>): Promise<T> => {
     const sendNow = (): Promise<T> => request(false, value);
-    return (id ?? attempt)?.send(sendNow) ?? sendNow();
+    if (attempt === undefined) return sendNow();
+    return (id ?? attempt).send(sendNow).catch((error: unknown) => {
+      // Another attempt may pay under this id, so this one must not pay in another way.
+      throw !attempt.isOver && isUnanswered(error) ? markOutcomeUnknown(error) : error;
+    });
   };
   return { value, send };
+}
+
+function defaultId(attempt: Attempt | undefined, options: IdOptions): DerivedId | undefined {
+  if (options.isRequired === true && attempt?.isOver === false) return withheld(IS_REQUIRED);
+  return attempt?.nextId(options.target ?? '', options.claim);
+}
+
+function withheld(problem: string): DerivedId {
+  return { send: () => Promise.reject(notSent(problem)) };
 }
 
 /** Runs one attempt of the call with this key. */
@@ -164,7 +176,6 @@ export class Attempt {
   #hasPassedOn = false;
   #createdGids = 0;
   #lastClaim: Claim | undefined;
-  #contents: Set<string> | undefined;
   #lateUntilMs: number | undefined;
 
   /** `key` begins with a gid. */
@@ -236,7 +247,7 @@ export class Attempt {
   nextId(target: string, claim?: Claim): DerivedId | undefined {
     if (this.isOver) return undefined;
     const problem = this.#lateUntilMs === undefined ? this.#problem : CALL_FAILED;
-    if (problem !== undefined) return { send: () => Promise.reject(notSent(problem)) };
+    if (problem !== undefined) return withheld(problem);
     return this.#derive(target, claim);
   }
 
@@ -252,12 +263,11 @@ export class Attempt {
     const created = target === '' ? this.#createdGids : 0;
     this.#lastClaim = claim ?? this.#lastClaim;
     const nextPosition = (of = target): Position => this.#sequenceOf(of).nextPosition();
-    const send: DerivedId['send'] = (request, content) => {
-      if (position === undefined) {
-        this.#warnIfEqual(content);
-        this.#fillBefore(created);
-      } else position.isFixed = true;
+    const send: DerivedId['send'] = (request) => {
+      if (position === undefined) this.#fillBefore(created);
+      else position.isFixed = true;
       position ??= nextPosition();
+      if (this.#sequenceOf(target).count > 1) warnOnce(SEVERAL_WARNING);
       const own = position;
       const sendNow = async (isRemembered: boolean) => {
         if (readGid !== undefined && !isClaimed) await claim?.(own.id, readGid, isRemembered);
@@ -305,14 +315,6 @@ export class Attempt {
     const sequence = this.#sequences.get(target) ?? new Sequence(idAt);
     this.#sequences.set(target, sequence);
     return sequence;
-  }
-
-  #warnIfEqual(content: (() => readonly string[]) | undefined): void {
-    if (content === undefined || warnings.has(EQUAL_WARNING)) return;
-    const hash = gidFrom(content());
-    this.#contents ??= new Set();
-    if (this.#contents.has(hash)) warnOnce(EQUAL_WARNING);
-    this.#contents.add(hash);
   }
 
   /** Keeps DI3. What the request starts in this process, such as a workflow, is not part of the call. */

@@ -22,6 +22,8 @@ import { KeyHeldError } from './key-held.ts';
 const SIGNAL_CONFLICT = /^the signal \S+ was sent before with /;
 const NOT_ROLLED_BACK = /^current status '(prepared|succeed|submitted)', cannot /;
 const UNCOMPARED = /^gid \S+ was already used/;
+const DELETED =
+  'its call has made several starts at once, and the cluster has deleted what it could compare them with';
 const EMPTY_CLAIM = Buffer.from(JSON.stringify({ gid: '' }));
 export const ADVICE = 'Give it a gid or an id from your own data';
 
@@ -56,9 +58,10 @@ function isPositionSafe(error: unknown): boolean {
   return error.transaction !== undefined || !NOT_ROLLED_BACK.test(error.message);
 }
 
-/** Whether the request has failed before the cluster could look at its position. */
-function isUnanswered(error: unknown): boolean {
-  if (error instanceof CoordinatorError) return !(error instanceof KeyHeldError);
+/** Whether the request has failed before the cluster could look at its id. */
+export function isUnanswered(error: unknown): boolean {
+  if (error instanceof CoordinatorError)
+    return !(error instanceof KeyHeldError || error instanceof AlreadyEndedError);
   return error instanceof UnavailableError || error instanceof CancelledError;
 }
 
@@ -77,6 +80,8 @@ export class Sequence {
   /** The positions that may be empty or hold another request. Only the first can be sent. */
   readonly #doubtfulIds: string[] = [];
   #lastError: unknown;
+  /** Requests have waited for each other, so an earlier attempt may have had another order. */
+  #hasOverlapped = false;
 
   constructor(idAt: (count: number) => string) {
     this.#idAt = idAt;
@@ -96,6 +101,7 @@ export class Sequence {
   /** `request` must read the position's id each time that it is called. */
   async send<T>(position: Position, request: () => Promise<T>): Promise<T> {
     const waiter: Waiter = { position };
+    this.#hasOverlapped ||= this.#queue.length > 0;
     this.#queue.push(waiter);
     try {
       for (;;) {
@@ -154,7 +160,10 @@ export class Sequence {
   }
 
   /** Returns the error to throw. */
-  #noteFailure({ id }: Position, error: unknown): unknown {
+  #noteFailure({ id }: Position, thrown: unknown): unknown {
+    // The ending may be that of another start.
+    const isDeleted = thrown instanceof AlreadyEndedError && this.#hasOverlapped;
+    const error = isDeleted ? notSent(DELETED) : thrown;
     const isTaken =
       error instanceof GidTakenError ||
       (error instanceof RefusedError && SIGNAL_CONFLICT.test(error.message));

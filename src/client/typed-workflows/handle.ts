@@ -1,10 +1,11 @@
 // A client's view of one typed (durable) workflow: signal it, cancel it, and get its status,
 // progress or result. A worker executes the workflow's function in runs, each under a lease from the cluster.
 
+import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { AlreadyEndedError } from '../core/already-ended.ts';
 import { checkString, invalidOption } from '../core/arguments.ts';
-import { type Clock, pause } from '../core/clock.ts';
+import { pause } from '../core/clock.ts';
 import { outsideAttempt } from '../core/default-ids.ts';
 import { CancelledError, GidTakenError, markOutcomeUnknown, UsageError } from '../core/errors.ts';
 import { earlierTimes, outputAsOf } from '../core/past-validation.ts';
@@ -44,8 +45,7 @@ export interface Host {
 
 interface HandleDeps {
   readonly wire: WorkflowWire;
-  readonly clock: Clock;
-  readonly newId: () => string;
+  readonly context: Pick<Context, 'clock' | 'newRunId' | 'requiresIds'>;
   readonly workflow: Workflow;
   readonly host?: Host;
   readonly run?: LocalRun;
@@ -92,8 +92,8 @@ export class WorkflowHandle<
     data: InputOf<Declared[Name]>,
     options: SignalOptions & CallOptions = {},
   ): Promise<void> {
-    const { workflow, newId } = this.#deps;
-    await sendSignal({ workflow, gid: this.gid, name: signal, data }, options, newId, (request) =>
+    const { workflow, context } = this.#deps;
+    await sendSignal({ workflow, gid: this.gid, name: signal, data }, options, context, (request) =>
       outsideAttempt(() => this.#signal(request, options)),
     );
   }
@@ -208,7 +208,7 @@ export class WorkflowHandle<
   #poller(
     options: CallOptions,
   ): (last: WorkflowView | undefined, progressAfter?: number) => Promise<WorkflowView> {
-    const { clock } = this.#deps;
+    const { clock } = this.#deps.context;
     const startedMs = clock.nowMs();
     let backoffMs: number | undefined;
     return async (last, progressAfter) => {

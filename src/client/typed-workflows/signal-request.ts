@@ -1,5 +1,6 @@
 // Checks a signal for a typed workflow, and gives it its id.
 
+import type { Context } from '../context.ts';
 import { checkString } from '../core/arguments.ts';
 import { requestId } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
@@ -18,7 +19,7 @@ interface Addressed {
 export async function sendSignal(
   { workflow, gid, name: signal, data }: Addressed,
   { key, id }: SignalOptions,
-  newId: () => string,
+  { newRunId, requiresIds }: Pick<Context, 'newRunId' | 'requiresIds'>,
   send: (signal: SignalOnWire) => Promise<void>,
 ): Promise<void> {
   const { name, schema, isRepeatable } = signalOf(workflow, signal, key);
@@ -38,6 +39,10 @@ export async function sendSignal(
   }
   // A repeatable signal always gets an id, so that the cluster deduplicates our own retries. An id
   // conflicts only among the signals of one name and workflow, so these are counted on their own.
-  const chosen = requestId(id, { target: `signal ${name} ${gid}`, random: newId });
+  const chosen = requestId(id, {
+    target: `signal ${name} ${gid}`,
+    random: newRunId,
+    isRequired: requiresIds,
+  });
   await chosen.send(() => checkAndSend({ name: `${name}#`, id: chosen.value }));
 }

@@ -33,7 +33,7 @@ const SIGNAL_OPTIONS: FieldsOf<RemoteSignalWithStartOptions> = {
 };
 
 export async function startRemotely<Result, Declared extends Signals, Progress>(
-  { coordinator, clock, newRunId }: Context,
+  context: Context,
   workflow: Workflow<unknown, Result, Declared, Progress>,
   input: unknown,
   options: RemoteStartOptions,
@@ -41,27 +41,26 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
   checkFields(checkObject(options, 'options'), 'the options of startWorkflow', REMOTE_OPTIONS);
   checkWorkflow(workflow);
   checkCallback(options.callback);
-  const id = requestId(options.gid);
+  const { coordinator, newRunId, requiresIds } = context;
+  const id = requestId(options.gid, { isRequired: requiresIds });
   if (id.attempt === undefined) checkGid(id.value);
   const serverless = isServerless(options.serverless);
   const wire = new WorkflowWire(coordinator);
   const json = canonical(toJson(input));
-  await id.send(
-    (isRemembered, gid) =>
-      startSuspended(wire, newRunId(), workflow, json, {
-        ...options,
-        gid,
-        isRemembered,
-        serverless,
-      }),
-    () => [workflow.name, json],
+  await id.send((isRemembered, gid) =>
+    startSuspended(wire, newRunId(), workflow, json, {
+      ...options,
+      gid,
+      isRemembered,
+      serverless,
+    }),
   );
-  return new WorkflowHandle(id.value, { wire, clock, newId: newRunId, workflow });
+  return new WorkflowHandle(id.value, { wire, context, workflow });
 }
 
 /** The cluster calls a worker back if the workflow is new, or the signal wakes it. */
 export async function signalWithStart(
-  { coordinator, newRunId }: Context,
+  { coordinator, newRunId, requiresIds }: Context,
   workflow: Workflow,
   { input, name, data }: { readonly input: unknown; readonly name: string; readonly data: unknown },
   options: RemoteSignalWithStartOptions,
@@ -73,7 +72,8 @@ export async function signalWithStart(
   const json = canonical(toJson(input));
   const serverless = isServerless(options.serverless);
   const request = rootStartRequest(workflow, json, { ...options, gid, serverless });
-  await sendSignal({ workflow, gid, name, data }, options, newRunId, async (signal) => {
+  const ids = { newRunId, requiresIds };
+  await sendSignal({ workflow, gid, name, data }, options, ids, async (signal) => {
     await checkInput(workflow, json);
     const wire = new WorkflowWire(coordinator);
     await wire.signalWithStart(request, signal, { signal: options.signal });

@@ -34,8 +34,6 @@ it('a retried step pays once, and so does its compensation', async () => {
 
 it('equal payments of a loop, of other steps and of the next run are all made', async () => {
   const { cluster, deploy, pay, paid } = await started();
-  const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  onTestFinished(() => warning.mockRestore());
   const workflow = defineWorkflow({
     name: 'w',
     input: typed<number>(),
@@ -47,7 +45,6 @@ it('equal payments of a loop, of other steps and of the next run are all made', 
   });
   await cluster.run((await cluster.run(deploy(workflow).start(workflow, 1))).result());
   expect(await paid()).toHaveLength(6);
-  expect(warning.mock.calls).toEqual([[expect.stringContaining('two equal'), 'DtmWarning']]);
 });
 
 it('DI1: a retry whose concurrent payments change their order makes each once', async () => {

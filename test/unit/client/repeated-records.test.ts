@@ -176,7 +176,7 @@ it('DI1: no start follows a gap that could not be stored', async () => {
   expect(await paid()).toEqual(['ann']);
 });
 
-it('after the retention, a repeat in another order gets the ending of another start', async () => {
+it('after the retention, a repeat in another order does not get the ending of another start', async () => {
   const { cluster, answers, pay, paid, deliver } = await started();
   answers.set('/ann', status(409));
   await deliver(() => Promise.all([pay('ann'), pay('bob')]));
@@ -185,6 +185,32 @@ it('after the retention, a repeat in another order gets the ending of another st
   await deliver(async () => {
     errors = await Promise.all([errorOf(pay('bob')), errorOf(pay('ann'))]);
   });
-  expect(errors).toMatchObject([{ ending: 'rolled-back' }, { ending: 'succeeded' }]);
+  const withheld = { code: 'USAGE', outcome: 'unknown' };
+  expect(errors).toMatchObject([withheld, withheld]);
   expect(await paid()).toEqual(['ann', 'bob']);
+});
+
+it('after the retention, starts in a fixed order get their own endings', async () => {
+  const { cluster, answers, pay, deliver } = await started();
+  answers.set('/ann', status(409));
+  let errors: unknown[] = [];
+  const handler = async () => {
+    errors = [await errorOf(pay('ann')), await errorOf(pay('bob'))];
+  };
+  await deliver(handler);
+  await cluster.skip('3d');
+  await deliver(handler);
+  expect(errors).toMatchObject([{ ending: 'rolled-back' }, { ending: 'succeeded' }]);
+});
+
+it('a chosen gid that does not reach the cluster may be paid by another attempt', async () => {
+  const { cluster, pay, deliver } = await started();
+  beforeFirst('submit', 'own', noRoute);
+  let error: unknown;
+  await deliver(async () => {
+    error = await errorOf(pay('ann', { gid: 'own' }));
+  });
+  expect(error).toMatchObject({ code: 'UNAVAILABLE', outcome: 'unknown' });
+  beforeFirst('submit', 'own', noRoute);
+  expect(await cluster.run(errorOf(pay('ann', { gid: 'own' })))).toMatchObject({ outcome: 'none' });
 });

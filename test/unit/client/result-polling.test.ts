@@ -23,7 +23,9 @@ async function pausesAfter(pollsMs: number[]) {
     },
   };
   const workflow = defineWorkflow({ name: 'w', run: async () => 7 });
-  expect(await new WorkflowHandle('g', { wire, clock, workflow } as never).result()).toBe(7);
+  expect(
+    await new WorkflowHandle('g', { wire, context: { clock }, workflow } as never).result(),
+  ).toBe(7);
   return pauses;
 }
 

@@ -129,16 +129,13 @@ export class Worker {
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     checkFields(checkObject(options, 'options'), 'the options of start', START_OPTIONS);
     this.#checkRegistered(workflow);
-    const id = requestId(options.gid);
+    const id = requestId(options.gid, { isRequired: this.#context.requiresIds });
     if (id.attempt === undefined) checkGid(id.value);
     const json = canonical(toJson(input));
-    return await id.send(
-      async (isRemembered, gid) => {
-        await this.#verifyOnce();
-        return await this.#create(workflow, json, { ...options, gid, isRemembered });
-      },
-      () => [workflow.name, json],
-    );
+    return await id.send(async (isRemembered, gid) => {
+      await this.#verifyOnce();
+      return await this.#create(workflow, json, { ...options, gid, isRemembered });
+    });
   }
 
   /**
@@ -193,8 +190,7 @@ export class Worker {
     this.#checkRegistered(workflow);
     return new WorkflowHandle(gid, {
       wire: this.#wire,
-      clock: this.#context.clock,
-      newId: this.#context.newRunId,
+      context: this.#context,
       workflow,
       host: this.#host,
     });
@@ -303,11 +299,9 @@ export class Worker {
     const created = run.create(request, input, signal);
     const ended = this.#drive(gid, run, created);
     await created;
-    const { clock, newRunId } = this.#context;
     return new WorkflowHandle(gid, {
       wire: this.#wire,
-      clock,
-      newId: newRunId,
+      context: this.#context,
       workflow,
       host: this.#host,
       run: ended,

@@ -1,0 +1,71 @@
+// Repeated code that may skip a start: the warning, and the option requireIds.
+
+import { expect, it, onTestFinished, vi } from 'vitest';
+import type * as DefaultIds from '../../../src/client/core/default-ids.ts';
+import { type DtmClient, defineWorkflow, repeatable, typed } from '../../../src/client/index.ts';
+import { started, TCC } from './lib/repeated-calls.ts';
+import { S } from './typed-workflows/world.ts';
+
+const step = { action: `${S}/ann`, compensate: '' };
+const workflow = defineWorkflow({
+  name: 'w',
+  input: typed<null>(),
+  signals: { deposit: repeatable(typed<number>()) },
+  run: () => Promise.resolve(null),
+});
+const callback = `${S}/callback`;
+
+it('warns at the second start without a gid of a call', async () => {
+  // A module warns once, and the tests of a worker share theirs.
+  const fresh = '../../../src/client/core/default-ids.ts?fresh';
+  const { asAttempt, requestId } = (await import(fresh)) as typeof DefaultIds;
+  const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warning.mockRestore());
+  const start = (gid?: string) => requestId(gid).send(() => Promise.resolve());
+  await asAttempt(['g'], () => start().then(() => start('own')));
+  expect(warning.mock.calls).toEqual([]);
+  await asAttempt(['g'], () => start().then(() => start()));
+  expect(warning.mock.calls).toEqual([[expect.stringContaining('several'), 'DtmWarning']]);
+});
+
+it.each<[string, (client: DtmClient) => Promise<unknown>]>([
+  ['a saga', (client) => client.saga().add(step).submit()],
+  ['a message', (client) => client.msg().add({ action: step.action }).submit()],
+  ['a TCC', (client) => client.tcc((tcc) => tcc.callBranch(TCC))],
+  ['a workflow', (client) => client.startWorkflow(workflow, null, { callback })],
+  [
+    "a worker's workflow",
+    (client) => client.worker({ callback, workflows: [workflow] }).start(workflow, null),
+  ],
+  ['a signal', (client) => client.workflow(workflow, 'g').signal('deposit', 1)],
+])('with requireIds, a handler cannot send %s without an id', async (_, start) => {
+  const { cluster, paid, deliver } = await started();
+  let error: unknown;
+  await deliver(async () => {
+    error = await start(cluster.newClient({ requireIds: true })).catch((thrown: unknown) => thrown);
+  });
+  const message = expect.stringContaining('the option requireIds');
+  expect(error).toMatchObject({ code: 'USAGE', outcome: 'unknown', message });
+  expect(await paid()).toEqual([]);
+});
+
+it('with requireIds, a loop over equal unpaid items pays each once after a crash', async () => {
+  const { cluster, paid, deliver } = await started();
+  const client = cluster.newClient({ requireIds: true });
+  const unpaid = ['item-1', 'item-2'];
+  const payNext = async () => {
+    await client.saga({ gid: unpaid[0] }).add(step).submit();
+    unpaid.shift();
+  };
+  await deliver(() => payNext().then(() => Promise.reject(new Error('crash'))));
+  await deliver(payNext);
+  expect(await paid()).toEqual(['ann', 'ann']);
+});
+
+it('with requireIds, code that is not repeated still gets random gids', async () => {
+  const { cluster, paid } = await started();
+  const client = cluster.newClient({ requireIds: true });
+  await cluster.run(client.saga().add(step).submit());
+  await cluster.run(client.saga().add(step).submit());
+  expect(await paid()).toEqual(['ann', 'ann']);
+});
