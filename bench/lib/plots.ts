@@ -20,7 +20,7 @@ export interface Bar {
 }
 
 const WIDTH = 720;
-const PLOT = { left: 64, right: 590, top: 56, bottom: 300 };
+const PLOT = { left: 64, right: 570, top: 56, bottom: 300 };
 const LINE_HEIGHT = 16;
 
 /** Each series has its colour by its place; a seventh would look like the first. */
@@ -166,7 +166,7 @@ function seriesShapes({ points }: Series, at: number, x: Scale, y: Scale): strin
 /** One bar for each name; its parts follow each other in fading strength and are told below it. */
 export function barPlot(title: string, bars: readonly Bar[]): string {
   const totalOf = ({ parts }: Bar) => parts.reduce((sum, { value }) => sum + value, 0);
-  const [left, right, rowHeight] = [110, WIDTH - 80, 54];
+  const [left, right, rowHeight] = [140, WIDTH - 80, 54];
   const width = linear([0, Math.max(...bars.map(totalOf))], [0, right - left]);
   const rows = bars.map((bar, at) => {
     const top = 48 + at * rowHeight;

@@ -86,7 +86,7 @@ export const MIGRATION_ENDPOINTS = {
   },
   'POST /v1/migration/id': {
     needs: 'cluster:admin',
-    summary: 'Record the id of the migration, or forget the migration. A second id is refused.',
+    summary: 'Record the id of the migration, or forget the migration. A second id is rejected.',
     input: z.strictObject({
       id: migrationId.nullable().describe('Null: forget it, and go back to the phase dtm.'),
       reason: reason.optional(),
@@ -95,7 +95,7 @@ export const MIGRATION_ENDPOINTS = {
   },
   'POST /v1/migration/router': {
     needs: 'cluster:admin',
-    summary: 'Report the state of the router. A second router is refused.',
+    summary: 'Report the state of the router. A second router is rejected.',
     input: routerReport,
     response: migration,
   },

@@ -133,7 +133,7 @@ const show = command({
         limits: limitsText(details) || 'none',
         circuit: live?.circuit,
         calls:
-          live && `${numberText(live.inflight)} in flight, ${numberText(live.waiting)} held back`,
+          live && `${numberText(live.inflight)} in flight, ${numberText(live.waiting)} held`,
         'workflow steps':
           steps !== undefined &&
           steps.running + steps.waiting > 0 &&

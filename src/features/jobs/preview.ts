@@ -89,7 +89,7 @@ export async function previewJob(
       if (preview.samples.length === SAMPLES_MAX) continue;
       const summary =
         plan.kind === 'refused'
-          ? `It is refused: ${plan.message}.`
+          ? `It is rejected: ${plan.message}.`
           : [plan.summary, ...(plan.warnings ?? [])].join(' ');
       preview.samples.push({ gid, type, status, summary });
     }

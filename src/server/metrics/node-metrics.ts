@@ -240,14 +240,14 @@ const ADMISSION: readonly Metric<AdmissionStatus>[] = [
   ),
   metric(
     'admission_shedding',
-    '1 while the node is overloaded, and refuses new transactions.',
+    '1 while the node is overloaded, and rejects new transactions.',
     (queue) => +queue.isShedding,
   ),
 ];
 const ADMISSION_TOTALS: readonly Metric<AdmissionStatus>[] = [
   metric(
     'admission_shed_total',
-    'New transactions refused because of an overload.',
+    'New transactions rejected because of an overload.',
     (queue) => queue.shedCount,
   ),
 ];

@@ -19,7 +19,7 @@ export const useWords = defineWords(
     shed: 'Shedding',
     overloaded: 'The leader is overloaded',
     overloadedHint:
-      'It refuses some new transactions, and accepted ones continue. See docs/capacity.md.',
+      'It rejects some new transactions, and accepted ones continue. See docs/capacity.md.',
     noMajority: 'No quorum',
     noMajorityHint:
       'This node cannot reach a quorum, so it is read-only and may be stale. Start the missing nodes, or fix the network. If their data is lost, follow docs/operations/lost-quorum.md.',
@@ -270,7 +270,7 @@ export const useWords = defineWords(
     releaseOne: '放行',
     uncertain: '等待放行',
     uncommitted: '需要单独放行，其最后一次变更可能未提交。',
-    releaseEffect: '集群将重新开始调用服务，不确定的事务在单独放行前仍保持暂停。此操作无法撤销。',
+    releaseEffect: '集群将重新开始调用服务，不确定的事务在单独放行前仍不会执行。此操作无法撤销。',
     submit: '提交',
     abort: '中止',
     settled: {

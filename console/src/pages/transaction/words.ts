@@ -116,7 +116,7 @@ export const useWords = defineWords(
       release: 'Release',
     },
     effects: {
-      retry: 'Its scheduled calls are made now, even if its retries are suspended (parked).',
+      retry: 'Its scheduled calls are made now, even if it is parked.',
       abort: 'It is rolled back. This cannot be undone.',
       'force-stop': 'It is marked as failed, without compensation. This cannot be undone.',
       'edit-branch': 'A new URL receives the payload and headers of this call.',
