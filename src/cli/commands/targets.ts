@@ -132,8 +132,7 @@ const show = command({
         now: summary,
         limits: limitsText(details) || 'none',
         circuit: live?.circuit,
-        calls:
-          live && `${numberText(live.inflight)} in flight, ${numberText(live.waiting)} held`,
+        calls: live && `${numberText(live.inflight)} in flight, ${numberText(live.waiting)} held`,
         'workflow steps':
           steps !== undefined &&
           steps.running + steps.waiting > 0 &&
