@@ -53,6 +53,10 @@ type Options struct {
 	// They go with requests to the cluster and with calls to services. Default: those of [WithTrace].
 	InjectTrace func(ctx context.Context, header http.Header)
 
+	// RequireIDs rejects a workflow's start without a gid, and a repeatable signal without an id, in a handler or a step.
+	// Default: they get an id from their position in the call.
+	RequireIDs bool
+
 	// Logger gets the errors that no caller gets. Default: [slog.Default].
 	Logger *slog.Logger
 }

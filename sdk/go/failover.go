@@ -53,6 +53,8 @@ func (c *Client) send(ctx context.Context, method string, request core.Request, 
 	count := len(c.endpoints)
 	misses := make([]miss, count)
 	unknown, wasShed := false, false
+	// Another attempt of a handler or a step may get through, so this one must not pay in another way.
+	isRepeated := method != http.MethodGet && core.ScopeFrom(ctx) != nil
 	route := request.Route
 	for tried := 1; ctx.Err() == nil; tried++ {
 		at, asked := int(c.current.Load()), time.Now()
@@ -87,11 +89,11 @@ func (c *Client) send(ctx context.Context, method string, request core.Request, 
 				problem = "the cluster is overloaded, after"
 			}
 			message := fmt.Sprintf("%s %d attempts and %v", problem, tried, time.Since(started).Round(time.Millisecond))
-			return &Error{Status: err.Status, Code: err.Code, Message: message + c.describe(misses), kind: ErrUnavailable, unknown: unknown}
+			return &Error{Status: err.Status, Code: err.Code, Message: message + c.describe(misses), kind: ErrUnavailable, unknown: unknown || isRepeated}
 		}
 	}
 	// Not the context's cause, which may be a business failure.
-	return &Error{Message: ctx.Err().Error() + c.describe(misses), kind: ctx.Err(), unknown: unknown}
+	return &Error{Message: ctx.Err().Error() + c.describe(misses), kind: ctx.Err(), unknown: unknown || isRepeated}
 }
 
 // waitForRetry returns false if the retry could not begin in time. After an overload it waits even before the

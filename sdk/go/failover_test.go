@@ -56,6 +56,29 @@ func TestResponsesOfTheCluster(t *testing.T) {
 	}
 }
 
+func TestInAHandlerAnUnavailableClusterIsAnUnknownOutcome(t *testing.T) {
+	node := serve(t, reply(503, `{}`, "Assent-Code", "NO_LEADER"))
+	client := newClient(t, assent.Options{Endpoints: []string{node}, Backoff: time.Hour, BackoffMax: time.Hour})
+	ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
+	is(t, send(ctx, client), assent.ErrUnavailable, assent.ErrOutcomeUnknown)
+}
+
+func TestRequireIDs(t *testing.T) {
+	client := newClient(t, assent.Options{Endpoints: []string{serve(t, hangUp)}, RequireIDs: true})
+	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
+	sent := 0
+	withID := func(ctx context.Context, target string) error {
+		return core.Of(client).WithID(ctx, target, func(string, bool) error { sent++; return nil })
+	}
+	is(t, withID(inHandler, ""), assent.ErrUsage, assent.ErrOutcomeUnknown)
+	is(t, withID(inHandler, "signal add g"), assent.ErrUsage, assent.ErrOutcomeUnknown)
+	is(t, withID(inHandler, "trigger nightly"))
+	is(t, withID(t.Context(), ""))
+	if sent != 2 {
+		t.Fatalf("sent %d requests, want 2", sent)
+	}
+}
+
 func TestAnUnknownRouteOrARedirectIsNeitherNotFoundNorFollowed(t *testing.T) {
 	other := newService(t, nil)
 	for status, node := range map[int]http.HandlerFunc{

@@ -30,8 +30,13 @@ const idAdvice = "Give it a gid or an id from your own data"
 
 var noRetention = regexp.MustCompile(`a gid retention, and this needs cluster version|no field \W*gid_retention_ms_min`)
 
-func (conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
+func (c conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
 	id, release, err := core.DeriveID(ctx, target)
+	// A trigger cannot be given an id.
+	if id != "" && c.options.RequireIDs && !strings.HasPrefix(target, "trigger ") {
+		release(nil)
+		err = errors.New("the client has the option RequireIDs")
+	}
 	if err != nil {
 		// Another attempt may send it, so the caller must not pay in another way.
 		return afterEffect(usagef("a start or a signal without an id was not sent, because %v. %s", err, idAdvice))

@@ -44,8 +44,8 @@ it.each<[string, (client: DtmClient) => Promise<unknown>]>([
   await deliver(async () => {
     error = await start(cluster.newClient({ requireIds: true })).catch((thrown: unknown) => thrown);
   });
-  const message = expect.stringContaining('the option requireIds');
-  expect(error).toMatchObject({ code: 'USAGE', outcome: 'unknown', message });
+  expect(String(error)).toContain('the option requireIds');
+  expect(error).toMatchObject({ code: 'USAGE', outcome: 'unknown' });
   expect(await paid()).toEqual([]);
 });
 
