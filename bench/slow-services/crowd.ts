@@ -22,6 +22,8 @@ const CALL_MS = 2_500;
 /** Over HTTP it includes the connect, for which the default of 3 s would leave little. */
 const REQUEST_TIMEOUT = { request_timeout: 5 };
 const TLS_START_GAP_MS = 15;
+/** What a node asks for with Retry-After. A retry at once would make an overload last. */
+const RETRY_MS = 1_000;
 const READY_MS_MAX = 60_000;
 
 async function startNode(protocol: Protocol, options: Options) {
@@ -75,13 +77,13 @@ export async function crowd(options: Options): Promise<void> {
           { warmupMs: gapMs && gapMs * clients + 2 * CALL_MS, measureMs: 1.5 * measureMs },
           async (client, transaction) => {
             if (gapMs > 0 && transaction === 0) await sleep(client * gapMs);
-            return submit();
+            return (await submit()) || sleep(RETRY_MS, false);
           },
         );
         const { runningMax } = await service.counts();
         console.log(
           `  ${protocol}: ${clients} clients, up to ${runningMax} calls in flight, ${errors} errors in ${answered} sagas, ` +
-            `p50 ${short(p50Ms)} ms, at most ${short(maxMs)} ms, peak memory ${short(peakResidentMiB(server.pid ?? 0))} MiB`,
+            `${wire.refusalCount} rejected for overload, p50 ${short(p50Ms)} ms, at most ${short(maxMs)} ms, peak memory ${short(peakResidentMiB(server.pid ?? 0))} MiB`,
         );
       } finally {
         await wire.close();
