@@ -67,6 +67,7 @@ export async function crowd(options: Options): Promise<void> {
       try {
         const probe = submitter(wire, service.saga(['After0'], true));
         await until('a ready node', READY_MS_MAX, async () => (await probe()) || undefined);
+        const probeRefusals = wire.refusalCount;
         const submit = submitter(wire, {
           ...service.saga([`After${CALL_MS}`], true),
           ...REQUEST_TIMEOUT,
@@ -83,7 +84,7 @@ export async function crowd(options: Options): Promise<void> {
         const { runningMax } = await service.counts();
         console.log(
           `  ${protocol}: ${clients} clients, up to ${runningMax} calls in flight, ${errors} errors in ${answered} sagas, ` +
-            `${wire.refusalCount} rejected for overload, p50 ${short(p50Ms)} ms, at most ${short(maxMs)} ms, peak memory ${short(peakResidentMiB(server.pid ?? 0))} MiB`,
+            `${wire.refusalCount - probeRefusals} rejected for overload, p50 ${short(p50Ms)} ms, at most ${short(maxMs)} ms, peak memory ${short(peakResidentMiB(server.pid ?? 0))} MiB`,
         );
       } finally {
         await wire.close();
