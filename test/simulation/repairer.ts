@@ -81,15 +81,15 @@ export class Repairer {
     if (replica === undefined || read?.kind !== 'value' || read.value === undefined) return;
     const request = { action: 'abort', gid } as const;
     // The simulated cluster is never a restored one, and an abort asks the state for nothing else.
-    const occasion = {
+    const repairContext = {
       state: { get: () => undefined },
       timeMs: replica.raft.logTimeNowMs(),
       by: ACTOR.name,
       reason: '',
     };
-    const plan = planRepair(read.value, request, occasion);
+    const plan = planRepair(read.value, request, repairContext);
     if (plan.kind === 'refused') return;
-    const { planHash, compensated } = repairReport(read.value, request, plan, occasion);
+    const { planHash, compensated } = repairReport(read.value, request, plan, repairContext);
     await new Promise<void>((goOn) => this.#world.time.after(this.random.exponential(30), goOn));
     this.#world.note(nodeId, 'direct', `abort ${gid} as previewed`);
     const given = await replica.admin.propose(

@@ -255,12 +255,12 @@ describe('a single release while cluster time lags', () => {
   it('waits for the cluster time where the lag cannot be stored', () => {
     const node = lagging(30);
     node.clusterVersion = LONG_WORKFLOWS_VERSION - 1;
-    const occasion = {
+    const repairContext = {
       ...repairContextOf(node),
       behindMs: DAY_MS,
       clusterVersion: node.clusterVersion,
     };
-    expect(planRepair(node.get('g'), RELEASE, occasion)).toMatchObject({
+    expect(planRepair(node.get('g'), RELEASE, repairContext)).toMatchObject({
       kind: 'refused',
       message: expect.stringContaining('cluster time') as string,
     });
