@@ -143,6 +143,11 @@ export class AdaptiveLimit {
     return this.#limit;
   }
 
+  /** How often a trial was given up without a success, since the service last worked unlimited. */
+  get outageCount(): number {
+    return this.#outageCount;
+  }
+
   /** Removes a limit that has long been unused. Call it only while no call is queued. */
   liftIfUnused(nowMs: number): void {
     if (this.#limit !== UNLIMITED && nowMs - this.#usedMs >= UNUSED_MS) this.#lift();

@@ -72,6 +72,8 @@ export class RouteQueue<Target> {
   readonly unsent = new Map<string, number>();
   /** A moving average. It stays at one in the queue of first attempts. */
   #successShare = 1;
+  /** Retries are not sampled meanwhile, so that no new limit stops them before each has had a turn. */
+  #isReleasing = false;
 
   constructor(
     target: Target,
@@ -137,9 +139,10 @@ export class RouteQueue<Target> {
     this.#addInflight(1);
     const { adaptive, retries } = this.firstAttemptQueue;
     const inflight = this.#routeInflight;
+    this.#isReleasing &&= this.backlog.size > 0;
     return {
       routePermit: adaptive.began(inflight, !this.isOfRetries),
-      retryPermit: retries?.adaptive.began(inflight, this.isOfRetries),
+      retryPermit: retries?.adaptive.began(inflight, this.isOfRetries && !this.#isReleasing),
     };
   }
 
@@ -151,9 +154,13 @@ export class RouteQueue<Target> {
   ): void {
     const { adaptive, retries, inflight, held } = this.firstAttemptQueue;
     const retryDemand = retries === undefined ? 0 : retries.inflight + retries.held.size;
+    const outagesBefore = this.#outageCount;
     adaptive.ended(routePermit, result, inflight + held.size + retryDemand, nowMs);
     if (retryPermit !== undefined) retries?.adaptive.ended(retryPermit, result, retryDemand, nowMs);
     this.#addInflight(-1);
+    if (retries !== undefined && this.#outageCount > outagesBefore) retries.#release();
+    if (retries !== undefined && result !== undefined && result.errorKind === undefined)
+      retries.#isReleasing = false;
     if (!this.isOfRetries || result === undefined) return;
     const success = result.errorKind === undefined ? 1 : 0;
     this.#successShare += SUCCESS_SMOOTHING * (success - this.#successShare);
@@ -179,6 +186,17 @@ export class RouteQueue<Target> {
   moveLimitQueueToBacklog(): void {
     for (let gid = this.limitQueue.take(); gid !== undefined; gid = this.limitQueue.take())
       this.backlog.add(gid);
+  }
+
+  /** For a limit that was lifted without a success: all at once, the retries would flood the node. */
+  #release(): void {
+    this.moveLimitQueueToBacklog();
+    this.#isReleasing = true;
+  }
+
+  get #outageCount(): number {
+    const { adaptive, retries } = this.firstAttemptQueue;
+    return adaptive.outageCount + (retries?.adaptive.outageCount ?? 0);
   }
 
   get #routeInflight(): number {

@@ -178,7 +178,7 @@ export const TRANSACTION_SECTIONS = {
         500,
         1,
         1_000_000,
-        'Rate, in calls per second, at which held calls are released when their target is resumed or reachable again.',
+        'Rate, in calls per second, at which held calls are released when their target is resumed or reachable again, and at which queued retries go to a route where no call succeeds.',
       ),
     ),
   },

@@ -1,6 +1,7 @@
 // The adaptive limit in the real scheduler, against models of services, in virtual time.
 
 import { describe, expect, it } from 'vitest';
+import { LIMIT_MIN } from '../../../../src/engine/targets/adaptive-limit.ts';
 import { seededRandom } from '../../../helpers/scheduler-clock.ts';
 import type { AnswerPlan } from '../../../helpers/scheduler-node.ts';
 import { at, Leader, S1 } from './leader.ts';
@@ -124,6 +125,51 @@ describe('a healthy service', () => {
     await load.node.clock.advance(120_000);
     await load.offer(20, 1);
     expect(load.limits[0]).toBe(Number.POSITIVE_INFINITY);
+  });
+});
+
+describe('a route that hangs for a crowd', () => {
+  const CROWD = 2_000;
+  const RELEASE_PER_SECOND = 100;
+
+  /** Runs until the first lift of the limit has released 90 retries in a second. */
+  async function lifted() {
+    const node = new Leader({ releasePerSecond: RELEASE_PER_SECOND });
+    const service = { gids: [] as string[], plan: TIMEOUT as AnswerPlan };
+    node.caller.answer = ({ gid }) => {
+      service.gids.push(gid);
+      return service.plan;
+    };
+    const nextSecond = async () => {
+      service.gids = [];
+      await node.clock.advance(1_000);
+      return service.gids;
+    };
+    node.sagas('g', CROWD);
+    await node.clock.advance(1);
+    const limit = () =>
+      node.scheduler.throttle.queues.get(S1)!.routes.all[0]!.retries?.adaptive.limit;
+    while (limit() !== LIMIT_MIN) await nextSecond();
+    let released = await nextSecond();
+    while (released.length < 0.9 * RELEASE_PER_SECOND) released = await nextSecond();
+    return { service, nextSecond, limit, released };
+  }
+
+  it('gets each queued retry once, at the release rate, and then the least limit again', async () => {
+    const { nextSecond, limit, released } = await lifted();
+    const seconds = [released];
+    while (limit() !== LIMIT_MIN) seconds.push(await nextSecond());
+    expect(Math.max(...seconds.map(({ length }) => length))).toBeLessThan(3 * RELEASE_PER_SECOND);
+    expect(new Set(seconds.flat()).size).toBeGreaterThan(0.5 * CROWD);
+  });
+
+  it('is limited again during the release, if it fails after a success', async () => {
+    const { service, nextSecond, limit } = await lifted();
+    service.plan = taking(10);
+    await nextSecond();
+    service.plan = BUSY;
+    for (let second = 0; second < 5 && limit() === Infinity; second += 1) await nextSecond();
+    expect(limit()).toBeLessThan(RELEASE_PER_SECOND);
   });
 });
 
