@@ -176,27 +176,19 @@ async function compare(nodes: number, versions: Set<string>): Promise<Measuremen
     const measurements: Measurement[] = [];
     for (let round = 1; round <= rounds; round += 1) {
       for (const [system, clients] of tuned) {
-        // Its connections have closed while the others had their turn.
-        await measure(
-          system,
-          'reconnecting',
-          { signal: 'at once', clients },
-          seconds * RECONNECT_SHARE,
-        );
-        for (const [count, share] of [
-          [1, ONE_CLIENT_SHARE],
-          [clients, 1],
-        ] as const) {
+        const measureAll = async (count: number, share: number): Promise<void> => {
           for (const signal of SIGNAL_TIMES) {
-            const measured = await measure(
-              system,
-              `round ${round}`,
-              { signal, clients: count },
-              seconds * share,
-            );
+            const load = { signal, clients: count };
+            const measured = await measure(system, `round ${round}`, load, seconds * share);
             measurements.push({ ...measured, nodes, round });
           }
-        }
+        };
+        await measureAll(1, ONE_CLIENT_SHARE);
+        // Its idle connections have closed by now. The services accept only one in each iteration
+        // of their busy event loop, so under a longer load, calls behind hundreds would time out.
+        const load = { signal: 'at once', clients } as const;
+        await measure(system, 'reconnecting', load, seconds * RECONNECT_SHARE);
+        await measureAll(clients, 1);
         await atRest(system);
       }
     }
