@@ -11,8 +11,8 @@ import { parseArgs } from 'node:util';
 import { Server, ServerCredentials, type ServiceDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import {
-  AssentClient,
   barrierSchema,
+  createClient,
   FailureError,
   grpcBranchHandler,
   RefusedError,
@@ -27,7 +27,7 @@ const { values } = given(() =>
     options: { url: { type: 'string', multiple: true, default: grpcAddresses() } },
   }),
 );
-const client = given(() => new AssentClient({ endpoints: values.url, protocol: 'grpc' }));
+const client = given(() => createClient({ endpoints: values.url, protocol: 'grpc' }));
 await expectCluster(client, values.url);
 
 interface Transfer {

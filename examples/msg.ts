@@ -16,10 +16,10 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import {
-  AssentClient,
   Branch,
   type BranchHttpAnswer,
   barrierSchema,
+  createClient,
   DuplicateError,
   FailureError,
   newGid,
@@ -35,7 +35,7 @@ const { values } = given(() =>
     options: { url: { type: 'string', multiple: true, default: httpUrls() } },
   }),
 );
-const client = given(() => new AssentClient({ endpoints: values.url }));
+const client = given(() => createClient({ endpoints: values.url }));
 await expectCluster(client, values.url);
 
 function openAccount(balance: number) {

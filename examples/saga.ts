@@ -13,8 +13,8 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import {
-  AssentClient,
   barrierSchema,
+  createClient,
   FailureError,
   newGid,
   RefusedError,
@@ -30,7 +30,7 @@ const { values } = given(() =>
     options: { url: { type: 'string', multiple: true, default: httpUrls() } },
   }),
 );
-const client = given(() => new AssentClient({ endpoints: values.url }));
+const client = given(() => createClient({ endpoints: values.url }));
 await expectCluster(client, values.url);
 
 const STATEMENTS: Readonly<Record<string, string>> = {

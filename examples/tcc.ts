@@ -13,9 +13,9 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { parseArgs } from 'node:util';
 import {
-  AssentClient,
   BranchError,
   barrierSchema,
+  createClient,
   FailureError,
   serveBranch,
   sqliteBarrier,
@@ -30,7 +30,7 @@ const { values } = given(() =>
   }),
 );
 // A slower try times out, which aborts the transaction.
-const client = given(() => new AssentClient({ endpoints: values.url, branchTimeoutMs: 1_000 }));
+const client = given(() => createClient({ endpoints: values.url, branchTimeoutMs: 1_000 }));
 await expectCluster(client, values.url);
 
 // excerpt: statements

@@ -15,9 +15,9 @@ import { buffer, json } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import {
-  AssentClient,
   type BranchHttpAnswer,
   barrierSchema,
+  createClient,
   FailureError,
   newGid,
   serveBranch,
@@ -32,7 +32,7 @@ const { values } = given(() =>
     options: { url: { type: 'string', multiple: true, default: httpUrls() } },
   }),
 );
-const client = given(() => new AssentClient({ endpoints: values.url }));
+const client = given(() => createClient({ endpoints: values.url }));
 await expectCluster(client, values.url);
 
 const STATEMENTS: Readonly<Record<string, string>> = {

@@ -17,9 +17,9 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { parseArgs } from 'node:util';
 import {
-  AssentClient,
   type BranchHttpAnswer,
   barrierSchema,
+  createClient,
   FailureError,
   mysqlXa,
   postgresXa,
@@ -53,7 +53,7 @@ for (const url of values.database) {
   );
   process.exit(2);
 }
-const client = given(() => new AssentClient({ endpoints: values.url }));
+const client = given(() => createClient({ endpoints: values.url }));
 await expectCluster(client, values.url);
 
 interface Connection {

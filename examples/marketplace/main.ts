@@ -6,9 +6,8 @@ import { db, wallet } from './wallet.ts';
 import { batch, checkout, payout } from './workflows.ts';
 
 const Authorization = { prefix: 'Bearer', env: 'STRIPE_KEY' };
-const client = new assent.AssentClient({
+const client = assent.createClient({
   endpoints: (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split(','),
-  requireIds: true,
   signingKeys: { file: 'shop-keys.json' },
   targets: [{ target: STRIPE, headers: { Authorization } }],
 });

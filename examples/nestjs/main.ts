@@ -17,8 +17,8 @@ import {
 } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import {
-  AssentClient,
   branchHandler,
+  createClient,
   createRouter,
   createWorkflow,
   FailureError,
@@ -61,7 +61,7 @@ class SeatService {
 
 @Injectable()
 class WorkflowService implements BeforeApplicationShutdown {
-  readonly worker = new AssentClient({ endpoints }).worker({
+  readonly worker = createClient({ endpoints }).worker({
     callback: `${INTERNAL}/callback`,
     workflows: [booking],
   });

@@ -1,7 +1,7 @@
 // Runs the order service of docs/tutorial.md.
 
 // excerpt: main
-import { AssentClient } from 'assent/client';
+import { createClient } from 'assent/client';
 import pg from 'pg';
 import { createApp } from './app.ts';
 import { createTables } from './database.ts';
@@ -10,7 +10,7 @@ import { PORT, SELF } from './model.ts';
 const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'] });
 await createTables(pool);
 const cluster = process.env['ASSENT_URL'] ?? 'http://127.0.0.1:36789';
-const client = new AssentClient({
+const client = createClient({
   endpoints: [cluster],
   signingKeys: { file: 'orders-keys.json' },
 });

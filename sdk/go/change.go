@@ -48,7 +48,13 @@ func (c *Client) do(ctx context.Context, method, route string, body any) error {
 // (docs/protocol.md §12.41), and a waiting submit that did not succeed at once (§5.4), so only the record
 // tells what a refusal means.
 func (c *Client) change(ctx context.Context, change string, body txBody) error {
-	err := c.do(ctx, http.MethodPost, change, body)
+	err := core.Remembering(ctx, func(isRemembered bool) error {
+		sent := body
+		if isRemembered && change != abort {
+			sent.BranchHeaders = core.Remembered(body.BranchHeaders)
+		}
+		return c.do(ctx, http.MethodPost, change, sent)
+	})
 	var refusal *Error
 	if !errors.As(err, &refusal) || refusal.Status != http.StatusConflict {
 		return err

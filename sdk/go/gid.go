@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -26,16 +25,14 @@ func GIDFrom(ctx context.Context, name string) (string, error) {
 	return core.NamedID(branch, name), nil
 }
 
-const idAdvice = "Give it a gid or an id from your own data"
-
-var noRetention = regexp.MustCompile(`a gid retention, and this needs cluster version|no field \W*gid_retention_ms_min`)
+const idAdvice = "Give it a gid or an id from your own data, such as an order's id. With a random one, each repeat would run it again"
 
 func (c conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
 	id, release, err := core.DeriveID(ctx, target)
 	// A trigger cannot be given an id.
 	if id != "" && c.options.RequireIDs && !strings.HasPrefix(target, "trigger ") {
 		release(nil)
-		err = errors.New("the client has the option RequireIDs")
+		err = errors.New("it is in a handler or a step, which can be repeated (see the option RequireIDs)")
 	}
 	if err != nil {
 		// Another attempt may send it, so the caller must not pay in another way.
@@ -45,10 +42,7 @@ func (c conn) WithID(ctx context.Context, target string, send func(id string, is
 	}
 	blocker := errors.New("it did not return")
 	defer func() { release(blocker) }()
-	// A cluster before version 14, or a node before 0.23, cannot remember the gid.
-	if err = send(id, true); err != nil && noRetention.MatchString(err.Error()) {
-		err = send(id, false)
-	}
+	err = core.Remembering(ctx, func(isRemembered bool) error { return send(id, isRemembered) })
 	// After an error the position may be empty, or hold another request.
 	blocker = err
 	var refusal *Error

@@ -3,7 +3,9 @@ package assent_test
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,4 +68,55 @@ func TestARepeatedGID(t *testing.T) {
 		node.Skip(0)
 		s.got(t, "/try 1", "/confirm 1")
 	})
+}
+
+func TestAGIDThatAHandlerStartsIsRemembered(t *testing.T) {
+	node := assenttest.Start(t, "--retention.finishedMs", "86400000", "--retention.purgeIntervalMs", "100")
+	client, s := node.Client, newService(t, nil)
+	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
+	saga := func(ctx context.Context, gid string, options assent.TxOptions) error {
+		return client.RunSaga(ctx, gid, assent.Saga{Steps: []assent.SagaStep{{Action: s.url, Compensate: s.url}}, Options: options})
+	}
+	starts := map[string]func() error{
+		"saga": func() error { return saga(inHandler, "saga", assent.TxOptions{}) },
+		"options": func() error {
+			return saga(inHandler, "options", assent.TxOptions{Headers: map[string]string{"assent-options": `{"name":"a"}`}})
+		},
+		"msg": func() error {
+			return client.SubmitMsg(inHandler, "msg", assent.Msg{Steps: []assent.MsgStep{{Action: s.url}}})
+		},
+		"tcc": func() error {
+			return client.RunTCC(inHandler, "tcc", assent.TxOptions{}, func(context.Context, *assent.TCC) error { return nil })
+		},
+	}
+	for _, start := range starts {
+		is(t, start())
+	}
+	node.Skip(time.Minute)
+	is(t, saga(t.Context(), "outside", assent.TxOptions{}))
+	node.Skip(3 * 24 * time.Hour)
+	// The records are deleted in the background, the oldest first.
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+		if _, err := client.Query(t.Context(), "outside"); errors.Is(err, assent.ErrNotFound) {
+			break
+		} else if time.Now().After(deadline) {
+			t.Fatalf("got %v, want ErrNotFound", err)
+		}
+	}
+	for name, start := range starts {
+		if err := start(); !errors.Is(err, assent.ErrAlreadyEnded) {
+			t.Errorf("a repeat of %s got %v", name, err)
+		}
+	}
+}
+
+func TestAHandlersStartGoesWithoutTheRetentionOnAnOldNode(t *testing.T) {
+	client := newClient(t, assent.Options{Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "gid_retention_ms_min") {
+			reply(400, `{"message":"Assent-Options has no field \"gid_retention_ms_min\""}`)(w, r)
+		} else {
+			reply(200, `{"dtm_result":"SUCCESS"}`)(w, r)
+		}
+	})}})
+	is(t, send(assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"}), client))
 }

@@ -91,7 +91,8 @@ export interface ClientOptions extends Partial<FailoverOptions> {
   readonly onHiddenError?: (error: unknown, operation: string) => void;
   /**
    * In handlers, steps and other repeated code, a transaction without a `gid` and a repeatable
-   * signal without an `id` throw a UsageError. Default: they get an id from their position.
+   * signal without an `id` throw a UsageError. With false, they get an id from their position.
+   * Default: true in `createClient`, and false in `new AssentClient`.
    */
   readonly requireIds?: boolean;
 }
@@ -118,6 +119,12 @@ const BRANCH_TIMEOUT_MS = 10_000;
 /** The size of the cache of foreign coordinators: those that only an incoming call names. */
 const FOREIGN_MAX = 16;
 
+/** Creates a client with the safe defaults. Use one for each process. */
+export function createClient(options: ClientOptions): DtmClient {
+  checkClientOptions(options, CLIENT_OPTIONS);
+  return new DtmClient({ ...options, requireIds: options.requireIds ?? true });
+}
+
 export class DtmClient {
   readonly #options: ClientOptions;
   readonly #deps: ClientDeps;
@@ -126,7 +133,7 @@ export class DtmClient {
   readonly #context: Context;
   readonly #foreign = new Map<string, Context>();
 
-  /** `deps` is for `assent/testing`. */
+  /** Prefer `createClient`, which has `requireIds` on. `deps` is for `assent/testing`. */
   constructor(options: ClientOptions, deps: ClientDeps = SYSTEM_DEPS) {
     checkClientOptions(options, CLIENT_OPTIONS);
     this.#options = options;

@@ -34,7 +34,12 @@ export {
   httpAnswerOf,
   serveBranch,
 } from './branches/branch-response.ts';
-export { type ClientOptions, DtmClient, DtmClient as AssentClient } from './client.ts';
+export {
+  type ClientOptions,
+  createClient,
+  DtmClient,
+  DtmClient as AssentClient,
+} from './client.ts';
 export type { StartOptions } from './context.ts';
 export type { CallOptions, Subscription } from './coordinator/coordinator.ts';
 export { AlreadyEndedError } from './core/already-ended.ts';

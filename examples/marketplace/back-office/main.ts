@@ -30,8 +30,8 @@ const Authorization = { prefix: 'Bearer', env: 'STRIPE_KEY' };
 const endpoints = (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split(',');
 // Erasure needs the role `operator`, which cannot start transactions.
 const token = process.env['ASSENT_OPERATOR_TOKEN'];
-const operator = new assent.AssentClient({ endpoints, ...(token !== undefined && { token }) });
-const client = new assent.AssentClient({
+const operator = assent.createClient({ endpoints, ...(token !== undefined && { token }) });
+const client = assent.createClient({
   endpoints,
   signingKeys: { file: 'shop-keys.json' },
   targets: [{ target: STRIPE, headers: { Authorization } }],

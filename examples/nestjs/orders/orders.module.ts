@@ -7,7 +7,13 @@ import {
   Injectable,
   Module,
 } from '@nestjs/common';
-import { AssentClient, createRouter, type RouterOptions, type Worker } from 'assent/client';
+import {
+  AssentClient,
+  createClient,
+  createRouter,
+  type RouterOptions,
+  type Worker,
+} from 'assent/client';
 import { Pool } from 'pg';
 import { SELF } from './model';
 import { services } from './services';
@@ -33,7 +39,7 @@ export class Orders implements BeforeApplicationShutdown {
 @Module({
   providers: [
     Orders,
-    { provide: AssentClient, useFactory: () => new AssentClient({ endpoints }) },
+    { provide: AssentClient, useFactory: () => createClient({ endpoints }) },
     { provide: Pool, useFactory: () => new Pool({ connectionString }) },
   ],
 })

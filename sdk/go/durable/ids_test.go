@@ -3,6 +3,7 @@ package durable_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -159,4 +160,13 @@ func TestADerivedGIDIsRemembered(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNewClientRequiresIDs(t *testing.T) {
+	client := must(durable.NewClient(assent.Options{Endpoints: []string{"http://127.0.0.1:1"}}))
+	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
+	w := define(func(flow) error { return nil })
+	if _, err := w.Start(inHandler, durable.Remote(client), "", void{}); !errors.Is(err, assent.ErrUsage) || !strings.Contains(err.Error(), "RequireIDs") {
+		t.Fatal(err)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 // A Workflow is a function with a name, an input of type In and a result of type Out. Both are stored as JSON.
@@ -175,14 +176,16 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, in
 	if err != nil {
 		return nil, usagef("%v", err)
 	}
-	if gid != "" {
-		return w.start(ctx, host, gid, input, s)
-	}
-	err = host.cluster().WithID(ctx, "", func(gid string, isRemembered bool) (err error) {
+	start := func(gid string, isRemembered bool) (err error) {
 		s.isGIDRemembered = isRemembered
 		h, err = w.start(ctx, host, gid, input, s)
 		return err
-	})
+	}
+	if gid != "" {
+		err = core.Remembering(ctx, func(isRemembered bool) error { return start(gid, isRemembered) })
+		return h, err
+	}
+	err = host.cluster().WithID(ctx, "", start)
 	if h == nil && errors.Is(err, assent.ErrOutcomeUnknown) {
 		h = w.Handle(host, "") // It has got no gid.
 	}

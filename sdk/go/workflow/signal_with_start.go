@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 // A SignalData is a signal with its data, for [Workflow.SignalWithStart].
@@ -41,6 +42,7 @@ func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid 
 		}
 		s.callback = worker.callbacks[0]
 	}
+	s.isGIDRemembered = core.IsRepeatable(ctx)
 	request := newRootRequest(w.def, gid, text, s)
 	request.Signal = fields
 	err = h.withSignalID(ctx, fields, func() error { return host.cluster().signalWithStart(ctx, request) })

@@ -257,14 +257,12 @@ func newStartRequest(def *definition, gid, input string, s *settings) *startRequ
 	}
 }
 
-const safeGIDRetention = 90 * 24 * time.Hour
-
 // newRootRequest is for a workflow whose gid does not follow from a parent's.
 func newRootRequest(def *definition, gid, input string, s *settings) *startRequest {
 	r := newStartRequest(def, gid, input, s)
 	// A call can be retried for longer than the cluster keeps a finished workflow.
 	if (def.isSafe || s.isGIDRemembered) && def.gidRetention == 0 {
-		r.BranchHeaders = core.WithGIDRetentionMin(r.BranchHeaders, safeGIDRetention)
+		r.BranchHeaders = core.Remembered(r.BranchHeaders)
 	}
 	r.BranchHeaders = core.WithConcurrencyKey(r.BranchHeaders, s.concurrencyKey, s.refuseIfHeld)
 	return r

@@ -503,6 +503,34 @@ async def test_a_random_gid_sends_nothing(async_bank, cluster, pool, kind, barri
     assert "is not from the call" in response.text
 
 
+@pytest.mark.parametrize("kind", ["saga", "message", "tcc"])
+async def test_only_a_handlers_gid_is_remembered(async_bank, cluster, kind):
+    client, sent = cluster
+
+    async def handler(call: Call) -> None:
+        STARTS[kind](client, f"{call.gid}-payout")
+
+    await async_bank.call(handler)
+    STARTS[kind](client, "outside")
+    options = [one.get("branch_headers", {}).get("Assent-Options") for one in sent]
+    assert (options[0], options[-1]) == ('{"gid_retention_ms_min":7776000000}', None)
+
+
+async def test_a_handlers_start_goes_without_the_retention_on_an_old_node(async_bank):
+    def respond(request):
+        if b"gid_retention_ms_min" not in request.content:
+            return httpx.Response(200, json={"dtm_result": "SUCCESS"})
+        message = 'Assent-Options has no field "gid_retention_ms_min"'
+        return httpx.Response(400, json={"message": message})
+
+    client = Client(URL, http=httpx.Client(transport=httpx.MockTransport(respond)))
+
+    async def handler(call: Call) -> None:
+        STARTS["saga"](client, f"{call.gid}-payout")
+
+    assert (await async_bank.call(handler)).status_code == 200
+
+
 async def test_a_background_task_without_a_barrier_may_use_any_gid(async_bank, cluster):
     client, sent = cluster
 

@@ -21,8 +21,9 @@ const LATE_MS_MAX = 60_000;
 const NO_RETENTION =
   /(a gid retention|options of steps), and this needs cluster version|no field \W*gid_retention_ms_min/;
 const POLL_WARNING = `a call that polls has started a transaction or sent a signal without an id, so all its polls count as one. ${ADVICE}`;
-const SEVERAL_WARNING = `a call has sent several transactions or signals without an id. If a repeat skips one, as in a loop over unpaid items, the next can be taken for it. ${ADVICE}`;
-const IS_REQUIRED = 'the client has the option requireIds';
+const DEPRECATED = `a handler or a step has started a transaction or sent a signal without an id. If a repeat skips it, as in a loop over unpaid items, the next can be taken for it, so the client of createClient rejects this. ${ADVICE}`;
+const IS_REQUIRED =
+  'it is in a handler, a step or other code that can be repeated (see the option requireIds)';
 const CALL_FAILED = 'the call that it belongs to has failed';
 /** The target of the gids that the application reads before their request is sent. */
 const READ_GIDS = 'read';
@@ -86,7 +87,7 @@ interface IdOptions {
   readonly random?: () => string;
   /** Needed if the application can read the id before its request is sent. */
   readonly claim?: Claim;
-  /** Repeated code must give the id. */
+  /** Whether repeated code must give the id. Undefined if it cannot, as for a schedule's trigger. */
   readonly isRequired?: boolean;
 }
 
@@ -105,8 +106,10 @@ export function requestId(given: string | undefined, options: IdOptions = {}): R
     };
   const value = given ?? (options.random ?? newGid)();
   const send = <T>(request: Request<T>): Promise<T> => {
-    const sendNow = (): Promise<T> => request(false, value);
-    if (attempt === undefined) return sendNow();
+    const sendAs = (isRemembered: boolean): Promise<T> => request(isRemembered, value);
+    if (attempt === undefined) return sendAs(false);
+    const sendNow = (): Promise<T> =>
+      attempt.isOver ? sendAs(false) : rememberedIfPossible(sendAs);
     return (id ?? attempt).send(sendNow).catch((error: unknown) => {
       // Another attempt may pay under this id, so this one must not pay in another way.
       throw !attempt.isOver && isUnanswered(error) ? markOutcomeUnknown(error) : error;
@@ -116,7 +119,8 @@ export function requestId(given: string | undefined, options: IdOptions = {}): R
 }
 
 function defaultId(attempt: Attempt | undefined, options: IdOptions): DerivedId | undefined {
-  if (options.isRequired === true && attempt?.isOver === false) return withheld(IS_REQUIRED);
+  if (attempt?.isOver === false && options.isRequired === true) return withheld(IS_REQUIRED);
+  if (attempt?.isOver === false && options.isRequired === false) warnOnce(DEPRECATED);
   return attempt?.nextId(options.target ?? '', options.claim);
 }
 
@@ -136,6 +140,10 @@ export function asAttempt<T>(key: readonly string[], code: () => T, problem?: st
     void attempt.fail(error);
     throw error;
   }
+}
+
+export function isInAttempt(): boolean {
+  return attempts.getStore()?.isOver === false;
 }
 
 export function outsideAttempt<T>(code: () => T): T {
@@ -267,7 +275,6 @@ export class Attempt {
       if (position === undefined) this.#fillBefore(created);
       else position.isFixed = true;
       position ??= nextPosition();
-      if (this.#sequenceOf(target).count > 1) warnOnce(SEVERAL_WARNING);
       const own = position;
       const sendNow = async (isRemembered: boolean) => {
         if (readGid !== undefined && !isClaimed) await claim?.(own.id, readGid, isRemembered);

@@ -25,7 +25,8 @@ const UNCOMPARED = /^gid \S+ was already used/;
 const DELETED =
   'its call has made several starts at once, and the cluster has deleted what it could compare them with';
 const EMPTY_CLAIM = Buffer.from(JSON.stringify({ gid: '' }));
-export const ADVICE = 'Give it a gid or an id from your own data';
+export const ADVICE =
+  "Give it a gid or an id from your own data, such as an order's id. With a random one, each repeat would run it again";
 
 export interface Position {
   id: string;

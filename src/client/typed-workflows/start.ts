@@ -2,7 +2,7 @@
 
 import type { Context } from '../context.ts';
 import { checkFields, checkObject, type FieldsOf } from '../core/arguments.ts';
-import { requestId } from '../core/default-ids.ts';
+import { isInAttempt, requestId } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
 import { checkGid } from '../transactions/transaction.ts';
 import { checkWorkflow, type Signals, type Workflow } from './definition.ts';
@@ -71,7 +71,8 @@ export async function signalWithStart(
   const gid = checkGid(options.gid);
   const json = canonical(toJson(input));
   const serverless = isServerless(options.serverless);
-  const request = rootStartRequest(workflow, json, { ...options, gid, serverless });
+  const isRemembered = isInAttempt();
+  const request = rootStartRequest(workflow, json, { ...options, gid, serverless, isRemembered });
   const ids = { newRunId, requiresIds };
   await sendSignal({ workflow, gid, name, data }, options, ids, async (signal) => {
     await checkInput(workflow, json);

@@ -178,20 +178,34 @@ it('a consumer that a call has started makes all its payments', async () => {
   expect(await paid()).toEqual(['job', 'job']);
 });
 
-it('a retry after the retention does not pay again', async () => {
+it.each([
+  ['without gids', () => ({})],
+  ['with gids', (gid: string) => ({ gid })],
+])('a retry after the retention does not pay again, %s', async (_, idOf) => {
   const { cluster, client, pay, paid, deliver } = await started();
   const message = async () => {
-    const msg = client.msg().add({ action: `${S}/bob` });
+    const msg = client.msg(idOf('msg')).add({ action: `${S}/bob` });
     await msg.prepare('');
     await msg.submit();
   };
-  const handlers = [() => pay('ann'), message, () => client.tcc((tcc) => tcc.callBranch(TCC))];
+  const tcc = () => client.tcc((one) => one.callBranch(TCC), idOf('tcc'));
+  const handlers = [() => pay('ann', idOf('saga')), message, tcc];
   const deliverAll = () =>
     Promise.all(handlers.map((one, at) => deliver(one, QUERY.replace('01', `0${at}`))));
   await deliverAll();
   await cluster.skip('3d');
   for (const body of await deliverAll()) expect(body).toContain('has succeeded');
   expect(await paid()).toEqual(['ann', 'bob', 'confirm', 'try']);
+});
+
+it('a gid is new after the retention outside repeated code, or with a short gidRetention', async () => {
+  const { cluster, pay, paid, deliver } = await started();
+  for (let round = 0; round < 2; round += 1) {
+    await cluster.run(pay('ann', { gid: 'outside' }));
+    await deliver(() => pay('bob', { gid: 'short', gidRetention: '1h' }));
+    await cluster.skip('3d');
+  }
+  expect(await paid()).toEqual(['ann', 'ann', 'bob', 'bob']);
 });
 
 it('the polls of a step find one transaction, with a warning', async () => {
@@ -208,7 +222,7 @@ it('the polls of a step find one transaction, with a warning', async () => {
   );
   await cluster.run(handle.result());
   expect(await paid()).toEqual(['ann']);
-  expect(warning.mock.calls).toEqual([[expect.stringContaining('poll'), 'DtmWarning']]);
+  expect(warning).toHaveBeenCalledWith(expect.stringContaining('polls'), 'DtmWarning');
 });
 
 it("the replays of a workflow's function pay once", async () => {

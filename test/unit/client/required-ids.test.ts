@@ -2,7 +2,15 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type * as DefaultIds from '../../../src/client/core/default-ids.ts';
-import { type DtmClient, defineWorkflow, repeatable, typed } from '../../../src/client/index.ts';
+import { asAttempt } from '../../../src/client/core/default-ids.ts';
+import {
+  AssentClient,
+  createClient,
+  type DtmClient,
+  defineWorkflow,
+  repeatable,
+  typed,
+} from '../../../src/client/index.ts';
 import { started, TCC } from './lib/repeated-calls.ts';
 import { S } from './typed-workflows/world.ts';
 
@@ -15,17 +23,34 @@ const workflow = defineWorkflow({
 });
 const callback = `${S}/callback`;
 
-it('warns at the second start without a gid of a call', async () => {
+it('without requireIds, a start without a gid in a call gets one warning', async () => {
   // A module warns once, and the tests of a worker share theirs.
   const fresh = '../../../src/client/core/default-ids.ts?fresh';
-  const { asAttempt, requestId } = (await import(fresh)) as typeof DefaultIds;
+  const ids = (await import(fresh)) as typeof DefaultIds;
   const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
   onTestFinished(() => warning.mockRestore());
-  const start = (gid?: string) => requestId(gid).send(() => Promise.resolve());
-  await asAttempt(['g'], () => start().then(() => start('own')));
+  const send = () => Promise.resolve();
+  const start = (gid?: string) => ids.requestId(gid, { isRequired: false }).send(send);
+  const trigger = () => ids.requestId(undefined, { target: 'trigger' }).send(send);
+  await start();
+  await ids.asAttempt(['g'], () => trigger().then(() => start('own')));
   expect(warning.mock.calls).toEqual([]);
-  await asAttempt(['g'], () => start().then(() => start()));
-  expect(warning.mock.calls).toEqual([[expect.stringContaining('several'), 'DtmWarning']]);
+  await ids.asAttempt(['g'], () => start());
+  await ids.asAttempt(['h'], () => start());
+  expect(warning.mock.calls).toEqual([[expect.stringContaining('createClient'), 'DtmWarning']]);
+});
+
+it.each([
+  ['createClient', createClient, {}, 'USAGE'],
+  ['createClient with an undefined requireIds', createClient, { requireIds: undefined }, 'USAGE'],
+  ['createClient without requireIds', createClient, { requireIds: false }, 'CANCELLED'],
+  ['new AssentClient', (options) => new AssentClient(options), {}, 'CANCELLED'],
+])('a start without a gid in a call of %s', async (_, create, options, code) => {
+  const client = create({ endpoints: ['http://127.0.0.1:1'], ...options });
+  // A start that passes the check ends at this signal, before it connects.
+  const signal = AbortSignal.abort();
+  const submitted = asAttempt(['g'], () => client.saga().add(step).submit({ signal }));
+  await expect(submitted).rejects.toMatchObject({ code, outcome: 'unknown' });
 });
 
 it.each<[string, (client: DtmClient) => Promise<unknown>]>([

@@ -6,12 +6,15 @@ import (
 	"encoding/base32"
 	"errors"
 	"fmt"
+	"regexp"
 	"sync"
 	"time"
 )
 
 // What runs even later than this after a failed call is taken for independent work.
 const lateMax = time.Minute
+
+var noRetention = regexp.MustCompile(`a gid retention, and this needs cluster version|no field \W*gid_retention_ms_min`)
 
 // ids derives the gids and signal ids that a handler or a step has not chosen. They follow from the call and their
 // position in it, so a repeat finds what an earlier attempt has started.
@@ -109,6 +112,30 @@ func DeriveID(ctx context.Context, target string) (id string, release func(block
 		s.blocker = blocker
 		s.Unlock()
 	}, nil
+}
+
+// IsRepeatable reports whether the context belongs to a call that runs, or that has just failed and will run again.
+func IsRepeatable(ctx context.Context) bool {
+	scope := ScopeFrom(ctx)
+	if scope == nil {
+		return false
+	}
+	scope.ids.mu.Lock()
+	defer scope.ids.mu.Unlock()
+	return !scope.ids.isEnded || time.Now().Before(scope.ids.lateUntil)
+}
+
+// Remembering sends a request that starts a transaction. A repeatable call can be retried for longer than the cluster
+// keeps a finished transaction, so its gids are remembered. A cluster before version 14, or a node before 0.23, cannot.
+func Remembering(ctx context.Context, send func(isRemembered bool) error) error {
+	if !IsRepeatable(ctx) {
+		return send(false)
+	}
+	err := send(true)
+	if err != nil && noRetention.MatchString(err.Error()) {
+		return send(false)
+	}
+	return err
 }
 
 // NamedID returns an id that follows from the call and the name.

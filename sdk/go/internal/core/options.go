@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 )
 
@@ -25,22 +26,36 @@ func WithGIDRetention(headers map[string]string, retention time.Duration) map[st
 	return all
 }
 
-// WithGIDRetentionMin is [WithGIDRetention] for a lower bound, which a longer setting of the cluster overrides. It
-// joins the options that the headers have.
-func WithGIDRetentionMin(headers map[string]string, retention time.Duration) map[string]string {
-	return withOption(headers, "gid_retention_ms_min", retention.Milliseconds())
+const safeGIDRetention = 90 * 24 * time.Hour
+
+// Remembered asks the cluster to remember the gid for at least 90 days, unless the headers ask for a retention.
+func Remembered(headers map[string]string) map[string]string {
+	if strings.Contains(headers[optionsNameIn(headers)], `"gid_retention_ms`) {
+		return headers
+	}
+	return withOption(headers, "gid_retention_ms_min", safeGIDRetention.Milliseconds())
 }
 
+func optionsNameIn(headers map[string]string) string {
+	for name := range headers {
+		if strings.EqualFold(name, optionsHeader) {
+			return name
+		}
+	}
+	return optionsHeader
+}
+
+// withOption joins the options that the headers have.
 func withOption(headers map[string]string, name string, value any) map[string]string {
-	options := map[string]json.RawMessage{}
-	if given, ok := headers[optionsHeader]; ok && (json.Unmarshal([]byte(given), &options) != nil || options == nil) {
+	options, header := map[string]json.RawMessage{}, optionsNameIn(headers)
+	if given, ok := headers[header]; ok && (json.Unmarshal([]byte(given), &options) != nil || options == nil) {
 		return headers // The cluster says what is wrong with it.
 	}
 	options[name], _ = Marshal(value) // It is a string or a number.
 	text, _ := Marshal(options)       // It has only valid JSON.
 	all := map[string]string{}
 	maps.Copy(all, headers)
-	all[optionsHeader] = string(text)
+	all[header] = string(text)
 	return all
 }
 

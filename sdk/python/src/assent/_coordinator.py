@@ -12,8 +12,9 @@ from . import _json
 from ._cluster import Cluster, ClusterError
 from ._errors import OutcomeUnknownError, TccRolledBackError, error_of
 from ._json import Object
+from ._options import remembered
 from ._records import BACKWARD, FORWARD, Failure, Record, State
-from ._watch import check_key
+from ._watch import check_key, is_repeatable
 
 _log = logging.getLogger("assent")
 
@@ -23,6 +24,10 @@ _was_there = re.compile(r"current status '(succeed|submitted)', cannot ").match
 _has_effects = re.compile(
     r"current status '\w+', cannot \w+\. (force stopped by |effects remain\.)"
 ).match
+# From a cluster before version 14, and from a node before 0.23.
+_has_no_retention = re.compile(
+    r"a gid retention, and this needs cluster version|no field \W*gid_retention_ms_min"
+).search
 _INCOMPARABLE = "it was used before, and its content cannot be compared"
 
 
@@ -38,6 +43,17 @@ async def query(cluster: Cluster, gid: str) -> Record | None:
 async def _send(cluster: Cluster, route: str, body: Object) -> None:
     if route in ("prepare", "submit"):
         await check_key(body["gid"], "the gid", cluster.io.sleep)
+        # A call can be retried for longer than the cluster keeps a finished transaction.
+        if is_repeatable():
+            try:
+                return await _post(cluster, route, remembered(body))
+            except ClusterError as error:
+                if not _has_no_retention(error.message):
+                    raise
+    return await _post(cluster, route, body)
+
+
+async def _post(cluster: Cluster, route: str, body: Object) -> None:
     # Any server can respond with 200.
     if (await cluster.post(route, body)).get("dtm_result") != "SUCCESS":
         raise ClusterError.malformed("its dtm_result is not SUCCESS")

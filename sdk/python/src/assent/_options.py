@@ -15,7 +15,7 @@ _SECONDS = {
     "call_timeout": "request_timeout",
     "retry_interval": "retry_interval",
 }
-_WORKFLOW_GID_RETENTION_MS_MIN = 90 * 86_400_000
+_GID_RETENTION_MS_MIN = 90 * 86_400_000
 
 
 class _Common(TypedDict, total=False):
@@ -93,6 +93,17 @@ def body_of(trans_type: str, gid: str, options: Mapping[str, Any], allowed: type
     return body
 
 
+def remembered(body: Object) -> Object:
+    """Ask the cluster to remember the gid for at least 90 days, unless it has a retention."""
+    headers = body.get("branch_headers", {})
+    strict = json.loads(headers.get(_OPTIONS_HEADER, "{}"))
+    if "gid_retention_ms" in strict:
+        return body
+    strict["gid_retention_ms_min"] = _GID_RETENTION_MS_MIN
+    text = json.dumps(strict, separators=(",", ":"))
+    return {**body, "branch_headers": {**headers, _OPTIONS_HEADER: text}}
+
+
 def _hold_of(options: Mapping[str, Any]) -> Object:
     if "delay" in options:
         require("deliver_at" not in options, "a message takes either delay or deliver_at")
@@ -109,7 +120,7 @@ def _strict_options_of(trans_type: str, options: Mapping[str, Any]) -> Object:
     if "gid_retention" in options:
         strict["gid_retention_ms"] = _checks.milliseconds(options["gid_retention"], "gid_retention")
     elif trans_type == "workflow":
-        strict["gid_retention_ms_min"] = _WORKFLOW_GID_RETENTION_MS_MIN
+        strict["gid_retention_ms_min"] = _GID_RETENTION_MS_MIN
     if "concurrency_key" in options:
         strict["concurrency_key"] = _checks.text(options["concurrency_key"], "concurrency_key")
     if "on_conflict" in options:

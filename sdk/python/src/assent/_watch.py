@@ -200,6 +200,12 @@ def must_only_read() -> bool:
     return attempt is not None and attempt.guards_dependencies and not attempt.has_committed
 
 
+def is_repeatable() -> bool:
+    """Whether a retry of a handler may run this code again."""
+    attempt = _attempt.get()
+    return attempt is not None and not attempt.has_committed and not _is_released()
+
+
 async def check_key(key: str, name: str, sleep: Sleep) -> None:
     """In a handler, stop an idempotency key that a retry might not choose again."""
     await until_decided(sleep)

@@ -26,6 +26,11 @@ final class Coordinator {
       Pattern.compile(
           "^current status '\\w+', cannot \\w+\\. (force stopped by |effects remain\\.)");
 
+  /** From a cluster before version 14, and from a node before 0.23. */
+  private static final Pattern NO_RETENTION =
+      Pattern.compile(
+          "a gid retention, and this needs cluster version|no field \\W*gid_retention_ms_min");
+
   private final Cluster cluster;
 
   Coordinator(Cluster cluster) {
@@ -41,7 +46,16 @@ final class Coordinator {
 
   /** Requires dtm_result, because any server can respond with 200. */
   void send(String route, JsonNode body) throws ClusterError {
-    if (!cluster.post(route, body).path("dtm_result").asText().equals("SUCCESS")) {
+    JsonNode response;
+    try {
+      response = cluster.post(route, body);
+    } catch (ClusterError e) {
+      if (!NO_RETENTION.matcher(e.getMessage()).find()) {
+        throw e;
+      }
+      response = cluster.post(route, TransactionBuilder.withoutDefaultRetention(body));
+    }
+    if (!response.path("dtm_result").asText().equals("SUCCESS")) {
       throw ClusterError.malformed("its dtm_result is not SUCCESS");
     }
   }

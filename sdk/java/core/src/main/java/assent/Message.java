@@ -3,6 +3,7 @@ package assent;
 import assent.RejectedException.Reason;
 import assent.handler.Barrier;
 import assent.handler.DuplicateMessageException;
+import assent.internal.Attempt;
 import assent.internal.Checks;
 import assent.internal.Json;
 import com.fasterxml.jackson.databind.node.ObjectNode;
@@ -12,6 +13,8 @@ import java.time.Instant;
 
 /** A list of calls that the cluster repeats until each has succeeded. */
 public final class Message extends TransactionBuilder<Message> {
+  private boolean followsCommit;
+
   Message(AssentClient client, String gid) {
     super(client, "msg", gid);
   }
@@ -98,6 +101,7 @@ public final class Message extends TransactionBuilder<Message> {
   public Runnable prepareIn(Barrier barrier, Connection connection) {
     // Only an attempt that commits sends its message, so each may have its own gid.
     stableGid();
+    followsCommit = true;
     RolledBackException discarded = null;
     try {
       if (!prepare()) {
@@ -200,6 +204,13 @@ public final class Message extends TransactionBuilder<Message> {
           e.reason == Reason.UNAVAILABLE,
           null);
     }
+  }
+
+  /** The handler's barrier keeps a retry from sending a message that has committed with it. */
+  @Override
+  boolean isRemembered() {
+    Attempt attempt = Attempt.current();
+    return super.isRemembered() && !(followsCommit && attempt != null && attempt.hasBarrier);
   }
 
   @Override

@@ -3,6 +3,7 @@ package assent;
 import assent.internal.Checks;
 import assent.internal.Json;
 import assent.internal.StableIds;
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
 import java.util.Map;
@@ -17,6 +18,8 @@ import java.util.TreeMap;
 public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     permits Saga, Tcc, Message, WorkflowStart {
   private static final String OPTIONS_HEADER = "Assent-Options";
+  private static final String RETENTION_MIN = "gid_retention_ms_min";
+  private static final Duration GID_RETENTION_MIN = Duration.ofDays(90);
 
   final AssentClient client;
   final String gid;
@@ -120,8 +123,30 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     }
     ObjectNode body = fields.deepCopy();
     headers.forEach((name, value) -> body.withObjectProperty("branch_headers").put(name, value));
-    if (!options.isEmpty()) {
-      body.withObjectProperty("branch_headers").put(OPTIONS_HEADER, Json.ascii(options.toString()));
+    ObjectNode sent = options.deepCopy();
+    if (isRemembered() && !sent.has("gid_retention_ms")) {
+      sent.put(RETENTION_MIN, GID_RETENTION_MIN.toMillis());
+    }
+    return withOptions(body, sent);
+  }
+
+  /** A call can be retried for longer than the cluster keeps a finished transaction. */
+  boolean isRemembered() {
+    return StableIds.isInCall();
+  }
+
+  /** Returns the request for a cluster that cannot remember gids. */
+  static ObjectNode withoutDefaultRetention(JsonNode request) {
+    ObjectNode body = request.deepCopy();
+    JsonNode header = body.withObjectProperty("branch_headers").remove(OPTIONS_HEADER);
+    ObjectNode sent = header == null ? Json.object() : (ObjectNode) Json.parse(header.asText());
+    sent.remove(RETENTION_MIN);
+    return withOptions(body, sent);
+  }
+
+  private static ObjectNode withOptions(ObjectNode body, ObjectNode sent) {
+    if (!sent.isEmpty()) {
+      body.withObjectProperty("branch_headers").put(OPTIONS_HEADER, Json.ascii(sent.toString()));
     }
     return body;
   }

@@ -6,7 +6,6 @@ import assent.internal.Checks;
 import assent.internal.Json;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.nio.charset.StandardCharsets;
-import java.time.Duration;
 import java.util.Base64;
 
 /**
@@ -14,8 +13,6 @@ import java.util.Base64;
  * workers' definition apply only to their own starts.
  */
 public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<I, R>> {
-  private static final Duration GID_RETENTION_MIN = Duration.ofDays(90);
-
   private final Workflow<I, R> workflow;
 
   WorkflowStart(AssentClient client, Workflow<I, R> workflow, String gid) {
@@ -74,6 +71,11 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
     }
   }
 
+  @Override
+  boolean isRemembered() {
+    return true;
+  }
+
   private WorkflowHandle<R> send(String route, ObjectNode body) throws ClusterError {
     State.of(client.cluster.post(route, body).path("status").asText());
     return client.handle(workflow, gid);
@@ -84,11 +86,6 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
     Checks.require(
         !fields.has("name") && !fields.has("wait_result"),
         "a workflow takes neither name nor waitForBranches");
-    if (options.has("gid_retention_ms")) {
-      options.remove("gid_retention_ms_min");
-    } else {
-      options.put("gid_retention_ms_min", GID_RETENTION_MIN.toMillis());
-    }
     String text =
         workflow.inputType() == Void.class ? "" : CanonicalJson.ofInput(client.codec.encode(input));
     ObjectNode data =

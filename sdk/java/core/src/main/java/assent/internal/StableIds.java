@@ -67,6 +67,12 @@ public final class StableIds {
     }
   }
 
+  /** Returns whether this thread works for a handler, which a retry may run again. */
+  public static boolean isInCall() {
+    Attempt attempt = Attempt.current();
+    return attempt != null && attempt.ids != null;
+  }
+
   /** Returns an id for a repeatable signal. It is random only outside a handler. */
   public static String ofSignal(String workflow, String name) {
     Attempt attempt = Attempt.current();

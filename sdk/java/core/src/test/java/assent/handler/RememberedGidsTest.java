@@ -1,0 +1,87 @@
+package assent.handler;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import assent.AssentClient;
+import assent.Step;
+import com.sun.net.httpserver.HttpServer;
+import java.io.ByteArrayInputStream;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+class RememberedGidsTest {
+  private static final Step STEP = Step.of("http://127.0.0.1:1/pay", 1);
+
+  private final List<Boolean> remembered = new CopyOnWriteArrayList<>();
+  private volatile boolean isOldNode;
+  private HttpServer node;
+  private AssentClient client;
+
+  @BeforeEach
+  void start() throws IOException {
+    node = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+    node.createContext(
+        "/",
+        exchange -> {
+          String request = new String(exchange.getRequestBody().readAllBytes(), UTF_8);
+          boolean asks = request.contains("gid_retention_ms_min");
+          remembered.add(asks);
+          boolean rejects = asks && isOldNode;
+          String response =
+              rejects
+                  ? "{\"message\":\"Assent-Options has no field gid_retention_ms_min\"}"
+                  : "{\"dtm_result\":\"SUCCESS\"}";
+          exchange.sendResponseHeaders(rejects ? 400 : 200, response.length());
+          exchange.getResponseBody().write(response.getBytes(UTF_8));
+          exchange.close();
+        });
+    node.start();
+    String url = "http://127.0.0.1:" + node.getAddress().getPort();
+    client = AssentClient.builder(List.of(url)).build();
+  }
+
+  @AfterEach
+  void stop() {
+    node.stop(0);
+  }
+
+  @Test
+  void onlyAHandlerAsksForTheDefaultRetention() throws IOException {
+    serve(() -> client.message("payout").add(STEP).submit());
+    serve(() -> client.message("own").gidRetention(Duration.ofHours(1)).add(STEP).submit());
+    client.message("outside").add(STEP).submit();
+    assertEquals(List.of(true, false, false), remembered);
+  }
+
+  @Test
+  void anOldNodeGetsTheStartWithoutIt() throws IOException {
+    isOldNode = true;
+    serve(() -> client.message("payout").add(STEP).submit());
+    assertEquals(List.of(true, false), remembered);
+  }
+
+  private static void serve(Runnable work) throws IOException {
+    Response response =
+        Handlers.unverified()
+            .handleWithoutBarrier(
+                call -> {
+                  work.run();
+                  return null;
+                })
+            .serve(
+                new Request(
+                    "POST",
+                    "/pay?gid=g&trans_type=saga&branch_id=01&op=action",
+                    name -> null,
+                    new ByteArrayInputStream("{}".getBytes(UTF_8))));
+    assertEquals(200, response.status(), response.body());
+  }
+}
