@@ -101,7 +101,7 @@ EOM
 }
 
 # A build is "checkout" for this one, the number of a release, or the folder of another built checkout.
-is_release() { [[ "$1" =~ ^[0-9]+\.[0-9]+\.[0-9]+$ ]]; }
+is_release() { [[ "$1" =~ ^[0-9]+\.[0-9]+\.[0-9]+(-rc\.[0-9]+)?$ ]]; }
 
 # The name of a build that means the same from every directory.
 build_name() {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 const read = (name: string): string =>
   readFileSync(join(import.meta.dirname, '../..', name), 'utf8');
 
-const minorOf = (version: string): string => version.replace(/\.\d+$/, '');
+const minorOf = (version: string): string => version.split('.', 2).join('.');
 
 export function commitOf(version: string): string {
   const sections = read('CHANGELOG.md').split(/^## /m);
@@ -20,7 +20,7 @@ export function commitOf(version: string): string {
 export function previousRelease(): { readonly version: string; readonly commit: string } {
   const current = (JSON.parse(read('package.json')) as { version: string }).version;
   for (const section of read('CHANGELOG.md').split(/^## /m)) {
-    const version = /^\d+\.\d+\.\d+/.exec(section)?.[0];
+    const version = /^\d+\.\d+\.\d\S*/.exec(section)?.[0];
     if (version === undefined || minorOf(version) === minorOf(current)) continue;
     return { version, commit: commitOf(version) };
   }

@@ -27,7 +27,7 @@ describe('plain routes', () => {
 
   it('1.4 version: one key', async () => {
     const reply = await on.client.get('version');
-    expect(reply.text).toMatch(/^\{"version":"v\d+\.\d+\.\d+"\}$/);
+    expect(reply.text).toMatch(/^\{"version":"v\d+\.\d+\.\d+(?:-rc\.\d+)?"\}$/);
     expect([reply.status, reply.type]).toEqual([200, JSON_TYPE]);
   });
 
