@@ -36,6 +36,8 @@ export const DEBOUNCE_MS = 1_000;
 const TARGET_SHARE = 1 / 2;
 const TARGET_SHARE_MAX = 3 / 4;
 const LOW_LOAD_ROUTE_SHARE = 1 / 4;
+/** A longer release of retries would delay a service's recovery, and leave it without a limit. */
+const PACED_RETRIES_SECONDS_MAX = 20;
 
 /** The queue of calls to one URL path or gRPC method of a target service. */
 export type Route = RouteQueue<TargetQueue>;
@@ -120,6 +122,14 @@ export class TargetQueue {
   ownCalls(nowMs: number): OwnCalls {
     const waiting = [...this.#waitingRoutes].filter((route) => this.#needsOnlyBudget(route, nowMs));
     return this.budget.ownCalls(waiting, nowMs);
+  }
+
+  /** Only a shorter queue of retries is paced when its adaptive limit is lifted. */
+  pacedRetriesMax(route: Route): number {
+    const { adaptiveConcurrency, releasePerSecond } = this.#config.limits;
+    if (!adaptiveConcurrency) return 0;
+    const perSecond = route.releasingGate?.rules.limits.releasePerSecond ?? releasePerSecond;
+    return PACED_RETRIES_SECONDS_MAX * perSecond;
   }
 
   /** Returns infinity if the route has no adaptive limit. */

@@ -151,6 +151,7 @@ export class RouteQueue<Target> {
     { routePermit, retryPermit }: Permits,
     result: CallResult | undefined,
     nowMs: number,
+    pacedMax = Number.POSITIVE_INFINITY,
   ): void {
     const { adaptive, retries, inflight, held } = this.firstAttemptQueue;
     const retryDemand = retries === undefined ? 0 : retries.inflight + retries.held.size;
@@ -158,7 +159,7 @@ export class RouteQueue<Target> {
     adaptive.ended(routePermit, result, inflight + held.size + retryDemand, nowMs);
     if (retryPermit !== undefined) retries?.adaptive.ended(retryPermit, result, retryDemand, nowMs);
     this.#addInflight(-1);
-    if (retries !== undefined && this.#outageCount > outagesBefore) retries.#release();
+    if (retries !== undefined && this.#outageCount > outagesBefore) retries.#release(pacedMax);
     if (retries !== undefined && result !== undefined && result.errorKind === undefined)
       retries.#isReleasing = false;
     if (!this.isOfRetries || result === undefined) return;
@@ -189,7 +190,8 @@ export class RouteQueue<Target> {
   }
 
   /** For a limit that was lifted without a success: all at once, the retries would flood the node. */
-  #release(): void {
+  #release(pacedMax: number): void {
+    if (this.backlog.size + this.limitQueue.size >= pacedMax) return;
     this.moveLimitQueueToBacklog();
     this.#isReleasing = true;
   }

@@ -213,7 +213,7 @@ export class TargetThrottle {
         end = { errorKind, durationMs };
       if (wasDown && !isConnectFailure(errorKind)) queue.reached(nowMs);
     }
-    route.ended(permits, end, nowMs);
+    route.ended(permits, end, nowMs, queue.pacedRetriesMax(route));
     if (queue.isDown !== wasDown) this.#deps.reachabilityChanged();
     this.#callsChanged(queue);
   }
