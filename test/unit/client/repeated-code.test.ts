@@ -342,17 +342,20 @@ it('DI1: no start follows one that was rejected, or whose content has expired', 
   expect(await paid()).toEqual(['bob']);
 });
 
-it.each([
+describe.each([
   `${VERSION_GATES.at(-1)?.feature}, and ${notFinalized(14)}`,
+  `it has a name, labels, an outcome rule or options of steps, and ${notFinalized(9)}`,
   'Assent-Options has no field "gid_retention_ms_min"; there are name, labels',
-])('a start goes without the retention if the cluster says: %s', async (message) => {
-  const { pay, paid, deliver } = await started();
-  const submit = vi.spyOn(HttpCoordinator.prototype, 'submit');
-  onTestFinished(() => submit.mockRestore());
-  submit.mockRejectedValueOnce(new InvalidRequestError(message, 'none'));
-  expect(await deliver(() => pay('ann'))).toContain('SUCCESS');
-  expect(submit.mock.lastCall?.[0].options.branchHeaders).toBeUndefined();
-  expect(await paid()).toEqual(['ann']);
+])('if the cluster says: %s', (message) => {
+  it.each([{}, { gid: 'own' }])('a start with %j goes without the retention', async (options) => {
+    const { pay, paid, deliver } = await started();
+    const submit = vi.spyOn(HttpCoordinator.prototype, 'submit');
+    onTestFinished(() => submit.mockRestore());
+    submit.mockRejectedValueOnce(new InvalidRequestError(message, 'none'));
+    expect(await deliver(() => pay('ann', options))).toContain('SUCCESS');
+    expect(submit.mock.lastCall?.[0].options.branchHeaders).toBeUndefined();
+    expect(await paid()).toEqual(['ann']);
+  });
 });
 
 it("a URL that hides the call's gid cannot derive one", async () => {

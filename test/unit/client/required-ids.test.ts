@@ -11,7 +11,7 @@ import {
   repeatable,
   typed,
 } from '../../../src/client/index.ts';
-import { started, TCC } from './lib/repeated-calls.ts';
+import { gate, started, TCC } from './lib/repeated-calls.ts';
 import { S } from './typed-workflows/world.ts';
 
 const step = { action: `${S}/ann`, compensate: '' };
@@ -63,6 +63,10 @@ it.each<[string, (client: DtmClient) => Promise<unknown>]>([
     (client) => client.worker({ callback, workflows: [workflow] }).start(workflow, null),
   ],
   ['a signal', (client) => client.workflow(workflow, 'g').signal('deposit', 1)],
+  [
+    'a signal with a start',
+    (client) => client.signalWithStart(workflow, null, 'deposit', 1, { gid: 'w', callback }),
+  ],
 ])('with requireIds, a handler cannot send %s without an id', async (_, start) => {
   const { cluster, paid, deliver } = await started();
   let error: unknown;
@@ -93,4 +97,50 @@ it('with requireIds, code that is not repeated still gets random gids', async ()
   await cluster.run(client.saga().add(step).submit());
   await cluster.run(client.saga().add(step).submit());
   expect(await paid()).toEqual(['ann', 'ann']);
+});
+
+it('with requireIds, a handler can trigger a schedule', async () => {
+  const { cluster, deliver } = await started();
+  const saga = cluster.newClient({ requireIds: true }).saga().add(step);
+  const schedule = await cluster.run(saga.schedule({ id: 's', every: '1h', paused: true }));
+  expect(await deliver(() => schedule.trigger())).toContain('-t1');
+});
+
+it('work that outlives its call needs no gid, and its gids are not remembered', async () => {
+  const { cluster, paid, deliver } = await started();
+  const client = cluster.newClient({ requireIds: true });
+  const pay = (options = {}) => client.saga(options).add(step).submit();
+  const job = gate();
+  const consume = async () => {
+    await job.opened;
+    await pay();
+    await pay({ gid: 'own' });
+  };
+  const consumers: Promise<void>[] = [];
+  await deliver(() => Promise.resolve(consumers.push(consume())));
+  job.open();
+  await cluster.run(Promise.all(consumers));
+  await cluster.skip('3d');
+  await cluster.run(pay({ gid: 'own' }));
+  expect(await paid()).toEqual(['ann', 'ann', 'ann']);
+});
+
+it.each<
+  [string, (client: DtmClient, options: { gid: string; callback: string }) => Promise<unknown>]
+>([
+  ['startWorkflow', (client, options) => client.startWorkflow(workflow, null, options)],
+  [
+    'signalWithStart',
+    (client, options) =>
+      client.signalWithStart(workflow, null, 'deposit', 1, { ...options, id: 'a' }),
+  ],
+])("the gid of a handler's %s is remembered", async (_, start) => {
+  const { cluster, deploy, deliver } = await started();
+  deploy(workflow);
+  const client = cluster.newClient({ requireIds: true });
+  const handler = () =>
+    start(client, { gid: 'w', callback: 'http://program/assent' }).then(() => 'started');
+  expect(await deliver(handler)).toContain('started');
+  await cluster.skip('3d');
+  expect(await deliver(handler)).toContain('Its retention is over');
 });
