@@ -63,6 +63,15 @@ func TestInAHandlerAnUnavailableClusterIsAnUnknownOutcome(t *testing.T) {
 	is(t, send(ctx, client), assent.ErrUnavailable, assent.ErrOutcomeUnknown)
 }
 
+func TestInAHandlerACancellationIsAnUnknownOutcome(t *testing.T) {
+	client := newClient(t, assent.Options{})
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	is(t, send(ctx, client), context.Canceled)
+	inHandler := assent.WithBranch(ctx, &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
+	is(t, send(inHandler, client), context.Canceled, assent.ErrOutcomeUnknown)
+}
+
 func TestRequireIDs(t *testing.T) {
 	client := newClient(t, assent.Options{Endpoints: []string{serve(t, hangUp)}, RequireIDs: true})
 	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})

@@ -11,6 +11,7 @@ import (
 
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
+	"assent.example/assent/internal/core"
 )
 
 func TestARepeatedGID(t *testing.T) {
@@ -118,5 +119,21 @@ func TestAHandlersStartGoesWithoutTheRetentionOnAnOldNode(t *testing.T) {
 			reply(200, `{"dtm_result":"SUCCESS"}`)(w, r)
 		}
 	})}})
-	is(t, send(assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"}), client))
+	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
+	is(t, client.SubmitMsg(inHandler, "msg", assent.Msg{Steps: []assent.MsgStep{{Action: "http://127.0.0.1:1"}}}))
+}
+
+func TestWorkThatOutlivesItsCallIsRememberedOnlyAfterAFailure(t *testing.T) {
+	asks := make(chan bool, 1)
+	client := newClient(t, assent.Options{Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		asks <- strings.Contains(string(body), "gid_retention_ms_min")
+		reply(200, `{"dtm_result":"SUCCESS"}`)(w, r)
+	})}})
+	for _, end := range []error{nil, errors.New("lost")} {
+		ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
+		_ = core.ScopeFrom(ctx).Settle(end, false)
+		is(t, client.SubmitMsg(ctx, "msg", assent.Msg{Steps: []assent.MsgStep{{Action: "http://127.0.0.1:1"}}}))
+		equal(t, <-asks, end != nil)
+	}
 }

@@ -142,21 +142,29 @@ func TestDefaultIDs(t *testing.T) {
 }
 
 // Package durable has every gid remembered, so this needs a plain workflow.
-func TestADerivedGIDIsRemembered(t *testing.T) {
+func TestAGIDThatAHandlerStartsIsRemembered(t *testing.T) {
 	scenes(t, "--retention.finishedMs", "86400000", "--retention.purgeIntervalMs", "100")("for 90 days", func(t *testing.T, p *program) {
 		//lint:ignore SA1019 Only the deprecated entry point shows the difference.
 		w := workflow.Define("plain", func(*workflow.Flow, void) (void, error) { return void{}, nil })
 		worker := p.deploy(w)
 		ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: p.gid, TransType: "saga", BranchID: "01", Op: "action"})
-		h := must(w.Start(ctx, worker, "", void{}))
-		must(h.Result(t.Context()))
+		handles := []*workflow.Handle[void]{
+			must(w.Start(ctx, worker, "", void{})),
+			must(w.Start(ctx, worker, "own", void{})),
+			must(w.SignalWithStart(ctx, worker, "signalled", void{}, workflow.NewSignal[int]("go").With(1))),
+		}
+		for _, h := range handles {
+			must(h.Result(t.Context()))
+		}
 		p.node.Skip(89 * 24 * time.Hour)
-		// The record is deleted in the background.
-		for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-			if _, err := w.Handle(worker, h.GID()).Result(t.Context()); errors.Is(err, assent.ErrAlreadyEnded) {
-				return
-			} else if err != nil || time.Now().After(deadline) {
-				t.Fatalf("got %v, want ErrAlreadyEnded", err)
+		for _, h := range handles {
+			// The record is deleted in the background.
+			for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+				if _, err := w.Handle(worker, h.GID()).Result(t.Context()); errors.Is(err, assent.ErrAlreadyEnded) {
+					break
+				} else if err != nil || time.Now().After(deadline) {
+					t.Fatalf("%s got %v, want ErrAlreadyEnded", h.GID(), err)
+				}
 			}
 		}
 	})
