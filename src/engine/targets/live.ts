@@ -48,8 +48,8 @@ export interface TransactionWait {
 
 export function liveTargetOf(queue: TargetQueue, nowMs: number): LiveTarget {
   const open = queue.inflight > 0 ? 'halfOpen' : 'open';
-  const isReleasing = ({ backlog, gates }: Route): boolean =>
-    backlog.size > 0 && gates.every(({ pausedUntilMs }) => pausedUntilMs <= nowMs);
+  const isReleasing = ({ backlog, gates, isProbing }: Route): boolean =>
+    !isProbing && backlog.size > 0 && gates.every(({ pausedUntilMs }) => pausedUntilMs <= nowMs);
   return {
     circuit: queue.isDown ? open : 'closed',
     inflight: queue.inflight,

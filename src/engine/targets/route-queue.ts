@@ -73,7 +73,7 @@ export class RouteQueue<Target> {
   /** A moving average. It stays at one in the queue of first attempts. */
   #successShare = 1;
   /** Retries are not sampled meanwhile, so that no new limit stops them before each has had a turn. */
-  #isReleasing = false;
+  #isProbing = false;
 
   constructor(
     target: Target,
@@ -85,6 +85,11 @@ export class RouteQueue<Target> {
     this.route = route;
     this.firstAttemptQueue = firstAttemptQueue ?? this;
     this.gates = gates;
+  }
+
+  /** Whether its backlog is released to find a retry that succeeds, and not after a recovery. */
+  get isProbing(): boolean {
+    return this.#isProbing;
   }
 
   get isOfRetries(): boolean {
@@ -139,10 +144,10 @@ export class RouteQueue<Target> {
     this.#addInflight(1);
     const { adaptive, retries } = this.firstAttemptQueue;
     const inflight = this.#routeInflight;
-    this.#isReleasing &&= this.backlog.size > 0;
+    this.#isProbing &&= this.backlog.size > 0;
     return {
       routePermit: adaptive.began(inflight, !this.isOfRetries),
-      retryPermit: retries?.adaptive.began(inflight, this.isOfRetries && !this.#isReleasing),
+      retryPermit: retries?.adaptive.began(inflight, this.isOfRetries && !this.#isProbing),
     };
   }
 
@@ -161,7 +166,7 @@ export class RouteQueue<Target> {
     this.#addInflight(-1);
     if (retries !== undefined && this.#outageCount > outagesBefore) retries.#release(pacedMax);
     if (retries !== undefined && result !== undefined && result.errorKind === undefined)
-      retries.#isReleasing = false;
+      retries.#isProbing = false;
     if (!this.isOfRetries || result === undefined) return;
     const success = result.errorKind === undefined ? 1 : 0;
     this.#successShare += SUCCESS_SMOOTHING * (success - this.#successShare);
@@ -193,7 +198,7 @@ export class RouteQueue<Target> {
   #release(pacedMax: number): void {
     if (this.backlog.size + this.limitQueue.size >= pacedMax) return;
     this.moveLimitQueueToBacklog();
-    this.#isReleasing = true;
+    this.#isProbing = true;
   }
 
   get #outageCount(): number {

@@ -38,6 +38,7 @@ describe.each(['firstAttempts', 'retries'] as const)('the lift of the limit of %
   it('puts the queued retries under the release rate, and no first attempt', () => {
     const { firstAttempts, retries } = liftedBy(kind);
     expect([retries.backlog.has('queued'), firstAttempts.backlog.size]).toEqual([true, 0]);
+    expect([retries.isProbing, firstAttempts.isProbing]).toEqual([true, false]);
   });
 
   it.each([
