@@ -57,7 +57,7 @@ function withFee(isCharged: (flow: StrictFlow) => boolean): typeof subscription 
 }
 
 await test('three years, with dunning, a plan change, two deploys and a cancellation', async (t) => {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ requireIds: true });
   t.after(() => cluster.close());
   const { state, deploy } = setup(cluster);
   const start = cluster.now();
@@ -94,6 +94,7 @@ await test('three years, with dunning, a plan change, two deploys and a cancella
 
 await test('whatever fails, each month is paid at most once, and none is skipped', async (t) => {
   const { summary } = await explore({
+    requireIds: true,
     setup,
     async transaction(cluster, { deploy }) {
       const handle = await deploy(subscription).start(subscription, ada(cluster), { gid: 'ada' });

@@ -48,20 +48,20 @@ func (c *Client) do(ctx context.Context, method, route string, body any) error {
 // (docs/protocol.md §12.41), and a waiting submit that did not succeed at once (§5.4), so only the record
 // tells what a refusal means.
 func (c *Client) change(ctx context.Context, change string, body txBody) error {
-	err := core.Remembering(ctx, func(isRemembered bool) error {
+	return conn{c}.WithOwnGID(ctx, func(isRemembered bool) error {
 		sent := body
 		if isRemembered && change != abort {
 			sent.BranchHeaders = core.Remembered(body.BranchHeaders)
 		}
-		return c.do(ctx, http.MethodPost, change, sent)
+		err := c.do(ctx, http.MethodPost, change, sent)
+		var refusal *Error
+		if !errors.As(err, &refusal) || refusal.Status != http.StatusConflict {
+			return err
+		}
+		// Without the record, the refusal stands, and errs on the side of an unknown outcome.
+		found, _ := c.query(ctx, body.GID)
+		return meaningOf(*refusal, change, body, found)
 	})
-	var refusal *Error
-	if !errors.As(err, &refusal) || refusal.Status != http.StatusConflict {
-		return err
-	}
-	// Without the record, the refusal stands, and errs on the side of an unknown outcome.
-	found, _ := c.query(ctx, body.GID)
-	return meaningOf(*refusal, change, body, found)
 }
 
 // abortAfter returns the error for the caller, which is cause unless the transaction can no longer be
@@ -71,6 +71,10 @@ func (c *Client) abortAfter(ctx context.Context, body txBody, cause error) error
 	err := c.change(context.WithoutCancel(ctx), abort, body)
 	if refusal, ok := err.(*Error); ok && refusal.kind == ErrRefused && refusal.Transaction.goesForward() {
 		return &openError{"another call with this gid has submitted the transaction, although this one got", cause}
+	}
+	// A message's check-back has already ruled out its commit.
+	if err != nil && body.Type == "tcc" && core.IsRepeatable(ctx) {
+		return &openError{"the abort has failed, so a repeat of the call may commit the transaction, although this one got", cause}
 	}
 	if err != nil {
 		c.options.Logger.WarnContext(ctx, "assent: an abort failed, so the cluster's timeout decides", "gid", body.GID, "error", err)

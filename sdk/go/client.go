@@ -54,6 +54,7 @@ type Options struct {
 	InjectTrace func(ctx context.Context, header http.Header)
 
 	// RequireIDs rejects a workflow's start without a gid, and a repeatable signal without an id, in a handler or a step.
+	// It also has the cluster remember the gids that such code starts for 90 days.
 	// Without it, they get an id from their position in the call. NewClient of package durable always sets it.
 	RequireIDs bool
 

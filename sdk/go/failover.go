@@ -67,7 +67,7 @@ func (c *Client) send(ctx context.Context, method string, request core.Request, 
 		route = cmp.Or(request.RetryRoute, route)
 		unknown = unknown || err.unknown
 		if err.kind != ErrUnavailable {
-			err.unknown = unknown
+			err.unknown = unknown || isRepeated && (err.Status == http.StatusUnauthorized || err.Status == http.StatusForbidden)
 			return err
 		}
 		// A response says more than a later connection error.

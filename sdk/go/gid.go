@@ -25,14 +25,14 @@ func GIDFrom(ctx context.Context, name string) (string, error) {
 	return core.NamedID(branch, name), nil
 }
 
-const idAdvice = "Give it a gid or an id from your own data, such as an order's id. With a random one, each repeat would run it again"
+const idAdvice = "Give it an id from your own data that differs for each payment and is the same in every repeat, such as the id of an item. Do not use a random id, or an index in a list"
 
 func (c conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
 	id, release, err := core.DeriveID(ctx, target)
 	// A trigger cannot be given an id.
 	if id != "" && c.options.RequireIDs && !strings.HasPrefix(target, "trigger ") {
 		release(nil)
-		err = errors.New("it is in a handler or a step, which can be repeated (see the option RequireIDs)")
+		err = errors.New("it is in a handler or a step, which can be repeated")
 	}
 	if err != nil {
 		// Another attempt may send it, so the caller must not pay in another way.
@@ -42,7 +42,7 @@ func (c conn) WithID(ctx context.Context, target string, send func(id string, is
 	}
 	blocker := errors.New("it did not return")
 	defer func() { release(blocker) }()
-	err = core.Remembering(ctx, func(isRemembered bool) error { return send(id, isRemembered) })
+	err = core.RememberIfPossible(true, func(isRemembered bool) error { return send(id, isRemembered) })
 	// After an error the position may be empty, or hold another request.
 	blocker = err
 	var refusal *Error
@@ -51,6 +51,17 @@ func (c conn) WithID(ctx context.Context, target string, send func(id string, is
 		err = afterEffect(fmt.Errorf("%w. An earlier attempt of the call has used this id. %s", err, idAdvice))
 	} else if target != "" && errors.Is(err, ErrRefused) {
 		blocker = nil // The signal is too late, and so are the next ones.
+	}
+	return err
+}
+
+func (c conn) WithOwnGID(ctx context.Context, send func(isRemembered bool) error) error {
+	isRepeatable := core.IsRepeatable(ctx)
+	// A call can be retried for longer than the cluster keeps a finished transaction. Programs without RequireIDs may
+	// reuse their gids after that.
+	err := core.RememberIfPossible(isRepeatable && c.options.RequireIDs, send)
+	if isRepeatable && errors.Is(err, ErrGIDTaken) {
+		return afterEffect(err) // An earlier attempt may have made this very payment.
 	}
 	return err
 }

@@ -73,7 +73,7 @@ func TestARepeatedGID(t *testing.T) {
 
 func TestAGIDThatAHandlerStartsIsRemembered(t *testing.T) {
 	node := assenttest.Start(t, "--retention.finishedMs", "86400000", "--retention.purgeIntervalMs", "100")
-	client, s := node.Client, newService(t, nil)
+	client, s := node.NewClient(assent.Options{RequireIDs: true}), newService(t, nil)
 	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
 	saga := func(ctx context.Context, gid string, options assent.TxOptions) error {
 		return client.RunSaga(ctx, gid, assent.Saga{Steps: []assent.SagaStep{{Action: s.url, Compensate: s.url}}, Options: options})
@@ -112,20 +112,52 @@ func TestAGIDThatAHandlerStartsIsRemembered(t *testing.T) {
 }
 
 func TestAHandlersStartGoesWithoutTheRetentionOnAnOldNode(t *testing.T) {
-	client := newClient(t, assent.Options{Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "gid_retention_ms_min") {
-			reply(400, `{"message":"Assent-Options has no field \"gid_retention_ms_min\""}`)(w, r)
-		} else {
-			reply(200, `{"dtm_result":"SUCCESS"}`)(w, r)
-		}
-	})}})
-	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
-	is(t, client.SubmitMsg(inHandler, "msg", assent.Msg{Steps: []assent.MsgStep{{Action: "http://127.0.0.1:1"}}}))
+	for _, message := range []string{
+		"Assent-Options has no field gid_retention_ms_min",
+		"it has a gid retention, and this needs cluster version 14",
+		"it has labels or options of steps, and this needs cluster version 9",
+	} {
+		client := newClient(t, assent.Options{RequireIDs: true, Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "gid_retention_ms_min") {
+				reply(400, `{"message":"`+message+`"}`)(w, r)
+			} else {
+				reply(200, `{"dtm_result":"SUCCESS"}`)(w, r)
+			}
+		})}})
+		is(t, client.SubmitMsg(delivery(t), "msg", assent.Msg{Steps: []assent.MsgStep{{Action: "http://127.0.0.1:1"}}}))
+	}
+}
+
+// delivery returns the context of one more attempt of the same call.
+func delivery(t *testing.T) context.Context {
+	return assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
+}
+
+func TestInAHandlerAnotherAttemptMayPay(t *testing.T) {
+	commit := func(context.Context, *assent.TCC) error { return nil }
+	client := assenttest.Start(t).Client
+	is(t, client.RunTCC(delivery(t), "tcc", assent.TxOptions{}, commit))
+	is(t, client.RunTCC(delivery(t), "tcc", assent.TxOptions{}, commit), assent.ErrGIDTaken, assent.ErrOutcomeUnknown)
+	is(t, client.RunTCC(t.Context(), "tcc", assent.TxOptions{}, commit), assent.ErrGIDTaken)
+
+	refuse := func(context.Context, *assent.TCC) error { return assent.Fail("no funds") }
+	is(t, client.RunTCC(delivery(t), "refused", assent.TxOptions{}, refuse), assent.ErrFailure)
+	for _, denied := range []string{"prepare", "abort"} {
+		client := newClient(t, assent.Options{Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, denied) {
+				reply(401, `{"message":"the token has expired"}`)(w, r)
+			} else {
+				reply(200, `{"dtm_result":"SUCCESS"}`)(w, r)
+			}
+		})}})
+		is(t, client.RunTCC(delivery(t), "tcc", assent.TxOptions{}, refuse), assent.ErrOutcomeUnknown)
+		equal(t, errors.Is(client.RunTCC(t.Context(), "tcc", assent.TxOptions{}, refuse), assent.ErrOutcomeUnknown), false)
+	}
 }
 
 func TestWorkThatOutlivesItsCallIsRememberedOnlyAfterAFailure(t *testing.T) {
 	asks := make(chan bool, 1)
-	client := newClient(t, assent.Options{Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
+	client := newClient(t, assent.Options{RequireIDs: true, Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		asks <- strings.Contains(string(body), "gid_retention_ms_min")
 		reply(200, `{"dtm_result":"SUCCESS"}`)(w, r)

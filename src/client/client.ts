@@ -91,7 +91,8 @@ export interface ClientOptions extends Partial<FailoverOptions> {
   readonly onHiddenError?: (error: unknown, operation: string) => void;
   /**
    * In handlers, steps and other repeated code, a transaction without a `gid` and a repeatable
-   * signal without an `id` throw a UsageError. With false, they get an id from their position.
+   * signal without an `id` throw a UsageError, and the cluster remembers the gids for 90 days.
+   * With false, they get an id from their position, which is deprecated.
    * Default: true in `createClient`, and false in `new AssentClient`.
    */
   readonly requireIds?: boolean;

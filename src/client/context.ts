@@ -6,6 +6,7 @@ import { checkStartOptions, type FieldsOf } from './core/arguments.ts';
 import type { CallTracker } from './core/calls.ts';
 import type { Clock } from './core/clock.ts';
 import { type RequestId, requestId } from './core/default-ids.ts';
+import { RefusedError } from './core/errors.ts';
 import type { BranchIds } from './core/gid.ts';
 import { claimOn } from './transactions/claim.ts';
 import {
@@ -20,6 +21,7 @@ import type { TransactionType } from './transactions/transaction-record.ts';
 
 /** dtm cannot store more than 1024 characters in an SQL database (docs/protocol.md §12.23). */
 const REASON_CHARS_MAX = 1_023;
+const IS_SUBMITTED = /current status '(succeed|submitted)', cannot abort/;
 
 /** The dependencies that a client passes to every transaction pattern. */
 export interface Context {
@@ -35,7 +37,7 @@ export interface Context {
 }
 
 export interface StartOptions extends TransactionOptions, CallOptions {
-  /** The idempotency key. Default: a random one, or in a handler or a step one from its call. */
+  /** The idempotency key. Default: a random one. A handler or a step must give one (`requireIds`). */
   readonly gid?: string;
 }
 
@@ -125,19 +127,21 @@ export function branchProtocolOf(
 
 /**
  * Best-effort abort after an error, which the caller rethrows. The coordinator's timeout is the
- * fallback. Resolves to whether the abort has succeeded.
+ * fallback. `submitted`: another call with this gid has committed it.
  */
 export async function abortAfter(
   context: Context,
   transaction: TransactionSpec,
   rollbackReason: string,
-): Promise<boolean> {
+): Promise<'aborted' | 'submitted' | 'unknown'> {
   try {
     const reason = rollbackReason.slice(0, REASON_CHARS_MAX);
     await context.coordinator.abort({ ...transaction, rollbackReason: reason });
-    return true;
+    return 'aborted';
   } catch (error) {
     context.onHiddenError(error, `abort of ${transaction.gid}`);
-    return false;
+    return error instanceof RefusedError && IS_SUBMITTED.test(error.message)
+      ? 'submitted'
+      : 'unknown';
   }
 }

@@ -29,7 +29,7 @@ export const DEFAULT_TIME_LIMIT = '90d';
 /** The default of `patience`: how long, in real time, a handler may block time skipping. */
 const STALL_TIMEOUT = '20s';
 
-export const CLUSTER_OPTIONS = ['services', 'settings', 'library', 'patience'];
+export const CLUSTER_OPTIONS = ['services', 'settings', 'library', 'patience', 'requireIds'];
 
 export class MemoryCluster implements TestCluster, ProcessDeps {
   readonly time: VirtualTime;
@@ -39,6 +39,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
   interceptStep: ProcessDeps['interceptStep'];
   client: DtmClient;
   readonly library: ClientLibrary;
+  readonly #clientDefaults: TestClientOptions;
   #isClosed = false;
 
   constructor(options: ClusterOptions) {
@@ -54,6 +55,8 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
     });
     for (const [url, service] of Object.entries(options.services ?? {})) this.serve(url, service);
     this.library = options.library ?? { DtmClient, FailureError, BranchError };
+    const { requireIds } = options;
+    this.#clientDefaults = requireIds === undefined ? {} : { requireIds };
     this.client = this.newClient();
     const reader = this.newClient();
     const retentionMs = settings.config.retention.finishedMs;
@@ -79,7 +82,8 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
   }
 
   newClient(options: TestClientOptions = {}, deps = new VirtualProcess(this)): DtmClient {
-    return new this.library.DtmClient({ ...options, endpoints: [CLUSTER_URL] }, deps as never);
+    const all = { ...this.#clientDefaults, ...options, endpoints: [CLUSTER_URL] };
+    return new this.library.DtmClient(all, deps as never);
   }
 
   serve(url: string, service: Service): () => void {

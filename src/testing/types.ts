@@ -40,6 +40,8 @@ export interface ClusterOptions<Client = DtmClient> {
   readonly library?: ClientLibrary<Client>;
   /** How long, in real time, a handler or a step may block time skipping. Default: '20s'. */
   readonly patience?: Duration;
+  /** Set it if the application uses `createClient`, so that the clients here behave the same. */
+  readonly requireIds?: boolean;
 }
 
 export type TestClientOptions = Omit<

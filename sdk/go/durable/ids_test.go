@@ -148,8 +148,12 @@ func TestAGIDThatAHandlerStartsIsRemembered(t *testing.T) {
 		w := workflow.Define("plain", func(*workflow.Flow, void) (void, error) { return void{}, nil })
 		worker := p.deploy(w)
 		ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: p.gid, TransType: "saga", BranchID: "01", Op: "action"})
+		derived := must(w.Start(ctx, worker, "", void{}))
+		must(derived.Result(t.Context()))
+		p.client = p.node.NewClient(assent.Options{RequireIDs: true})
+		worker = p.deploy(w)
 		handles := []*workflow.Handle[void]{
-			must(w.Start(ctx, worker, "", void{})),
+			derived,
 			must(w.Start(ctx, worker, "own", void{})),
 			must(w.SignalWithStart(ctx, worker, "signalled", void{}, workflow.NewSignal[int]("go").With(1))),
 		}
@@ -174,7 +178,7 @@ func TestNewClientRequiresIDs(t *testing.T) {
 	client := must(durable.NewClient(assent.Options{Endpoints: []string{"http://127.0.0.1:1"}}))
 	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
 	w := define(func(flow) error { return nil })
-	if _, err := w.Start(inHandler, durable.Remote(client), "", void{}); !errors.Is(err, assent.ErrUsage) || !strings.Contains(err.Error(), "RequireIDs") {
+	if _, err := w.Start(inHandler, durable.Remote(client), "", void{}); !errors.Is(err, assent.ErrUsage) || !strings.Contains(err.Error(), "can be repeated") {
 		t.Fatal(err)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"assent.example/assent"
-	"assent.example/assent/internal/core"
 )
 
 // A Workflow is a function with a name, an input of type In and a result of type Out. Both are stored as JSON.
@@ -182,7 +181,7 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, in
 		return err
 	}
 	if gid != "" {
-		err = core.Remembering(ctx, func(isRemembered bool) error { return start(gid, isRemembered) })
+		err = host.cluster().WithOwnGID(ctx, func(isRemembered bool) error { return start(gid, isRemembered) })
 		return h, err
 	}
 	err = host.cluster().WithID(ctx, "", start)

@@ -6,7 +6,6 @@ import (
 	"errors"
 
 	"assent.example/assent"
-	"assent.example/assent/internal/core"
 )
 
 // A SignalData is a signal with its data, for [Workflow.SignalWithStart].
@@ -42,10 +41,14 @@ func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid 
 		}
 		s.callback = worker.callbacks[0]
 	}
-	s.isGIDRemembered = core.IsRepeatable(ctx)
-	request := newRootRequest(w.def, gid, text, s)
-	request.Signal = fields
-	err = h.withSignalID(ctx, fields, func() error { return host.cluster().signalWithStart(ctx, request) })
+	err = h.withSignalID(ctx, fields, func() error {
+		return host.cluster().WithOwnGID(ctx, func(isRemembered bool) error {
+			s.isGIDRemembered = isRemembered
+			request := newRootRequest(w.def, gid, text, s)
+			request.Signal = fields
+			return host.cluster().signalWithStart(ctx, request)
+		})
+	})
 	if err != nil && !errors.Is(err, assent.ErrOutcomeUnknown) {
 		return nil, err
 	}

@@ -29,6 +29,7 @@ from assent import (
     ActionResult,
     Call,
     Client,
+    OutcomeUnknownError,
     Signal,
     Step,
     UsageError,
@@ -516,11 +517,18 @@ async def test_only_a_handlers_gid_is_remembered(async_bank, cluster, kind):
     assert (options[0], options[-1]) == ('{"gid_retention_ms_min":7776000000}', None)
 
 
-async def test_a_handlers_start_goes_without_the_retention_on_an_old_node(async_bank):
+@pytest.mark.parametrize(
+    "message",
+    [
+        'Assent-Options has no field "gid_retention_ms_min"',
+        "it has a gid retention, and this needs cluster version 14",
+        "it has labels or options of steps, and this needs cluster version 9",
+    ],
+)
+async def test_a_handlers_start_goes_without_the_retention_on_an_old_node(async_bank, message):
     def respond(request):
         if b"gid_retention_ms_min" not in request.content:
             return httpx.Response(200, json={"dtm_result": "SUCCESS"})
-        message = 'Assent-Options has no field "gid_retention_ms_min"'
         return httpx.Response(400, json={"message": message})
 
     client = Client(URL, http=httpx.Client(transport=httpx.MockTransport(respond)))
@@ -529,6 +537,31 @@ async def test_a_handlers_start_goes_without_the_retention_on_an_old_node(async_
         STARTS["saga"](client, f"{call.gid}-payout")
 
     assert (await async_bank.call(handler)).status_code == 200
+
+
+@pytest.mark.parametrize("lost", ["prepare", "abort"])
+async def test_a_handler_cannot_rule_out_that_its_retry_pays(async_bank, lost):
+    def respond(request):
+        if request.url.path.endswith(lost):
+            return httpx.Response(503, json={"code": "NO_LEADER"})
+        return httpx.Response(200, json={"dtm_result": "SUCCESS"})
+
+    http = httpx.Client(transport=httpx.MockTransport(respond))
+    client, errors = Client(URL, http=http, total_timeout=0.1), []
+
+    def pay(gid):
+        try:
+            with client.tcc(gid):
+                raise KeyError("no funds")
+        except Exception as error:
+            errors.append(isinstance(error, OutcomeUnknownError))
+
+    async def handler(call: Call) -> None:
+        pay(f"{call.gid}-payout")
+
+    await async_bank.call(handler)
+    pay("outside")
+    assert errors == [True, False]
 
 
 async def test_a_background_task_without_a_barrier_may_use_any_gid(async_bank, cluster):

@@ -164,8 +164,8 @@ export function checkStep<T extends object>(input: T, what: string, fields: Fiel
 }
 
 export function checkClientOptions(input: unknown, fields: Readonly<Record<string, true>>): void {
-  const options = checkObject(input, 'the options of DtmClient');
-  checkFields(options, 'the options of DtmClient', fields);
+  const options = checkObject(input, 'the options of the client');
+  checkFields(options, 'the options of the client', fields);
   const { endpoints } = options;
   if (!Array.isArray(endpoints) || endpoints.length === 0) {
     throw invalidOption(

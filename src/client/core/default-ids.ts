@@ -11,7 +11,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { SYSTEM_CLOCK } from './clock.ts';
 import { markOutcomeUnknown, messageOf, OngoingError, refusalIn, UsageError } from './errors.ts';
 import { gidFrom, newGid } from './gid.ts';
-import { ADVICE, isUnanswered, notSent, type Position, Sequence } from './id-sequence.ts';
+import { ADVICE, notSent, type Position, Sequence, withDoubt } from './id-sequence.ts';
 import { followsFrom } from './passed-on.ts';
 import { isPromise } from './realms.ts';
 
@@ -22,8 +22,10 @@ const NO_RETENTION =
   /(a gid retention|options of steps), and this needs cluster version|no field \W*gid_retention_ms_min/;
 const POLL_WARNING = `a call that polls has started a transaction or sent a signal without an id, so all its polls count as one. ${ADVICE}`;
 const DEPRECATED = `a handler or a step has started a transaction or sent a signal without an id. If a repeat skips it, as in a loop over unpaid items, the next can be taken for it, so the client of createClient rejects this. ${ADVICE}`;
-const IS_REQUIRED =
-  'it is in a handler, a step or other code that can be repeated (see the option requireIds)';
+const REUSE_WARNING = `a handler or a step has sent two transactions or signals with the same id, so the second has done nothing. ${ADVICE}`;
+/** How many ids of one attempt are checked for reuse. */
+const OWN_IDS_MAX = 1_000;
+const IS_REQUIRED = 'it is in a handler, a step or other code that can be repeated';
 const CALL_FAILED = 'the call that it belongs to has failed';
 /** The target of the gids that the application reads before their request is sent. */
 const READ_GIDS = 'read';
@@ -37,6 +39,7 @@ const shared = globalThis as { [SHARED]?: AsyncLocalStorage<Attempt | undefined>
 const attempts = shared[SHARED] ?? new AsyncLocalStorage<Attempt | undefined>();
 shared[SHARED] = attempts;
 const warnings = new Set<string>();
+const startsById = new WeakMap<Attempt, Map<string, object>>();
 
 /** `isRemembered`: the request must ask for a long retention. */
 type Request<T> = (isRemembered: boolean, id: string) => Promise<T>;
@@ -108,14 +111,26 @@ export function requestId(given: string | undefined, options: IdOptions = {}): R
   const send = <T>(request: Request<T>): Promise<T> => {
     const sendAs = (isRemembered: boolean): Promise<T> => request(isRemembered, value);
     if (attempt === undefined) return sendAs(false);
-    const sendNow = (): Promise<T> =>
-      attempt.isOver ? sendAs(false) : rememberedIfPossible(sendAs);
-    return (id ?? attempt).send(sendNow).catch((error: unknown) => {
-      // Another attempt may pay under this id, so this one must not pay in another way.
-      throw !attempt.isOver && isUnanswered(error) ? markOutcomeUnknown(error) : error;
+    // Programs without requireIds may reuse their own gids after the retention.
+    const isRemembered = options.isRequired === true && !attempt.isOver;
+    const sendNow = (): Promise<T> => (isRemembered ? rememberedIfPossible(sendAs) : sendAs(false));
+    const sent = (id ?? attempt).send(sendNow).catch((error: unknown) => {
+      throw attempt.isOver ? error : withDoubt(error);
+    });
+    if (!isRemembered) return sent;
+    return sent.then((result) => {
+      noteOwnId(attempt, `${options.target ?? ''} ${value}`, send);
+      return result;
     });
   };
   return { value, send };
+}
+
+/** `start` stands for the transaction or the signal, which may be sent more than once. */
+function noteOwnId(attempt: Attempt, id: string, start: object): void {
+  const starts = startsById.get(attempt) ?? new Map<string, object>();
+  if ((starts.get(id) ?? start) !== start) warnOnce(REUSE_WARNING);
+  if (starts.size < OWN_IDS_MAX) startsById.set(attempt, starts.set(id, start));
 }
 
 function defaultId(attempt: Attempt | undefined, options: IdOptions): DerivedId | undefined {

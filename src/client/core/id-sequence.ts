@@ -26,7 +26,7 @@ const DELETED =
   'its call has made several starts at once, and the cluster has deleted what it could compare them with';
 const EMPTY_CLAIM = Buffer.from(JSON.stringify({ gid: '' }));
 export const ADVICE =
-  "Give it a gid or an id from your own data, such as an order's id. With a random one, each repeat would run it again";
+  'Give it an id from your own data that differs for each payment and is the same in every repeat, such as the id of an item. Do not use a random id, or an index in a list';
 
 export interface Position {
   id: string;
@@ -59,8 +59,21 @@ function isPositionSafe(error: unknown): boolean {
   return error.transaction !== undefined || !NOT_ROLLED_BACK.test(error.message);
 }
 
+function isTaken(error: unknown): error is Error {
+  return (
+    error instanceof GidTakenError ||
+    (error instanceof RefusedError && SIGNAL_CONFLICT.test(error.message))
+  );
+}
+
+/** For a start in repeated code. Another attempt may have made this very payment, or may yet. */
+export function withDoubt(error: unknown): unknown {
+  const isRefused = error instanceof RefusedError && !isPositionSafe(error);
+  return isTaken(error) || isRefused || isUnanswered(error) ? markOutcomeUnknown(error) : error;
+}
+
 /** Whether the request has failed before the cluster could look at its id. */
-export function isUnanswered(error: unknown): boolean {
+function isUnanswered(error: unknown): boolean {
   if (error instanceof CoordinatorError)
     return !(error instanceof KeyHeldError || error instanceof AlreadyEndedError);
   return error instanceof UnavailableError || error instanceof CancelledError;
@@ -165,15 +178,11 @@ export class Sequence {
     // The ending may be that of another start.
     const isDeleted = thrown instanceof AlreadyEndedError && this.#hasOverlapped;
     const error = isDeleted ? notSent(DELETED) : thrown;
-    const isTaken =
-      error instanceof GidTakenError ||
-      (error instanceof RefusedError && SIGNAL_CONFLICT.test(error.message));
-    if (isTaken) error.message += `. An earlier attempt of the call has used this id. ${ADVICE}`;
-    if (!isTaken && isPositionSafe(error)) return error;
+    if (isTaken(error))
+      error.message += `. An earlier attempt of the call has used this id. ${ADVICE}`;
+    else if (isPositionSafe(error)) return error;
     this.#doubtfulIds.unshift(id);
     this.#lastError = error;
-    // Another attempt may have made this very payment.
-    const mayBePaid = isTaken || error instanceof RefusedError || isUnanswered(error);
-    return mayBePaid ? markOutcomeUnknown(error) : error;
+    return withDoubt(error);
   }
 }

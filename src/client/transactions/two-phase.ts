@@ -15,11 +15,16 @@ import {
   type TransactionSpec,
 } from '../context.ts';
 import { CallTracker } from '../core/calls.ts';
-import type { Attempt, RequestId } from '../core/default-ids.ts';
-import { markOutcomeUnknown, messageOf, RefusedError } from '../core/errors.ts';
+import { type Attempt, isInAttempt, type RequestId } from '../core/default-ids.ts';
+import { markOutcomeUnknown, messageOf, RefusedError, UnavailableError } from '../core/errors.ts';
 import { BranchIds } from '../core/gid.ts';
 import { isRolledBack } from '../core/id-sequence.ts';
 import { prepareNew } from './prepare.ts';
+
+const NOT_ABORTED = {
+  submitted: 'another call with this gid has submitted it',
+  unknown: 'its abort has failed too, so a repeat of the call may commit it',
+};
 
 type Execute<T> = (transaction: TransactionSpec, branches: BranchContext) => Promise<T>;
 
@@ -79,9 +84,14 @@ async function prepareAndRun<T>(
       calls.within(async () => await execute(transaction, branches)),
     );
   } catch (error) {
-    const isAborted = await abortAfter(context, transaction, messageOf(error));
-    const abort = (): Promise<void> => context.coordinator.abort(transaction);
-    throw await prepared.reportRollback(error, isAborted ? undefined : abort);
+    const end = await abortAfter(context, transaction, messageOf(error));
+    if (end === 'aborted') throw await prepared.reportRollback(error);
+    if (id.attempt !== undefined)
+      throw await prepared.reportRollback(error, () => context.coordinator.abort(transaction));
+    // Only repeated code can be run again without the application's knowing.
+    if (end === 'unknown' && !isInAttempt()) throw error;
+    const message = `${transaction.gid} has failed in this call, but ${NOT_ABORTED[end]}`;
+    throw new UnavailableError(message, 'unknown', error);
   }
   try {
     await context.coordinator.submit({ ...transaction, ...branchCount(ids.count) }, options);

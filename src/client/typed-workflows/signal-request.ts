@@ -34,7 +34,8 @@ export async function sendSignal(
     await send({ ...named, data: json });
   };
   if (!isRepeatable) {
-    await checkAndSend({ name });
+    // Its name is its id.
+    await requestId(name).send(() => checkAndSend({ name }));
     return;
   }
   // A repeatable signal always gets an id, so that the cluster deduplicates our own retries. An id

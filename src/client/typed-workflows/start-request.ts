@@ -14,7 +14,7 @@ import type { SignalOptions, Workflow } from './definition.ts';
 import { CALLBACK_TIMEOUT_SECONDS } from './worker/serverless.ts';
 
 export interface WorkflowStartOptions extends CallOptions, ConcurrencyOptions {
-  /** The idempotency key. Default: a random one, or in a handler or a step one from its call. */
+  /** The idempotency key. Default: a random one. A handler or a step must give one (`requireIds`). */
   readonly gid?: string;
   readonly labels?: Readonly<Record<string, string>>;
 }

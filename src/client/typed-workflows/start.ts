@@ -71,7 +71,7 @@ export async function signalWithStart(
   const gid = checkGid(options.gid);
   const json = canonical(toJson(input));
   const serverless = isServerless(options.serverless);
-  const isRemembered = isInAttempt();
+  const isRemembered = requiresIds && isInAttempt();
   const request = rootStartRequest(workflow, json, { ...options, gid, serverless, isRemembered });
   const ids = { newRunId, requiresIds };
   await sendSignal({ workflow, gid, name, data }, options, ids, async (signal) => {

@@ -179,10 +179,10 @@ it('a consumer that a call has started makes all its payments', async () => {
 });
 
 it.each([
-  ['without gids', () => ({})],
-  ['with gids', (gid: string) => ({ gid })],
-])('a retry after the retention does not pay again, %s', async (_, idOf) => {
-  const { cluster, client, pay, paid, deliver } = await started();
+  ['without gids', false, () => ({})],
+  ['with gids', true, (gid: string) => ({ gid })],
+])('a retry after the retention does not pay again, %s', async (_, requireIds, idOf) => {
+  const { cluster, client, pay, paid, deliver } = await started({ requireIds });
   const message = async () => {
     const msg = client.msg(idOf('msg')).add({ action: `${S}/bob` });
     await msg.prepare('');
@@ -198,14 +198,16 @@ it.each([
   expect(await paid()).toEqual(['ann', 'bob', 'confirm', 'try']);
 });
 
-it('a gid is new after the retention outside repeated code, or with a short gidRetention', async () => {
-  const { cluster, pay, paid, deliver } = await started();
+it('a gid is new after the retention outside repeated code, with a short gidRetention, or without requireIds', async () => {
+  const { cluster, pay, paid, deliver } = await started({ requireIds: true });
+  const step = { action: `${S}/cy`, compensate: '' };
   for (let round = 0; round < 2; round += 1) {
     await cluster.run(pay('ann', { gid: 'outside' }));
     await deliver(() => pay('bob', { gid: 'short', gidRetention: '1h' }));
+    await deliver(() => cluster.client.saga({ gid: 'older' }).add(step).submit());
     await cluster.skip('3d');
   }
-  expect(await paid()).toEqual(['ann', 'ann', 'bob', 'bob']);
+  expect(await paid()).toEqual(['ann', 'ann', 'bob', 'bob', 'cy', 'cy']);
 });
 
 it('the polls of a step find one transaction, with a warning', async () => {
@@ -348,7 +350,7 @@ describe.each([
   'Assent-Options has no field "gid_retention_ms_min"; there are name, labels',
 ])('if the cluster says: %s', (message) => {
   it.each([{}, { gid: 'own' }])('a start with %j goes without the retention', async (options) => {
-    const { pay, paid, deliver } = await started();
+    const { pay, paid, deliver } = await started({ requireIds: 'gid' in options });
     const submit = vi.spyOn(HttpCoordinator.prototype, 'submit');
     onTestFinished(() => submit.mockRestore());
     submit.mockRejectedValueOnce(new InvalidRequestError(message, 'none'));

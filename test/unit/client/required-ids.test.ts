@@ -40,6 +40,25 @@ it('without requireIds, a start without a gid in a call gets one warning', async
   expect(warning.mock.calls).toEqual([[expect.stringContaining('createClient'), 'DtmWarning']]);
 });
 
+it('with requireIds, two starts of one attempt with the same gid get a warning', async () => {
+  const fresh = '../../../src/client/core/default-ids.ts?reuse';
+  const ids = (await import(fresh)) as typeof DefaultIds;
+  const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warning.mockRestore());
+  const create = (gid: string) => ids.requestId(gid, { isRequired: true });
+  const succeed = () => Promise.resolve();
+  const attempt = async () => {
+    await expect(create('a').send(() => Promise.reject(new Error('lost')))).rejects.toThrow('lost');
+    const retried = create('a');
+    for (const one of [retried, retried, create('b')]) await one.send(succeed);
+  };
+  await ids.asAttempt(['g'], attempt);
+  await ids.asAttempt(['g'], attempt);
+  expect(warning.mock.calls).toEqual([]);
+  await ids.asAttempt(['g'], () => attempt().then(() => create('b').send(succeed)));
+  expect(warning.mock.calls).toEqual([[expect.stringContaining('the same id'), 'DtmWarning']]);
+});
+
 it.each([
   ['createClient', createClient, {}, 'USAGE'],
   ['createClient with an undefined requireIds', createClient, { requireIds: undefined }, 'USAGE'],
@@ -73,7 +92,7 @@ it.each<[string, (client: DtmClient) => Promise<unknown>]>([
   await deliver(async () => {
     error = await start(cluster.newClient({ requireIds: true })).catch((thrown: unknown) => thrown);
   });
-  expect(String(error)).toContain('the option requireIds');
+  expect(String(error)).toContain('can be repeated');
   expect(error).toMatchObject({ code: 'USAGE', outcome: 'unknown' });
   expect(await paid()).toEqual([]);
 });

@@ -24,7 +24,7 @@ const add: Untyped = (step) => client.saga().add(step as never);
 const send: Untyped = (step) => client.msg().add(step as never);
 
 const MISUSES: readonly (readonly [string, () => unknown, string])[] = [
-  ['no options', () => make(), 'the options of DtmClient must be an object, got undefined'],
+  ['no options', () => make(), 'the options of the client must be an object, got undefined'],
   [
     'endpoints as text',
     () => make({ endpoints: 'http://x' }),

@@ -30,6 +30,8 @@ type Conn interface {
 	// WithID calls send with the id for a request that has none: a derived one in a handler or a step, and otherwise a
 	// random one. Target is empty for a gid.
 	WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error
+	// WithOwnGID sends a request that starts a transaction under a gid that the program has chosen.
+	WithOwnGID(ctx context.Context, send func(isRemembered bool) error) error
 	Logger() *slog.Logger
 	// Trace returns the trace context that a request with this context would carry.
 	Trace(ctx context.Context) Trace

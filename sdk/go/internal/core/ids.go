@@ -14,7 +14,7 @@ import (
 // What runs even later than this after a failed call is taken for independent work.
 const lateMax = time.Minute
 
-var noRetention = regexp.MustCompile(`a gid retention, and this needs cluster version|no field \W*gid_retention_ms_min`)
+var noRetention = regexp.MustCompile(`(a gid retention|options of steps), and this needs cluster version|no field \W*gid_retention_ms_min`)
 
 // ids derives the gids and signal ids that a handler or a step has not chosen. They follow from the call and their
 // position in it, so a repeat finds what an earlier attempt has started.
@@ -125,14 +125,11 @@ func IsRepeatable(ctx context.Context) bool {
 	return !scope.ids.isEnded || time.Now().Before(scope.ids.lateUntil)
 }
 
-// Remembering sends a request that starts a transaction. A repeatable call can be retried for longer than the cluster
-// keeps a finished transaction, so its gids are remembered. A cluster before version 14, or a node before 0.23, cannot.
-func Remembering(ctx context.Context, send func(isRemembered bool) error) error {
-	if !IsRepeatable(ctx) {
-		return send(false)
-	}
-	err := send(true)
-	if err != nil && noRetention.MatchString(err.Error()) {
+// RememberIfPossible sends a request that starts a transaction. A cluster before version 14, or a node before 0.23,
+// cannot remember its gid.
+func RememberIfPossible(isWanted bool, send func(isRemembered bool) error) error {
+	err := send(isWanted)
+	if isWanted && err != nil && noRetention.MatchString(err.Error()) {
 		return send(false)
 	}
 	return err

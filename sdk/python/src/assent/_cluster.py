@@ -18,6 +18,7 @@ from ._json import Object
 
 if TYPE_CHECKING:
     from ._records import State
+from ._watch import is_repeatable
 
 _RESPONSE_BYTES_MAX = 256 << 20
 _SHOWN_MAX = 300
@@ -172,7 +173,14 @@ class Cluster:
         return self._endpoints[self._current]
 
     async def post(self, route: str, body: Object) -> Object:
-        return await self._send(route, route, _json.encode(body).encode(), self._total_timeout)
+        try:
+            return await self._send(route, route, _json.encode(body).encode(), self._total_timeout)
+        except ClusterError as error:
+            # A retry of the handler may get through, so this attempt must not pay in another way.
+            is_transient = error.reason is Reason.UNAVAILABLE or error.status in (401, 403)
+            if is_transient and is_repeatable():
+                raise error.with_unknown(True) from None
+            raise
 
     async def get(self, route: str) -> Object:
         return await self._send(route, route, None, self._total_timeout)

@@ -26,7 +26,8 @@ _has_effects = re.compile(
 ).match
 # From a cluster before version 14, and from a node before 0.23.
 _has_no_retention = re.compile(
-    r"a gid retention, and this needs cluster version|no field \W*gid_retention_ms_min"
+    r"(a gid retention|options of steps), and this needs cluster version"
+    r"|no field \W*gid_retention_ms_min"
 ).search
 _INCOMPARABLE = "it was used before, and its content cannot be compared"
 
@@ -116,6 +117,10 @@ async def abort(cluster: Cluster, body: Object, cause: BaseException) -> None:
         if found and found.has_effects:
             raise error_of(found.failure(), is_undone=False) from cause
         if not found or found.state not in BACKWARD:
+            # A message's check-back has already ruled out its commit.
+            if body["trans_type"] == "tcc" and isinstance(cause, Exception) and is_repeatable():
+                message = f"the abort of {gid} has failed, so a retry may commit it"
+                raise OutcomeUnknownError(f"{message}, after {cause!r}") from cause
             _log.warning(
                 "the abort of %s has failed, so its timeout decides: %s", gid, error.message
             )

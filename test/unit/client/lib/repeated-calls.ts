@@ -6,10 +6,10 @@ import { S, world } from '../typed-workflows/world.ts';
 export const QUERY = 'gid=g&trans_type=saga&branch_id=01&op=action';
 export const TCC = { try: `${S}/try`, confirm: `${S}/confirm`, cancel: `${S}/cancel` };
 
-export async function started() {
+export async function started({ requireIds = false } = {}) {
   const at = await world();
   const { cluster } = at;
-  const { client } = cluster;
+  const client = requireIds ? cluster.newClient({ requireIds }) : cluster.client;
   return {
     ...at,
     at,

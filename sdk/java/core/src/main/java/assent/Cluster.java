@@ -4,6 +4,7 @@ import assent.RejectedException.Reason;
 import assent.internal.Deadline;
 import assent.internal.Http;
 import assent.internal.Json;
+import assent.internal.StableIds;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.net.URI;
 import java.net.http.HttpClient;
@@ -53,7 +54,13 @@ final class Cluster {
   }
 
   JsonNode post(String route, JsonNode body) throws ClusterError {
-    return send(route, route, body.toString(), totalTimeout);
+    try {
+      return send(route, route, body.toString(), totalTimeout);
+    } catch (ClusterError e) {
+      // A retry of the handler may get through, so this attempt must not pay in another way.
+      boolean isTransient = e.reason == Reason.UNAVAILABLE || e.status == 401 || e.status == 403;
+      throw isTransient && StableIds.isInCall() ? e.withUnknown(true) : e;
+    }
   }
 
   JsonNode get(String route) throws ClusterError {

@@ -4,6 +4,7 @@ import assent.RejectedException.Reason;
 import assent.internal.Checks;
 import assent.internal.Http;
 import assent.internal.Json;
+import assent.internal.StableIds;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.lang.System.Logger.Level;
@@ -29,7 +30,8 @@ final class Coordinator {
   /** From a cluster before version 14, and from a node before 0.23. */
   private static final Pattern NO_RETENTION =
       Pattern.compile(
-          "a gid retention, and this needs cluster version|no field \\W*gid_retention_ms_min");
+          "(a gid retention|options of steps), and this needs cluster version"
+              + "|no field \\W*gid_retention_ms_min");
 
   private final Cluster cluster;
 
@@ -145,6 +147,12 @@ final class Coordinator {
             "another call has submitted " + gid + ", although this one got " + cause, cause);
       }
       if (state.filter(State::rollsBack).isEmpty()) {
+        // A message's check-back has already ruled out its commit.
+        if (!body.has("steps") && StableIds.isInCall()) {
+          throw new OutcomeUnknownException(
+              "the abort of " + gid + " has failed, so a retry may commit it, after " + cause,
+              cause);
+        }
         LOG.log(
             Level.WARNING,
             "the abort of " + gid + " has failed, so its timeout decides: " + e.getMessage());

@@ -2,8 +2,11 @@ package assent.handler;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import assent.AssentClient;
+import assent.OutcomeUnknownException;
 import assent.Step;
 import com.sun.net.httpserver.HttpServer;
 import java.io.ByteArrayInputStream;
@@ -16,12 +19,16 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
-class RememberedGidsTest {
+class StartsInHandlersTest {
   private static final Step STEP = Step.of("http://127.0.0.1:1/pay", 1);
 
   private final List<Boolean> remembered = new CopyOnWriteArrayList<>();
-  private volatile boolean isOldNode;
+  private volatile String oldNodeSays;
+  private volatile String deniedRoute = "none";
   private HttpServer node;
   private AssentClient client;
 
@@ -34,12 +41,11 @@ class RememberedGidsTest {
           String request = new String(exchange.getRequestBody().readAllBytes(), UTF_8);
           boolean asks = request.contains("gid_retention_ms_min");
           remembered.add(asks);
-          boolean rejects = asks && isOldNode;
+          boolean rejects = asks && oldNodeSays != null;
+          boolean denies = exchange.getRequestURI().getPath().endsWith(deniedRoute);
           String response =
-              rejects
-                  ? "{\"message\":\"Assent-Options has no field gid_retention_ms_min\"}"
-                  : "{\"dtm_result\":\"SUCCESS\"}";
-          exchange.sendResponseHeaders(rejects ? 400 : 200, response.length());
+              rejects ? "{\"message\":\"" + oldNodeSays + "\"}" : "{\"dtm_result\":\"SUCCESS\"}";
+          exchange.sendResponseHeaders(denies ? 401 : rejects ? 400 : 200, response.length());
           exchange.getResponseBody().write(response.getBytes(UTF_8));
           exchange.close();
         });
@@ -61,9 +67,31 @@ class RememberedGidsTest {
     assertEquals(List.of(true, false, false), remembered);
   }
 
-  @Test
-  void anOldNodeGetsTheStartWithoutIt() throws IOException {
-    isOldNode = true;
+  @ParameterizedTest
+  @ValueSource(strings = {"prepare", "abort"})
+  void aHandlerCannotRuleOutThatItsRetryPays(String route) throws IOException {
+    deniedRoute = route;
+    Executable pay =
+        () ->
+            client
+                .tcc("payout")
+                .run(
+                    tries -> {
+                      throw new IllegalStateException("no funds");
+                    });
+    serve(() -> assertThrows(OutcomeUnknownException.class, pay));
+    assertFalse(assertThrows(RuntimeException.class, pay) instanceof OutcomeUnknownException);
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {
+        "Assent-Options has no field gid_retention_ms_min",
+        "it has a gid retention, and this needs cluster version 14",
+        "it has labels or options of steps, and this needs cluster version 9"
+      })
+  void anOldNodeGetsTheStartWithoutIt(String message) throws IOException {
+    oldNodeSays = message;
     serve(() -> client.message("payout").add(STEP).submit());
     assertEquals(List.of(true, false), remembered);
   }

@@ -1,0 +1,114 @@
+// A handler with gids of its own, which falls back to another payment after the outcome `none`.
+
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
+import {
+  type DtmError,
+  defineWorkflow,
+  FailureError,
+  mongoBarrier,
+  serveBranch,
+  typed,
+  UnavailableError,
+} from '../../../src/client/index.ts';
+import { MemoryMongo } from './lib/memory-mongo.ts';
+import { gate, QUERY, started, TCC } from './lib/repeated-calls.ts';
+import { S } from './typed-workflows/world.ts';
+
+const gid = 'pay-17';
+
+function failOnce(method: 'abort' | 'registerBranch' | 'send') {
+  const spy = vi.spyOn(HttpCoordinator.prototype, method);
+  onTestFinished(() => spy.mockRestore());
+  spy.mockRejectedValueOnce(new UnavailableError('no endpoint was available', 'none'));
+}
+
+describe.each([true, false])('with requireIds %s', (requireIds) => {
+  async function withFallback() {
+    const world = await started({ requireIds });
+    const fallback = async (error: unknown) => {
+      if ((error as DtmError).outcome !== 'none') throw error;
+      await world.pay('fallback', { gid: 'fallback-17' });
+    };
+    const tcc = () => world.client.tcc((one) => one.callBranch(TCC), { gid });
+    return { ...world, fallback, tccHandler: () => tcc().catch(fallback) };
+  }
+
+  it('falls back after a rollback, in every attempt', async () => {
+    const { answers, deliver, paid, tccHandler } = await withFallback();
+    answers.set('/try', () => new Response('no funds', { status: 409 }));
+    expect(await deliver(tccHandler)).toContain('SUCCESS');
+    expect(await deliver(tccHandler)).toContain('SUCCESS');
+    expect(await paid()).toEqual(['cancel', 'fallback', 'try']);
+  });
+
+  it('does not fall back when it repeats a committed TCC', async () => {
+    const { deliver, paid, tccHandler } = await withFallback();
+    await deliver(tccHandler);
+    await deliver(tccHandler);
+    expect(await paid()).toEqual(['confirm', 'try']);
+  });
+
+  it('does not fall back when it repeats a sent message', async () => {
+    const { client, deliver, paid, fallback } = await withFallback();
+    const barrier = mongoBarrier(new MemoryMongo());
+    const handler = () =>
+      client
+        .msg({ gid })
+        .add({ action: `${S}/bob` })
+        .doAndSubmit(`${S}/check`, (branch) => barrier.call(branch, () => Promise.resolve()))
+        .catch(fallback);
+    await deliver(handler);
+    await deliver(handler);
+    expect(await paid()).toEqual(['bob']);
+  });
+
+  it('does not fall back when it repeats a saga with other content', async () => {
+    const { deliver, pay, paid, fallback } = await withFallback();
+    for (const to of ['ann', 'bob']) await deliver(() => pay(to, { gid }).catch(fallback));
+    expect(await paid()).toEqual(['ann']);
+  });
+
+  it('does not fall back when its retry has overtaken it', async () => {
+    const { cluster, answers, deliver, paid, tccHandler } = await withFallback();
+    const [hasBegun, retryHasEnded] = [gate(), gate()];
+    answers.set('/try', async () => {
+      answers.delete('/try');
+      hasBegun.open();
+      await cluster.waitFor(retryHasEnded.opened);
+      return new Response('no funds', { status: 409 });
+    });
+    const first = serveBranch(QUERY, tccHandler);
+    await cluster.run(hasBegun.opened);
+    await deliver(tccHandler);
+    retryHasEnded.open();
+    expect((await cluster.run(first)).body).toContain('another call with this gid');
+    expect(await paid()).toEqual(['confirm', 'try', 'try']);
+  });
+
+  it('does not fall back when the abort is lost', async () => {
+    const { deliver, paid, tccHandler } = await withFallback();
+    failOnce('registerBranch');
+    failOnce('abort');
+    expect(await deliver(tccHandler)).toContain('a repeat of the call may commit it');
+    await deliver(tccHandler);
+    expect(await paid()).toEqual(['confirm', 'try']);
+  });
+
+  it('does not fall back when a one-time signal finds no cluster', async () => {
+    const { client, deliver, paid, fallback } = await withFallback();
+    const signals = { approval: typed<null>() };
+    const workflow = defineWorkflow({ name: 'w', signals, run: () => Promise.resolve(null) });
+    failOnce('send');
+    const handler = () => client.workflow(workflow, 'w').signal('approval', null).catch(fallback);
+    expect(await deliver(handler)).toContain('no endpoint');
+    expect(await paid()).toEqual([]);
+  });
+});
+
+it("outside repeated code, a lost abort does not hide the function's error", async () => {
+  const { cluster, client } = await started();
+  failOnce('abort');
+  const error = new FailureError('no funds');
+  await expect(cluster.run(client.tcc(() => Promise.reject(error), { gid }))).rejects.toBe(error);
+});
