@@ -11,6 +11,8 @@
 //   AQ3. `done` runs exactly once for each request.
 //   AQ4. While the queue grows, the newest request goes first (adaptive LIFO). If that turns out to be an
 //        overload, the requests that have waited are the refused ones.
+//   AQ5. A turn admits a least share of its requests. In a retry storm the refusals alone make turns
+//        long, so fewer admissions would only leave more clients retrying.
 //
 // Sources: Nichols and Jacobson, "Controlling Queue Delay" (CoDel); Maurer, "Fail at Scale"; CockroachDB's
 // admission control.
@@ -46,6 +48,8 @@ const TURN_MS_TARGET = 20;
  * node would admit a wave, and then almost nothing until the wave has passed.
  */
 const PER_TURN = { min: 4, first: 16, max: 64, maxUnderPressure: 16, decrease: 0.8 };
+/** So many refusals take about as much CPU as two small sagas (AQ5). */
+const SHED_PER_ADMITTED_MAX = 16;
 
 export class AdmissionQueue {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'defer'>;
@@ -56,6 +60,7 @@ export class AdmissionQueue {
   #shedCount = 0;
   #perTurn = PER_TURN.first;
   #admittedInTurn = 0;
+  #shedInTurn = 0;
   /** Undefined while nothing has been admitted in this turn. */
   #turnStartMs: number | undefined;
 
@@ -65,14 +70,23 @@ export class AdmissionQueue {
 
   /** Admits a request that need not wait. After false, the caller may `enqueue` it. */
   tryAdmit(): boolean {
-    if (this.#queued > 0 || this.#admittedInTurn >= this.#perTurn) return false;
+    const mustWait = this.#queued > 0 || this.#admittedInTurn >= this.#perTurn;
+    if (mustWait && !this.#isAdmissionDue) return false;
     this.#detector.window.arrived += 1;
     this.#countAdmission();
     return true;
   }
 
-  /** Whether `enqueue` would shed the client's request at once. */
+  /** Whether `tryAdmit` would fail, and `enqueue` would shed the client's request at once. */
   isFull(client: string): boolean {
+    return !this.#isAdmissionDue && this.#isAtLimit(client);
+  }
+
+  get #isAdmissionDue(): boolean {
+    return this.#shedInTurn >= SHED_PER_ADMITTED_MAX * (this.#admittedInTurn + 1);
+  }
+
+  #isAtLimit(client: string): boolean {
     const lengthMax = this.#detector.lengthMax(client);
     return (this.#queues.get(client)?.length ?? 0) >= lengthMax / Math.max(1, this.#queues.size);
   }
@@ -86,7 +100,8 @@ export class AdmissionQueue {
   /** Counts a request that was shed without `enqueue`. */
   countShed(client: string): void {
     this.#shedCount += 1;
-    if (!this.isFull(client)) return;
+    if (!this.#isAtLimit(client)) return;
+    this.#shedInTurn += 1;
     this.#detector.window.arrived += 1;
     this.#detector.countShed(client);
   }
@@ -94,7 +109,8 @@ export class AdmissionQueue {
   enqueue(applicant: Applicant): void {
     const queue = this.#queues.get(applicant.client) ?? [];
     this.#detector.window.arrived += 1;
-    if (this.isFull(applicant.client)) {
+    if (this.#isAtLimit(applicant.client)) {
+      this.#shedInTurn += 1;
       this.#shed(applicant, 0);
       return;
     }
@@ -142,6 +158,7 @@ export class AdmissionQueue {
     this.#perTurn = Math.min(max, Math.max(PER_TURN.min, wanted));
     this.#turnStartMs = undefined;
     this.#admittedInTurn = 0;
+    this.#shedInTurn = 0;
     this.#detector.observe(nowMs, this.#delayMs(nowMs), this.#queued);
     // A client that is put back comes up again in this loop, after the others (AQ2).
     for (const [client, queue] of this.#queues) {

@@ -74,6 +74,31 @@ describe('an overload', () => {
     },
   );
 
+  it.each([false, true])(
+    'keeps its goodput in a retry storm, whose refusals make every turn long (AQ5, early: %s)',
+    (shedsEarly) => {
+      const [CLIENTS, SAGA_MS, REFUSAL_MS] = [5_000, 2_500, 0.04];
+      const { clock, offer, arrive, freeze, turn, ended, turnsMs } = node(shedsEarly);
+      offer(3, { '': 3 * CAPACITY });
+      ended.length = 0;
+      let dueMs = Array.from({ length: CLIENTS }, () => 0);
+      let admittedCount = 0;
+      for (const endMs = clock.monotonicMs() + 20_000; clock.monotonicMs() < endMs; turn()) {
+        const nowMs = clock.monotonicMs();
+        const later = dueMs.filter((atMs) => atMs > nowMs);
+        for (let count = later.length; count < dueMs.length; count += 1) arrive();
+        dueMs = later;
+        for (const { isShed } of ended.splice(0)) {
+          dueMs.push(isShed ? nowMs : nowMs + SAGA_MS);
+          if (isShed) freeze(REFUSAL_MS);
+          else admittedCount += 1;
+        }
+      }
+      expect(admittedCount / 20).toBeGreaterThan(0.4 * CAPACITY);
+      expect(Math.max(...turnsMs)).toBeLessThan(400);
+    },
+  );
+
   it('is noticed although the queue shrinks in some windows', () => {
     const { offer } = node();
     const waits = [1, 2, 3, 4, 5, 6, 7, 8].flatMap(() => [
