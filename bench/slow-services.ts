@@ -6,7 +6,7 @@
 
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { collapse } from './slow-services/collapse.ts';
-import { crowd } from './slow-services/crowd.ts';
+import { crowd, retryStorm } from './slow-services/crowd.ts';
 import { hangingRoute } from './slow-services/hanging-route.ts';
 import { type Options, readOptions, type ScenarioName } from './slow-services/options.ts';
 import { rate } from './slow-services/rate.ts';
@@ -16,6 +16,7 @@ import { steadyErrors } from './slow-services/steady-errors.ts';
 const SCENARIOS: Readonly<Record<ScenarioName, (options: Options) => Promise<void>>> = {
   rate,
   crowd,
+  'retry-storm': retryStorm,
   'hanging-route': hangingRoute,
   collapse,
   'steady-errors': steadyErrors,

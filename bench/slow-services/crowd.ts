@@ -24,6 +24,8 @@ const REQUEST_TIMEOUT = { request_timeout: 5 };
 const TLS_START_GAP_MS = 15;
 /** What a node asks for with Retry-After. A retry at once would make an overload last. */
 const RETRY_MS = 1_000;
+/** In a retry storm, the node first runs for only a fifth of each period, so that it sheds load. */
+const SLOWDOWN = { ms: 6_000, periodMs: 100, stoppedMs: 80 };
 const READY_MS_MAX = 60_000;
 
 async function startNode(protocol: Protocol, options: Options) {
@@ -59,7 +61,25 @@ async function startNode(protocol: Protocol, options: Options) {
   return { server, wire };
 }
 
-export async function crowd(options: Options): Promise<void> {
+async function slowDown(pid: number): Promise<void> {
+  for (let ms = 0; ms < SLOWDOWN.ms; ms += SLOWDOWN.periodMs) {
+    process.kill(pid, 'SIGSTOP');
+    await sleep(SLOWDOWN.stoppedMs);
+    process.kill(pid, 'SIGCONT');
+    await sleep(SLOWDOWN.periodMs - SLOWDOWN.stoppedMs);
+  }
+}
+
+export function crowd(options: Options): Promise<void> {
+  return runCrowd(options, false);
+}
+
+/** The clients retry at once, and the measurement begins when the node has its full speed again. */
+export function retryStorm(options: Options): Promise<void> {
+  return runCrowd(options, true);
+}
+
+async function runCrowd(options: Options, isStorm: boolean): Promise<void> {
   const { crowd: clients, measureMs } = options;
   for (const protocol of options.protocols) {
     await withService(protocol, async (service) => {
@@ -73,17 +93,27 @@ export async function crowd(options: Options): Promise<void> {
           ...REQUEST_TIMEOUT,
         });
         const gapMs = protocol === 'https' ? TLS_START_GAP_MS : 0;
+        const startMs = gapMs > 0 || isStorm ? gapMs * clients + 2 * CALL_MS : 0;
+        const { pid } = server;
+        const slowed = isStorm && pid !== undefined && sleep(startMs).then(() => slowDown(pid));
+        const warmupMs = startMs + (isStorm ? SLOWDOWN.ms + 2 * CALL_MS : 0);
+        const measuredFromMs = performance.now() + warmupMs;
+        let successCount = 0;
         const { answered, errors, p50Ms, maxMs } = await runAtPace(
           { kind: 'closed', clients },
-          { warmupMs: gapMs && gapMs * clients + 2 * CALL_MS, measureMs: 1.5 * measureMs },
+          { warmupMs, measureMs: 1.5 * measureMs },
           async (client, transaction) => {
             if (gapMs > 0 && transaction === 0) await sleep(client * gapMs);
-            return (await submit()) || sleep(RETRY_MS, false);
+            if (!(await submit())) return isStorm ? false : sleep(RETRY_MS, false);
+            const atMs = performance.now() - measuredFromMs;
+            if (atMs >= 0 && atMs < 1.5 * measureMs) successCount += 1;
+            return true;
           },
         );
+        await slowed;
         const { runningMax } = await service.counts();
         console.log(
-          `  ${protocol}: ${clients} clients, up to ${runningMax} calls in flight, ${errors} errors in ${answered} sagas, ` +
+          `  ${protocol}: ${clients} clients, ${short((1000 * successCount) / (1.5 * measureMs))} successes a second, up to ${runningMax} calls in flight, ${errors} errors in ${answered} sagas, ` +
             `${wire.refusalCount - probeRefusals} rejected for overload, p50 ${short(p50Ms)} ms, at most ${short(maxMs)} ms, peak memory ${short(peakResidentMiB(server.pid ?? 0))} MiB`,
         );
       } finally {

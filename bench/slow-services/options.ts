@@ -3,7 +3,14 @@
 import { parseArgs } from 'node:util';
 import { PROTOCOLS, type Protocol } from '../production/saga-plan.ts';
 
-const SCENARIO_NAMES = ['rate', 'crowd', 'hanging-route', 'collapse', 'steady-errors'] as const;
+const SCENARIO_NAMES = [
+  'rate',
+  'crowd',
+  'retry-storm',
+  'hanging-route',
+  'collapse',
+  'steady-errors',
+] as const;
 const SYSTEM_NAMES = ['assent', 'dtm-redis'] as const;
 export type ScenarioName = (typeof SCENARIO_NAMES)[number];
 export type SystemName = (typeof SYSTEM_NAMES)[number];
@@ -11,7 +18,7 @@ export type SystemName = (typeof SYSTEM_NAMES)[number];
 export interface Options {
   readonly scenarios: readonly ScenarioName[];
   readonly systems: readonly SystemName[];
-  /** Of `crowd`. */
+  /** Of `crowd` and `retry-storm`. */
   readonly protocols: readonly Protocol[];
   /** The clients of `crowd`, and the transactions that hang in `hanging-route`. */
   readonly crowd: number;
