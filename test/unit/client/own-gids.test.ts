@@ -104,6 +104,18 @@ describe.each([true, false])('with requireIds %s', (requireIds) => {
     expect(await deliver(handler)).toContain('no endpoint');
     expect(await paid()).toEqual([]);
   });
+
+  it('does not fall back when it repeats a one-time signal with other data', async () => {
+    const { cluster, client, deploy, deliver, paid, fallback } = await withFallback();
+    const signals = { approval: typed<number>() };
+    const workflow = defineWorkflow({ name: 'w', signals, run: (flow) => flow.sleep('s', '1d') });
+    await cluster.run(deploy(workflow).start(workflow, undefined, { gid: 'w' }));
+    const approve = (amount: number) => () =>
+      client.workflow(workflow, 'w').signal('approval', amount).catch(fallback);
+    await deliver(approve(1));
+    expect(await deliver(approve(2))).toContain('was sent before');
+    expect(await paid()).toEqual([]);
+  });
 });
 
 it("outside repeated code, a lost abort does not hide the function's error", async () => {
@@ -112,3 +124,33 @@ it("outside repeated code, a lost abort does not hide the function's error", asy
   const error = new FailureError('no funds');
   await expect(cluster.run(client.tcc(() => Promise.reject(error), { gid }))).rejects.toBe(error);
 });
+
+it.each([
+  ['tcc', 'submitted', 500],
+  ['tcc', 'succeed', 200],
+  ['xa', 'succeed', 200],
+] as const)(
+  'outside repeated code, a failed %s whose gid has the status %s has an unknown outcome',
+  async (type, status, confirmStatus) => {
+    const { cluster, client, answers } = await started();
+    answers.set('/confirm', () => Response.json({}, { status: confirmStatus }));
+    const cause = new FailureError('no funds');
+    const [hasBegun, otherHasEnded] = [gate(), gate()];
+    const fail = async () => {
+      hasBegun.open();
+      await cluster.waitFor(otherHasEnded.opened);
+      throw cause;
+    };
+    const first = type === 'tcc' ? client.tcc(fail, { gid }) : client.xa(fail, { gid });
+    await cluster.run(hasBegun.opened);
+    await cluster.run(
+      type === 'tcc'
+        ? client.tcc((tcc) => tcc.callBranch(TCC), { gid })
+        : client.xa((xa) => xa.callBranch({ url: `${S}/xa` }), { gid }),
+    );
+    await cluster.skip('1s');
+    expect(await cluster.run(client.query(gid))).toMatchObject({ status });
+    otherHasEnded.open();
+    await expect(cluster.run(first)).rejects.toMatchObject({ outcome: 'unknown', cause });
+  },
+);

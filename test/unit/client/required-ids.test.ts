@@ -11,6 +11,7 @@ import {
   repeatable,
   typed,
 } from '../../../src/client/index.ts';
+import { startCluster } from '../../../src/testing/index.ts';
 import { gate, started, TCC } from './lib/repeated-calls.ts';
 import { S } from './typed-workflows/world.ts';
 
@@ -162,4 +163,26 @@ it.each<
   expect(await deliver(handler)).toContain('started');
   await cluster.skip('3d');
   expect(await deliver(handler)).toContain('Its retention is over');
+});
+
+it("without requireIds, a handler's signalWithStart can reuse its gid after the retention", async () => {
+  const { cluster, client, deploy, deliver } = await started();
+  deploy(workflow);
+  const options = { gid: 'w', callback: 'http://program/assent', id: 'a' };
+  const handler = () =>
+    client.signalWithStart(workflow, null, 'deposit', 1, options).then(() => 'started');
+  expect(await deliver(handler)).toContain('started');
+  await cluster.skip('3d');
+  expect(await cluster.run(client.query('w'))).toBeUndefined();
+  expect(await deliver(handler)).toContain('started');
+});
+
+it("the test kit's requireIds is the default of its clients", async () => {
+  const cluster = await startCluster({ requireIds: true });
+  onTestFinished(() => cluster.close());
+  const start = (client: DtmClient) =>
+    cluster.run(asAttempt(['g'], () => client.saga().add(step).submit()));
+  for (const client of [cluster.client, cluster.newClient()])
+    await expect(start(client)).rejects.toMatchObject({ code: 'USAGE' });
+  await expect(start(cluster.newClient({ requireIds: false }))).resolves.toBeUndefined();
 });
