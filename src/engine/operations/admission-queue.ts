@@ -11,8 +11,8 @@
 //   AQ3. `done` runs exactly once for each request.
 //   AQ4. While the queue grows, the newest request goes first (adaptive LIFO). If that turns out to be an
 //        overload, the requests that have waited are the refused ones.
-//   AQ5. A turn admits a least share of its requests. In a retry storm the refusals alone make turns
-//        long, so fewer admissions would only leave more clients retrying.
+//   AQ5. Shedding ends when the refusals themselves make the turns long, as in a retry storm. Clients
+//        that wait in the queue cost less than clients that retry at once.
 //
 // Sources: Nichols and Jacobson, "Controlling Queue Delay" (CoDel); Maurer, "Fail at Scale"; CockroachDB's
 // admission control.
@@ -48,19 +48,20 @@ const TURN_MS_TARGET = 20;
  * node would admit a wave, and then almost nothing until the wave has passed.
  */
 const PER_TURN = { min: 4, first: 16, max: 64, maxUnderPressure: 16, decrease: 0.8 };
-/** So many refusals take about as much CPU as two small sagas (AQ5). */
-const SHED_PER_ADMITTED_MAX = 16;
+/** A retry storm: so many consecutive turns are this long and shed this much, at the least limit. */
+const STORM = { turns: 3, turnMs: 3 * TURN_MS_TARGET, shedCount: 500 };
 
 export class AdmissionQueue {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'defer'>;
   /** By client, the one to serve next first. None is empty. */
   readonly #queues = new Map<string, Waiter[]>();
-  readonly #detector = new OverloadDetector();
+  #detector = new OverloadDetector();
   #queued = 0;
   #shedCount = 0;
   #perTurn = PER_TURN.first;
   #admittedInTurn = 0;
-  #shedInTurn = 0;
+  #shedBeforeTurn = 0;
+  #stormTurns = 0;
   /** Undefined while nothing has been admitted in this turn. */
   #turnStartMs: number | undefined;
 
@@ -70,23 +71,14 @@ export class AdmissionQueue {
 
   /** Admits a request that need not wait. After false, the caller may `enqueue` it. */
   tryAdmit(): boolean {
-    const mustWait = this.#queued > 0 || this.#admittedInTurn >= this.#perTurn;
-    if (mustWait && !this.#isAdmissionDue) return false;
+    if (this.#queued > 0 || this.#admittedInTurn >= this.#perTurn) return false;
     this.#detector.window.arrived += 1;
     this.#countAdmission();
     return true;
   }
 
-  /** Whether `tryAdmit` would fail, and `enqueue` would shed the client's request at once. */
+  /** Whether `enqueue` would shed the client's request at once. */
   isFull(client: string): boolean {
-    return !this.#isAdmissionDue && this.#isAtLimit(client);
-  }
-
-  get #isAdmissionDue(): boolean {
-    return this.#shedInTurn >= SHED_PER_ADMITTED_MAX * (this.#admittedInTurn + 1);
-  }
-
-  #isAtLimit(client: string): boolean {
     const lengthMax = this.#detector.lengthMax(client);
     return (this.#queues.get(client)?.length ?? 0) >= lengthMax / Math.max(1, this.#queues.size);
   }
@@ -100,8 +92,7 @@ export class AdmissionQueue {
   /** Counts a request that was shed without `enqueue`. */
   countShed(client: string): void {
     this.#shedCount += 1;
-    if (!this.#isAtLimit(client)) return;
-    this.#shedInTurn += 1;
+    if (!this.isFull(client)) return;
     this.#detector.window.arrived += 1;
     this.#detector.countShed(client);
   }
@@ -109,8 +100,7 @@ export class AdmissionQueue {
   enqueue(applicant: Applicant): void {
     const queue = this.#queues.get(applicant.client) ?? [];
     this.#detector.window.arrived += 1;
-    if (this.#isAtLimit(applicant.client)) {
-      this.#shedInTurn += 1;
+    if (this.isFull(applicant.client)) {
       this.#shed(applicant, 0);
       return;
     }
@@ -144,12 +134,15 @@ export class AdmissionQueue {
   #beginTurn(): void {
     if (this.#turnStartMs !== undefined) return;
     this.#turnStartMs = this.#clock.monotonicMs();
+    this.#shedBeforeTurn = this.#shedCount;
     this.#clock.defer(() => this.#endTurn());
   }
 
   #endTurn(): void {
     const nowMs = this.#clock.monotonicMs();
-    const isLong = nowMs - (this.#turnStartMs ?? nowMs) > TURN_MS_TARGET;
+    const turnMs = nowMs - (this.#turnStartMs ?? nowMs);
+    const isLong = turnMs > TURN_MS_TARGET;
+    this.#watchForStorm(turnMs);
     // The limit rises only while it is reached, or an overload would begin with a flood.
     const wanted = isLong
       ? this.#perTurn * PER_TURN.decrease
@@ -158,7 +151,6 @@ export class AdmissionQueue {
     this.#perTurn = Math.min(max, Math.max(PER_TURN.min, wanted));
     this.#turnStartMs = undefined;
     this.#admittedInTurn = 0;
-    this.#shedInTurn = 0;
     this.#detector.observe(nowMs, this.#delayMs(nowMs), this.#queued);
     // A client that is put back comes up again in this loop, after the others (AQ2).
     for (const [client, queue] of this.#queues) {
@@ -167,6 +159,14 @@ export class AdmissionQueue {
       this.#serveNext(client, queue, nowMs);
       if (queue.length > 0) this.#queues.set(client, queue);
     }
+  }
+
+  /** Keeps AQ5. */
+  #watchForStorm(turnMs: number): void {
+    const isOfRefusals =
+      this.#perTurn <= PER_TURN.min && this.#shedCount - this.#shedBeforeTurn >= STORM.shedCount;
+    this.#stormTurns = isOfRefusals && turnMs > STORM.turnMs ? this.#stormTurns + 1 : 0;
+    if (this.#stormTurns >= STORM.turns) this.#detector = new OverloadDetector();
   }
 
   #serveNext(client: string, queue: Waiter[], nowMs: number): void {

@@ -5,8 +5,9 @@ import { AdmissionQueue } from '../../../../src/engine/operations/admission-queu
 import { AdmittedOperations } from '../../../../src/engine/operations/admitted-operations.ts';
 
 const CAPACITY = 2_000;
+const REFUSAL_MS = 0.04;
 
-function node(shedsEarly = false) {
+function node(shedsEarly = false, refusalMs = 0) {
   let nowMs = 0;
   let deferred: (() => void)[] = [];
   const clock = { monotonicMs: () => nowMs, defer: (run: () => void) => deferred.push(run) };
@@ -16,7 +17,7 @@ function node(shedsEarly = false) {
   let workMs = 0;
   const end = (client: string, isShed: boolean, waitedMs: number) => {
     ended.push({ client, isShed, waitedMs });
-    if (!isShed) workMs += 1000 / CAPACITY;
+    workMs += isShed ? refusalMs : 1000 / CAPACITY;
   };
   const arrive = (client = '') => {
     if (queue.tryAdmit()) {
@@ -77,27 +78,40 @@ describe('an overload', () => {
   it.each([false, true])(
     'keeps its goodput in a retry storm, whose refusals make every turn long (AQ5, early: %s)',
     (shedsEarly) => {
-      const [CLIENTS, SAGA_MS, REFUSAL_MS] = [5_000, 2_500, 0.04];
-      const { clock, offer, arrive, freeze, turn, ended, turnsMs } = node(shedsEarly);
+      const [CLIENTS, SAGA_MS] = [5_000, 2_500];
+      const { clock, offer, arrive, turn, ended, turnsMs } = node(shedsEarly, REFUSAL_MS);
       offer(3, { '': 3 * CAPACITY });
       ended.length = 0;
       let dueMs = Array.from({ length: CLIENTS }, () => 0);
       let admittedCount = 0;
-      for (const endMs = clock.monotonicMs() + 20_000; clock.monotonicMs() < endMs; turn()) {
+      const endMs = clock.monotonicMs() + 20_000;
+      while (clock.monotonicMs() < endMs) {
         const nowMs = clock.monotonicMs();
         const later = dueMs.filter((atMs) => atMs > nowMs);
         for (let count = later.length; count < dueMs.length; count += 1) arrive();
         dueMs = later;
         for (const { isShed } of ended.splice(0)) {
           dueMs.push(isShed ? nowMs : nowMs + SAGA_MS);
-          if (isShed) freeze(REFUSAL_MS);
-          else admittedCount += 1;
+          if (!isShed) admittedCount += 1;
         }
+        turn();
       }
-      expect(admittedCount / 20).toBeGreaterThan(0.4 * CAPACITY);
+      expect(admittedCount / 20).toBeGreaterThan(0.8 * CAPACITY);
       expect(Math.max(...turnsMs)).toBeLessThan(400);
     },
   );
+
+  it('of ten times the capacity is no retry storm, even with a long turn now and then', () => {
+    const { offer, freeze } = node(true, REFUSAL_MS);
+    const rates = { flood: 10 * CAPACITY };
+    offer(5, rates);
+    const admitted = [1, 2, 3, 4].flatMap(() => {
+      freeze(60);
+      return offer(2, rates).filter(({ isShed }) => !isShed);
+    });
+    expect(admitted.length).toBeGreaterThan(1_000);
+    expect(admitted.filter(({ waitedMs }) => waitedMs > 150)).toEqual([]);
+  });
 
   it('is noticed although the queue shrinks in some windows', () => {
     const { offer } = node();
