@@ -182,3 +182,14 @@ func TestNewClientRequiresIDs(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestInAHandlerAFailedCallbackCheckIsAnUnknownOutcome(t *testing.T) {
+	client := must(durable.NewClient(assent.Options{Endpoints: []string{"http://127.0.0.1:1"}, TotalTimeout: time.Millisecond}))
+	w := define(func(flow) error { return nil })
+	options := durable.WorkerOptions{Callback: "http://127.0.0.1:1", Verifier: durable.Unsigned{}, Workflows: []durable.Definition{w}}
+	worker := must(durable.NewWorker(client, options))
+	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
+	if _, err := w.Start(inHandler, worker, "payout", void{}); !errors.Is(err, assent.ErrOutcomeUnknown) {
+		t.Fatal(err)
+	}
+}

@@ -3,6 +3,7 @@ package workflow
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -38,7 +39,11 @@ func (w *Worker) verifyOnce(ctx context.Context) error {
 	}
 	err := w.verify(ctx, false)
 	if errors.Is(err, assent.ErrUsage) {
-		return &classified{assent.ErrUnavailable, err.Error()}
+		err = &classified{assent.ErrUnavailable, err.Error()}
+	}
+	// Another attempt of a handler or a step may start the workflow.
+	if err != nil && core.IsRepeatable(ctx) && !errors.Is(err, assent.ErrOutcomeUnknown) {
+		return fmt.Errorf("%w (%w)", err, assent.ErrOutcomeUnknown)
 	}
 	return err
 }

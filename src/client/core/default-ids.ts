@@ -161,6 +161,11 @@ export function isInAttempt(): boolean {
   return attempts.getStore()?.isOver === false;
 }
 
+/** For a start or a signal that needs no RequestId. */
+export function doubtIfRepeated(error: unknown): never {
+  throw isInAttempt() ? withDoubt(error) : error;
+}
+
 export function outsideAttempt<T>(code: () => T): T {
   return attempts.run(undefined, code);
 }

@@ -20,7 +20,7 @@ import { jsonOf } from '../coordinator/http-response.ts';
 import { gidTaken } from '../coordinator/refusal.ts';
 import { checkString } from '../core/arguments.ts';
 import { pause } from '../core/clock.ts';
-import { asAttempt } from '../core/default-ids.ts';
+import { asAttempt, doubtIfRepeated } from '../core/default-ids.ts';
 import {
   CancelledError,
   DtmError,
@@ -121,7 +121,8 @@ export class WorkflowEngine {
     for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
       const result = await this.#runIfFree(name, gid, bytes, options).catch((error: unknown) => {
         // The other run may have effects, so a failed poll reports its outcome as unknown.
-        throw hasWaited && !(error instanceof FailureError) ? markOutcomeUnknown(error) : error;
+        if (hasWaited && !(error instanceof FailureError)) throw markOutcomeUnknown(error);
+        return doubtIfRepeated(error);
       });
       if (result !== undefined) return result;
       hasWaited = true;

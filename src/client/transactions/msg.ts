@@ -223,7 +223,8 @@ export class Msg {
     // may have committed, and its debit may even be the cause of the error.
     const isFailureWithoutBarrier = local.state === 'unseen' && error instanceof FailureError;
     // Without a check-back URL, abort anyway: the coordinator would deliver the message on timeout.
-    if (isFailureWithoutBarrier && queryPrepared === '') return await this.#abort(error, local);
+    if (isFailureWithoutBarrier && queryPrepared === '')
+      return await this.#abort(error, local, false);
     const hasCommitted = await this.#hasCommitted(local, queryPrepared);
     if (hasCommitted === false) return await this.#abort(error, local);
     // The commit is unknown. Such a FailureError is still passed on, so that a sender that cannot
@@ -241,9 +242,10 @@ export class Msg {
   }
 
   /** Returns the error to throw. */
-  async #abort(error: unknown, local: LocalTransaction): Promise<unknown> {
-    await abortAfter(this.#context, this.#transaction, messageOf(error));
-    return local.hasOtherCalls ? markOutcomeUnknown(error) : error;
+  async #abort(error: unknown, local: LocalTransaction, hasCheckBack = true): Promise<unknown> {
+    const end = await abortAfter(this.#context, this.#transaction, messageOf(error));
+    const mayBeDelivered = end === 'submitted' || (end === 'unknown' && !hasCheckBack);
+    return local.hasOtherCalls || mayBeDelivered ? markOutcomeUnknown(error) : error;
   }
 
   /** Whether the local transaction has committed, or undefined if unknown. */

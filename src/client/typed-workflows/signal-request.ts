@@ -2,7 +2,7 @@
 
 import type { Context } from '../context.ts';
 import { checkString } from '../core/arguments.ts';
-import { requestId } from '../core/default-ids.ts';
+import { doubtIfRepeated, requestId } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
 import { type SignalOptions, signalOf, type Workflow } from './definition.ts';
 import { validateTwice } from './validation.ts';
@@ -34,8 +34,7 @@ export async function sendSignal(
     await send({ ...named, data: json });
   };
   if (!isRepeatable) {
-    // Its name is its id.
-    await requestId(name).send(() => checkAndSend({ name }));
+    await checkAndSend({ name }).catch(doubtIfRepeated);
     return;
   }
   // A repeatable signal always gets an id, so that the cluster deduplicates our own retries. An id

@@ -17,7 +17,7 @@ import { S } from './typed-workflows/world.ts';
 
 const gid = 'pay-17';
 
-function failOnce(method: 'abort' | 'registerBranch' | 'send') {
+function failOnce(method: 'abort' | 'prepareWorkflow' | 'registerBranch' | 'send') {
   const spy = vi.spyOn(HttpCoordinator.prototype, method);
   onTestFinished(() => spy.mockRestore());
   spy.mockRejectedValueOnce(new UnavailableError('no endpoint was available', 'none'));
@@ -93,6 +93,36 @@ describe.each([true, false])('with requireIds %s', (requireIds) => {
     expect(await deliver(tccHandler)).toContain('a repeat of the call may commit it');
     await deliver(tccHandler);
     expect(await paid()).toEqual(['confirm', 'try']);
+  });
+
+  it('does not fall back when the timeout will deliver a message whose abort is lost', async () => {
+    const { cluster, client, deliver, paid, fallback } = await withFallback();
+    const message = () => client.msg({ gid }).add({ action: `${S}/bob` });
+    failOnce('abort');
+    const refuse = () => Promise.reject(new FailureError('no funds'));
+    await deliver(() => message().doAndSubmit('', refuse).catch(fallback));
+    await cluster.skip('5m');
+    expect(await paid()).toEqual(['bob']);
+  });
+
+  it("does not fall back when one of dtm's workflows finds no cluster", async () => {
+    const { client, deliver, paid, fallback } = await withFallback();
+    const engine = client.workflows({ callback: `${S}/callback` });
+    engine.register('w', () => Promise.resolve(undefined));
+    failOnce('prepareWorkflow');
+    expect(await deliver(() => engine.execute('w', gid).catch(fallback))).toContain('no endpoint');
+    expect(await paid()).toEqual([]);
+  });
+
+  it("does not fall back when a worker's first signalWithStart finds no cluster", async () => {
+    const { client, deliver, paid, fallback } = await withFallback();
+    const signals = { approval: typed<null>() };
+    const workflow = defineWorkflow({ name: 'w', signals, run: () => Promise.resolve(null) });
+    const worker = client.worker({ callback: `${S}/callback`, workflows: [workflow] });
+    failOnce('send');
+    const start = () => worker.signalWithStart(workflow, undefined, 'approval', null, { gid });
+    expect(await deliver(() => start().catch(fallback))).toContain('no endpoint');
+    expect(await paid()).toEqual([]);
   });
 
   it('does not fall back when a one-time signal finds no cluster', async () => {

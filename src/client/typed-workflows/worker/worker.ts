@@ -9,7 +9,7 @@ import { type BranchHttpAnswer, httpAnswerOf } from '../../branches/branch-respo
 import type { Context } from '../../context.ts';
 import type { CallOptions } from '../../coordinator/coordinator.ts';
 import { checkFields, checkObject, type FieldsOf, invalidOption } from '../../core/arguments.ts';
-import { requestId } from '../../core/default-ids.ts';
+import { doubtIfRepeated, requestId } from '../../core/default-ids.ts';
 import { OngoingError, UnavailableError, UsageError } from '../../core/errors.ts';
 import type { InputOf } from '../../core/schema.ts';
 import type { ScheduleHandle } from '../../schedules/handle.ts';
@@ -157,8 +157,9 @@ export class Worker {
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     checkObject(options, 'options');
     this.#checkRegistered(workflow);
-    if (this.#state === 'halted') throw new UnavailableError('this worker has halted', 'none');
-    await this.#verifyOnce();
+    if (this.#state === 'halted')
+      doubtIfRepeated(new UnavailableError('this worker has halted', 'none'));
+    await this.#verifyOnce().catch(doubtIfRepeated);
     const remote = { ...options, callback: this.#options.callback, serverless: this.#isServerless };
     await signalWithStart(this.#context, workflow, { input, name, data }, remote);
     this.#byGid.get(options.gid)?.refresh();
