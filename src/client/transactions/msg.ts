@@ -201,7 +201,7 @@ export class Msg {
       if (local.state === 'unseen' && this.#spec.options.waitResult !== true) return value;
       throw new CommitUnknownError(UNDECIDED);
     }
-    if (!hasCommitted) throw await this.#abort(new UsageError(NOT_COMMITTED), local);
+    if (!hasCommitted) throw await this.#abort(new UsageError(NOT_COMMITTED), local, queryPrepared);
     try {
       await this.#context.coordinator.submit(this.#preparedRequest(queryPrepared), options);
     } catch (error) {
@@ -224,9 +224,9 @@ export class Msg {
     const isFailureWithoutBarrier = local.state === 'unseen' && error instanceof FailureError;
     // Without a check-back URL, abort anyway: the coordinator would deliver the message on timeout.
     if (isFailureWithoutBarrier && queryPrepared === '')
-      return await this.#abort(error, local, false);
+      return await this.#abort(error, local, queryPrepared);
     const hasCommitted = await this.#hasCommitted(local, queryPrepared);
-    if (hasCommitted === false) return await this.#abort(error, local);
+    if (hasCommitted === false) return await this.#abort(error, local, queryPrepared);
     // The commit is unknown. Such a FailureError is still passed on, so that a sender that cannot
     // reach its check-back URL can report business failures.
     if (hasCommitted === undefined)
@@ -242,9 +242,9 @@ export class Msg {
   }
 
   /** Returns the error to throw. */
-  async #abort(error: unknown, local: LocalTransaction, hasCheckBack = true): Promise<unknown> {
+  async #abort(error: unknown, local: LocalTransaction, queryPrepared: string): Promise<unknown> {
     const end = await abortAfter(this.#context, this.#transaction, messageOf(error));
-    const mayBeDelivered = end === 'submitted' || (end === 'unknown' && !hasCheckBack);
+    const mayBeDelivered = end === 'submitted' || (end === 'unknown' && queryPrepared === '');
     return local.hasOtherCalls || mayBeDelivered ? markOutcomeUnknown(error) : error;
   }
 

@@ -105,6 +105,22 @@ describe.each([true, false])('with requireIds %s', (requireIds) => {
     expect(await paid()).toEqual(['bob']);
   });
 
+  it('does not fall back either if a barrier has refused that message', async () => {
+    const { cluster, client, deliver, paid, fallback } = await withFallback();
+    const barrier = mongoBarrier(new MemoryMongo());
+    const refuse = () => Promise.reject(new FailureError('no funds'));
+    failOnce('abort');
+    await deliver(() =>
+      client
+        .msg({ gid })
+        .add({ action: `${S}/bob` })
+        .doAndSubmit('', (branch) => barrier.call(branch, refuse))
+        .catch(fallback),
+    );
+    await cluster.skip('5m');
+    expect(await paid()).toEqual(['bob']);
+  });
+
   it("does not fall back when one of dtm's workflows finds no cluster", async () => {
     const { client, deliver, paid, fallback } = await withFallback();
     const engine = client.workflows({ callback: `${S}/callback` });
