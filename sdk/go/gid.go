@@ -29,7 +29,7 @@ const idAdvice = "Give it an id from your own data that differs for each payment
 
 func (c conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
 	id, release, err := core.DeriveID(ctx, target)
-	// A trigger cannot be given an id.
+	// The id of a trigger is optional.
 	if id != "" && c.options.RequireIDs && !strings.HasPrefix(target, "trigger ") {
 		release(nil)
 		err = errors.New("it is in a handler or a step, which can be repeated")

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"assent.example/assent/internal/core"
 )
@@ -154,10 +155,21 @@ func (h *ScheduleHandle) Resume(ctx context.Context) error {
 
 // Trigger queues one extra run, which starts once the last run has ended.
 func (h *ScheduleHandle) Trigger(ctx context.Context) (gid string, err error) {
-	var reply struct{ GID string }
-	err = h.conn.WithID(ctx, "trigger "+h.id, func(id string, _ bool) error {
-		return h.send(ctx, "/trigger", map[string]string{"requestId": id}, &reply)
+	err = h.conn.WithID(ctx, "trigger "+h.id, func(id string, _ bool) (err error) {
+		gid, err = h.TriggerWithID(ctx, id)
+		return err
 	})
+	return gid, err
+}
+
+// TriggerWithID is Trigger with an idempotency key of up to 64 characters. A repeat within 90 days gets the first run's gid.
+func (h *ScheduleHandle) TriggerWithID(ctx context.Context, id string) (gid string, err error) {
+	// JSON replaces invalid bytes, so two ids would become one.
+	if id == "" || !utf8.ValidString(id) {
+		return "", usagef("the id of a trigger must be UTF-8 text that is not empty, got %q", cut(id, 80))
+	}
+	var reply struct{ GID string }
+	err = h.send(ctx, "/trigger", map[string]string{"requestId": id}, &reply)
 	return reply.GID, err
 }
 

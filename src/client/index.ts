@@ -104,6 +104,7 @@ export type {
   ScheduleDescription,
   ScheduleEvent,
   ScheduleHandle,
+  TriggerOptions,
 } from './schedules/handle.ts';
 export { scheduledTimeOf } from './schedules/scheduled-time.ts';
 export { verifiedGrpcService } from './signature/grpc.ts';

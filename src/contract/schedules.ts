@@ -162,7 +162,7 @@ export const SCHEDULE_ENDPOINTS = {
       id,
       requestId: text(64)
         .optional()
-        .describe('Idempotency key: a repeat of one of the last eight queues no second run.'),
+        .describe('Idempotency key: a repeat within 90 days queues no second run.'),
       ...changeFields,
     }),
     response: z.object({ gid: z.string(), index }),

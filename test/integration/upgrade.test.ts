@@ -14,7 +14,7 @@ import {
 import { listen } from '../helpers/frameworks.ts';
 import { v1At } from '../helpers/v1.ts';
 import type { BranchView, Client, QueryView, TransactionView } from './lib/client.ts';
-import { openRecorded, VERSIONS } from './lib/recorded-data.ts';
+import { openRecorded, VERSIONS, versionsFrom } from './lib/recorded-data.ts';
 
 function rows(branches: readonly BranchView[]): readonly unknown[] {
   return branches.map(({ branch_id, op, status, url, bin_data }) => {
@@ -93,7 +93,7 @@ it('a concurrency key is refused until the upgrade is finalized', async () => {
   await submit();
 });
 
-it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 27))(
+it.each(versionsFrom('0.27.0'))(
   'the waiters of version %s run when their kept key is released',
   async (version) => {
     const { node, client } = await openRecorded(version);
@@ -112,7 +112,7 @@ it('erasure is refused until the upgrade is finalized', async () => {
   expect(await erase()).toMatchObject({ count: 1 });
 });
 
-it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 28))(
+it.each(versionsFrom('0.28.0'))(
   'version %s keeps its schedule, its progress and its erasure',
   async (version) => {
     const { node, client } = await openRecorded(version);
@@ -130,13 +130,20 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 28))(
   },
 );
 
+it.each(versionsFrom('1.0.0-rc.2'))('version %s remembers its triggers', async (version) => {
+  const { node } = await openRecorded(version);
+  const schedule = new DtmClient({ endpoints: [node.node(1).url] }).schedule('bonus');
+  expect(await schedule.trigger({ id: 'bonus-1' })).toMatch(/-t1$/);
+  expect(await schedule.trigger({ id: 'bonus-10' })).toMatch(/-t10$/);
+});
+
 it('a typed workflow is refused until the upgrade is finalized', async () => {
   const { node } = await openRecorded('0.13.0');
   const { worker, workflow } = workerAt(node.node(1).url);
   await expect(worker.start(workflow, { cents: 1 })).rejects.toThrow('needs cluster version 9');
 });
 
-it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 14))(
+it.each(versionsFrom('0.14.0'))(
   'the typed workflow of version %s is replayed to its end',
   async (version) => {
     const { node } = await openRecorded(version);
@@ -147,7 +154,7 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 14))(
   },
 );
 
-it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 15))(
+it.each(versionsFrom('0.15.0'))(
   'the workflow of version %s whose compensation was added later is replayed to its end',
   async (version) => {
     const { node } = await openRecorded(version);
@@ -164,7 +171,7 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 15))(
   },
 );
 
-it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 17))(
+it.each(versionsFrom('0.17.0'))(
   'the open step of version %s has the idempotency key that its provider has seen',
   async (version) => {
     const { node } = await openRecorded(version);
@@ -181,7 +188,7 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 17))(
   },
 );
 
-it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 17))(
+it.each(versionsFrom('0.17.0'))(
   'the committed steps of version %s are replayed, and stand after a rollback',
   async (version) => {
     const { node } = await openRecorded(version);
@@ -198,7 +205,7 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 17))(
   },
 );
 
-it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 18))(
+it.each(versionsFrom('0.18.0'))(
   'the second run of version %s is replayed, knows its signals, and ends with its children',
   async (version) => {
     const { node } = await openRecorded(version);
@@ -213,7 +220,7 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 18))(
   },
 );
 
-it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 22))(
+it.each(versionsFrom('0.22.0'))(
   'the cancellation of version %s awaits its pivot, whose success keeps the debit',
   async (version) => {
     const { node } = await openRecorded(version);
@@ -243,7 +250,7 @@ it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 22))(
   },
 );
 
-it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 23))(
+it.each(versionsFrom('0.23.0'))(
   'the stalled fan-out of version %s ends, and its unread signal stays reported',
   async (version) => {
     const { node, client: admin } = await openRecorded(version);

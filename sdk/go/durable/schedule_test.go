@@ -72,8 +72,16 @@ func TestSchedules(t *testing.T) {
 		p.awaitRuns(h, 1)
 		msg := assent.Msg{Steps: []assent.MsgStep{{Action: p.url + "/sync"}}}
 		check(p.client.ScheduleMsg(ctx, hourly, msg))
-		second := must(h.Trigger(ctx))
+		second := must(h.TriggerWithID(ctx, "bonus-17"))
 		p.awaitRuns(h, 2)
+		if again := must(h.TriggerWithID(ctx, "bonus-17")); again != second {
+			t.Fatalf("the repeat of %s has started %s", second, again)
+		}
+		for _, id := range []string{"", "\xff"} {
+			if _, err := h.TriggerWithID(ctx, id); !errors.Is(err, assent.ErrUsage) {
+				t.Fatalf("the id %q gives %v", id, err)
+			}
+		}
 		p.expectLedger(first, second)
 		err := p.client.ScheduleMsg(ctx, assent.Schedule{ID: "bad", Cron: "0 2 * * *", TimeZone: "Berlin"}, msg)
 		if !errors.Is(err, assent.ErrInvalidRequest) || !strings.Contains(err.Error(), "IANA") {

@@ -90,7 +90,7 @@ interface IdOptions {
   readonly random?: () => string;
   /** Needed if the application can read the id before its request is sent. */
   readonly claim?: Claim;
-  /** Whether repeated code must give the id. Undefined if it cannot, as for a schedule's trigger. */
+  /** Whether repeated code must give the id. Undefined for a schedule's trigger, where it is optional. */
   readonly isRequired?: boolean;
 }
 

@@ -60,6 +60,11 @@ export interface ScheduleDescription {
   }[];
 }
 
+export interface TriggerOptions extends CallOptions {
+  /** The idempotency key, of up to 64 characters. A repeat within 90 days gets the first run's gid. */
+  readonly id?: string;
+}
+
 export interface BackfillOptions extends CallOptions {
   readonly from: Date;
   /** Included. The period has at most 400 occurrences. */
@@ -126,8 +131,11 @@ export class ScheduleHandle {
   }
 
   /** Queues one extra run, and resolves to its gid. It starts once the last run has ended. */
-  async trigger(options: CallOptions = {}): Promise<string> {
-    const id = requestId(undefined, {
+  async trigger(options: TriggerOptions = {}): Promise<string> {
+    const { id: given } = options;
+    if (given !== undefined && (typeof given !== 'string' || given === ''))
+      throw invalidOption('id', 'text that is not empty', given);
+    const id = requestId(given, {
       target: `trigger ${this.id}`,
       random: this.#context.newRunId,
     });

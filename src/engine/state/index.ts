@@ -201,6 +201,7 @@ export {
   scheduleRange,
   scheduleTemplateKey,
   scheduleTombstoneKey,
+  scheduleTriggerKey,
 } from './schedule-keys.ts';
 export {
   hasSearchIndex,

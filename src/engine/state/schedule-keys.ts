@@ -1,6 +1,7 @@
 // The keys of schedules (features/schedules). Their values are JSON documents, and an id is ASCII.
 //
 //   0x16 'd' due id    every schedule and tombstone, by the time at which the leader must look at it
+//   0x16 'r' id 00 key the gid of the run that a trigger with this idempotency key has queued
 //   0x16 's' id        its settings and progress
 //   0x16 't' id        the transaction that it starts
 //   0x16 'x' id        the tombstone of a deleted schedule
@@ -9,6 +10,7 @@ import { gidBytes, type KeyRange, u48 } from './keyspace.ts';
 import type { Key } from './types.ts';
 
 const DUE = '\x16d';
+const TRIGGER = '\x16r';
 const SCHEDULE = '\x16s';
 const TEMPLATE = '\x16t';
 const TOMBSTONE = '\x16x';
@@ -25,6 +27,10 @@ export function scheduleTemplateKey(id: string): Key {
 
 export function scheduleTombstoneKey(id: string): Key {
   return TOMBSTONE + gidBytes(id);
+}
+
+export function scheduleTriggerKey(id: string, requestId: string): Key {
+  return `${TRIGGER}${gidBytes(id)}\x00${gidBytes(requestId)}`;
 }
 
 export function scheduleDueKey(dueMs: number, id: string): Key {

@@ -44,8 +44,8 @@ import {
   withEvent,
 } from './schedule.ts';
 import { takeTombstone, writeTombstone } from './tombstone.ts';
+import { rememberTrigger, triggeredGidOf } from './triggers.ts';
 
-const TRIGGERS_MAX = 8;
 export const IN_QUARANTINE =
   'the cluster is in quarantine, so schedules can only be paused, resumed and deleted';
 
@@ -331,15 +331,15 @@ function queueProblemOf(
 export const triggerSchedule = operation<ById & { readonly requestId: string }, string>(
   'triggerSchedule',
   (context, schedule, { id, requestId }) => {
-    const known = schedule.triggers.find((trigger) => trigger.requestId === requestId);
-    if (known !== undefined) return { kind: 'done', result: known.gid };
+    const known = triggeredGidOf(context.state, schedule, requestId);
+    if (known !== undefined) return { kind: 'done', result: known };
     const nowMs = wallMsOf(context);
     const triggerCount = schedule.triggerCount + 1;
     const gid = `${gidOfOccurrence(id, nowMs)}-t${triggerCount}`;
     const queued = { scheduledMs: nowMs - (nowMs % 1_000), index: context.index, gid };
     const problem = queueProblemOf(context, schedule, [queued]);
     if (problem !== undefined) return refuse('NOT_POSSIBLE', problem);
-    const triggers = [...schedule.triggers, { requestId, gid }].slice(-TRIGGERS_MAX);
+    const triggers = rememberTrigger(context, schedule, requestId, gid);
     const queue = [...schedule.queue, queued];
     saveSchedule(context.state, id, woken({ ...schedule, triggerCount, triggers, queue }, nowMs));
     return done(context, gid, 'trigger', id, { gid });

@@ -149,7 +149,7 @@ export interface Schedule {
   readonly problem: { readonly sinceMs: number; readonly message: string } | null;
   readonly queue: readonly QueuedRun[];
   readonly triggerCount: number;
-  /** The last triggers, to deduplicate their retries. */
+  /** The last triggers, for the leaders of older releases (triggers.ts). */
   readonly triggers: readonly { readonly requestId: string; readonly gid: string }[];
   readonly gaps: readonly Gap[];
   /** The newest first. */

@@ -17,8 +17,16 @@ export const CONFIG = [
 ].join('\n');
 
 export const VERSIONS = readdirSync(FIXTURES).flatMap(
-  (name) => /^data-([\d.]+)$/.exec(name)?.[1] ?? [],
+  (name) => /^data-([\d.]+(-rc\.\d+)?)$/.exec(name)?.[1] ?? [],
 );
+
+/** The recorded versions from `first` on. A release comes after its candidates. */
+export function versionsFrom(first: string): readonly string[] {
+  const sortable = (version: string) => (version.includes('-') ? version : `${version}-z`);
+  return VERSIONS.filter(
+    (version) => sortable(version).localeCompare(sortable(first), 'en', { numeric: true }) >= 0,
+  );
+}
 
 export function unpack(from: string, to: string): void {
   for (const name of readdirSync(from, { recursive: true, encoding: 'utf8' })) {

@@ -323,7 +323,18 @@ it('a repeated handler triggers a schedule once', async () => {
   const schedule = await cluster.run(saga.schedule({ id: 's', every: '1h', paused: true }));
   const first = await deliver(() => schedule.trigger());
   expect(first).not.toContain('message');
+  for (let count = 0; count < 20; count += 1) await cluster.run(schedule.trigger());
   expect(await deliver(() => schedule.trigger())).toBe(first);
+});
+
+it("a trigger's own id holds across calls, and cannot be empty", async () => {
+  const { cluster, client, deliver } = await started();
+  const saga = client.saga().add({ action: `${S}/ann`, compensate: '' });
+  const schedule = await cluster.run(saga.schedule({ id: 's', every: '1h', paused: true }));
+  const gid = await cluster.run(schedule.trigger({ id: 'a' }));
+  expect(await deliver(() => schedule.trigger({ id: 'a' }))).toContain(gid);
+  expect(await deliver(() => schedule.trigger({ id: 'b' }))).toContain('-t2');
+  await expect(schedule.trigger({ id: '' })).rejects.toThrow('id must be text that is not empty');
 });
 
 it('DI1: the repeat of a committed TCC does not pay its fallback', async () => {

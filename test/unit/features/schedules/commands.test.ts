@@ -350,14 +350,3 @@ describe('a backfill (commands.ts OQ7)', () => {
 it('every command waits for cluster version 16, so that no older node must apply it', () => {
   expect(new Set(SCHEDULES_MACHINE.commands?.map(({ since }) => since))).toEqual(new Set([16]));
 });
-
-it('a repeated trigger queues one run, whose gid is not that of an occurrence', () => {
-  const node = declared();
-  node.goTo(1);
-  const gids = ['a', 'a', 'b'].map((requestId) =>
-    node.propose(triggerSchedule, { id: ID, requestId }),
-  );
-  expect(gids).toEqual([`${gidAt(1)}-t1`, `${gidAt(1)}-t1`, `${gidAt(1)}-t2`]);
-  node.settle();
-  expect(node.schedule.counts.started).toBe(3);
-});

@@ -1,0 +1,66 @@
+// The idempotency keys of triggers. They outlive their schedule, because a request can be retried
+// after it was deleted and declared again.
+//
+// Invariants
+//   OQ11. A repeat of a trigger within `RETENTION_MS` queues no second run.
+
+import { retentionTimeMs, timeJumpsOf } from '../../engine/execution/index.ts';
+import {
+  Journal,
+  type ReadableState,
+  readDocument,
+  scheduleTriggerKey,
+  writeDocument,
+} from '../../engine/state/index.ts';
+import type { Schedule, ScheduleContext } from './schedule.ts';
+
+/** As long as the gids that a handler starts are remembered. */
+const RETENTION_MS = 90 * 86_400_000;
+/** More than one, so that the keys of a past burst are deleted faster than new ones come. */
+const EXPIRED_PER_TRIGGER_MAX = 4;
+/** Releases before 1.0.0-rc.2 know only the triggers in the schedule, and may lead again. */
+const IN_SCHEDULE_MAX = 8;
+
+interface Trigger {
+  readonly id: string;
+  readonly requestId: string;
+  readonly timeMs: number;
+}
+
+const TRIGGERS = new Journal<Trigger>('schedule-triggers', Number.POSITIVE_INFINITY);
+
+/** The gid of the run that an earlier request with this key has queued. */
+export function triggeredGidOf(
+  state: ReadableState,
+  { id, triggers }: Schedule,
+  requestId: string,
+): string | undefined {
+  const gid = readDocument(state, scheduleTriggerKey(id, requestId)) as string | undefined;
+  return gid ?? triggers.find((trigger) => trigger.requestId === requestId)?.gid;
+}
+
+/** Stores the key, and returns the schedule's new `triggers`. */
+export function rememberTrigger(
+  context: ScheduleContext,
+  { id, triggers }: Schedule,
+  requestId: string,
+  gid: string,
+): Schedule['triggers'] {
+  const { state, timeMs } = context;
+  deleteExpired(context);
+  writeDocument(state, scheduleTriggerKey(id, requestId), gid);
+  TRIGGERS.append(state, () => ({ id, requestId, timeMs }));
+  return [...triggers, { requestId, gid }].slice(-IN_SCHEDULE_MAX);
+}
+
+function deleteExpired(context: ScheduleContext): void {
+  const { state } = context;
+  const jumps = timeJumpsOf(state);
+  for (let count = 0; count < EXPIRED_PER_TRIGGER_MAX; count += 1) {
+    const oldest = TRIGGERS.get(state, TRIGGERS.bounds(state).first);
+    if (oldest === undefined) return;
+    if (retentionTimeMs(jumps, oldest.timeMs, context) < oldest.timeMs + RETENTION_MS) return;
+    TRIGGERS.shift(state);
+    state.delete(scheduleTriggerKey(oldest.id, oldest.requestId));
+  }
+}
