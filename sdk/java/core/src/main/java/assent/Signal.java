@@ -23,7 +23,13 @@ public record Signal<T>(String name, Class<T> type, boolean isRepeatable) {
     return new Signal<>(name, type, false);
   }
 
-  /** Declares a signal that can arrive many times. */
+  /**
+   * Declares a signal that can arrive many times.
+   *
+   * @deprecated Use {@link RepeatableSignal}, which requires an id. Without one, a handler's retry
+   *     that skips a signal takes the next equal one for it.
+   */
+  @Deprecated
   public static <T> Signal<T> repeatable(String name, Class<T> type) {
     return new Signal<>(name, type, true);
   }

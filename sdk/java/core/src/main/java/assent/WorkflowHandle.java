@@ -130,7 +130,16 @@ public final class WorkflowHandle<R> {
     send(signal, data, null);
   }
 
-  /** Sends a repeatable signal that counts once for its id, so that this call can be retried. */
+  /**
+   * Sends a repeatable signal that counts once for its id, so that this call can be retried.
+   *
+   * @throws RejectedException if it comes too late, or its id was sent before with other data
+   */
+  public <T> void signal(RepeatableSignal<T> signal, T data, String id) {
+    send(signal.signal, data, signal.checked(id));
+  }
+
+  /** Sends a signal of {@link Signal#repeatable} that counts once for its id. */
   public <T> void signal(Signal<T> signal, T data, String id) {
     send(signal, data, Checks.text(id, "id"));
   }

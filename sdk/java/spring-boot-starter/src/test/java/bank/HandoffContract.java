@@ -150,7 +150,17 @@ abstract class HandoffContract extends BankFixture {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"random", "time", "message", "tcc", "workflow", "swallowed"})
+  @ValueSource(
+      strings = {
+        "random",
+        "time",
+        "message",
+        "tcc",
+        "workflow",
+        "swallowed",
+        "random-item",
+        "random-first-item"
+      })
   void aGidThatIsNotFromTheCallStartsNothing(String kind) throws Exception {
     expect(500, "not from the call", call("/start", kind, "action", start(1)));
     assertEquals(100, balance());
@@ -170,6 +180,14 @@ abstract class HandoffContract extends BankFixture {
     expect(200, "", call("/start", "signal", "action", start(1)));
     assent.handle(Handoffs.CART, gid).cancel("");
     assertEquals(2, assent.handle(Handoffs.CART, gid).status().untakenSignals().get(0).count());
+  }
+
+  @Test
+  void aRetryThatSkipsASignalSendsEachEqualOneOnce() throws Exception {
+    expect(500, "broken", call("/start", "items", "action", start(60)));
+    expect(200, "", call("/start", "items", "action", start(1)));
+    assent.handle(Handoffs.CART, gid).cancel("");
+    assertEquals(3, assent.handle(Handoffs.CART, gid).status().untakenSignals().get(0).count());
   }
 
   @Test

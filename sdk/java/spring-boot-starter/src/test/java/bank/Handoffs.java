@@ -2,6 +2,7 @@ package bank;
 
 import assent.AssentClient;
 import assent.RefusalException;
+import assent.RepeatableSignal;
 import assent.Saga;
 import assent.Signal;
 import assent.Workflow;
@@ -38,7 +39,11 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 @Component
 class Handoffs implements DisposableBean {
   static final Workflow<String, Void> CART = new Workflow<>("cart", String.class, Void.class);
+  static final RepeatableSignal<String> ITEM = RepeatableSignal.of("add", String.class);
+
+  @SuppressWarnings("deprecation")
   static final Signal<String> ADD = Signal.repeatable("add", String.class);
+
   private static final String DEBIT = "UPDATE account SET cents = cents - 1 WHERE id = ?";
 
   @Configuration
@@ -234,12 +239,29 @@ class Handoffs implements DisposableBean {
         assent.workflow(CART, call.gid()).callback(start.url()).signalWithStart("ann", ADD, "lamp");
         assent.handle(CART, call.gid()).signal(ADD, "lamp");
       }
+      case "random-item" -> assent.handle(CART, gid).signal(ITEM, "lamp", gid);
+      case "random-first-item" ->
+          assent
+              .workflow(CART, call.gid())
+              .callback(start.url())
+              .signalWithStart("ann", ITEM, "lamp", gid);
+      case "items" -> addUnsentItems(call, start);
       case "swallowed" -> managed.submitCompletable(saga::submit).exceptionally(e -> null).join();
       case "declared" -> saga.stableGid().run(Duration.ofMinutes(1));
       default -> saga.run(Duration.ofMinutes(1));
     }
     if (start.cents() > 50) {
       throw new IllegalStateException("broken");
+    }
+  }
+
+  /** The failing attempt sends the first two rows, and its retry the last two. */
+  private void addUnsentItems(Call call, Start start) {
+    for (String row : start.cents() > 50 ? List.of("7701", "7702") : List.of("7702", "7703")) {
+      assent
+          .workflow(CART, call.gid())
+          .callback(start.url())
+          .signalWithStart("ann", ITEM.stableIds(), "lamp", row);
     }
   }
 

@@ -52,15 +52,27 @@ public final class StableIds {
 
   /** Fails a handler that starts a transaction whose gid does not come from its call. */
   public static void checkGid(String started) {
+    check(
+        started,
+        "the gid %s has %s, which is not from the call, so a retry may start another transaction."
+            + " Build it from the Call or its payload, or use sendOnCommit."
+            + " If it is the same in every attempt, call stableGid()");
+  }
+
+  /** Fails a handler that sends a signal whose id does not come from its call. */
+  public static void checkSignalId(String id) {
+    check(
+        id,
+        "the signal id %s has %s, which is not from the call, so a retry may send another signal."
+            + " Build it from the Call or its payload. If it is the same in every attempt, such as"
+            + " the id of an existing row, call stableIds() on the signal");
+  }
+
+  private static void check(String id, String message) {
     Attempt attempt = Attempt.current();
-    String part = attempt == null || attempt.ids == null ? null : attempt.ids.unknownIn(started);
+    String part = attempt == null || attempt.ids == null ? null : attempt.ids.unknownIn(id);
     if (part != null) {
-      RuntimeException mistake =
-          new IllegalStateException(
-              ("the gid %s has %s, which is not from the call, so a retry may start another"
-                      + " transaction. Build it from the Call or its payload, or use sendOnCommit."
-                      + " If it is the same in every attempt, call stableGid()")
-                  .formatted(started, part));
+      RuntimeException mistake = new IllegalStateException(message.formatted(id, part));
       if (attempt.fail(mistake)) {
         throw mistake;
       }
