@@ -426,7 +426,7 @@ metadata:
   labels:
     app.kubernetes.io/name: assent
     app.kubernetes.io/instance: "assent"
-    app.kubernetes.io/version: "1.0.0-rc.1"
+    app.kubernetes.io/version: "1.0.0-rc.2"
 spec:
   replicas: 3
   serviceName: assent-peers
@@ -482,7 +482,7 @@ spec:
               app.kubernetes.io/name: assent
       containers:
         - name: assent
-          image: "assent:1.0.0-rc.1"
+          image: "assent:1.0.0-rc.2"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-9d957ded
+  name: assent-record-23294d13
   namespace: assent
 spec:
   backoffLimit: 20
@@ -593,7 +593,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: record
-          image: "assent:1.0.0-rc.1"
+          image: "assent:1.0.0-rc.2"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -1081,7 +1081,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: prepare
-          image: "assent:1.0.0-rc.1"
+          image: "assent:1.0.0-rc.2"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
