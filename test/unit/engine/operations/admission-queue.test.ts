@@ -176,6 +176,51 @@ describe('an overload', () => {
   });
 });
 
+describe('the signs of a retry storm (AQ5)', () => {
+  type Turn = readonly [turnMs: number, arrivedCount: number];
+  const STORMY: Turn = [70, 600];
+  const times = (count: number, turn: Turn) => Array.from({ length: count }, () => turn);
+  /** Long enough to lower the limit, and no storm. */
+  const TO_LEAST_LIMIT = times(10, [30, 100]);
+
+  function isSheddingAfter(at: ReturnType<typeof node>, turns: readonly Turn[]): boolean {
+    for (const [turnMs, arrivedCount] of turns) {
+      for (let count = 0; count < arrivedCount; count += 1) at.arrive();
+      at.freeze(turnMs);
+      at.turn();
+    }
+    return at.queue.status().isShedding;
+  }
+
+  function overloaded() {
+    const at = node();
+    at.offer(3, { '': 3 * CAPACITY });
+    return at;
+  }
+
+  it('end the shedding in the third turn', () => {
+    const at = overloaded();
+    expect(isSheddingAfter(at, [...TO_LEAST_LIMIT, STORMY, STORMY])).toBe(true);
+    expect(isSheddingAfter(at, [STORMY])).toBe(false);
+  });
+
+  it.each<[string, Turn[]]>([
+    ['while the limit can still fall', times(6, STORMY)],
+    ['in long turns with fewer refusals', [...TO_LEAST_LIMIT, ...times(3, [70, 400])]],
+    ['in shorter turns with as many refusals', [...TO_LEAST_LIMIT, ...times(3, [50, 600])]],
+    ['if another turn comes between', [...TO_LEAST_LIMIT, STORMY, STORMY, [30, 100], STORMY]],
+  ])('are not there %s', (_, turns) => {
+    expect(isSheddingAfter(overloaded(), turns)).toBe(true);
+  });
+
+  it('discard the growth that began the shedding, so that the retries are absorbed', () => {
+    const at = node();
+    expect(times(30, STORMY).some((turn) => isSheddingAfter(at, [turn]))).toBe(true);
+    expect(isSheddingAfter(at, times(3, STORMY))).toBe(false);
+    expect(isSheddingAfter(at, [STORMY, ...times(7, [70, 0])])).toBe(false);
+  });
+});
+
 describe('what drains is absorbed (AQ1)', () => {
   it.each([
     [
