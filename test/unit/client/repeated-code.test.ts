@@ -6,6 +6,7 @@ import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinato
 import {
   Branch,
   barrierSchema,
+  type DtmError,
   defineWorkflow,
   FailureError,
   InvalidRequestError,
@@ -335,6 +336,38 @@ it("a trigger's own id holds across calls, and cannot be empty", async () => {
   expect(await deliver(() => schedule.trigger({ id: 'a' }))).toContain(gid);
   expect(await deliver(() => schedule.trigger({ id: 'b' }))).toContain('-t2');
   await expect(schedule.trigger({ id: '' })).rejects.toThrow('id must be text that is not empty');
+});
+
+describe('a trigger', () => {
+  async function withSchedules() {
+    const world = await started();
+    const saga = world.client.saga().add({ action: `${S}/ann`, compensate: '' });
+    const declare = (id: string) =>
+      world.cluster.run(saga.schedule({ id, every: '1h', paused: true }));
+    return { ...world, schedule: await declare('s'), other: await declare('other') };
+  }
+
+  it("keeps its default id if the repeat skips another schedule's trigger", async () => {
+    const { deliver, schedule, other } = await withSchedules();
+    const first = await deliver(() => other.trigger().then(() => schedule.trigger()));
+    expect(first).toContain('-t1');
+    expect(await deliver(() => schedule.trigger())).toBe(first);
+  });
+
+  it('that is cancelled is not sent, but an earlier attempt may have sent it', async () => {
+    const { cluster, deliver, schedule } = await withSchedules();
+    const trigger = () => schedule.trigger({ id: 'a', signal: AbortSignal.abort() });
+    const outcomeOf = () => trigger().catch((error: unknown) => (error as DtmError).outcome);
+    expect(await cluster.run(outcomeOf())).toBe('none');
+    expect(await deliver(outcomeOf)).toContain('unknown');
+    expect(await cluster.run(schedule.trigger())).toContain('-t1');
+  });
+
+  it('does not take a null id for none, which would start a run at each retry', async () => {
+    const { cluster, schedule } = await withSchedules();
+    const sent = cluster.run(schedule.trigger({ id: null as never }));
+    await expect(sent).rejects.toThrow('id must be text that is not empty');
+  });
 });
 
 it('DI1: the repeat of a committed TCC does not pay its fallback', async () => {

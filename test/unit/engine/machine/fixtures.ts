@@ -112,7 +112,11 @@ export class Replica {
   nowMs = START_MS;
   seq = 0;
   clusterVersion: number | undefined;
-  clocks: { readonly behindMs?: number; readonly aheadOfWallUntilMs?: number } = {};
+  clocks: {
+    readonly behindMs?: number;
+    readonly aheadOfWallMs?: number;
+    readonly aheadOfWallUntilMs?: number;
+  } = {};
 
   constructor(options: MachineOptions = {}) {
     this.machine = new Machine(options);

@@ -1,6 +1,11 @@
 import { expect, it } from 'vitest';
 import { recordTimeJump } from '../../../../src/engine/execution/index.ts';
-import { deleteSchedule, triggerSchedule } from '../../../../src/features/schedules/commands.ts';
+import { scheduleTriggerKey } from '../../../../src/engine/state/index.ts';
+import {
+  deleteSchedule,
+  pauseSchedule,
+  triggerSchedule,
+} from '../../../../src/features/schedules/commands.ts';
 import { saveSchedule } from '../../../../src/features/schedules/schedule.ts';
 import { DAY_MS } from '../../engine/machine/fixtures.ts';
 import { gidAt, ID, ScheduledReplica } from './fixture.ts';
@@ -52,6 +57,18 @@ it('each schedule has its own keys', () => {
   expect(new Set(gids).size).toBe(4);
 });
 
+it('a key is stored as UTF-8, because the store keeps one byte of each character', () => {
+  const { node, trigger } = declared();
+  trigger('€');
+  expect(node.state.keys({ gte: '\x16r', lt: '\x16s' })).toEqual([`\x16r${ID}\x00\xe2\x82\xac`]);
+});
+
+it('OQ11: a repeat gets its gid although the queue is full', () => {
+  const { trigger, triggerMany } = declared();
+  const [gid] = triggerMany('a', 400);
+  expect(trigger('a0')).toBe(gid);
+});
+
 it('a rejected trigger is not remembered', () => {
   const { node, trigger, triggerMany } = declared();
   triggerMany('a', 400);
@@ -73,6 +90,42 @@ it('later triggers delete the keys that are 90 days old, a few at a time', () =>
   triggerMany('d');
   expect(storedCount()).toBe(41);
   expect(trigger('a0')).not.toBe(gids[0]);
+});
+
+it("an expired key is deleted by another schedule's trigger, which keeps its own equal key", () => {
+  const { node, trigger, storedCount } = declared();
+  node.declare({ id: `${ID}x` });
+  trigger('a');
+  node.nowMs += 89 * DAY_MS;
+  trigger('a', `${ID}x`);
+  node.nowMs += 2 * DAY_MS;
+  trigger('b', `${ID}x`);
+  expect(storedCount()).toBe(2);
+  expect(node.state.get(scheduleTriggerKey(ID, 'a'))).toBeUndefined();
+});
+
+it('no key of a large burst is left behind', () => {
+  const { node, triggerMany, storedCount } = declared();
+  const burst = (prefix: string, rounds: number) => {
+    for (let round = 0; round < rounds; round += 1) {
+      triggerMany(`${prefix}${round}-`);
+      // Empties the queue.
+      node.propose(pauseSchedule, { id: ID });
+    }
+  };
+  burst('a', 60);
+  node.nowMs += 91 * DAY_MS;
+  burst('b', 15);
+  expect(storedCount()).toBe(300);
+});
+
+it("a key is kept for 90 days although the cluster's time is ahead of the wall clocks", () => {
+  const { node, triggerMany } = declared();
+  node.clocks = { aheadOfWallMs: 2 * DAY_MS };
+  const gids = triggerMany('a');
+  node.nowMs += 89 * DAY_MS;
+  triggerMany('b');
+  expect(triggerMany('a')).toEqual(gids);
 });
 
 it('a jump of the clocks does not expire a key', () => {
