@@ -1,7 +1,8 @@
 // A message follows its sender's local transaction, whatever the function around it does.
 
 import Database from 'libsql';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
 import {
   Branch,
   barrierSchema,
@@ -10,6 +11,7 @@ import {
   type Msg,
   serveBranch,
   sqliteBarrier,
+  UnavailableError,
 } from '../../../src/client/index.ts';
 import { startCluster } from '../../../src/testing/index.ts';
 
@@ -288,4 +290,41 @@ it('a refusal aborts a message without a check-back, which its timeout would del
   const sent = message().doAndSubmit('', () => Promise.reject(new FailureError('no funds')));
   await expect(cluster.run(sent)).rejects.toMatchObject({ code: 'FAILURE', outcome: 'none' });
   expect(await books()).toEqual({ debits: 0, credits: 0 });
+});
+
+it('a function that catches the refusal has its message aborted at once, with the reason', async () => {
+  const { cluster, debit, send } = await sender();
+  await send((branch) => caught(() => debit(branch, REFUSE)));
+  expect(await cluster.run(cluster.client.query('g'))).toMatchObject({
+    status: 'failed',
+    rollbackReason: expect.stringContaining('has not committed') as string,
+  });
+});
+
+it.each([
+  [CHECK, 'none', 0],
+  ['', 'unknown', 1],
+])(
+  'a lost abort with the check-back %j has the outcome %s',
+  async (checkBack, outcome, credits) => {
+    const { cluster, message, debit, books } = await sender();
+    const spy = vi.spyOn(HttpCoordinator.prototype, 'abort');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockRejectedValueOnce(new UnavailableError('no endpoint was available', 'none'));
+    const sent = message().doAndSubmit(checkBack, async (branch) =>
+      caught(() => debit(branch, REFUSE)),
+    );
+    await expect(cluster.run(sent)).rejects.toMatchObject({ code: 'USAGE', outcome });
+    expect(await books()).toEqual({ debits: 0, credits });
+  },
+);
+
+it('a refusal has an unknown outcome if another call has submitted the message', async () => {
+  const { cluster, database, message, books } = await sender();
+  const sent = message().doAndSubmit('', async () => {
+    await message().doAndSubmit('', async () => database.exec(OWN_COMMIT));
+    REFUSE();
+  });
+  await expect(cluster.run(sent)).rejects.toMatchObject({ code: 'FAILURE', outcome: 'unknown' });
+  expect(await books()).toEqual({ debits: 1, credits: 1 });
 });
