@@ -155,6 +155,20 @@ func TestInAHandlerAnotherAttemptMayPay(t *testing.T) {
 	}
 }
 
+func TestInAHandlerAnotherAttemptMayTrigger(t *testing.T) {
+	for status, code := range map[int]string{404: "NO_SUCH_THING", 422: "NOT_POSSIBLE", 400: "BAD_REQUEST"} {
+		rejection := reply(status, `{"code":"`+code+`","message":"no"}`)
+		schedule := newClient(t, assent.Options{Endpoints: []string{serve(t, rejection)}}).Schedule("bonus")
+		_, err := schedule.Trigger(delivery(t))
+		equal(t, errors.Is(err, assent.ErrOutcomeUnknown), status != 400)
+		_, err = schedule.TriggerWithID(delivery(t), "a")
+		equal(t, errors.Is(err, assent.ErrOutcomeUnknown), status != 400)
+		equal(t, errors.Is(err, assent.ErrNotFound), status == 404)
+		_, err = schedule.TriggerWithID(t.Context(), "a")
+		equal(t, err != nil && !errors.Is(err, assent.ErrOutcomeUnknown), true)
+	}
+}
+
 func TestWorkThatOutlivesItsCallIsRememberedOnlyAfterAFailure(t *testing.T) {
 	asks := make(chan bool, 1)
 	client := newClient(t, assent.Options{RequireIDs: true, Endpoints: []string{serve(t, func(w http.ResponseWriter, r *http.Request) {

@@ -170,6 +170,10 @@ func (h *ScheduleHandle) TriggerWithID(ctx context.Context, id string) (gid stri
 	}
 	var reply struct{ GID string }
 	err = h.send(ctx, "/trigger", map[string]string{"requestId": id}, &reply)
+	if err != nil && core.IsRepeatable(ctx) && !errors.Is(err, ErrUsage) && !errors.Is(err, ErrInvalidRequest) {
+		// Another attempt may have queued the run, or may yet.
+		return "", afterEffect(err)
+	}
 	return reply.GID, err
 }
 

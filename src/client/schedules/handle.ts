@@ -133,8 +133,12 @@ export class ScheduleHandle {
   /** Queues one extra run, and resolves to its gid. It starts once the last run has ended. */
   async trigger(options: TriggerOptions = {}): Promise<string> {
     const { id: given } = options;
-    if (given !== undefined && (typeof given !== 'string' || given === ''))
-      throw invalidOption('id', 'text that is not empty', given);
+    if (given !== undefined) {
+      // The options of the schedule have an id too, which would make all its triggers one.
+      checkStep(options, 'the options of trigger', { id: true, signal: true });
+      if (typeof given !== 'string' || given === '')
+        throw invalidOption('id', 'text that is not empty', given);
+    }
     const id = requestId(given, {
       target: `trigger ${this.id}`,
       random: this.#context.newRunId,

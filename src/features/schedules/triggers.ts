@@ -48,9 +48,15 @@ export function rememberTrigger(
 ): Schedule['triggers'] {
   const { state, timeMs } = context;
   deleteExpired(context);
-  writeDocument(state, scheduleTriggerKey(id, requestId), gid);
-  TRIGGERS.append(state, () => ({ id, requestId, timeMs }));
-  return [...triggers, { requestId, gid }].slice(-IN_SCHEDULE_MAX);
+  const all = [...triggers, { requestId, gid }];
+  // Those that an older leader has queued have no key yet.
+  for (const trigger of all) {
+    const key = scheduleTriggerKey(id, trigger.requestId);
+    if (state.get(key) !== undefined) continue;
+    writeDocument(state, key, trigger.gid);
+    TRIGGERS.append(state, () => ({ id, requestId: trigger.requestId, timeMs }));
+  }
+  return all.slice(-IN_SCHEDULE_MAX);
 }
 
 function deleteExpired(context: ScheduleContext): void {

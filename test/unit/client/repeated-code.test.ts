@@ -336,6 +336,8 @@ it("a trigger's own id holds across calls, and cannot be empty", async () => {
   expect(await deliver(() => schedule.trigger({ id: 'a' }))).toContain(gid);
   expect(await deliver(() => schedule.trigger({ id: 'b' }))).toContain('-t2');
   await expect(schedule.trigger({ id: '' })).rejects.toThrow('id must be text that is not empty');
+  const declaration = { id: 's', every: '1h' };
+  await expect(schedule.trigger(declaration)).rejects.toThrow('every');
 });
 
 describe('a trigger', () => {

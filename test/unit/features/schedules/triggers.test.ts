@@ -143,4 +143,5 @@ it('the last eight triggers are shared with the leaders of older releases', () =
   expect(trigger('old')).toBe('g');
   const gids = triggerMany('a');
   expect(node.schedule.triggers.map(({ gid }) => gid)).toEqual(gids.slice(-8));
+  expect(trigger('old')).toBe('g');
 });
