@@ -121,8 +121,7 @@ func meaningOf(e Error, change string, body txBody, found *record) error {
 		if change == abort && isSame {
 			return nil
 		}
-		// Nodes before 0.22 report only what a forced stop has left in place.
-		e.unknown = found.Outcome == "unknown" || len(found.NotUndone) > 0
+		e.unknown = found.leavesEffects()
 		if change == prepare && !e.unknown {
 			e.Message = fmt.Sprintf("%s %s %s, so another attempt needs a new gid: %s", found.Type, body.GID, statusTexts[found.Status], found.RollbackReason)
 		}

@@ -58,6 +58,9 @@ type Transaction struct {
 	Effects []Effect `json:"effects"`
 }
 
+// Nodes before 0.22 report only what a forced stop has left in place.
+func (t *Transaction) leavesEffects() bool { return t.Outcome == "unknown" || len(t.NotUndone) > 0 }
+
 // An Effect is a step of a failed transaction that has taken effect, or may have, and was not undone.
 type Effect struct {
 	// GID is the transaction's, or that of a child workflow.

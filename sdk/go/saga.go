@@ -81,7 +81,7 @@ func (c *Client) SubmitSaga(ctx context.Context, gid string, saga Saga) error {
 //
 // After [ErrRolledBack] it never will, and [Error.Transaction] has the reason. Compensations are still due
 // if ctx was done first. After [ErrOutcomeUnknown] the saga may go on: call RunSaga again with the same gid.
-// That is also the error if it has ended with steps that were not undone, which [Transaction.Effects] lists.
+// That is also the error if it has failed with steps that stay done or in doubt, which [Transaction.Effects] lists.
 func (c *Client) RunSaga(ctx context.Context, gid string, saga Saga) error {
 	// A submit that waits cannot tell a slow service from a cluster that is down.
 	saga.Options.WaitResult = false
@@ -118,10 +118,10 @@ func (c *Client) RunSaga(ctx context.Context, gid string, saga Saga) error {
 	switch {
 	case known.Status == StatusSucceeded:
 		return nil
-	case len(known.NotUndone) > 0:
-		return &Error{Message: fmt.Sprintf("saga %s was stopped, and not all of it is undone: %s", gid, reason), Transaction: known, kind: ErrRefused, unknown: true}
+	case known.leavesEffects():
+		return &Error{Message: fmt.Sprintf("saga %s has failed, and not all of it is undone: %s", gid, reason), Transaction: known, kind: ErrRefused, unknown: true}
 	}
-	return &Error{Message: fmt.Sprintf("saga %s %s: %s", gid, statusTexts[known.Status], reason), Transaction: known, kind: ErrRolledBack, unknown: known.Outcome == "unknown"}
+	return &Error{Message: fmt.Sprintf("saga %s %s: %s", gid, statusTexts[known.Status], reason), Transaction: known, kind: ErrRolledBack}
 }
 
 func (s Saga) body(gid string) (txBody, error) {

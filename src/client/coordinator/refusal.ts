@@ -10,6 +10,7 @@
 import { combineOutcomes, GidTakenError, type Outcome, RefusedError } from '../core/errors.ts';
 import {
   describeTransaction,
+  outcomeOfRollback,
   type TransactionRecord,
   type TransactionType,
 } from '../transactions/transaction-record.ts';
@@ -102,11 +103,6 @@ export function gidTaken(
 /** TCC and XA register their branches after the prepare, so it has no content to compare. */
 function isComparable(mutation: Mutation, { transactionType }: TransactionRecord): boolean {
   return mutation !== 'prepare' || HAS_STEPS.has(transactionType);
-}
-
-/** Nodes before 0.22 report only what a forced stop has left in place. */
-function outcomeOfRollback({ outcome, notUndone }: TransactionRecord): Outcome {
-  return outcome ?? (notUndone.length > 0 ? 'unknown' : 'none');
 }
 
 /** Undefined if the request has in fact succeeded. */

@@ -6,7 +6,7 @@ import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { CancelledError } from '../core/errors.ts';
 import { refusalOf, type StepRefusal } from './step-refusal.ts';
-import type { TransactionRecord } from './transaction-record.ts';
+import { outcomeOfRollback, type TransactionRecord } from './transaction-record.ts';
 
 export interface RunOptions extends CallOptions {
   /** How long to wait for the end after the saga is accepted. Default: 10,000. */
@@ -19,9 +19,8 @@ export type SagaResult =
   | { readonly status: 'running'; readonly transaction: TransactionRecord | undefined }
   | {
       /**
-       * The saga will never succeed. `rolling-back`: compensations are still due. `stopped`: an
-       * operator has ended it, or a step with an idempotency key has no compensation. In any case,
-       * `transaction.effects` lists the steps that stay done or in doubt.
+       * The saga will never succeed. `rolling-back`: compensations are still due. `stopped`: steps
+       * stay done or in doubt, so do not pay in another way. `transaction.effects` lists them.
        */
       readonly status: 'rolling-back' | 'rolled-back' | 'stopped';
       readonly reason: string;
@@ -67,9 +66,9 @@ function resultOf(transaction: TransactionRecord | undefined): SagaResult {
   if (transaction?.status === 'succeed') return { status: 'succeeded', transaction };
   if (transaction?.status !== 'aborting' && transaction?.status !== 'failed')
     return { status: 'running', transaction };
-  const ended = transaction.notUndone.length > 0 ? 'stopped' : 'rolled-back';
+  const rollback = transaction.status === 'aborting' ? 'rolling-back' : 'rolled-back';
   return {
-    status: transaction.status === 'aborting' ? 'rolling-back' : ended,
+    status: outcomeOfRollback(transaction) === 'none' ? rollback : 'stopped',
     reason: transaction.rollbackReason.replace(/ FAILURE$/, ''),
     refusal: refusalOf(transaction),
     transaction,

@@ -155,6 +155,11 @@ export function parseTransactionRecord(
   };
 }
 
+/** Nodes before 0.22 report only what a forced stop has left in place. */
+export function outcomeOfRollback({ outcome, notUndone }: TransactionRecord): 'none' | 'unknown' {
+  return outcome ?? (notUndone.length > 0 ? 'unknown' : 'none');
+}
+
 const STATUS_TEXTS: ReadonlyMap<string, string> = new Map([
   ['prepared', 'is prepared'],
   ['submitted', 'is running'],

@@ -90,6 +90,17 @@ export const PATTERNS: Cases = {
     expect(s.services.trace).toEqual(['out', 'out', 'undo-out']);
   },
 
+  async 'a saga whose payment may stand is not reported as rolled back'(s) {
+    s.services.on('out', UNAVAILABLE);
+    const end = await (await s.app()).do('saga', {
+      gid: s.gid,
+      run: true,
+      retryLimit: 1,
+      steps: [s.sagaStep('out', { compensate: '' })],
+    });
+    expect(end).toMatchObject({ status: 'stopped' });
+  },
+
   async 'an awaited saga that is rolled back did nothing'(s) {
     s.services.on('out', REFUSE);
     const problem = await (await s.app()).problem('saga', {

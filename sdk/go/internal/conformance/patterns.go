@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,7 +20,7 @@ func (c command) txOptions() assent.TxOptions {
 
 func (s step) ofSaga() assent.SagaStep {
 	built := assent.SagaStep{
-		Name: s.Name, Action: s.Action, Compensate: s.Compensate, Payload: s.Payload, After: s.After,
+		Name: s.Name, Action: s.Action, Compensate: cmp.Or(s.Compensate, assent.NoCall), Payload: s.Payload, After: s.After,
 		Inputs: map[string]assent.Input{}, CompensateInputs: map[string]assent.Input{},
 	}
 	for field, input := range s.Inputs {
@@ -50,6 +51,9 @@ func (a *app) saga(ctx context.Context, c command) (any, error) {
 	}
 	err := a.client.RunSaga(ctx, c.GID, saga)
 	var end *assent.Error
+	if errors.Is(err, assent.ErrRefused) && errors.As(err, &end) && end.Transaction != nil && len(end.Transaction.Effects) > 0 {
+		return object{"status": "stopped"}, nil
+	}
 	if !errors.Is(err, assent.ErrRolledBack) || !errors.As(err, &end) {
 		return object{"status": "succeeded"}, err
 	}
