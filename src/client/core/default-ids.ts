@@ -177,7 +177,7 @@ export function noteBarrierError(error: unknown): void {
       rollback.isPassedOnBy = followsFrom(error);
 }
 
-function warnOnce(warning: string): void {
+export function warnOnce(warning: string): void {
   if (!warnings.has(warning)) process.emitWarning(warning, 'DtmWarning');
   warnings.add(warning);
 }

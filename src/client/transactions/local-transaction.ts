@@ -43,7 +43,7 @@ export class LocalTransaction {
   }
 
   /**
-   * In the state `refused`: whether another call with the same gid has committed. If none has, the
+   * After a failed barrier call: whether any call with the same gid has committed. If none has, the
    * barrier now keeps any from committing, so the message may be aborted.
    */
   async hasOtherCommitted(): Promise<boolean> {

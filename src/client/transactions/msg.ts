@@ -13,7 +13,7 @@ import {
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { checkStep, checkString, checkUrl } from '../core/arguments.ts';
-import type { RequestId } from '../core/default-ids.ts';
+import { type RequestId, warnOnce } from '../core/default-ids.ts';
 import {
   CommitUnknownError,
   DtmError,
@@ -34,6 +34,8 @@ import { STEP_OPTIONS, type StepOptions, stepOptionsOnWire } from './step-option
 import type { NewTransaction, Step, TransactionRequest } from './transaction.ts';
 
 const LOCAL_BRANCH = { branchId: '00', op: 'msg' } as const;
+const NO_CHECK_BACK =
+  'doAndSubmit without a check-back URL is deprecated. If the process crashes before its commit, the message is still delivered at its timeout';
 const NOT_COMMITTED =
   'the function returned although its local transaction has not committed, so the message is aborted';
 const UNDECIDED =
@@ -167,6 +169,7 @@ export class Msg {
     business: (branch: Branch) => Promise<T>,
     options: CallOptions = {},
   ): Promise<T> {
+    if (queryPrepared === '') warnOnce(NO_CHECK_BACK);
     await this.#prepare(queryPrepared, options);
     try {
       return await this.#runAndSubmit(queryPrepared, business, options);
@@ -254,7 +257,10 @@ export class Msg {
     queryPrepared: string,
   ): Promise<boolean | undefined> {
     if (local.state === 'committed') return true;
-    if (local.state !== 'refused') return await this.#checkBack(queryPrepared);
+    // Without a URL only the barrier can tell, and the timeout would deliver the message.
+    const asksBarrier =
+      local.state === 'refused' || (local.state === 'unknown' && queryPrepared === '');
+    if (!asksBarrier) return await this.#checkBack(queryPrepared);
     return await local.hasOtherCommitted().catch((error: unknown) => {
       this.#context.onHiddenError(error, `check-back of ${this.gid}`);
       return undefined;

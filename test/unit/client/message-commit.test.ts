@@ -328,3 +328,18 @@ it('a refusal has an unknown outcome if another call has submitted the message',
   await expect(cluster.run(sent)).rejects.toMatchObject({ code: 'FAILURE', outcome: 'unknown' });
   expect(await books()).toEqual({ debits: 1, credits: 1 });
 });
+
+it.each([
+  ['is rolled back', 0, fail(new Error('deadlock'))],
+  ['finds the commit of another call', 1, undefined],
+])(
+  'without a check-back, a message follows a local transaction that %s',
+  async (_, count, then) => {
+    const { cluster, message, debit, books } = await sender();
+    if (count > 0)
+      debit(new Branch({ gid: 'g', transactionType: 'msg', branchId: '00', op: 'msg' }));
+    const sent = message().doAndSubmit('', async (branch) => debit(branch, then));
+    await expect(cluster.run(sent)).rejects.toThrow();
+    expect(await books()).toEqual({ debits: count, credits: count });
+  },
+);
