@@ -46,7 +46,9 @@ app.setErrorHandler((error, _request, reply) => {
   else if (error instanceof assent.AlreadyEndedError) reply.code(410);
   else if (error instanceof assent.GidTakenError) reply.code(409);
   else if (error instanceof assent.RefusedError) reply.code(409);
-  else if (error instanceof assent.DtmError) reply.code(503); // Money may have moved.
+  else if (error instanceof assent.DtmError)
+    reply.code(503); // Money may have moved.
+  else throw error;
   return reply.send({ error: String(error) });
 });
 

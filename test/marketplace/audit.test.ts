@@ -102,6 +102,8 @@ it('shows progress, pays out at night, and erases the history of a seller', asyn
       ...(body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
     });
   const order = { seller: 'acct_1', cents: 12_000, card: 'pm_card_visa' };
+  const malformed = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{' };
+  expect((await fetch(`${url}/checkout/bad`, malformed)).status).toBe(400);
   // The mock declines some cards.
   const paid = await until('a paid order', 60_000, async () => {
     const path = `/checkout/${stripe.counts.declines}`;
