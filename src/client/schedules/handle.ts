@@ -132,13 +132,11 @@ export class ScheduleHandle {
 
   /** Queues one extra run, and resolves to its gid. It starts once the last run has ended. */
   async trigger(options: TriggerOptions = {}): Promise<string> {
+    checkStep(options, 'the options of trigger', { id: true, signal: true });
     const { id: given } = options;
-    if (given !== undefined) {
-      // The options of the schedule have an id too, which would make all its triggers one.
-      checkStep(options, 'the options of trigger', { id: true, signal: true });
-      if (typeof given !== 'string' || given === '')
-        throw invalidOption('id', 'text that is not empty', given);
-    }
+    // An undefined id is a missing field of the caller's event, and each repeat would start a run.
+    if ('id' in options && (typeof given !== 'string' || !/^.{1,64}$/s.test(given)))
+      throw invalidOption('id', 'text of 1 to 64 characters', given);
     const id = requestId(given, {
       target: `trigger ${this.id}`,
       random: this.#context.newRunId,

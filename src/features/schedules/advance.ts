@@ -39,6 +39,7 @@ import {
 } from './schedule.ts';
 import { takeTombstone } from './tombstone.ts';
 import type { Transition } from './transition.ts';
+import { forgetTriggers } from './triggers.ts';
 
 const START_INTERVAL_MS = 100;
 const RETRY_MS_MIN = 1_000;
@@ -206,8 +207,11 @@ function dequeued(turn: Turn, schedule: Schedule, queued: QueuedRun): Schedule {
   const { scheduledMs, untilMs = scheduledMs } = queued;
   const { gid = gidOfOccurrence(schedule.id, scheduledMs) } = queued;
   const rest = { ...schedule, queue: schedule.queue.slice(1) };
-  const drop = (outcome: Outcome, reason: string): Schedule =>
-    settled(turn, withEvent(rest, { scheduledMs, outcome, count: 1, reason }));
+  const drop = (outcome: Outcome, reason: string): Schedule => {
+    const triggers = forgetTriggers(context.state, schedule, [queued]);
+    const event = { scheduledMs, outcome, count: 1, reason };
+    return settled(turn, withEvent({ ...rest, triggers }, event));
+  };
   if (queued.index <= turn.restoreIndex) return drop('in_doubt', RESTORED);
   if (queued.gid === undefined && stateAt(schedule.gaps, scheduledMs, 0) === 'ran')
     return settled(turn, rest);

@@ -13,6 +13,7 @@ import {
   refuse,
 } from '../../engine/commands/index.ts';
 import {
+  type MutableState,
   type ReadableState,
   scheduleTemplateKey,
   writeDocument,
@@ -44,7 +45,7 @@ import {
   withEvent,
 } from './schedule.ts';
 import { takeTombstone, writeTombstone } from './tombstone.ts';
-import { rememberTrigger, triggeredGidOf } from './triggers.ts';
+import { forgetTriggers, rememberTrigger, triggeredGidOf } from './triggers.ts';
 
 export const IN_QUARANTINE =
   'the cluster is in quarantine, so schedules can only be paused, resumed and deleted';
@@ -162,17 +163,23 @@ function store(
     saveSchedule(state, id, after);
     return done(context, stored === undefined ? 'created' : 'updated', 'declare', id, fields);
   }
-  saveSchedule(state, id, withoutQueue(after, 'missed', 'the schedule got another owner'));
+  saveSchedule(state, id, withoutQueue(state, after, 'missed', 'the schedule got another owner'));
   const owners = { before: { owner: before.owner.actor.name }, after: { owner: actor.name } };
   const auditEvent = { action: 'schedule.take-over', subject: id, ...owners };
   return { kind: 'done', result: 'updated', auditEvent };
 }
 
-function withoutQueue(schedule: Schedule, outcome: 'paused' | 'missed', reason?: string): Schedule {
+function withoutQueue(
+  state: MutableState,
+  schedule: Schedule,
+  outcome: 'paused' | 'missed',
+  reason?: string,
+): Schedule {
   const { queue } = schedule;
   if (queue[0] === undefined) return schedule;
   const event = { scheduledMs: queue[0].scheduledMs, outcome, count: queue.length, reason };
-  return withEvent({ ...schedule, queue: [] }, event);
+  const triggers = forgetTriggers(state, schedule, queue);
+  return withEvent({ ...schedule, queue: [], triggers }, event);
 }
 
 /** Compares as stored, where an undefined field is absent. */
@@ -289,7 +296,7 @@ export const pauseSchedule = operation<ById, null>('pauseSchedule', (context, sc
       ? before
       : { sinceMs: nowMs, by: actor.name, reason, isByOperator };
   if (paused === before && queue.length === 0) return { kind: 'done', result: null };
-  saveSchedule(state, id, woken(withoutQueue({ ...schedule, paused }, 'paused'), nowMs));
+  saveSchedule(state, id, woken(withoutQueue(state, { ...schedule, paused }, 'paused'), nowMs));
   return done(context, null, 'pause', id);
 });
 
@@ -309,6 +316,7 @@ export const resumeSchedule = operation<ById, null>('resumeSchedule', (context, 
 
 export const deleteSchedule = operation<ById, null>('deleteSchedule', (context, schedule) => {
   const { id } = schedule;
+  forgetTriggers(context.state, schedule, schedule.queue);
   saveSchedule(context.state, id, undefined);
   writeTombstone(context, schedule);
   return done(context, null, 'delete', id);
@@ -336,7 +344,7 @@ export const triggerSchedule = operation<ById & { readonly requestId: string }, 
     const nowMs = wallMsOf(context);
     const triggerCount = schedule.triggerCount + 1;
     const gid = `${gidOfOccurrence(id, nowMs)}-t${triggerCount}`;
-    const queued = { scheduledMs: nowMs - (nowMs % 1_000), index: context.index, gid };
+    const queued = { scheduledMs: nowMs - (nowMs % 1_000), index: context.index, gid, requestId };
     const problem = queueProblemOf(context, schedule, [queued]);
     if (problem !== undefined) return refuse('NOT_POSSIBLE', problem);
     const triggers = rememberTrigger(context, schedule, requestId, gid);

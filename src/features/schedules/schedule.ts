@@ -77,6 +77,8 @@ export interface QueuedRun {
   readonly untilMs?: number;
   /** For a trigger. */
   readonly gid?: string;
+  /** For a trigger, unless a release before 1.0.0-rc.2 has queued it. */
+  readonly requestId?: string;
 }
 
 /** An occurrence, and the time of the following one. */

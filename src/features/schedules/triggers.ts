@@ -3,16 +3,18 @@
 //
 // Invariants
 //   OQ11. A repeat of a trigger within `RETENTION_MS` queues no second run.
+//   OQ12. If its run was dropped, and certainly has not started, a repeat queues it again.
 
 import { retentionTimeMs, timeJumpsOf } from '../../engine/execution/index.ts';
 import {
   Journal,
+  type MutableState,
   type ReadableState,
   readDocument,
   scheduleTriggerKey,
   writeDocument,
 } from '../../engine/state/index.ts';
-import type { Schedule, ScheduleContext } from './schedule.ts';
+import { type QueuedRun, restoreIndexOf, type Schedule, type ScheduleContext } from './schedule.ts';
 
 /** As long as the gids that a handler starts are remembered. */
 const RETENTION_MS = 90 * 86_400_000;
@@ -29,13 +31,22 @@ interface Trigger {
 
 const TRIGGERS = new Journal<Trigger>('schedule-triggers', Number.POSITIVE_INFINITY);
 
+/** Null if the run was dropped. Such a key stays, because its record in the journal does. */
+function storedGidOf(
+  state: ReadableState,
+  id: string,
+  requestId: string,
+): string | null | undefined {
+  return readDocument(state, scheduleTriggerKey(id, requestId)) as string | null | undefined;
+}
+
 /** The gid of the run that an earlier request with this key has queued. */
 export function triggeredGidOf(
   state: ReadableState,
   { id, triggers }: Schedule,
   requestId: string,
 ): string | undefined {
-  const gid = readDocument(state, scheduleTriggerKey(id, requestId)) as string | undefined;
+  const gid = storedGidOf(state, id, requestId);
   return gid ?? triggers.find((trigger) => trigger.requestId === requestId)?.gid;
 }
 
@@ -51,12 +62,29 @@ export function rememberTrigger(
   const all = [...triggers, { requestId, gid }];
   // Those that an older leader has queued have no key yet.
   for (const trigger of all) {
-    const key = scheduleTriggerKey(id, trigger.requestId);
-    if (state.get(key) !== undefined) continue;
-    writeDocument(state, key, trigger.gid);
-    TRIGGERS.append(state, () => ({ id, requestId: trigger.requestId, timeMs }));
+    const stored = storedGidOf(state, id, trigger.requestId);
+    if (typeof stored === 'string') continue;
+    writeDocument(state, scheduleTriggerKey(id, trigger.requestId), trigger.gid);
+    if (stored === undefined)
+      TRIGGERS.append(state, () => ({ id, requestId: trigger.requestId, timeMs }));
   }
   return all.slice(-IN_SCHEDULE_MAX);
+}
+
+/** Frees the keys of dropped runs, and returns the schedule's new `triggers`. */
+export function forgetTriggers(
+  state: MutableState,
+  { id, triggers }: Schedule,
+  dropped: readonly QueuedRun[],
+): Schedule['triggers'] {
+  // The cluster that a backup came from may have started the others.
+  const restoreIndex = restoreIndexOf(state);
+  const runs = dropped.filter(({ index }) => index > restoreIndex);
+  for (const { gid, requestId } of runs) {
+    if (requestId !== undefined && storedGidOf(state, id, requestId) === gid)
+      writeDocument(state, scheduleTriggerKey(id, requestId), null);
+  }
+  return triggers.filter(({ requestId }) => !runs.some((run) => run.requestId === requestId));
 }
 
 function deleteExpired(context: ScheduleContext): void {

@@ -335,9 +335,13 @@ it("a trigger's own id holds across calls, and cannot be empty", async () => {
   const gid = await cluster.run(schedule.trigger({ id: 'a' }));
   expect(await deliver(() => schedule.trigger({ id: 'a' }))).toContain(gid);
   expect(await deliver(() => schedule.trigger({ id: 'b' }))).toContain('-t2');
-  await expect(schedule.trigger({ id: '' })).rejects.toThrow('id must be text that is not empty');
+  await expect(schedule.trigger({ id: '' })).rejects.toThrow(
+    'id must be text of 1 to 64 characters',
+  );
   const declaration = { id: 's', every: '1h' };
   await expect(schedule.trigger(declaration)).rejects.toThrow('every');
+  for (const options of ['a', { gid: 'a' }, { id: undefined }, { id: 'a'.repeat(65) }])
+    await expect(schedule.trigger(options as never)).rejects.toMatchObject({ code: 'USAGE' });
 });
 
 describe('a trigger', () => {
@@ -368,7 +372,7 @@ describe('a trigger', () => {
   it('does not take a null id for none, which would start a run at each retry', async () => {
     const { cluster, schedule } = await withSchedules();
     const sent = cluster.run(schedule.trigger({ id: null as never }));
-    await expect(sent).rejects.toThrow('id must be text that is not empty');
+    await expect(sent).rejects.toThrow('id must be text of 1 to 64 characters');
   });
 });
 

@@ -50,6 +50,55 @@ it('OQ11: a trigger is remembered after its schedule was deleted and declared ag
   expect(node.schedule.queue).toEqual([]);
 });
 
+const pause = (node: ScheduledReplica) => node.propose(pauseSchedule, { id: ID });
+
+function redeclare(node: ScheduledReplica) {
+  node.propose(deleteSchedule, { id: ID });
+  node.declare();
+}
+
+it.each([pause, redeclare])('OQ12: a replay after %o starts only the dropped runs', (drop) => {
+  const { node, triggerMany, storedCount } = declared();
+  const started = triggerMany('a');
+  node.settle();
+  const dropped = triggerMany('b');
+  drop(node);
+  node.nowMs += 1_000;
+  expect(triggerMany('a')).toEqual(started);
+  const again = triggerMany('b');
+  expect(triggerMany('b')).toEqual(again);
+  node.settle();
+  expect([...dropped, ...again].filter((gid) => node.find(gid))).toEqual(again);
+  expect(storedCount()).toBe(40);
+});
+
+it('OQ12: a trigger whose gid was taken can be repeated', () => {
+  const { node, trigger } = declared();
+  const first = trigger('a');
+  node.settle();
+  redeclare(node);
+  expect(trigger('b')).toBe(first);
+  node.settle();
+  const second = trigger('b');
+  node.settle();
+  expect(second).not.toBe(first);
+  expect(node.schedule.counts).toMatchObject({ in_doubt: 1, started: 1 });
+  expect(trigger('a')).toBe(first);
+});
+
+it.each([pause, redeclare, (node: ScheduledReplica) => node.settle()])(
+  'OQ12: a trigger from a backup may have run, and stays remembered (%#)',
+  (drop) => {
+    const { node, trigger } = declared();
+    const gid = trigger('a');
+    node.restore();
+    node.operate({ kind: 'releaseQuarantine' });
+    drop(node);
+    expect(trigger('a')).toBe(gid);
+    expect(node.schedule.queue).toEqual([]);
+  },
+);
+
 it('each schedule has its own keys', () => {
   const { node, trigger } = declared();
   node.declare({ id: `${ID}x` });
