@@ -1,7 +1,7 @@
 // The keys of schedules (features/schedules). Their values are JSON documents, and an id is ASCII.
 //
 //   0x16 'd' due id    every schedule and tombstone, by the time at which the leader must look at it
-//   0x16 'r' id 00 key the gid of the run that a trigger with this idempotency key has queued, or null
+//   0x16 'r' id 00 key the gid of the run that a trigger with this idempotency key has queued
 //   0x16 's' id        its settings and progress
 //   0x16 't' id        the transaction that it starts
 //   0x16 'x' id        the tombstone of a deleted schedule

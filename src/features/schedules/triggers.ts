@@ -26,18 +26,19 @@ const IN_SCHEDULE_MAX = 8;
 interface Trigger {
   readonly id: string;
   readonly requestId: string;
+  readonly gid: string;
   readonly timeMs: number;
 }
 
 const TRIGGERS = new Journal<Trigger>('schedule-triggers', Number.POSITIVE_INFINITY);
 
-/** Null if the run was dropped. Such a key stays, because its record in the journal does. */
-function storedGidOf(
-  state: ReadableState,
-  id: string,
-  requestId: string,
-): string | null | undefined {
-  return readDocument(state, scheduleTriggerKey(id, requestId)) as string | null | undefined;
+function storedGidOf(state: ReadableState, id: string, requestId: string): string | undefined {
+  return readDocument(state, scheduleTriggerKey(id, requestId)) as string | undefined;
+}
+
+/** A dropped trigger that was repeated has a later run, which keeps the key. */
+function deleteKey(state: MutableState, { id, requestId, gid }: Omit<Trigger, 'timeMs'>): void {
+  if (storedGidOf(state, id, requestId) === gid) state.delete(scheduleTriggerKey(id, requestId));
 }
 
 /** The gid of the run that an earlier request with this key has queued. */
@@ -62,11 +63,9 @@ export function rememberTrigger(
   const all = [...triggers, { requestId, gid }];
   // Those that an older leader has queued have no key yet.
   for (const trigger of all) {
-    const stored = storedGidOf(state, id, trigger.requestId);
-    if (typeof stored === 'string') continue;
+    if (storedGidOf(state, id, trigger.requestId) !== undefined) continue;
     writeDocument(state, scheduleTriggerKey(id, trigger.requestId), trigger.gid);
-    if (stored === undefined)
-      TRIGGERS.append(state, () => ({ id, requestId: trigger.requestId, timeMs }));
+    TRIGGERS.append(state, () => ({ id, ...trigger, timeMs }));
   }
   return all.slice(-IN_SCHEDULE_MAX);
 }
@@ -81,8 +80,7 @@ export function forgetTriggers(
   const restoreIndex = restoreIndexOf(state);
   const runs = dropped.filter(({ index }) => index > restoreIndex);
   for (const { gid, requestId } of runs) {
-    if (requestId !== undefined && storedGidOf(state, id, requestId) === gid)
-      writeDocument(state, scheduleTriggerKey(id, requestId), null);
+    if (gid !== undefined && requestId !== undefined) deleteKey(state, { id, requestId, gid });
   }
   return triggers.filter(({ requestId }) => !runs.some((run) => run.requestId === requestId));
 }
@@ -95,6 +93,6 @@ function deleteExpired(context: ScheduleContext): void {
     if (oldest === undefined) return;
     if (retentionTimeMs(jumps, oldest.timeMs, context) < oldest.timeMs + RETENTION_MS) return;
     TRIGGERS.shift(state);
-    state.delete(scheduleTriggerKey(oldest.id, oldest.requestId));
+    deleteKey(state, oldest);
   }
 }

@@ -72,6 +72,17 @@ it.each([pause, redeclare])('OQ12: a replay after %o starts only the dropped run
   expect(storedCount()).toBe(40);
 });
 
+it('OQ11: a trigger that was queued again is remembered for 90 days from then', () => {
+  const { node, trigger, triggerMany } = declared();
+  trigger('a');
+  pause(node);
+  node.nowMs += 89 * DAY_MS;
+  const gid = trigger('a');
+  node.nowMs += 2 * DAY_MS;
+  triggerMany('b');
+  expect(trigger('a')).toBe(gid);
+});
+
 it('OQ12: a trigger whose gid was taken can be repeated', () => {
   const { node, trigger } = declared();
   const first = trigger('a');
@@ -158,8 +169,8 @@ it('no key of a large burst is left behind', () => {
   const burst = (prefix: string, rounds: number) => {
     for (let round = 0; round < rounds; round += 1) {
       triggerMany(`${prefix}${round}-`);
-      // Empties the queue.
-      node.propose(pauseSchedule, { id: ID });
+      // Faster than starting the runs.
+      saveSchedule(node.state, ID, { ...node.schedule, queue: [] });
     }
   };
   burst('a', 60);
