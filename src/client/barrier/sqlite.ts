@@ -114,8 +114,12 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     });
   }
 
-  #begin(): void {
+  #checkNoTransaction(): void {
     if (this.#database.inTransaction) throw new UsageError('a transaction is open already');
+  }
+
+  #begin(): void {
+    this.#checkNoTransaction();
     // Takes the write lock at once: two barriers cannot both read before either writes.
     this.#database.exec('BEGIN IMMEDIATE');
   }
@@ -194,6 +198,8 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
    */
   queryPrepared(branch: Branch): void {
     const row = checkBackRow(branch);
+    // Its rollback would remove the row that blocks a late commit.
+    this.#checkNoTransaction();
     this.#insert(row);
     checkBackResult(this.#readReason(row));
   }

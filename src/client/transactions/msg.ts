@@ -35,7 +35,7 @@ import type { NewTransaction, Step, TransactionRequest } from './transaction.ts'
 
 const LOCAL_BRANCH = { branchId: '00', op: 'msg' } as const;
 const NO_CHECK_BACK =
-  'doAndSubmit without a check-back URL is deprecated. If the process crashes before its commit, the message is still delivered at its timeout';
+  'doAndSubmit without a check-back URL is deprecated. After a crash, an error before the barrier or an outage of the database, the message is delivered at its timeout without a commit';
 const NOT_COMMITTED =
   'the function returned although its local transaction has not committed, so the message is aborted';
 const UNDECIDED =

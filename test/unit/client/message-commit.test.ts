@@ -343,3 +343,13 @@ it.each([
     expect(await books()).toEqual({ debits: count, credits: count });
   },
 );
+
+it("a check-back gives no answer from inside the application's transaction", async () => {
+  const { database, barrier, debit } = await sender();
+  const branch = () => new Branch({ gid: 'g', transactionType: 'msg', branchId: '00', op: 'msg' });
+  database.exec('BEGIN');
+  expect(() => barrier.queryPrepared(branch())).toThrow('a transaction is open already');
+  database.exec('ROLLBACK');
+  expect(() => barrier.queryPrepared(branch())).toThrow(FailureError);
+  expect(() => debit(branch())).toThrow('refused before');
+});
