@@ -18,7 +18,8 @@ var (
 	ErrOngoing = errors.New("assent: ongoing")
 	// ErrRefused says that the transaction's state forbids the request.
 	ErrRefused = errors.New("assent: refused")
-	// ErrRolledBack says that a saga will never succeed, and that nothing of it remains. The [Error] has the reason.
+	// ErrRolledBack says that a saga will never succeed, and that nothing of it remains once its compensations have run.
+	// The [Error] has the reason and the status.
 	ErrRolledBack = errors.New("assent: rolled back")
 	// ErrGIDTaken says that the gid belongs to another transaction. The call did nothing.
 	ErrGIDTaken = errors.New("assent: gid taken")

@@ -41,7 +41,7 @@ func ExampleClient_RunSaga() {
 	defer cancel()
 	err := client.RunSaga(ctx, "transfer-17", assent.Saga{Steps: []assent.SagaStep{
 		{Action: "http://bank-a/debit", Compensate: "http://bank-a/refund", Payload: Transfer{"a-1", 500}},
-		{Action: "http://bank-b/credit", Compensate: assent.NoCall, Payload: Transfer{"b-2", 500}},
+		{Action: "http://bank-b/credit", Pivot: true, UsesBarrier: true, Payload: Transfer{"b-2", 500}},
 	}})
 	switch {
 	case err == nil:

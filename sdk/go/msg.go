@@ -69,7 +69,7 @@ func (c *Client) PrepareMsg(ctx context.Context, gid string, msg Msg) error {
 //
 // The message follows the transaction, whatever fn returns. In doubt the barrier's table decides, now or at
 // the cluster's check-back. An error that comes after a commit, or that leaves it open, matches
-// [ErrOutcomeUnknown] and not [ErrFailure].
+// [ErrOutcomeUnknown], and [IsFailure] is false for it.
 //
 // The gid is the idempotency key of both: if this message was sent before, the result is nil, and fn does not
 // run. If fn commits nothing, the message is aborted, and another attempt needs a new gid.
@@ -111,12 +111,12 @@ func (c *Client) DoAndSubmit(ctx context.Context, gid string, msg Msg, fn func(c
 		return err
 	default:
 		c.options.Logger.WarnContext(ctx, "assent: a check-back failed, so the cluster will make it", "gid", gid, "error", verdict)
-		// With a barrier of its own, a sender need not reach its check-back, and can still tell its refusals.
+		// With a barrier of its own, a sender need not reach its check-back.
 		if !hasBarrier && err == nil && !msg.Options.WaitResult {
 			return nil
 		}
 		if !hasBarrier && IsFailure(err) {
-			return err
+			return afterEffect(err) // An earlier call with this gid may have committed.
 		}
 		const undecided = "it is not known whether the local transaction has committed, and the cluster will check back"
 		if err == nil {

@@ -237,6 +237,7 @@ func TestMsg(t *testing.T) {
 		"a failure after a commit":  {200, assent.Fail("late"), []error{assent.ErrOutcomeUnknown}, assent.StatusSucceeded},
 		"refused":                   {409, assent.Fail("no"), []error{assent.ErrFailure}, assent.StatusFailed},
 		"nil without a commit":      {409, nil, []error{assent.ErrUsage}, assent.StatusFailed},
+		"refused, and no response":  {500, assent.Fail("no"), []error{assent.ErrFailure, assent.ErrOutcomeUnknown}, assent.StatusPrepared},
 		"an error, and no response": {500, errors.New("lost"), []error{assent.ErrOutcomeUnknown}, assent.StatusPrepared},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,7 +18,7 @@ import {
   type Token,
 } from './coordinator/identity.ts';
 import { checkClientOptions, type FieldsOf, flagOf } from './core/arguments.ts';
-import { UsageError, warn } from './core/errors.ts';
+import { rethrowCancelError, UsageError, warn } from './core/errors.ts';
 import type { InputOf } from './core/schema.ts';
 import type { SecretSource } from './credentials/secret.ts';
 import { Targets } from './credentials/targets.ts';
@@ -162,11 +162,13 @@ export class DtmClient {
 
   /**
    * Ends a saga that still waits for its concurrency key, without any effect. Throws a RefusedError
-   * if it has got the key, or was restored from a backup.
+   * with an unknown outcome if it has got the key, or was restored from a backup.
    */
   async cancelQueuedSaga(gid: string, reason = '', options: CallOptions = {}): Promise<void> {
     const saga = { gid: checkGid(gid), transactionType: 'saga', options: {} } as const;
-    await this.#context.coordinator.abort({ ...saga, rollbackReason: reason }, options);
+    await this.#context.coordinator
+      .abort({ ...saga, rollbackReason: reason }, options)
+      .catch(rethrowCancelError);
   }
 
   msg(options: MsgOptions = {}): Msg {

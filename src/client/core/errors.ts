@@ -76,6 +76,11 @@ export function markOutcomeUnknown<Thrown>(error: Thrown): Thrown {
   return error;
 }
 
+/** With the outcome `none`, the refusal of a cancellation would say that nothing was paid. */
+export function rethrowCancelError(error: unknown): never {
+  throw error instanceof RefusedError ? markOutcomeUnknown(error) : error;
+}
+
 const NESTING_MAX = 32;
 
 /**

@@ -70,8 +70,8 @@ interface RegisteredWorkflow {
 }
 
 const EXECUTE_METHOD = '/workflow.Workflow/Execute';
-/** The prefix of the rollback reason of a workflow that was force-stopped. */
-const FORCED = 'force stopped by ';
+/** The reasons of the failures that the cluster decides, without running any rollback. */
+const NOT_ROLLED_BACK = /^(force stopped by |Expired: no callback URL)/;
 const NO_DATA = new Uint8Array();
 /** How long `execute` waits for another run of its gid, and its polling interval. */
 const WAIT_MS_MAX = 600_000;
@@ -414,7 +414,7 @@ function checkIsOwn({ gid, customData = '' }: TransactionRequest, record: Workfl
 function endedResult(record: WorkflowRecord): Uint8Array | undefined {
   if (record.status === 'failed') {
     const error = new FailureError(record.rollbackReason);
-    throw record.rollbackReason.startsWith(FORCED) ? markOutcomeUnknown(error) : error;
+    throw NOT_ROLLED_BACK.test(record.rollbackReason) ? markOutcomeUnknown(error) : error;
   }
   return record.status === 'succeed' ? record.result : undefined;
 }

@@ -11,6 +11,7 @@ import {
   GidTakenError,
   InvalidRequestError,
   RefusedError,
+  rethrowCancelError,
   UsageError,
 } from '../core/errors.ts';
 import { payloadBytes, payloadText } from '../core/payload.ts';
@@ -423,7 +424,7 @@ export class WorkflowWire {
   ): Promise<Pick<WorkflowView, 'cancellation'>> {
     const rollbackReason = reason === '' ? 'cancelled' : `cancelled: ${reason}`;
     const body = { gid, trans_type: 'workflow', rollback_reason: rollbackReason };
-    return await this.#coordinator.send('abort', body, options);
+    return await this.#coordinator.send('abort', body, options).catch(rethrowCancelError);
   }
 
   async #send(

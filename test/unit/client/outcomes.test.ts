@@ -95,6 +95,20 @@ it('a positional workflow that was stopped by force has made its steps', async (
   });
 });
 
+it('a positional workflow that has expired has made its steps', async () => {
+  const { cluster } = await world();
+  const engine = cluster.client
+    .workflows({ callback: '' })
+    .register('w', () => Promise.reject(new Error('crash')));
+  await cluster.run(errorOf(engine.execute('w', 'g')));
+  await cluster.skip('7d');
+  await cluster.skip('1h');
+  expect(await cluster.run(errorOf(engine.execute('w', 'g')))).toMatchObject({
+    code: 'FAILURE',
+    outcome: 'unknown',
+  });
+});
+
 it('a wait for a result that is given up says nothing about the workflow', async () => {
   const at = await world();
   const handle = await begun(at, (flow) =>

@@ -102,6 +102,17 @@ it('does not report the cancellation of a saga that has run', async () => {
   await expect(cluster.client.cancelQueuedSaga('b')).rejects.toBeInstanceOf(RefusedError);
 });
 
+it('a cancellation that comes after the payment does not pass for a rollback', async () => {
+  const { cluster, saga } = await shop();
+  cluster.serve('http://s/do', () => Response.json({}));
+  await saga('b', { concurrencyKey: 'free' });
+  await cluster.ended('b');
+  await expect(cluster.client.cancelQueuedSaga('b')).rejects.toMatchObject({
+    code: 'REFUSED',
+    outcome: 'unknown',
+  });
+});
+
 it('refuses instead of waiting, if asked', async () => {
   const { cluster, worker, saga } = await shop();
   const refusing = { concurrencyKey, onConflict: 'refuse' } as const;

@@ -273,6 +273,7 @@ describe('a rollback', () => {
     const { cluster, handle } = await started();
     await cluster.run(handle.signal('approval', YES).then(() => handle.result()));
     await expect(cluster.run(handle.cancel())).rejects.toBeInstanceOf(RefusedError);
+    await expect(cluster.run(handle.cancel())).rejects.toMatchObject({ outcome: 'unknown' });
   });
 });
 
