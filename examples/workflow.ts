@@ -125,8 +125,8 @@ async function transfer(gid: string, amount: number): Promise<void> {
     const result = await workflows.execute('transfer', gid, JSON.stringify({ amount }));
     console.log(`   result: ${Buffer.from(result).toString()}`);
   } catch (error) {
-    // A FailureError means rolled back. After any other error, the callback resumes the run.
-    if (error instanceof FailureError) console.log('   rolled back');
+    // With the outcome `none`, every `onRollback` has run. The callback resumes an interrupted run.
+    if (error instanceof FailureError && error.outcome === 'none') console.log('   rolled back');
     else console.log(`   interrupted: ${String(error)}`);
   }
 }

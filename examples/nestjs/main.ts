@@ -81,7 +81,7 @@ class BookingController {
     if (error) throw new BadRequestException(error.issues);
     const handle = await this.workflows.worker.start(booking, data, { gid: `booking-${id}` });
     return handle.result().catch((failure: unknown) => {
-      throw failure instanceof WorkflowFailedError
+      throw failure instanceof WorkflowFailedError && failure.outcome === 'none'
         ? new ConflictException(failure.reason)
         : failure;
     });

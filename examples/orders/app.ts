@@ -39,7 +39,9 @@ export function createApp(client: AssentClient, pool: pg.Pool, options: RouterOp
   });
 
   app.setErrorHandler((error, _request, reply) => {
-    if (error instanceof WorkflowFailedError) return reply.code(409).send({ failed: error.reason });
+    // With another outcome, a step was not undone.
+    if (error instanceof WorkflowFailedError && error.outcome === 'none')
+      return reply.code(409).send({ failed: error.reason });
     if (error instanceof WorkflowNotFoundError) return reply.code(404).send();
     // An approval that comes too late, or an id that another order has.
     if (!(error instanceof RefusedError || error instanceof GidTakenError)) throw error;
