@@ -56,17 +56,14 @@ type SagaStep struct {
 }
 
 // CancelQueuedSaga ends a saga that still waits for its concurrency key, without any effect. If it has got the key,
-// or was restored from a backup, the error matches [ErrRefused] and [ErrOutcomeUnknown].
+// or was restored from a backup, the error matches [ErrRefused].
 func (c *Client) CancelQueuedSaga(ctx context.Context, gid, reason string) error {
 	body, err := newTxBody("saga", gid, TxOptions{})
 	if err != nil {
 		return err
 	}
 	body.RollbackReason = cut(reason, reasonBytesMax)
-	if err = c.do(ctx, http.MethodPost, abort, body); errors.Is(err, ErrRefused) {
-		return afterEffect(err) // The saga may have paid.
-	}
-	return err
+	return c.do(ctx, http.MethodPost, abort, body)
 }
 
 // SubmitSaga returns once the cluster has stored the saga. The gid is its idempotency key: a repeat with

@@ -28,8 +28,8 @@ func TestAQueuedSagaIsCancelled(t *testing.T) {
 		}
 		check(holder.Cancel(ctx, ""))
 		check(p.client.RunSaga(ctx, "ran", saga))
-		if err := p.client.CancelQueuedSaga(ctx, "ran", ""); !errors.Is(err, assent.ErrRefused) || !errors.Is(err, assent.ErrOutcomeUnknown) {
-			t.Fatalf("got %v, want ErrRefused with an unknown outcome", err)
+		if err := p.client.CancelQueuedSaga(ctx, "ran", ""); !errors.Is(err, assent.ErrRefused) {
+			t.Fatalf("got %v, want ErrRefused", err)
 		}
 		for _, option := range []durable.StartOption{durable.ConcurrencyKey(""), durable.RefuseIfHeld()} {
 			if _, err := w.Start(ctx, worker, "bad", void{}, option); !errors.Is(err, assent.ErrUsage) {

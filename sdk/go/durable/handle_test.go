@@ -21,14 +21,3 @@ func TestAWorkflowThatNeverStarted(t *testing.T) {
 		}
 	})
 }
-
-func TestALateCancellation(t *testing.T) {
-	scenes(t)("does not pass for a rollback", func(t *testing.T, p *program) {
-		w := define(func(flow) error { return nil })
-		h := must(w.Start(t.Context(), p.deploy(w), p.gid, void{}))
-		must(h.Result(t.Context()))
-		if err := h.Cancel(t.Context(), ""); !errors.Is(err, assent.ErrRefused) || !errors.Is(err, assent.ErrOutcomeUnknown) {
-			t.Errorf("got %v", err)
-		}
-	})
-}

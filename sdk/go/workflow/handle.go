@@ -199,8 +199,7 @@ func (h *handle) goesOn(cause error) error {
 	return fmt.Errorf("%w: waiting for workflow %s: %w", assent.ErrOutcomeUnknown, h.gid, cause)
 }
 
-// Cancel returns when the rollback is decided. The error matches [assent.ErrRefused] and [assent.ErrOutcomeUnknown]
-// if the workflow has succeeded.
+// Cancel returns when the rollback is decided. The error matches [assent.ErrRefused] if the workflow has succeeded.
 func (h *Handle[Out]) Cancel(ctx context.Context, reason string) error {
 	_, err := h.RequestCancel(ctx, reason)
 	return err
@@ -214,9 +213,7 @@ func (h *Handle[Out]) RequestCancel(ctx context.Context, reason string) (Cancell
 	}
 	var reply view
 	body := map[string]string{"gid": h.gid, "trans_type": "workflow", "rollback_reason": string(KindCancelled) + afterColon(reason)}
-	if err := h.host.cluster().Send(ctx, core.Request{Route: "abort", Body: body}, &reply); errors.Is(err, assent.ErrRefused) {
-		return "", fmt.Errorf("%w (%w)", err, assent.ErrOutcomeUnknown) // It must not pass for a rollback.
-	} else if err != nil {
+	if err := h.host.cluster().Send(ctx, core.Request{Route: "abort", Body: body}, &reply); err != nil {
 		return "", err
 	}
 	if worker := h.host.workerOf(h.def); worker != nil {
