@@ -230,6 +230,10 @@ export class Msg {
       return await this.#abort(error, local, queryPrepared);
     const hasCommitted = await this.#hasCommitted(local, queryPrepared);
     if (hasCommitted === false) return await this.#abort(error, local, queryPrepared);
+    // A barrier that was misused has not committed, and cannot keep the timeout from delivering.
+    const isMisuse = local.state === 'unknown' && error instanceof UsageError;
+    if (hasCommitted === undefined && isMisuse && queryPrepared === '')
+      return markOutcomeUnknown(await this.#abort(error, local, queryPrepared));
     // The commit is unknown. Such a FailureError is still passed on, so that a sender that cannot
     // reach its check-back URL can report business failures.
     if (hasCommitted === undefined)

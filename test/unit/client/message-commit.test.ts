@@ -353,3 +353,12 @@ it("a check-back gives no answer from inside the application's transaction", asy
   expect(() => barrier.queryPrepared(branch())).toThrow(FailureError);
   expect(() => debit(branch())).toThrow('refused before');
 });
+
+it("without a check-back, a message in the application's transaction is not delivered", async () => {
+  const { cluster, database, message, debit, books } = await sender();
+  database.exec('BEGIN');
+  const sent = message().doAndSubmit('', async (branch) => debit(branch));
+  await expect(cluster.run(sent)).rejects.toMatchObject({ code: 'USAGE', outcome: 'unknown' });
+  database.exec('ROLLBACK');
+  expect(await books()).toEqual({ debits: 0, credits: 0 });
+});
