@@ -36,11 +36,12 @@ def options_of(given):
 
 
 def step_of(given):
+    undo = given.get("compensate")
     rule, key = given.get("outcome"), given.get("idempotency")
     return Step(
         given["action"],
         given["payload"],
-        compensate=given.get("compensate"),
+        compensate=assent.NO_COMPENSATION if undo == "" else undo,
         name=given.get("name", ""),
         after=given.get("after", ()),
         inputs={field: one["step"] + one["path"] for field, one in given.get("inputs", {}).items()},

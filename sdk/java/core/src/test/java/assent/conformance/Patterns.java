@@ -74,9 +74,9 @@ final class Patterns {
   }
 
   private static Step stepOf(JsonNode given) {
-    Step step =
-        Step.of(given.get("action").asText(), given.get("payload"))
-            .compensate(given.get("compensate").asText());
+    Step action = Step.of(given.get("action").asText(), given.get("payload"));
+    String undo = given.get("compensate").asText();
+    Step step = undo.isEmpty() ? action.withoutCompensation() : action.compensate(undo);
     ifPresent(given, "name", name -> step.name(name.asText()));
     given.path("after").forEach(name -> step.after(name.asText()));
     forEach(
