@@ -15,7 +15,7 @@ public final class RejectedException extends AssentException {
     KEY_HELD,
     /** The gid was never used, or its retention is over. */
     NOT_FOUND,
-    /** The transaction's state forbids the request, as after its rollback. */
+    /** The transaction's state forbids the request, as after its end. */
     WRONG_STATE,
     /** The request is invalid, or its credentials do not allow it. */
     INVALID_REQUEST,
