@@ -50,7 +50,7 @@ func TestTransfersSurviveTheLeadersDeath(t *testing.T) {
 				err := client.RunSaga(ctx, fmt.Sprintf("transfer-%d-%d", c, n), assent.Saga{
 					Steps: []assent.SagaStep{
 						{Action: service.URL + "/debit", Compensate: service.URL + "/refund", Payload: n},
-						{Action: service.URL + "/credit", Compensate: assent.NoCall, Payload: n},
+						{Action: service.URL + "/credit", Pivot: true, UsesBarrier: true, Payload: n},
 					},
 					Options: assent.TxOptions{RetryInterval: time.Second},
 				})
