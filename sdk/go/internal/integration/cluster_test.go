@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"net/http"
@@ -26,7 +27,8 @@ func TestTransfersSurviveTheLeadersDeath(t *testing.T) {
 	mux.Handle("/refund", assent.VoidHandler(func(ctx context.Context, _ int) error { return from.Call(ctx, from.book(gidOf(ctx), 1)) }))
 	mux.Handle("/credit", assent.VoidHandler(func(ctx context.Context, n int) error {
 		if n%5 == 0 {
-			return assent.Fail("the account is closed")
+			// Only a barrier's refusal also stops an earlier leader's attempt.
+			return to.Call(ctx, func(*sql.Tx) error { return assent.Fail("the account is closed") })
 		}
 		err := to.Call(ctx, to.book(gidOf(ctx), 1))
 		// After the effect, so that the next leader repeats this call.
