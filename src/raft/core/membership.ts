@@ -30,8 +30,9 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *  14  release 0.22: pivots, error kinds of attempts, closed signals, and remembered gids
  *  15  release 0.27: concurrency keys
  *  16  release 0.28: schedules, the progress of workflows, signal-with-start, and erasure
+ *  17  release 1.0: all-or-nothing cancellation, and the identity of a schedule's runs
  */
-export const CLUSTER_VERSION_MAX = 16;
+export const CLUSTER_VERSION_MAX = 17;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;
