@@ -36,6 +36,12 @@ const time = z.int().min(0).max(TIME_MS_MAX);
 const changeFields = { reason: reason.optional(), dryRun };
 const index = raftIndex.nullable();
 
+const state = z
+  .enum(['active', 'waiting', 'stalled', 'paused', 'blocked', 'revoked'])
+  .describe(
+    "`waiting`: for the end of the last run. `stalled`: that run is over an hour old, and holds up a later one. `blocked`: a run cannot be created. `revoked`: the owner's token is not valid.",
+  );
+
 const summary = z.object({
   id: z.string(),
   version: z.int(),
@@ -48,11 +54,7 @@ const summary = z.object({
   type: z.enum(['saga', 'msg', 'workflow']),
   name: z.string().nullable(),
   owner: z.string().describe('Runs start in this name.'),
-  state: z
-    .enum(['active', 'waiting', 'stalled', 'paused', 'blocked', 'revoked'])
-    .describe(
-      "`waiting`: for the end of the last run. `stalled`: that run is over an hour old, and holds up a later one. `blocked`: a run cannot be created. `revoked`: the owner's token is not valid.",
-    ),
+  state,
   problem: z.string().nullable(),
   paused: z.object({ sinceMs: z.int(), by: z.string(), reason: z.string() }).nullable(),
   nextMs: z.int().describe('The next occurrence that can start.'),
@@ -66,6 +68,10 @@ const summary = z.object({
     missed: z.int(),
     inDoubt: z.int(),
   }),
+  failedInARow: z
+    .int()
+    .optional()
+    .describe('The latest runs that have all failed, among the last ten events.'),
   createdMs: z.int(),
   updatedMs: z.int(),
   timesChangedMs: z.int().nullable(),
@@ -103,8 +109,8 @@ const operation = {
 export const SCHEDULE_ENDPOINTS = {
   'GET /v1/schedules': {
     needs: 'txn:read',
-    summary: 'List schedules by id.',
-    input: z.strictObject({ prefix: text(80).optional(), cursor, limit }),
+    summary: 'List schedules by id. A page can be short or empty, and still have a `next`.',
+    input: z.strictObject({ prefix: text(80).optional(), state: state.optional(), cursor, limit }),
     response: z.object({ schedules: z.array(summary), next: nextCursor }),
   },
   'GET /v1/schedules/{id}': {

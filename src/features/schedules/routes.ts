@@ -4,13 +4,7 @@
 import { newGid } from '../../base/gid.ts';
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import { hasPermission } from '../../engine/commands/index.ts';
-import {
-  type Key,
-  type MutableState,
-  type ReadableState,
-  scheduleIdOfKey,
-  scheduleRange,
-} from '../../engine/state/index.ts';
+import type { Key, MutableState, ReadableState } from '../../engine/state/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { occurrenceAfter, occurrencesFrom } from './calendar.ts';
 import {
@@ -26,18 +20,10 @@ import {
   visibleSchedule,
 } from './commands.ts';
 import { declarationOf } from './declaration.ts';
+import { listSchedules } from './listing.ts';
 import { isOwnedBy, notOwnedText } from './owner.ts';
-import {
-  gidOfOccurrence,
-  QUEUE_LENGTH_MAX,
-  type Schedule,
-  type Spec,
-  scheduleOf,
-} from './schedule.ts';
-import { detailsOf, summaryOf, unreadableText } from './views.ts';
-
-/** Parsing this much takes a few milliseconds. */
-const PAGE_BYTES_MAX = 512 * 1_024;
+import { gidOfOccurrence, QUEUE_LENGTH_MAX, type Schedule, type Spec } from './schedule.ts';
+import { detailsOf, unreadableText } from './views.ts';
 
 interface ChangeOptions {
   readonly reason?: string | undefined;
@@ -45,23 +31,7 @@ interface ChangeOptions {
 }
 
 export const scheduleHandlers = {
-  'GET /v1/schedules': ({ prefix = '', cursor, limit }, call) =>
-    call.read(async (): Promise<ResponseOf<'GET /v1/schedules'>> => {
-      const { gidPrefix = '' } = call.actor;
-      const longer = prefix.length > gidPrefix.length ? prefix : gidPrefix;
-      if (!longer.startsWith(prefix) || !longer.startsWith(gidPrefix))
-        return { schedules: [], next: null };
-      const range = scheduleRange(longer, cursor);
-      const { store, admin } = call.replica;
-      const page = await store.reader.range({ ...range, limit, bytesMax: PAGE_BYTES_MAX });
-      const ids = page.map(([key]) => scheduleIdOfKey(key));
-      const bytes = page.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
-      const schedules = ids
-        .flatMap((id) => scheduleOf(admin.state, id) ?? [])
-        .map((schedule) => summaryOf(admin.state, schedule, nowMsOf(call)));
-      const isFull = ids.length === limit || bytes >= PAGE_BYTES_MAX;
-      return { schedules, next: isFull ? (ids.at(-1) ?? null) : null };
-    }),
+  'GET /v1/schedules': (input, call) => call.read(() => listSchedules(input, call, nowMsOf(call))),
 
   'GET /v1/schedules/{id}': ({ id }, call) => call.read((state) => viewOf(state, id, call)),
 

@@ -41,9 +41,10 @@ function restoredMsAt(state: ReadableState, nowMs: number): number {
   return totalsOf(state).restore?.releasedMs ?? 0;
 }
 
-function stateOf(schedule: Schedule, isRevoked: boolean): Summary['state'] {
-  const { problem, isWaiting } = schedule;
-  if (isRevoked) return 'revoked';
+export function stateOf(state: ReadableState, schedule: Schedule, nowMs: number): Summary['state'] {
+  const { owner, problem, isWaiting } = schedule;
+  if (pauseOf(state, schedule, nowMs) !== null) return 'paused';
+  if (revocationOf(state, owner, nowMs) !== undefined) return 'revoked';
   if (problem !== null) return 'blocked';
   if (isStalled(schedule)) return 'stalled';
   return isWaiting ? 'waiting' : 'active';
@@ -80,6 +81,11 @@ function problemOf(schedule: Schedule): string | undefined {
   );
 }
 
+function failedInARowOf({ events }: Schedule): number {
+  const statuses = events.flatMap(({ status }) => status ?? []);
+  return statuses.includes('succeed') ? statuses.indexOf('succeed') : statuses.length;
+}
+
 export function summaryOf(state: ReadableState, schedule: Schedule, nowMs: number): Summary {
   const { id, spec, overlap, catchupWindowMs, type, name, owner, counts } = schedule;
   const paused = pauseOf(state, schedule, nowMs);
@@ -98,7 +104,7 @@ export function summaryOf(state: ReadableState, schedule: Schedule, nowMs: numbe
     type,
     name,
     owner: owner.actor.name,
-    state: paused === null ? stateOf(schedule, revocation !== undefined) : 'paused',
+    state: stateOf(state, schedule, nowMs),
     problem: revocation ?? problemOf(schedule) ?? upcoming.problem ?? null,
     paused,
     nextMs: upcoming.times[0] ?? schedule.nextMs ?? schedule.cursorMs,
@@ -112,6 +118,7 @@ export function summaryOf(state: ReadableState, schedule: Schedule, nowMs: numbe
       missed: counts.missed,
       inDoubt: counts.in_doubt,
     },
+    failedInARow: failedInARowOf(schedule),
     createdMs: schedule.createdMs,
     updatedMs: schedule.updatedMs,
     timesChangedMs: schedule.changedMs === 0 ? null : schedule.changedMs,
