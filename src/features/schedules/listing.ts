@@ -18,7 +18,7 @@ export async function listSchedules(
   { actor: { gidPrefix = '' }, replica: { store, admin } }: Call,
   nowMs: number,
 ): Promise<Page> {
-  const schedules: Page['schedules'] = [];
+  const schedules: Page['schedules'][number][] = [];
   const longer = prefix.length > gidPrefix.length ? prefix : gidPrefix;
   if (!longer.startsWith(prefix) || !longer.startsWith(gidPrefix)) return { schedules, next: null };
   const [size, readsMax] =
@@ -37,5 +37,5 @@ export async function listSchedules(
     const bytes = entries.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
     if (entries.length < size && bytes < READ_BYTES_MAX) return { schedules, next: null };
   }
-  return { schedules, next: lastId ?? null };
+  return { schedules, next: lastId };
 }
