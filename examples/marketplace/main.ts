@@ -34,7 +34,7 @@ function serve<T>(workflow: assent.Workflow<T>, schema: ZodType<T>, extra?: (inp
     const result = status === 'succeed' ? await handle.result() : undefined;
     return { status, effects, result, progress: await handle.progress() };
   });
-  app.delete<Route>(path, ({ params }) => worker.handle(workflow, gidOf(params)).cancel());
+  app.delete<Route>(path, ({ params }) => worker.handle(workflow, gidOf(params)).tryCancel());
 }
 serve(checkout, Order, ({ seller }) => ({ labels: { seller } }));
 serve(payout, Amount, ({ seller }) => ({ labels: { seller }, concurrencyKey: `payout:${seller}` }));

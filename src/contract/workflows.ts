@@ -435,6 +435,10 @@ export const WORKFLOW_ROUTES = {
       }),
     ),
   },
+  'POST /api/dtmsvr/tryCancelWorkflow': {
+    summary: 'Roll a workflow back, or let it run on if a pivot of its family stands.',
+    input: named('TryCancelWorkflow', object({ gid, rollback_reason: z.string().optional() })),
+  },
   'GET /api/dtmsvr/queryWorkflow': {
     summary: 'Read a workflow, or wait for its end or its progress.',
     input: object({

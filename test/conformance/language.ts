@@ -310,6 +310,7 @@ export interface Commands {
     toMs?: number;
   };
   /** Its value is `accepted`, `pending` or `too_late`. */
+  readonly tryCancel: Addressed & { reason: string };
   readonly cancel: Addressed & { reason: string; viaWorker?: boolean };
   /** Its value is a `Status`. */
   readonly status: Addressed;

@@ -13,7 +13,7 @@ type (
 	Definition = workflow.Definition
 	// A Host starts and reaches workflows. It is a [*Worker], or the result of [Remote].
 	Host = workflow.Host
-	// A Handle reaches one workflow, with the methods GID, Status, Result, Cancel and RequestCancel.
+	// A Handle reaches one workflow, with the methods GID, Status, Result, TryCancel, Cancel and RequestCancel.
 	Handle[Out any] = workflow.Handle[Out]
 	// A Receiver is a [Handle] of any type.
 	Receiver = workflow.Receiver

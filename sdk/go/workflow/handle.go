@@ -88,7 +88,7 @@ type UntakenSignal struct {
 	Rejected int `json:"rejected"`
 }
 
-// A Cancellation says what a rollback can undo. In every case the workflow takes no further step.
+// A Cancellation says what a rollback can undo.
 type Cancellation string
 
 const (
@@ -207,13 +207,23 @@ func (h *Handle[Out]) Cancel(ctx context.Context, reason string) error {
 
 // RequestCancel is [Handle.Cancel], and also says whether a [Pivot] is in the way.
 func (h *Handle[Out]) RequestCancel(ctx context.Context, reason string) (Cancellation, error) {
+	return h.cancel(ctx, "abort", map[string]string{"trans_type": "workflow"}, reason)
+}
+
+// TryCancel cancels all or nothing: the workflow rolls back, or it runs on if it or a child has passed a [Pivot].
+// While a pivot is in doubt, the cluster keeps the request, and that outcome decides.
+func (h *Handle[Out]) TryCancel(ctx context.Context, reason string) (Cancellation, error) {
+	return h.cancel(ctx, "tryCancelWorkflow", map[string]string{}, reason)
+}
+
+func (h *handle) cancel(ctx context.Context, route string, body map[string]string, reason string) (Cancellation, error) {
 	// The gid may belong to another workflow.
 	if _, err := h.query(ctx, ""); err != nil {
 		return "", err
 	}
 	var reply view
-	body := map[string]string{"gid": h.gid, "trans_type": "workflow", "rollback_reason": string(KindCancelled) + afterColon(reason)}
-	if err := h.host.cluster().Send(ctx, core.Request{Route: "abort", Body: body}, &reply); err != nil {
+	body["gid"], body["rollback_reason"] = h.gid, string(KindCancelled)+afterColon(reason)
+	if err := h.host.cluster().Send(ctx, core.Request{Route: route, Body: body}, &reply); err != nil {
 		return "", err
 	}
 	if worker := h.host.workerOf(h.def); worker != nil {

@@ -114,16 +114,36 @@ export class WorkflowHandle<
     }
   }
 
-  /** Resolves when the rollback is decided. Throws a RefusedError if the workflow has succeeded. */
+  /**
+   * Stops the workflow, even after a pivot, and resolves when the rollback is decided. Throws a
+   * RefusedError if the workflow has succeeded.
+   */
   async cancel(reason = '', options: CallOptions = {}): Promise<CancelResult> {
+    return (await this.#cancel(reason, false, options)) as CancelResult;
+  }
+
+  /**
+   * Cancels all or nothing: the workflow rolls back, or it runs on if it or a child has passed a
+   * pivot. While a pivot is in doubt, the cluster keeps the request, and that outcome decides.
+   */
+  tryCancel(reason = '', options: CallOptions = {}): Promise<Cancellation> {
+    return this.#cancel(reason, true, options);
+  }
+
+  async #cancel(
+    reason: string,
+    isAllOrNothing: boolean,
+    options: CallOptions,
+  ): Promise<Cancellation> {
     checkString(reason, 'reason');
     const { status } = await this.#query(false, options);
     // Replays first, to record any new compensations: the cluster rolls back only what is recorded,
     // and may never call a worker.
     if (status === 'prepared') await this.#deps.host?.replay(this.gid, options);
-    const { cancellation = 'accepted' } = await this.#deps.wire.cancel(this.gid, reason, options);
+    const request = { reason, isAllOrNothing };
+    const { cancellation = 'accepted' } = await this.#deps.wire.cancel(this.gid, request, options);
     this.#deps.host?.liveRun(this.gid)?.refresh();
-    return { state: cancellation } as CancelResult;
+    return { state: cancellation };
   }
 
   async status(options: CallOptions = {}): Promise<WorkflowStatus> {

@@ -37,8 +37,8 @@ export interface WorkflowStatus {
 
 export interface Cancellation {
   /**
-   * The workflow takes no further step. `pending`: a pivot may have been sent, and its outcome decides
-   * what is undone. `too_late`: a pivot has succeeded, so it and the steps before it stay.
+   * `pending`: a pivot may have been sent, and its outcome decides. `too_late`: a pivot has
+   * succeeded, so it and the steps before it stay. After `tryCancel`, the workflow then runs on.
    */
   readonly state: 'accepted' | 'pending' | 'too_late';
 }

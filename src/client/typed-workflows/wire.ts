@@ -29,6 +29,12 @@ import type { TraceFields } from './worker/stack-trace.ts';
 const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
 const OTHER_TRANSACTION = /^current status '\w+', cannot prepare/;
 const SIGNAL_WITH_START = 'signalWithStartWorkflow';
+const TRY_CANCEL = 'tryCancelWorkflow';
+/** What a 404 means on the routes that came later than typed workflows. */
+const NEEDED_RELEASES: Readonly<Record<string, string>> = {
+  [SIGNAL_WITH_START]: 'signalWithStart needs Assent 0.28',
+  [TRY_CANCEL]: 'tryCancel needs Assent 1.0.0-rc.3',
+};
 
 /** A compensation with an empty URL is a function that the worker runs. */
 export interface Compensation extends IdempotentCallFields {
@@ -419,12 +425,15 @@ export class WorkflowWire {
 
   async cancel(
     gid: string,
-    reason: string,
+    { reason, isAllOrNothing }: { readonly reason: string; readonly isAllOrNothing: boolean },
     options: AttemptOptions,
   ): Promise<Pick<WorkflowView, 'cancellation'>> {
     const rollbackReason = reason === '' ? 'cancelled' : `cancelled: ${reason}`;
-    const body = { gid, trans_type: 'workflow', rollback_reason: rollbackReason };
-    return await this.#coordinator.send('abort', body, options).catch(rethrowCancelError);
+    const body = { gid, rollback_reason: rollbackReason };
+    const reply = isAllOrNothing
+      ? this.#send(TRY_CANCEL, body, options)
+      : this.#coordinator.send('abort', { ...body, trans_type: 'workflow' }, options);
+    return await reply.catch(rethrowCancelError);
   }
 
   async #send(
@@ -437,10 +446,7 @@ export class WorkflowWire {
         error instanceof InvalidRequestError ? UNKNOWN_GID.exec(error.message)?.[1] : undefined;
       if (gid !== undefined) throw new WorkflowNotFoundError(gid, error as InvalidRequestError);
       if (!(error instanceof CoordinatorError) || error.status !== 404) throw error;
-      const needs =
-        route === SIGNAL_WITH_START
-          ? 'signalWithStart needs Assent 0.28'
-          : 'typed workflows need Assent 0.14';
+      const needs = NEEDED_RELEASES[route] ?? 'typed workflows need Assent 0.14';
       const message = `${needs} or later (${error.message})`;
       throw new CoordinatorError(message, error.status, error.outcome);
     });

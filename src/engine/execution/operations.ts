@@ -9,10 +9,12 @@
 
 import type { DtmOperation, OperationRequest } from '../commands/index.ts';
 import {
+  cancelAllOrNothing,
   endWorkflow,
   hasPlannedAttempt,
   isDurable,
   outcomeOf,
+  type RequestOutcome,
   retryNow,
   startWorkflow,
   withReplayPlanned,
@@ -362,15 +364,23 @@ function abort(context: OperationContext, request: Request<'abort'>): OperationR
     !isFromOldCluster(context.state, stored)
   )
     return cancelQueuedSaga(context, stored, request.rollbackReason || 'cancelled');
-  const outcome = isOther
-    ? undefined
-    : context.patterns[definition.type]?.abort?.(stored, request, context.timeMs);
+  const outcome = isOther ? undefined : abortOutcome(context, stored, request);
   if (outcome === undefined)
     return failure(
       `trans type: '${definition.type}' current status '${state.status}', cannot abort.`,
     );
   const after = withReplayPlanned(stored, outcome.after ?? stored, context);
   return applyOutcome(context, stored, { ...outcome, after });
+}
+
+function abortOutcome(
+  { patterns, timeMs }: OperationContext,
+  stored: Transaction,
+  request: Request<'abort'>,
+): RequestOutcome | undefined {
+  return request.isAllOrNothing && isDurable(stored)
+    ? cancelAllOrNothing(stored, request.rollbackReason, timeMs)
+    : patterns[stored.definition.type]?.abort?.(stored, request, timeMs);
 }
 
 /** It ends in the same command, so that it cannot get its key in between. */

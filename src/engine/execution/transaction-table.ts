@@ -25,7 +25,7 @@ import type {
   TransactionChange,
 } from '../commands/index.ts';
 import { LARGE_HISTORY_VERSION } from '../commands/index.ts';
-import { isHeldBack, type Patterns } from '../patterns/index.ts';
+import { isHeldBack, type Patterns, withCancellationDecided } from '../patterns/index.ts';
 import {
   decodeTransaction,
   definitionKey,
@@ -73,6 +73,7 @@ import { expiresMs, historyIndexesOf, indexesOf } from './index-keys.ts';
 import { withKeysUpdated } from './keys.ts';
 import { unparkedOnStatusChange } from './parking.ts';
 import { type IsLarge, type PartsCache, TransactionParts } from './transaction-parts.ts';
+import { isHeld } from './uncertain.ts';
 
 /** What the tables of all entries share. */
 export interface TableDeps {
@@ -315,7 +316,9 @@ export class TransactionTable {
     return saved;
   }
 
-  #save(before: Transaction | undefined, after: Transaction, by: SaveOptions): Transaction {
+  #save(before: Transaction | undefined, changed: Transaction, by: SaveOptions): Transaction {
+    // A rollback would end the hold of a restored workflow.
+    const after = isHeld(changed) ? changed : withCancellationDecided(changed, this.#timeMs);
     const updated = withKeysUpdated(
       this.#state,
       unparkedOnStatusChange(

@@ -3,6 +3,7 @@
 import { AUTHORING_VERSION, type OperationRequest, PROVIDERS_VERSION } from '../commands/index.ts';
 import {
   ADDED_COMPENSATION_VERSION,
+  ALL_OR_NOTHING_VERSION,
   COMMIT_POINT_VERSION,
   CONCURRENCY_KEYS_VERSION,
   EVIDENCE_VERSION,
@@ -23,6 +24,11 @@ interface VersionGate {
 }
 
 export const VERSION_GATES: readonly VersionGate[] = [
+  {
+    version: ALL_OR_NOTHING_VERSION,
+    feature: 'it is an all-or-nothing cancellation',
+    isUsedBy: (request) => request.kind === 'abort' && request.isAllOrNothing === true,
+  },
   {
     version: PROGRESS_VERSION,
     feature: 'the workflow publishes its progress',

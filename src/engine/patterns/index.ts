@@ -127,3 +127,9 @@ export function createPatterns(): Patterns {
     workflow: withQueueing(createWorkflowPattern()),
   };
 }
+export {
+  cancelAllOrNothing,
+  cancellationResultOf,
+  dueCancellationOf,
+  withCancellationDecided,
+} from './cancellation.ts';

@@ -57,6 +57,11 @@ export function awaitedPivotRow(state: TransactionState): number | undefined {
   return row < 0 ? undefined : row;
 }
 
+/** A child's open pivot always counts, because the child may send it before a rollback reaches it. */
+export function hasPivotInDoubt(state: TransactionState): boolean {
+  return has({ ...state, status: 'aborting' }, 'open');
+}
+
 /** How pivots limit a rollback that has begun. Undefined: they do not. */
 export function cancellationOf(state: TransactionState): 'pending' | 'too_late' | undefined {
   if (awaitedPivotRow(state) !== undefined) return 'pending';

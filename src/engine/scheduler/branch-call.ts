@@ -67,6 +67,7 @@ export function branchCall(
     const pivot = withExtensions(plain, transaction, row);
     return {
       ...pivot,
+      outcomeRule: { ...pivot.outcomeRule, isOfPivot: true },
       method: key.call.method,
       headers: mergeHeaders(pivot.headers, key.call.headers ?? {}),
     };

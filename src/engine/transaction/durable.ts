@@ -21,6 +21,9 @@ export const LONG_WORKFLOWS_VERSION = 13;
 /** From this cluster version on, steps can be pivots, and more evidence about their effects is stored. */
 export const EVIDENCE_VERSION = 14;
 
+/** The cluster version from which a client can ask for an all-or-nothing cancellation. */
+export const ALL_OR_NOTHING_VERSION = 17;
+
 /** A compensation without a URL is code that the worker runs. */
 export interface Compensation {
   readonly url: string;

@@ -41,6 +41,8 @@ export interface Lineage {
   readonly mayLackSteps?: true | undefined;
   /** A pivot of an earlier run has succeeded. */
   readonly isPastPivot?: true | undefined;
+  /** The reason of an all-or-nothing cancellation that waits for a pivot. Older nodes ignore it. */
+  readonly pendingCancellation?: string | undefined;
   /** How many signals of each name the earlier runs have rejected. */
   readonly rejectedSignals?: SignalCounts | undefined;
   /** How many they have taken, but not read. Nodes before 0.23 keep this and the following. */

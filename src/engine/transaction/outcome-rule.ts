@@ -41,7 +41,7 @@ export function readsBody(rule: OutcomeRule | undefined): boolean {
   return (
     (field ?? lookup ?? alreadyUndone) !== undefined ||
     bodyRefusals.length > 0 ||
-    isOfTypedWorkflow === true
+    (isOfTypedWorkflow ?? rule.isOfPivot) === true
   );
 }
 

@@ -238,6 +238,8 @@ export interface OutcomeRule {
   };
   /** An internal rule, which is never stored: the body is read as by `flow.call`. */
   readonly isOfTypedWorkflow?: true;
+  /** An internal rule: in a 2xx response, only an explicit result is a refusal. */
+  readonly isOfPivot?: true;
   /** An internal rule: any 2xx is a success, and only `failure` and `bodyRefusals` are failures. */
   readonly isOfProvider?: true;
   readonly bodyRefusals?: readonly BodyRefusal[];
@@ -561,6 +563,8 @@ export interface AbortRequest {
    * If true, a repeated request gets dtm's response, not the idempotent one (architecture.md P6).
    */
   readonly strict?: boolean;
+  /** A typed workflow runs on if a pivot stands (patterns/cancellation.ts). */
+  readonly isAllOrNothing?: true;
 }
 
 /** A client adds a branch to its transaction, or the result of a workflow's step. */

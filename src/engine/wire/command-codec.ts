@@ -250,8 +250,10 @@ function packRequest(request: OperationRequest): readonly unknown[] {
     case 'startWorkflow':
     case 'changeWorkflow':
       return [kind, ...packDurable(request)];
-    case 'abort':
-      return [kind, request.gid, request.type, request.rollbackReason, request.strict];
+    case 'abort': {
+      const fields = [kind, request.gid, request.type, request.rollbackReason, request.strict];
+      return request.isAllOrNothing ? [...fields, true] : fields;
+    }
     case 'forceStop':
       return [kind, request.gid, request.by, request.reason, request.strict];
     case 'registerBranch': {
@@ -295,7 +297,8 @@ function unpackRequest(fields: readonly unknown[]): OperationRequest {
       return unpackDurable(kind, fields.slice(1));
     case 'abort': {
       const [, gid, type, rollbackReason, strict] = fields as TextFields;
-      return { kind, gid, type, rollbackReason, ...(strict === null ? {} : { strict }) };
+      const request = { kind, gid, type, rollbackReason, ...(strict === null ? {} : { strict }) };
+      return fields[5] === true ? { ...request, isAllOrNothing: true } : request;
     }
     case 'forceStop': {
       const [, gid, by, reason, strict] = fields as TextFields;

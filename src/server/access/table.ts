@@ -69,6 +69,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'POST /api/dtmsvr/startWorkflow': anonymousOr('txn:write'),
   'POST /api/dtmsvr/checkpointWorkflow': anonymousOr('txn:write'),
   'POST /api/dtmsvr/signalWorkflow': anonymousOr('txn:write'),
+  'POST /api/dtmsvr/tryCancelWorkflow': anonymousOr('txn:write'),
   'POST /api/dtmsvr/signalWithStartWorkflow': anonymousOr('txn:write'),
   // A workflow's result, progress and errors are payloads, which only its own clients may read.
   'GET /api/dtmsvr/queryWorkflow': anonymousOr('txn:write'),

@@ -104,6 +104,15 @@ export class WorkflowRequests {
     return this.#execute(coordinator, gid, request);
   }
 
+  tryCancel(
+    coordinator: Coordinator,
+    gid: string,
+    rollbackReason: string,
+  ): Promise<Reply<Transaction>> {
+    const request = { kind: 'abort', gid, type: 'workflow', rollbackReason } as const;
+    return this.#execute(coordinator, gid, { ...request, isAllOrNothing: true });
+  }
+
   async read(coordinator: Coordinator, gid: string, ticket: Ticket): Promise<Reply<Transaction>> {
     ticket.work('admission');
     return await readDurable(coordinator, gid);

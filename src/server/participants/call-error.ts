@@ -7,6 +7,7 @@ import {
   type OutcomeRule,
   statusByRule,
 } from '../../engine/transaction/index.ts';
+import { AMBIGUOUS_REFUSAL } from '../../shared/responses/step-response.ts';
 
 /** Longer paths are truncated in a message, to bound its size (architecture.md P8). */
 const PATH_LENGTH_MAX = 200;
@@ -79,8 +80,16 @@ export function unusableResponse(status: number): Problem {
 }
 
 /** Why a response is no result by the step's outcome rule, if it has one. */
-export function whyNoResult(rule: OutcomeRule | undefined, status: number): Problem {
-  if (rule === undefined) return unusableResponse(status);
+export function whyNoResult(rule: OutcomeRule | undefined, status: number, body: string): Problem {
+  const { isOfPivot, ...declared } = rule ?? {};
+  if (isOfPivot && status < 300 && !declared.ignoresWords && body.includes('FAILURE'))
+    return answered(status, AMBIGUOUS_REFUSAL);
+  return Object.keys(declared).length === 0
+    ? unusableResponse(status)
+    : whyNoResultByRule(declared, status);
+}
+
+function whyNoResultByRule(rule: OutcomeRule, status: number): Problem {
   const isOk = statusByRule(rule, status) === 200;
   if (rule.lookup !== undefined && (isOk || status === 404)) return answered(status, NO_PROOF);
   if (rule.firstOnly?.includes(status) === true) return answered(status, ONLY_FIRST_ATTEMPT);

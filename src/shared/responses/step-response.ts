@@ -22,6 +22,19 @@ export function readStepResponse(status: number, body: string, trustAnyPage: boo
   return status === 200 && (trustAnyPage || !isHtmlPage(body)) ? 'success' : 'unknown';
 }
 
+/** Follows the status in the error of such a response. The Go SDK has the same text. */
+export const AMBIGUOUS_REFUSAL =
+  ' with the word FAILURE outside of dtm_result, which does not refuse a pivot';
+
+/**
+ * The result in a top-level `dtm_result`, or in a body that is only that word. Nothing else in a 2xx
+ * response refuses a pivot, because it may be a customer's text beside a payment that stands.
+ */
+export function explicitResultIn(body: string): 'SUCCESS' | 'FAILURE' | 'ONGOING' | undefined {
+  const stated = objectIn(body)?.['dtm_result'] ?? /^("?)(\w{7})\1$/.exec(body)?.[2];
+  return stated === 'SUCCESS' || stated === 'FAILURE' || stated === 'ONGOING' ? stated : undefined;
+}
+
 /**
  * The keyword that the body states as its result: in `dtm_result`, or as the last word of
  * plain text. Elsewhere it is ordinary data, and is ignored.

@@ -79,7 +79,8 @@ export function operationOf(
 /** Signals and cancellations come from outside the application that runs the workflow. */
 export function isExternal({ kind, op, transactionType }: Operation): boolean {
   if (kind !== 'request') return false;
-  return op === 'signalWorkflow' || (op === 'abort' && transactionType === 'workflow');
+  if (op === 'abort') return transactionType === 'workflow';
+  return op === 'signalWorkflow' || op === 'tryCancelWorkflow';
 }
 
 /** Whether the request only records progress. A report mentions it only if it fails. */

@@ -22,6 +22,7 @@ const REQUESTS: Readonly<Record<string, string>> = {
   startWorkflow: 'start the workflow',
   checkpointWorkflow: 'record the progress',
   signalWorkflow: 'pass on a signal',
+  tryCancelWorkflow: 'cancel the workflow',
   signalWithStartWorkflow: 'signal the workflow, or start it with a signal',
 };
 

@@ -66,6 +66,22 @@ function cancelledInFlight(kind: Kind, outcome: Outcome): Case {
   };
 }
 
+function cancelledAllOrNothing(outcome: Outcome): Case {
+  return async (s) => {
+    const { held, open } = gate();
+    s.services.on('payout', held);
+    const run = await s.run([s.call('debit'), payout(s, 'call'), s.call('book')]);
+    await s.services.called('payout');
+    const tryCancel = () => run.app.do('tryCancel', { ...run.address, reason: 'asked' });
+    expect(await tryCancel()).toBe('pending');
+    open(RESPONSES.call[outcome]);
+    await (outcome === 'paid' ? run.result() : expectEnd(s, run, outcome));
+    expect([await tryCancel(), s.services.to('book').length]).toEqual(
+      outcome === 'paid' ? ['too_late', 1] : ['accepted', 0],
+    );
+  };
+}
+
 function repeatedInRollback(kind: Kind, options: Options, outcome: Outcome): Case {
   return async (s) => {
     s.services.on('payout', RESPONSES[kind].lost, RESPONSES[kind][outcome]);
@@ -93,6 +109,22 @@ function atMostOnce(kind: Kind): Case {
 }
 
 export const PIVOTS: Cases = {
+  'an all-or-nothing cancellation lets a paid workflow finish': cancelledAllOrNothing('paid'),
+  'an all-or-nothing cancellation rolls back a declined one': cancelledAllOrNothing('declined'),
+
+  async 'a word in the data of a 2xx response leaves it in doubt'(s) {
+    const echoes = [json('BOILER FAILURE'), json({ note: { dtm_result: 'FAILURE' } })];
+    s.services.on('payout', ...echoes, json({ dtm_result: 'SUCCESS', note: 'FAILURE' }));
+    const run = await s.run([s.call('debit'), payout(s, 'call', { barrier: true })]);
+    await run.result();
+    expect([s.services.to('payout').length, s.services.to('undo-debit').length]).toEqual([3, 0]);
+  },
+
+  async 'a 2xx response that states a failure refuses it'(s) {
+    s.services.on('payout', json({ dtm_result: 'FAILURE' }));
+    await expectEnd(s, await s.run([s.call('debit'), payout(s, 'call')]), 'declined');
+  },
+
   'a call that is cancelled in flight and pays keeps the debit': cancelledInFlight('call', 'paid'),
   'a call that is cancelled in flight and declined undoes the debit': cancelledInFlight(
     'call',

@@ -41,6 +41,7 @@ export const APPLICABLE: readonly string[] = [
   'progress: it outlasts continue-as-new',
   'progress: the status has fields',
   'pivots: a cancellation after the success is too late',
+  'pivots: an all-or-nothing cancellation',
 ];
 
 /** These would test only the TypeScript worker. */

@@ -90,6 +90,7 @@ export class App {
       await this.#worker.schedule(workflowNamed(given.workflow, this.#workflows), input, options);
     },
     operateSchedule: (given) => operateSchedule(this.#client, given),
+    tryCancel: async (given) => (await this.#handle(given).tryCancel(given.reason)).state,
     cancel: async (given) => (await this.#handle(given).cancel(given.reason)).state,
     status: async (given): Promise<Status> => {
       const {

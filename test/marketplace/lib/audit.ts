@@ -42,7 +42,9 @@ export function wrongReports(stripe: MockStripe, ends: readonly Ended[]): readon
       kind === 'batch' && status === 'succeed'
         ? String(result) === String(isPaid.map((paid) => (paid ? 'paid' : 'none')))
         : hasMoved === (status === 'succeed' || effects.length > 0),
-      cancellation !== (hasMoved ? 'accepted' : 'too_late'),
+      // All or nothing: no workflow ends between its payment and its last step.
+      effects.length === 0,
+      cancellation !== (status === 'succeed' ? 'accepted' : 'too_late'),
     ];
     return isRight.includes(false) ? [JSON.stringify({ ...end, moved })] : [];
   });

@@ -101,8 +101,6 @@ export class Traffic {
       return now.status === 'succeed' || now.status === 'failed' ? now : undefined;
     });
     const cancellation = await cancelling;
-    if (cancellation === 'refused' && status.status !== 'succeed')
-      this.rejections.push(`DELETE ${path}: 409, although it has failed`);
     return { kind, gid, amounts, cancellation, ...status };
   }
 
@@ -118,8 +116,7 @@ export class Traffic {
       const response = await fetch(this.#url + path, { method, ...content });
       const [{ status }, text] = [response, await response.text()];
       if (status >= 500) return undefined;
-      if (status >= 400 && !(method === 'DELETE' && status === 409))
-        this.rejections.push(`${method} ${path}: ${status} ${text}`);
+      if (status >= 400) this.rejections.push(`${method} ${path}: ${status} ${text}`);
       return JSON.parse(text) as Body;
     });
   }

@@ -167,6 +167,8 @@ func (a *app) execute(ctx context.Context, name string, c command) (any, error) 
 		return a.operateSchedule(ctx, c)
 	case "cancel":
 		return handle.RequestCancel(ctx, c.Reason)
+	case "tryCancel":
+		return handle.TryCancel(ctx, c.Reason)
 	case "status":
 		return statusOf(ctx, handle)
 	case "result":

@@ -67,6 +67,7 @@ type Call struct {
 	// Field is the wire's outcome.field, or nil.
 	Field        json.RawMessage
 	TrustAnyPage bool
+	Pivot        bool
 	// BarrierHints are the cluster's parameters for the service's barrier.
 	BarrierHints map[string]string
 }

@@ -14,6 +14,7 @@ import (
 type Rule struct {
 	provider     bool
 	trustAnyPage bool
+	pivot        bool
 	refusedBy    []refusal
 	firstOnly    []int
 	field        *field
@@ -35,7 +36,7 @@ type field struct {
 
 // RuleOf parses the rule of a call.
 func RuleOf(call core.Call) (Rule, error) {
-	rule := Rule{provider: call.Provider, trustAnyPage: call.TrustAnyPage, firstOnly: call.FirstOnly}
+	rule := Rule{provider: call.Provider, trustAnyPage: call.TrustAnyPage, pivot: call.Pivot, firstOnly: call.FirstOnly}
 	for _, raw := range call.RefusedBy {
 		var one refusal
 		if one.isBare = json.Unmarshal(raw, &one.Status) == nil; !one.isBare {

@@ -84,6 +84,8 @@ func OfStep(response Response, rule Rule) core.Verdict {
 		return core.Failure
 	case status == http.StatusTooEarly:
 		return core.Ongoing
+	case word == failure && rule.pivot && isOK(status) && !isExplicitFailure(body):
+		return core.Unknown
 	case word == failure:
 		return core.Failure
 	case isOK(status) && (rule.trustAnyPage || !isPage(body)):
@@ -136,10 +138,18 @@ func Doubt(response Response, rule Rule) string {
 		return `, which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")`
 	case response.Status >= 300:
 		return ""
+	case rule.pivot && !rule.provider && strings.Contains(response.Text, failure):
+		return " with the word FAILURE outside of dtm_result, which does not refuse a pivot"
 	case rule.field == nil:
 		return " with an HTML page, like a login page"
 	}
 	return " without a listed value at " + rule.field.Path
+}
+
+// isExplicitFailure excludes every form that could be a customer's text beside a payment that stands.
+func isExplicitFailure(body string) bool {
+	value, _ := valueAt(body, "/dtm_result")
+	return value == failure || body == failure || body == strconv.Quote(failure)
 }
 
 // statedIn ignores a word in the data of a success. It counts only in the forms that state a result.

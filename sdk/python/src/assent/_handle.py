@@ -147,12 +147,22 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
 
     async def cancel(self, reason: str = "") -> Cancellation:
         """Return when the rollback is decided. `result` waits for its end."""
+        return await self._cancel("abort", reason, trans_type="workflow")
+
+    async def try_cancel(self, reason: str = "") -> Cancellation:
+        """Cancel all or nothing: the workflow rolls back, or it runs on after a pivot.
+
+        While a pivot is in doubt, the cluster keeps the request, and that outcome decides.
+        """
+        return await self._cancel("tryCancelWorkflow", reason)
+
+    async def _cancel(self, route: str, reason: str, **fields: str) -> Cancellation:
         why = f"cancelled: {reason}" if reason else "cancelled"
-        body = {"gid": self.gid, "trans_type": "workflow", "rollback_reason": why}
+        body = {"gid": self.gid, "rollback_reason": why, **fields}
         with public_errors():
             # The gid may belong to another workflow.
             await self._view()
-            state = (await self._cluster.post("abort", body)).get("cancellation")
+            state = (await self._cluster.post(route, body)).get("cancellation")
         if not state:
             return Cancellation.ACCEPTED
         return Cancellation.TOO_LATE if state == "too_late" else Cancellation.PENDING
@@ -258,3 +268,6 @@ class WorkflowHandle(Generic[Result, Progress]):
 
     def cancel(self, reason: str = "") -> Cancellation:
         return run_sync(self._inner.cancel(reason))
+
+    def try_cancel(self, reason: str = "") -> Cancellation:
+        return run_sync(self._inner.try_cancel(reason))

@@ -184,6 +184,8 @@ class Commands:
                 await call(handle.signal, signal, given.get("data"), signal_id=given.get("id"))
             case "cancel":
                 return (await call(handle.cancel, given["reason"])).value
+            case "tryCancel":
+                return (await call(handle.try_cancel, given["reason"])).value
             case "status":
                 return status_of(await call(handle.status))
             case "progress" if "equals" in given:

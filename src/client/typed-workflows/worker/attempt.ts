@@ -3,6 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import { retryAfterMsOf } from '../../../shared/responses/retry-after.ts';
+import { AMBIGUOUS_REFUSAL } from '../../../shared/responses/step-response.ts';
 import { EMPTY_RECEIPT, hintsFrom, receiptOf, UNGUARDED_RECEIPT } from '../../barrier/evidence.ts';
 import { Branch } from '../../branches/branch.ts';
 import type { Context } from '../../context.ts';
@@ -353,11 +354,12 @@ function outcomeOf(response: ServiceResponse, http: HttpCall, keepsBody: boolean
 /** Explains why a status that looks like a result does not count as one. */
 function whyInconclusive(
   { status, text, redirection }: ServiceResponse,
-  { field, firstAttemptOnly }: HttpCall,
+  { field, firstAttemptOnly, isPivot }: HttpCall,
 ): string {
   if (text === undefined) return ' with a body that is too large or cannot be decompressed';
   if (redirection !== undefined) return ' after a redirect';
   if (status >= 300) return firstAttemptOnly?.includes(status) === true ? ONLY_FIRST_ATTEMPT : '';
+  if (isPivot === true && text.includes('FAILURE')) return AMBIGUOUS_REFUSAL;
   return field === undefined
     ? ' with an HTML page, like a login page'
     : ` without a listed value at ${field.path}`;

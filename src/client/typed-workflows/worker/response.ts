@@ -8,7 +8,11 @@ import {
   isResponseToCall,
   type Redirection,
 } from '../../../shared/responses/gateway-pages.ts';
-import { readStepResponse, type Verdict } from '../../../shared/responses/step-response.ts';
+import {
+  explicitResultIn,
+  readStepResponse,
+  type Verdict,
+} from '../../../shared/responses/step-response.ts';
 import { isSignatureRejection } from '../../../shared/signature/token.ts';
 import type { ProviderRefusal } from '../../transactions/idempotency.ts';
 import type { FieldRule } from '../../transactions/outcome-rule.ts';
@@ -28,6 +32,7 @@ export interface ResponseRule {
   readonly refusedBy: readonly ProviderRefusal[];
   /** Lets an HTML page or a redirected response, which may be a login page, decide the step. */
   readonly trustAnyPage: boolean;
+  readonly isPivot?: boolean;
   /**
    * The service is a provider: a third-party API, as for payments, with idempotency keys. Its 409
    * means that the key is in use, and dtm's keywords FAILURE and ONGOING in its body mean nothing.
@@ -59,7 +64,14 @@ function verdictOfService(response: ServiceResponse, rule: ResponseRule): Verdic
     return 'unknown';
   if (isRefusal) return readStepResponse(409, body, rule.trustAnyPage);
   const isOk = status >= 200 && status < 300;
-  return readStepResponse(isOk ? 200 : status, body, rule.trustAnyPage);
+  return isOk ? verdictOfOk(body, rule) : readStepResponse(status, body, rule.trustAnyPage);
+}
+
+function verdictOfOk(body: string, { trustAnyPage, isPivot }: ResponseRule): Verdict {
+  const verdict = readStepResponse(200, body, trustAnyPage);
+  const isAmbiguous =
+    isPivot === true && verdict === 'failure' && explicitResultIn(body) === undefined;
+  return isAmbiguous ? 'unknown' : verdict;
 }
 
 function verdictOfProvider(response: ServiceResponse, { refusedBy, field }: ResponseRule): Verdict {

@@ -25,6 +25,7 @@ import {
   asPossiblySent,
   awaitsReplay,
   CALLBACK_ROW,
+  dueCancellationOf,
   isRunning,
   isStep,
   leasedUntilMs,
@@ -93,6 +94,9 @@ export function recordCheckpoint(
   for (const event of events) {
     const problem = record(draft, event);
     if (problem !== undefined) return { result: error(problem) };
+    // Otherwise a fallback could follow the refusal of a pivot (patterns/cancellation.ts PV7).
+    const cancellation = dueCancellationOf(draft.state);
+    if (cancellation !== undefined) draft.rollBack(cancellation);
   }
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };

@@ -3,6 +3,7 @@
 // checkpoints.
 
 import { randomUUID } from 'node:crypto';
+import { cancellationResultOf } from '../../../engine/patterns/index.ts';
 import type { Checkpoint, Signal, Transaction } from '../../../engine/transaction/index.ts';
 import { type ApiResponse, replyResponse, valueResponse } from '../../http/response.ts';
 import { type ApiRequest, type Route, route, waitingRoute } from '../../http/route.ts';
@@ -83,8 +84,25 @@ export function workflowRoutes(
     route('POST', 'checkpointWorkflow', 'progress', checkpoint),
     route('POST', 'signalWorkflow', 'progress', signal),
     route('POST', 'signalWithStartWorkflow', 'admission', signalWithStart),
+    route('POST', 'tryCancelWorkflow', 'progress', (request) =>
+      tryCancel(reader, requests, request),
+    ),
     waitingRoute('GET', 'queryWorkflow', (request) => query(requests, request)),
   ];
+}
+
+/** It has its own route, because an older node would ignore an option of `abort`. */
+async function tryCancel(
+  reader: TransactionBodyReader,
+  requests: WorkflowRequests,
+  request: ApiRequest,
+): Promise<ApiResponse> {
+  const { gid, rollbackReason } = reader.readTransactionRef(request.text());
+  const reply = await requests.tryCancel(request.coordinator, gid, rollbackReason);
+  return responseOf(request, reply, ({ state }) => ({
+    status: state.status,
+    cancellation: cancellationResultOf(state),
+  }));
 }
 
 async function query(requests: WorkflowRequests, request: ApiRequest): Promise<ApiResponse> {

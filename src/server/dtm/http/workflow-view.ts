@@ -100,6 +100,7 @@ function statusView(transaction: Transaction, isNamed: boolean): View {
     view['cancellation'] = cancellationOf(state);
     if (status === 'failed') view['committed'] = committed;
   }
+  if (state.lineage?.pendingCancellation !== undefined) view['cancellation'] = 'pending';
   if (forced) view['forced'] = true;
   if (generation !== undefined) view['generation'] = generation;
   return view;

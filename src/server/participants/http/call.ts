@@ -498,7 +498,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
       isSignatureRejection(status, responseBody.toString())
     )
       return this.unknown(unusableResponse(status), detail);
-    if (kind === 'unknown') return this.unknown(whyNoResult(rule, status), detail);
+    if (kind === 'unknown') return this.unknown(whyNoResult(rule, status, text), detail);
     const redirection = this.#redirection;
     if (rule?.isOfProvider === true && redirection?.isRepeated === false)
       return this.unknown(

@@ -19,7 +19,7 @@ import {
   verdictByField,
 } from '../../../engine/transaction/index.ts';
 import { dtmResultInError, isHtmlPage } from '../../../shared/responses/gateway-pages.ts';
-import { readStepResponse } from '../../../shared/responses/step-response.ts';
+import { explicitResultIn, readStepResponse } from '../../../shared/responses/step-response.ts';
 import { branchQuery, type CallUrl } from './call-url.ts';
 import type { ResponseBody } from './response-text.ts';
 
@@ -115,9 +115,32 @@ export function readByRule(
   );
   if (isRefused === true) return 'failure';
   const status = statusByRule(rule, response.status);
-  if (rule.isOfTypedWorkflow === true)
-    return readStepResponse(status, responseBody.toString(), trustAnyPage);
-  if (rule.ignoresWords !== true) return format.read(status, responseBody, trustAnyPage);
+  if (rule.ignoresWords !== true) {
+    const read = (body: ResponseBody): OutcomeKind =>
+      rule.isOfTypedWorkflow === true
+        ? readStepResponse(status, body.toString(), trustAnyPage)
+        : format.read(status, body, trustAnyPage);
+    // JSON-RPC states its result in an error code.
+    const isOfPivot = rule.isOfPivot === true && format === branchCallFormat;
+    return isOfPivot && status < 300 ? readPivot(responseBody, read) : read(responseBody);
+  }
+  return readWithoutWords(format, rule, { status, responseBody }, trustAnyPage);
+}
+
+function readPivot(body: ResponseBody, read: (body: ResponseBody) => OutcomeKind): OutcomeKind {
+  const explicit = explicitResultIn(body.toString());
+  if (explicit !== undefined) return read(explicit);
+  const kind = read(body);
+  return kind === 'failure' ? 'unknown' : kind;
+}
+
+/** `status` is already translated by the rule. */
+function readWithoutWords(
+  format: HttpCallFormat,
+  rule: OutcomeRule,
+  { status, responseBody }: { readonly status: number; readonly responseBody: ResponseBody },
+  trustAnyPage: boolean,
+): OutcomeKind {
   if (!isDtmStatus(status)) return 'unknown';
   const isPage =
     rule.isOfProvider === true && status === 200 && isHtmlPage(responseBody.toString());

@@ -150,15 +150,24 @@ public final class WorkflowHandle<R> {
    * @throws RejectedException if the workflow has succeeded
    */
   public Cancellation cancel(String reason) {
+    return requestCancel("abort", Json.object().put("trans_type", "workflow"), reason);
+  }
+
+  /**
+   * Cancels all or nothing: the workflow rolls back, or it runs on if it or a child has passed a
+   * pivot. While a pivot is in doubt, the cluster keeps the request, and that outcome decides.
+   */
+  public Cancellation tryCancel(String reason) {
+    return requestCancel("tryCancelWorkflow", Json.object(), reason);
+  }
+
+  private Cancellation requestCancel(String route, ObjectNode body, String reason) {
     try {
       // The gid may belong to another workflow.
       checked(client.cluster.get(query));
-      ObjectNode body =
-          Json.object()
-              .put("gid", gid)
-              .put("trans_type", "workflow")
-              .put("rollback_reason", reason.isEmpty() ? "cancelled" : "cancelled: " + reason);
-      return switch (client.cluster.post("abort", body).path("cancellation").asText()) {
+      body.put("gid", gid);
+      body.put("rollback_reason", reason.isEmpty() ? "cancelled" : "cancelled: " + reason);
+      return switch (client.cluster.post(route, body).path("cancellation").asText()) {
         case "" -> Cancellation.ACCEPTED;
         case "too_late" -> Cancellation.TOO_LATE;
         default -> Cancellation.PENDING;

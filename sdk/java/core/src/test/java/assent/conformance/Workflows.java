@@ -58,6 +58,9 @@ final class Workflows {
         }
         return null;
       }
+      case "tryCancel" -> {
+        return handle.tryCancel(given.get("reason").asText()).name().toLowerCase(Locale.ROOT);
+      }
       case "cancel" -> {
         return handle.cancel(given.get("reason").asText()).name().toLowerCase(Locale.ROOT);
       }
