@@ -8,7 +8,12 @@ const HANGS_AFTER_MS = 60_000;
  * The tests of a worker share its modules: loading them again for each of some 200 files would take most
  * of the time. So a test must not leave anything behind in a module, and none of ours has to.
  */
-const SHARED_WORKERS = { isolate: false, maxWorkers: Math.max(2, availableParallelism() - 1) };
+const SHARED_WORKERS = {
+  // Otherwise a run of one file spends most of its time on transforming the server.
+  experimental: { fsModuleCache: true },
+  isolate: false,
+  maxWorkers: Math.max(2, availableParallelism() - 1),
+};
 
 /** Unit tests with real sockets, threads, processes or LevelDB, and the slowest others. `npm test` leaves them out. */
 const ADAPTERS = [

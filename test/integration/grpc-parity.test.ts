@@ -160,3 +160,38 @@ describe.each([
     for (const other of others) expect(other).toEqual(first);
   });
 });
+
+describe.each(['none', 'unknown'])('both protocols state the outcome %s', (outcome) => {
+  async function stated(route: string, body: Body) {
+    const { json, headers } = await on.client.post(route, body);
+    const { method, message } = grpcCallOf(route, body);
+    const { metadata } = await grpc.call(method, message);
+    const trailers = ['assent-subcode', 'assent-outcome'].map((name) => metadata.get(name)[0]);
+    expect(trailers).toEqual([json['code'], json['outcome'] ?? headers.get('assent-outcome')]);
+    return trailers;
+  }
+
+  it('of a TCC', { tags: ['smoke'] }, async () => {
+    const tcc = { gid: freshGid(), trans_type: 'tcc' };
+    const cancel = outcome === 'none' ? on.participant.url(tcc.gid) : '';
+    await on.client.post('prepare', { ...tcc, wait_result: true });
+    await on.client.post('registerBranch', { ...tcc, branch_id: '01', confirm: '', cancel });
+    expect(await stated('abort', tcc)).toEqual([undefined, outcome]);
+    for (const route of ['prepare', 'submit'])
+      expect(await stated(route, tcc)).toEqual(['STATUS_FAILED', outcome]);
+  });
+
+  it("of dtm's workflow", async () => {
+    const workflow = { gid: freshGid(), trans_type: 'workflow' };
+    await on.client.post('prepareWorkflow', workflow);
+    for (const op of outcome === 'none' ? ['action', 'rollback'] : ['action'])
+      await on.client.post('registerBranch', {
+        ...workflow,
+        branch_id: '01',
+        op,
+        status: 'succeed',
+      });
+    const end = { ...workflow, req_extra: { status: 'failed' } };
+    expect(await stated('submit', end)).toEqual([undefined, outcome]);
+  });
+});

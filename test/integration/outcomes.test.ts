@@ -144,7 +144,10 @@ describe.concurrent('what an answer means', () => {
     for (const [answer, text] of cases) {
       const { gid, action, reply, calls } = await oneStep([answer], { wait_result: true });
       const reason = `url:${action} return failed: ${text}`;
-      expect([reply.status, reply.json]).toEqual([409, { dtm_result: 'FAILURE', message: reason }]);
+      expect([reply.status, reply.json]).toEqual([
+        409,
+        { dtm_result: 'FAILURE', message: reason, code: 'STATUS_FAILED', outcome: 'none' },
+      ]);
       expect((await on.client.ended(gid, 'failed')).rollback_reason).toBe(reason);
       expect(calls()).toHaveLength(1);
     }
@@ -342,7 +345,7 @@ describe.concurrent('wait_result', () => {
       const body = saga(gid, [{ action, compensate: '' }], { wait_result: true });
       const reply = await on.client.post('submit', body, id);
       expect(reply.text).toBe(
-        failureText(`url:${action} return failed: {"dtm_result":"FAILURE"} FAILURE`),
+        failureText(`url:${action} return failed: {"dtm_result":"FAILURE"} FAILURE`, 'failed'),
       );
       expect((await on.client.transaction(gid)).status).toBe('failed');
     }

@@ -1,9 +1,9 @@
 // A force stop ends a transaction at once, and undoes nothing.
 
-import { attributionText, type RepairContext } from '../commands/index.ts';
+import type { RepairContext } from '../commands/index.ts';
 import { compensationsOfAnyLeader } from '../patterns/index.ts';
 import { isFromOldCluster } from '../state/index.ts';
-import { REASON_BYTES_MAX, type Transaction, truncateText } from '../transaction/index.ts';
+import { FROZEN, REASON_BYTES_MAX, type Transaction, truncateText } from '../transaction/index.ts';
 import { withKeysUpdated } from './keys.ts';
 
 type Context = Pick<RepairContext, 'state' | 'timeMs'>;
@@ -24,7 +24,8 @@ export function forceStopped(
     reason: truncateText(reason, REASON_BYTES_MAX),
   };
   // An earlier rollback reason says more than the forced stop (docs/protocol.md §12.15).
-  const stopped = truncateText(attributionText('force stopped', forced), REASON_BYTES_MAX);
+  const why = forced.reason === '' ? '' : `: ${forced.reason}`;
+  const stopped = truncateText(FROZEN.forceStopped(forced.by) + why, REASON_BYTES_MAX);
   return {
     definition,
     state: {

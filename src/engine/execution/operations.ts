@@ -24,9 +24,11 @@ import {
   ACCEPTED_BEFORE,
   draftOf,
   error,
+  FROZEN,
   failure,
   isFinal,
   isQueued,
+  isRollback,
   type OperationResult,
   type Protocol,
   type RegisterRequest,
@@ -140,17 +142,14 @@ function prepare(
 }
 
 function cannotPrepare(stored: Transaction, differsIn: string | undefined): OperationResult {
-  return failure(
-    `current status '${stored.state.status}', cannot prepare.${effectsNote(stored)}`,
-    differsIn,
-  );
+  return failure(FROZEN.cannotPrepare(stored.state.status) + effectsNote(stored), differsIn);
 }
 
-/** Tells a client that cannot query, as over gRPC, that the rollback leaves effects. */
+/** Tells an older SDK, which reads no `outcome`, that the rollback leaves effects. */
 function effectsNote(stored: Transaction): string {
-  const { status } = stored.state;
-  const isRollback = status === 'failed' || status === 'aborting';
-  return isRollback && outcomeOf(stored) === 'unknown' ? ' effects remain.' : '';
+  return isRollback(stored.state.status) && outcomeOf(stored) === 'unknown'
+    ? ` ${FROZEN.effectsRemain}`
+    : '';
 }
 
 /**
@@ -242,7 +241,7 @@ function refusalIfPrepareLost(
     ? undefined
     : (refusalIfRemembered(state, gid) ??
         error(
-          `no TransGlobal with gid: ${gid} found. The submit has no steps, and this cluster was restored, so what was prepared may be lost`,
+          `${FROZEN.unknownGid(gid)}. The submit has no steps, and this cluster was restored, so what was prepared may be lost`,
         ));
 }
 
@@ -365,10 +364,7 @@ function abort(context: OperationContext, request: Request<'abort'>): OperationR
   )
     return cancelQueuedSaga(context, stored, request.rollbackReason || 'cancelled');
   const outcome = isOther ? undefined : abortOutcome(context, stored, request);
-  if (outcome === undefined)
-    return failure(
-      `trans type: '${definition.type}' current status '${state.status}', cannot abort.`,
-    );
+  if (outcome === undefined) return failure(FROZEN.cannotAbort(definition.type, state.status));
   const after = withReplayPlanned(stored, outcome.after ?? stored, context);
   return applyOutcome(context, stored, { ...outcome, after });
 }
@@ -496,7 +492,7 @@ function resetNextCronTime(
 /** dtm's text, with its spelling mistake, and unless `strict`, the stored reason if any. */
 function cannotSubmit(stored: Transaction, strict: boolean, differsIn?: string): OperationResult {
   const { state } = stored;
-  const text = `current status '${state.status}', cannot sumbmit.`;
+  const text = FROZEN.cannotSubmit(state.status);
   if (strict) return failure(text);
   const reason = withoutFailure(state.rollbackReason);
   // Older clients expect the reason of a force stop right after dtm's text.

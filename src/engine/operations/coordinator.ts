@@ -7,7 +7,7 @@ import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
 import { ADMIN_VERSION, type AppliedEntry, type OperationRequest } from '../commands/index.ts';
 import { IncompleteTransactionError, type RememberedGid, type TopicPage } from '../state/index.ts';
 import { isHistoryDamaged, isStateDamaged, StoreError } from '../store/index.ts';
-import { headerOptionsOf, type Transaction } from '../transaction/index.ts';
+import { FROZEN, headerOptionsOf, type Transaction } from '../transaction/index.ts';
 import type { AdmissionStatus } from './admission-queue.ts';
 import { AdmittedOperations } from './admitted-operations.ts';
 import {
@@ -351,5 +351,5 @@ function readRefusal(error: unknown): {
 }
 
 export function notFinalized(version: number): string {
-  return `this needs cluster version ${version}; upgrade all nodes, and then run "assent upgrade finalize"`;
+  return `${FROZEN.needsVersion(version)}; upgrade all nodes, and then run "assent upgrade finalize"`;
 }

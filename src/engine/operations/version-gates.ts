@@ -7,6 +7,7 @@ import {
   COMMIT_POINT_VERSION,
   CONCURRENCY_KEYS_VERSION,
   EVIDENCE_VERSION,
+  FROZEN,
   isPivotEvent,
   LONG_WORKFLOWS_VERSION,
   PROGRESS_VERSION,
@@ -58,7 +59,7 @@ export const VERSION_GATES: readonly VersionGate[] = [
   },
   {
     version: AUTHORING_VERSION,
-    feature: 'it has a name, labels, an outcome rule or options of steps',
+    feature: FROZEN.hasExtensions,
     isUsedBy: (request) =>
       'transaction' in request && request.transaction.options.extensions !== undefined,
   },
@@ -88,7 +89,7 @@ export const VERSION_GATES: readonly VersionGate[] = [
     feature: 'a step has a rule for its lookup, a list for "already undone", or a key in its body',
     isUsedBy: usesProviderEvidence,
   },
-  { version: EVIDENCE_VERSION, feature: 'it has a gid retention', isUsedBy: hasGidRetention },
+  { version: EVIDENCE_VERSION, feature: FROZEN.hasGidRetention, isUsedBy: hasGidRetention },
 ];
 
 const NO_EVENTS: readonly WorkflowEvent[] = [];

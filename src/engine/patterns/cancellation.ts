@@ -9,6 +9,7 @@
 import {
   ALL_OR_NOTHING_VERSION,
   error,
+  isRollback,
   REASON_BYTES_MAX,
   success,
   type Transaction,
@@ -60,7 +61,7 @@ export function withCancellationDecided(workflow: Transaction, timeMs: number): 
 
 /** What has become of such a cancellation. Undefined: no pivot is in its way. */
 export function cancellationResultOf(state: TransactionState): 'pending' | 'too_late' | undefined {
-  if (state.status === 'aborting' || state.status === 'failed') return cancellationOf(state);
+  if (isRollback(state.status)) return cancellationOf(state);
   return state.lineage?.pendingCancellation === undefined ? 'too_late' : 'pending';
 }
 

@@ -12,6 +12,7 @@
 import {
   draftOf,
   error,
+  FROZEN,
   type OperationResult,
   type Transaction,
   type TransactionDefinition,
@@ -25,7 +26,7 @@ const LEASE_MS_MAX = 15_000;
 const INTERVALS_PER_LEASE = 1.5;
 
 /** The error message for a run without the lease. Clients match it (docs/protocol.md §5.10). */
-const NOT_HELD = 'this run does not hold the lease of the workflow';
+const NOT_HELD = FROZEN.leaseNotHeld;
 
 export function leaseMsOf({ baseIntervalMs }: TransactionDefinition): number {
   const wantedMs = Math.round(baseIntervalMs * INTERVALS_PER_LEASE);

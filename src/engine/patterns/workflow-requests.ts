@@ -18,6 +18,7 @@ import {
   type BranchStatus,
   draftOf,
   error,
+  FROZEN,
   failure,
   REASON_BYTES_MAX,
   type RegisterRequest,
@@ -156,7 +157,7 @@ export function endWorkflow(
 ): RequestOutcome {
   if (stored?.definition.type !== 'workflow') return { result: error('storage: NotFound') };
   if (input.type !== 'workflow' || isDurable(stored)) {
-    const text = `current status '${stored.state.status}', cannot sumbmit.`;
+    const text = FROZEN.cannotSubmit(stored.state.status);
     return { result: failure(text, strict ? undefined : 'trans_type') };
   }
   const end = input.workflowEnd;

@@ -14,11 +14,12 @@
 //        (After an "ongoing" response it stays the same.) Progress sets it back to the base
 //        interval.
 
-import type {
-  Decision,
-  Transaction,
-  TransactionDefaults,
-  TransactionInput,
+import {
+  type Decision,
+  FROZEN,
+  type Transaction,
+  type TransactionDefaults,
+  type TransactionInput,
 } from '../transaction/index.ts';
 import { CALLBACK_ROW, callbackRow, recordedResults, uncommittedResultsOf } from './attempts.ts';
 import { DURABLE } from './durable.ts';
@@ -113,7 +114,7 @@ function nextWithoutCallback(transaction: Transaction, nowMs: number): NextActio
   const seconds = Math.round(transaction.definition.preparedExpiryMs / 1000);
   const decision: Decision = {
     to: 'failed',
-    reason: `Expired: no callback URL, and no sign of its client for ${seconds} seconds. Its steps were not rolled back`,
+    reason: `${FROZEN.expiredWithoutCallback}, and no sign of its client for ${seconds} seconds. Its steps were not rolled back`,
   };
   const record = { results: [], decision, retries: 0 };
   return actions({ record, waitingFor: () => 'the commit of its expiry' });

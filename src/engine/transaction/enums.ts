@@ -140,3 +140,8 @@ export function withRows(
   const { trace } = definition;
   return trace === undefined ? copy : { trace, ...copy };
 }
+
+/** Whether the transaction is rolling back or has failed, so that it has an outcome. */
+export function isRollback(status: TransactionStatus): boolean {
+  return status === 'aborting' || status === 'failed';
+}

@@ -8,6 +8,7 @@ export * from './durable.ts';
 export * from './enums.ts';
 export * from './extensions.ts';
 export * from './form-encoding.ts';
+export * from './frozen-texts.ts';
 export * from './header-options.ts';
 export * from './key-state.ts';
 export * from './limit-usage.ts';

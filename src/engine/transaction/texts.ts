@@ -2,6 +2,7 @@
 // (docs/protocol.md §1.4, §5.12). Lengths are limited in UTF-8 bytes, and truncation never splits a
 // character.
 
+import { FROZEN } from './frozen-texts.ts';
 import type { OperationResult, Transaction } from './types.ts';
 
 /** The most bytes of a service's response that are stored with a call attempt. */
@@ -41,7 +42,7 @@ const SUFFIX = ' FAILURE';
 export function actionFailedReason(url: string, detail: string): string {
   const text = detail.trim();
   const body = text.endsWith(SUFFIX) ? text.slice(0, -SUFFIX.length) : text;
-  return endInFailure(`url:${url} return failed: ${body}`);
+  return endInFailure(FROZEN.actionFailed(url, body));
 }
 
 /** The rollback reason for a failed branch whose response was not recorded. */
@@ -108,5 +109,5 @@ export function error(text: string): OperationResult {
 export const ACCEPTED_BEFORE = 'ACCEPTED_BEFORE';
 
 export function unknownGid(gid: string): OperationResult {
-  return error(`no TransGlobal with gid: ${gid} found`);
+  return error(FROZEN.unknownGid(gid));
 }

@@ -280,6 +280,18 @@ type InputFields = readonly [number, unknown[], unknown[], string?, number?];
 type RegisterFields = readonly [number, string, string, readonly unknown[], Uint8Array, number?];
 type TextFields = readonly [number, string, string, string, boolean | null];
 
+function unpackAbort(fields: readonly unknown[]): OperationRequest {
+  const [, gid, type, rollbackReason, strict] = fields as TextFields;
+  return {
+    kind: 'abort',
+    gid,
+    type,
+    rollbackReason,
+    ...(strict !== null && { strict }),
+    ...(fields[5] === true && { isAllOrNothing: true }),
+  };
+}
+
 function unpackRequest(fields: readonly unknown[]): OperationRequest {
   const kind = enumValueOf(REQUEST_KINDS, fields[0]);
   switch (kind) {
@@ -295,11 +307,8 @@ function unpackRequest(fields: readonly unknown[]): OperationRequest {
     case 'startWorkflow':
     case 'changeWorkflow':
       return unpackDurable(kind, fields.slice(1));
-    case 'abort': {
-      const [, gid, type, rollbackReason, strict] = fields as TextFields;
-      const request = { kind, gid, type, rollbackReason, ...(strict === null ? {} : { strict }) };
-      return fields[5] === true ? { ...request, isAllOrNothing: true } : request;
-    }
+    case 'abort':
+      return unpackAbort(fields);
     case 'forceStop': {
       const [, gid, by, reason, strict] = fields as TextFields;
       return { kind, gid, by, reason, ...(strict === null ? {} : { strict }) };

@@ -1,6 +1,7 @@
 // The payloads of webhook events (docs/operations/webhooks.md).
 
 import { hash, randomUUID } from 'node:crypto';
+import { isRollback } from '../../engine/transaction/index.ts';
 import type { Egress } from '../../server/egress/index.ts';
 import { SignedPoster } from '../../server/egress/signed-poster.ts';
 import type { WebhookReceiver } from './delivery.ts';
@@ -61,7 +62,8 @@ export function receiverOf(
     send: (hook, event, done) => {
       const { gid, name, labels, type, status, previousStatus, forced, createdMs, timeMs } = event;
       const createdAt = new Date(createdMs).toISOString();
-      const data = { gid, type, status, previousStatus, forced, createdAt, name, labels };
+      const outcome = isRollback(status) ? (event.outcome ?? 'unknown') : undefined;
+      const data = { gid, type, status, previousStatus, forced, outcome, createdAt, name, labels };
       poster.post(
         messageOf(hook, eventIdOf(event), `transaction.${status}`, timeMs, data),
         (reason, rejection) => {

@@ -13,6 +13,7 @@
 //        refused or held up.
 
 import type { StatusListener } from '../../engine/commands/index.ts';
+import { outcomeOf } from '../../engine/patterns/index.ts';
 import {
   Catalog,
   type MutableState,
@@ -23,6 +24,7 @@ import {
   unpackVersioned,
 } from '../../engine/state/index.ts';
 import {
+  isRollback,
   nameOfTransaction,
   type Transaction,
   type TransactionState,
@@ -70,6 +72,8 @@ export interface StatusEvent {
   readonly status: TransactionStatus;
   readonly previousStatus: TransactionStatus | null;
   readonly forced: boolean;
+  /** Set for a rollback, except by leaders before 1.0.0-rc.3. */
+  readonly outcome?: 'none' | 'unknown' | undefined;
   readonly createdMs: number;
   readonly timeMs: number;
 }
@@ -310,6 +314,7 @@ function eventOf(
     status: after.status,
     previousStatus: before ?? null,
     forced: after.forced !== undefined,
+    outcome: isRollback(after.status) ? outcomeOf({ definition, state: after }) : undefined,
     createdMs: Math.floor(after.createTimeMs),
     timeMs: Math.floor(timeMs),
   };

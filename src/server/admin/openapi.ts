@@ -11,8 +11,8 @@ import {
   WORKFLOW_VIEW,
 } from '../../contract/index.ts';
 import { DEV_RULES, RULES } from '../access/index.ts';
-import { SUBCODES } from '../http/subcodes.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
+import { SUBCODES } from '../listener/subcodes.ts';
 import type { Handlers } from './call.ts';
 
 type Json = Record<string, unknown>;
@@ -50,6 +50,7 @@ const WORKFLOW_ERROR_RESPONSE = {
           detail: { type: 'string' },
           dtm_result: { const: 'FAILURE' },
           code: { type: 'string', examples: SUBCODES },
+          outcome: { enum: ['none', 'unknown'] },
         },
       },
     },

@@ -22,6 +22,7 @@ import {
 } from '../listener/reply.ts';
 import type { Ticket } from '../listener/ticket.ts';
 import { forbiddenUrlOf, refusalIfNew, refusalOfBranch } from './allowed-urls.ts';
+import { factsOf, replyTo } from './outcome-reply.ts';
 import type { RegistrationInput } from './registration-input.ts';
 import type { TransactionRef } from './transaction-input.ts';
 import { waitReply } from './wait-reply.ts';
@@ -85,7 +86,7 @@ export class TransactionRequests {
     if (problem !== undefined) return problem;
     const { defaults } = this.#options;
     const request = { kind: 'prepare', transaction, defaults } as const;
-    return operationReply(await this.#execute(coordinator, request), transaction.gid);
+    return replyTo(coordinator, transaction.gid, await this.#execute(coordinator, request));
   }
 
   /** `ticket` is the request's slot in admission control, which it gives up while it waits. */
@@ -116,11 +117,13 @@ export class TransactionRequests {
       isWorkflow || transaction.steps === undefined ? undefined : problemOf(transaction);
     if (problem !== undefined) return problem;
     const request = { kind: 'submit', transaction, defaults } as const;
-    if (!waits) return operationReply(await this.#execute(coordinator, request), gid);
+    const rollsBack = isWorkflow && workflowEnd?.status === 'failed';
+    if (!waits)
+      return replyTo(coordinator, gid, await this.#execute(coordinator, request), rollsBack);
     const outcome = await ticket.withSemaphore(operationTimeoutMs, (remainingMs) =>
       coordinator.execute(request, remainingMs),
     );
-    if (!succeeded(outcome)) return operationReply(outcome, gid);
+    if (!succeeded(outcome)) return replyTo(coordinator, gid, outcome);
     return waitReply(await coordinator.waitResult(gid), gid, 'submit');
   }
 
@@ -135,7 +138,7 @@ export class TransactionRequests {
     // Whether an abort waits depends on the stored `wait_result` (docs/protocol.md §11.7).
     const waits =
       outcome.kind === 'applied' && outcome.result.kind === 'success' && outcome.result.waitResult;
-    if (!waits) return operationReply(outcome, gid);
+    if (!waits) return replyTo(coordinator, gid, outcome, true);
     ticket.tryWait();
     return waitReply(await coordinator.waitResult(gid), gid, 'abort');
   }
@@ -157,7 +160,7 @@ export class TransactionRequests {
     const { rowsMax } = this.#options.defaults;
     const bound = rowsMax === undefined ? {} : { rowsMax };
     const request = { kind: 'registerBranch', ...branch, ...bound } as const;
-    return operationReply(await this.#execute(coordinator, request), branch.gid);
+    return replyTo(coordinator, branch.gid, await this.#execute(coordinator, request));
   }
 
   /** Creates the workflow, or finds it in any status. Returns its current state and progress. */
@@ -180,8 +183,11 @@ export class TransactionRequests {
     const { defaults } = this.#options;
     const request = { kind: 'prepareWorkflow', transaction, defaults } as const;
     const outcome = await this.#execute(coordinator, request);
-    const reply = operationReply(outcome, gid);
-    return reply.kind === 'success' ? readBack(coordinator, gid) : reply;
+    const reply = await replyTo(coordinator, gid, outcome);
+    if (reply.kind !== 'success') return reply;
+    const found = await readBack(coordinator, gid);
+    const hasFailed = found.kind === 'success' && found.value.state.status === 'failed';
+    return hasFailed ? { ...found, ...factsOf(found.value) } : found;
   }
 
   async resetNextCronTime(coordinator: Coordinator, gid: string): Promise<Reply> {

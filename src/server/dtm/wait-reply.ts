@@ -4,7 +4,7 @@
 
 import { errorKindOf, lastError } from '../../engine/descriptions/index.ts';
 import { unfinishedReasonOf, type WaitOutcome } from '../../engine/operations/index.ts';
-import type { Transaction } from '../../engine/transaction/index.ts';
+import { FROZEN, type Transaction } from '../../engine/transaction/index.ts';
 import {
   errorReply,
   failureReply,
@@ -14,15 +14,24 @@ import {
   SUCCESS,
   unknownReply,
 } from '../listener/reply.ts';
+import { factsOf } from './outcome-reply.ts';
 
 /** dtm's text, which precedes a branch's response. */
-export const RESULT_HINT =
-  'your http/grpc result should be specified as in:\nhttps://dtm.pub/summary/arch.html#http\nunkown result will be retried: ';
+export const RESULT_HINT = FROZEN.resultHint;
 
 const STILL_RUNNING = 'the request is on record, but its calls have not ended in time';
 
 /** `waited` is the request that has waited. */
 export function waitReply(outcome: WaitOutcome, gid: string, waited: 'submit' | 'abort'): Reply {
+  const reply = dtmReply(outcome, gid, waited);
+  const statesOutcome =
+    reply.kind === 'failure' || (reply.kind === 'success' && waited === 'abort');
+  return statesOutcome && outcome.kind !== 'unknown'
+    ? { ...reply, ...factsOf(outcome.transaction) }
+    : reply;
+}
+
+function dtmReply(outcome: WaitOutcome, gid: string, waited: 'submit' | 'abort'): Reply {
   switch (outcome.kind) {
     case 'unknown':
       return unknownReply(gid, outcome.message);

@@ -46,7 +46,7 @@ interface Route extends UnaryMethod {
 export interface Responder {
   /** The client has cancelled the call, or its deadline has passed. */
   readonly isGone: boolean;
-  succeed(message: Buffer): void;
+  succeed(message: Buffer, outcome?: string): void;
   fail(status: CallStatus): void;
 }
 
@@ -203,7 +203,7 @@ export class DtmService {
 
   #respond(active: ActiveCall, { method, message }: UnadmittedRequest, reply: Reply<object>): void {
     if (reply.kind === 'success') {
-      this.#succeed(active, reply.value);
+      this.#succeed(active, reply.value, reply.outcome);
       return;
     }
     const status = errorStatus(reply, method.invalid(message));
@@ -211,8 +211,8 @@ export class DtmService {
     this.#recordResponse(active, status.code, status.errorCode);
   }
 
-  #succeed(active: ActiveCall, value: object): void {
-    active.call.succeed(active.route.codec.responseSerialize(value));
+  #succeed(active: ActiveCall, value: object, outcome?: string): void {
+    active.call.succeed(active.route.codec.responseSerialize(value), outcome);
     this.#recordResponse(active, Status.OK, undefined);
   }
 

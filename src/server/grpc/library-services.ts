@@ -23,7 +23,7 @@ import { LibraryStream } from './library-stream.ts';
 import type { CallHead } from './protocol.ts';
 import type { LoadedService } from './protos.ts';
 import { timeoutMsOf } from './request-checks.ts';
-import { libraryStatus } from './status.ts';
+import { libraryStatus, libraryTrailers } from './status.ts';
 import type { CallSession, CallSessionDeps } from './transport.ts';
 
 export interface LibraryService {
@@ -110,7 +110,7 @@ export class LibraryServices {
       get isGone(): boolean {
         return served.cancelled;
       },
-      succeed: (message) => respond(null, message),
+      succeed: (message, outcome) => respond(null, message, libraryTrailers(outcome)),
       fail: (status) => respond(libraryStatus(status)),
     });
   };

@@ -8,8 +8,10 @@ import {
   type FailureReply,
   GID_TAKEN,
   NOT_FINISHED,
+  OUTCOME_HEADER,
   type Reply,
 } from '../listener/reply.ts';
+import { subcodeOfTransaction } from '../listener/subcodes.ts';
 import { wellFormed } from '../listener/text.ts';
 import type { CallStream } from './transport.ts';
 
@@ -47,6 +49,8 @@ export interface CallStatus {
   readonly message: string;
   /** A code from `ERROR_CODES`. */
   readonly errorCode?: string | undefined;
+  readonly subcode?: string | undefined;
+  readonly outcome?: string | undefined;
   readonly retryAfterMs?: number | undefined;
   /** Set for a request that is not gRPC. The default is 200. */
   readonly httpStatus?: number;
@@ -58,12 +62,18 @@ export function errorStatus(
 ): CallStatus & { readonly code: Status } {
   switch (reply.kind) {
     case 'failure':
-      return { code: Status.ABORTED, message: withDetail(reply) };
+      return {
+        code: Status.ABORTED,
+        message: withDetail(reply),
+        subcode: subcodeOfTransaction(reply),
+        outcome: reply.outcome,
+      };
     case 'ongoing':
       return { code: Status.FAILED_PRECONDITION, message: reply.message };
     case 'error': {
       const { message, code: errorCode, retryAfterMs } = reply;
-      return { code: codeOf(reply, invalid), message, errorCode, retryAfterMs };
+      const subcode = subcodeOfTransaction(reply);
+      return { code: codeOf(reply, invalid), message, errorCode, subcode, retryAfterMs };
     }
   }
 }
@@ -89,11 +99,24 @@ export function libraryStatus(status: CallStatus): StatusObject {
   return { code, details: shortened(wellFormed(status.message)), metadata };
 }
 
-function metadataOf({ errorCode, retryAfterMs }: CallStatus): Record<string, string | undefined> {
+/** The trailers of a success, for the gRPC library to send. */
+export function libraryTrailers(outcome: string | undefined): Metadata | undefined {
+  return outcome === undefined
+    ? undefined
+    : Metadata.fromHttp2Headers({ [OUTCOME_HEADER]: outcome });
+}
+
+function metadataOf(status: CallStatus): Record<string, string | undefined> {
+  const { errorCode, subcode, outcome, retryAfterMs } = status;
+  const delay = retryAfterMs === undefined ? undefined : String(Math.ceil(retryAfterMs));
   return {
     'grpc-accept-encoding': ACCEPTED_ENCODINGS,
     'assent-code': errorCode,
-    'retry-after-ms': retryAfterMs === undefined ? undefined : String(Math.ceil(retryAfterMs)),
+    'assent-subcode': subcode,
+    [OUTCOME_HEADER]: outcome,
+    'retry-after-ms': delay,
+    // The name that gRPC's own retry policies read.
+    'grpc-retry-pushback-ms': delay,
   };
 }
 

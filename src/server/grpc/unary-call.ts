@@ -14,6 +14,7 @@ import {
   type StreamReader,
   sendMessage,
 } from '../http2/index.ts';
+import { OUTCOME_HEADER } from '../listener/reply.ts';
 import { checkFlag, secondMessageError, timeoutMsOf } from './request-checks.ts';
 import { ACCEPTED_ENCODINGS, type CallStatus, sendStatus } from './status.ts';
 import { Transfer, type TransferHost } from './transfer.ts';
@@ -69,10 +70,14 @@ export class UnaryCall implements StreamReader {
   }
 
   /** Like `fail`, it does nothing if the call has ended. */
-  succeed(message: Uint8Array): void {
+  succeed(message: Uint8Array, outcome?: string): void {
     clearTimeout(this.#deadline);
     this.#stream.respond(RESPONSE_HEADERS);
-    sendMessage(this.#stream, message, OK);
+    sendMessage(
+      this.#stream,
+      message,
+      outcome === undefined ? OK : { ...OK, [OUTCOME_HEADER]: outcome },
+    );
     this.#transfer.responded(message.length);
   }
 

@@ -3,11 +3,17 @@
 // Source: docs/protocol.md §1.2.
 
 import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
-import { RETRY_LATER, type Reply } from '../listener/reply.ts';
+import {
+  type FailureReply,
+  type OngoingReply,
+  OUTCOME_HEADER,
+  RETRY_LATER,
+  type Reply,
+} from '../listener/reply.ts';
+import { type Subcode, type SubcodeOf, subcodeOfTransaction } from '../listener/subcodes.ts';
 import { jsonText, jsonTextWithEscapedKeywords } from './json-text.ts';
 import type { ChunkedText } from './long-json.ts';
 import type { Stream } from './stream.ts';
-import { type Subcode, type SubcodeOf, subcodeOfTransaction } from './subcodes.ts';
 
 export interface ApiResponse {
   readonly status: number;
@@ -55,10 +61,10 @@ export function streamResponse(contentType: string, stream: Stream): ApiResponse
 function outcomeResponse(
   status: 409 | 425,
   keyword: 'FAILURE' | 'ONGOING',
-  { message, detail }: { readonly message: string; readonly detail?: string },
+  { message, detail, outcome }: FailureReply | OngoingReply,
   code?: Subcode,
 ): ApiResponse {
-  const fields = jsonText({ dtm_result: keyword, message, code });
+  const fields = jsonText({ dtm_result: keyword, message, code, outcome });
   const body =
     detail === undefined
       ? fields
@@ -125,7 +131,11 @@ export function replyResponse<T>(
 ): ApiResponse {
   switch (reply.kind) {
     case 'success':
-      return view === undefined ? SUCCESS : view(reply.value);
+      if (view !== undefined) return view(reply.value);
+      // The body of a success stays exactly dtm's.
+      return reply.outcome === undefined
+        ? SUCCESS
+        : { ...SUCCESS, headers: { [OUTCOME_HEADER]: reply.outcome } };
     case 'failure':
       return outcomeResponse(409, 'FAILURE', reply, subcodeOf(reply));
     case 'ongoing':

@@ -4,12 +4,28 @@
 // docs/protocol.md §1.2).
 
 import type { OperationOutcome, ReadOutcome, RefusalCode } from '../../engine/operations/index.ts';
-import { ACCEPTED_BEFORE, KEY_HELD, type OperationResult } from '../../engine/transaction/index.ts';
+import {
+  ACCEPTED_BEFORE,
+  FROZEN,
+  KEY_HELD,
+  type OperationResult,
+  type TransactionStatus,
+} from '../../engine/transaction/index.ts';
 import type { ErrorCode } from './errors.ts';
 
 export type Reply<T = undefined> = SuccessReply<T> | FailureReply | OngoingReply | ErrorReply;
 
-export interface SuccessReply<T> {
+/** What a reply says of the transaction that the request names (docs/errors.md). */
+export interface TransactionFacts {
+  readonly status?: TransactionStatus;
+  /** `none`: it will never succeed, and its rollback leaves nothing. */
+  readonly outcome?: 'none' | 'unknown';
+}
+
+/** The HTTP header of a success, and the gRPC trailer. */
+export const OUTCOME_HEADER = 'assent-outcome';
+
+export interface SuccessReply<T> extends TransactionFacts {
   readonly kind: 'success';
   readonly value: T;
 }
@@ -23,7 +39,7 @@ export interface OngoingReply extends ReplyDetail {
   readonly message: 'ONGOING';
 }
 /** Adds an explanation beside `message`, which stays dtm's text because clients match on it. */
-interface ReplyDetail {
+interface ReplyDetail extends TransactionFacts {
   /** What blocks the awaited transaction, or that the gid belongs to another one. */
   readonly detail?: string;
 }
@@ -85,15 +101,14 @@ export function unknownReply(gid: string, message: string): ErrorReply {
 }
 
 /** The prefix of `detail` when a request is refused because another transaction has its gid. */
-export const GID_TAKEN = 'this gid belongs to another transaction';
+export const GID_TAKEN = FROZEN.gidTaken;
 
 /**
  * The `detail` for a gid that belongs to another transaction. Without it, a client that queries the
  * gid would mistake that transaction for its own.
  */
 function gidTaken(differsIn: string): string {
-  const verb = differsIn.endsWith('s') ? 'differ' : 'differs';
-  return `${GID_TAKEN}: its ${differsIn} ${verb}. Nothing was done for this request`;
+  return `${GID_TAKEN}: ${FROZEN.gidTakenDifference(differsIn)}`;
 }
 
 function resultReply(result: OperationResult): Reply {

@@ -31,7 +31,8 @@ export interface QueryView {
 
 export const SUCCESS_TEXT = '{"dtm_result":"SUCCESS"}';
 export const JSON_TYPE = 'application/json; charset=utf-8';
-const NOT_FINISHED = '{"dtm_result":"FAILURE","message":"wait result not return success: FAILURE"';
+const NOT_FINISHED =
+  '{"dtm_result":"FAILURE","message":"wait result not return success: FAILURE","code":"STATUS_SUBMITTED","outcome":"unknown"';
 const NEXT_CALL = /; the next call is made by [-\d]+T[:.\d]+Z(?="\}$)/;
 /**
  * The whole answer for a transaction that goes on, for `toEqual`. `cause`: what it says of the last call;
@@ -48,8 +49,14 @@ export function notFinishedText(cause?: string): unknown {
   );
 }
 
-export function failureText(message: string): string {
-  return JSON.stringify({ dtm_result: 'FAILURE', message });
+export function failureText(
+  message: string,
+  status = /current status '(\w+)'/.exec(message)?.[1],
+): string {
+  // These tests give every step a compensation.
+  const outcome = status === 'aborting' || status === 'failed' ? 'none' : 'unknown';
+  const facts = status === undefined ? {} : { code: `STATUS_${status.toUpperCase()}`, outcome };
+  return JSON.stringify({ dtm_result: 'FAILURE', message, ...facts });
 }
 
 function holdToP7(status: number, text: string): void {

@@ -83,24 +83,25 @@ export class GrpcClient {
     const channel = this.channel(options.nodeId ?? 1 + (this.#turn % this.#nodes));
     const deadline = Date.now() + (options.timeoutMs ?? 30_000);
     return new Promise((resolve) => {
-      const done = (error: ServiceError | null, reply?: GrpcReply['reply']): void =>
-        resolve({
-          code: error?.code ?? Status.OK,
-          message: error?.details ?? '',
-          metadata: error?.metadata ?? new Metadata(),
-          reply: reply ?? {},
-        });
+      let reply: GrpcReply['reply'] = {};
+      const done = (_error: ServiceError | null, value?: GrpcReply['reply']): void => {
+        reply = value ?? {};
+      };
       const { path, requestSerialize, responseDeserialize } = method;
       const metadata = new Metadata();
-      channel.makeUnaryRequest(
-        path,
-        requestSerialize,
-        responseDeserialize,
-        message,
-        metadata,
-        { deadline },
-        done,
-      );
+      channel
+        .makeUnaryRequest(
+          path,
+          requestSerialize,
+          responseDeserialize,
+          message,
+          metadata,
+          { deadline },
+          done,
+        )
+        .on('status', ({ code, details, metadata: trailers }) =>
+          resolve({ code, message: code === Status.OK ? '' : details, metadata: trailers, reply }),
+        );
     });
   }
 }

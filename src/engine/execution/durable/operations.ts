@@ -21,6 +21,7 @@ import {
   draftOf,
   EVIDENCE_VERSION,
   error,
+  FROZEN,
   failure,
   isFinal,
   LONG_WORKFLOWS_VERSION,
@@ -61,7 +62,7 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
   if (stored !== undefined) {
     const differsIn = isDurable(stored) ? differingWork(input, stored.definition) : 'trans_type';
     if (differsIn === undefined) return refusalIfOtherKey(input, stored) ?? success(stored);
-    return failure(`current status '${stored.state.status}', cannot prepare.`, differsIn);
+    return failure(FROZEN.cannotPrepare(stored.state.status), differsIn);
   }
   const { timeMs, term } = context;
   const { rowsMax = REGISTERED_ROWS_MAX } = defaults;

@@ -8,6 +8,7 @@
 import type { StartWorkflow } from '../../commands/index.ts';
 import { isDurable, REGISTERED_ROWS_MAX } from '../../patterns/index.ts';
 import {
+  FROZEN,
   failure,
   nameOfTransaction,
   type OperationResult,
@@ -38,7 +39,7 @@ export function signalWithStart(
   }
   if (!isDurable(stored) || (nameOfTransaction(stored.definition) ?? '') !== workflow) {
     const differsIn = isDurable(stored) ? 'custom_data' : 'trans_type';
-    return failure(`current status '${stored.state.status}', cannot prepare.`, differsIn);
+    return failure(FROZEN.cannotPrepare(stored.state.status), differsIn);
   }
   if (isHeld(stored)) return HELD_ERROR;
   return (

@@ -15,6 +15,7 @@ import {
 } from '../../patterns/index.ts';
 import {
   error,
+  FROZEN,
   failure,
   nameOfTransaction,
   type RowDetails,
@@ -70,7 +71,7 @@ export function recordSignal(
   const isRepeat =
     payload === undefined ? consumedHash === hashOf(bytes) : samePayload(payload, bytes);
   if (draft.hasSignal(name) || consumedHash !== undefined) {
-    const other = `the signal ${repeatableNameOf(name) ?? name} was sent before with ${isRepeatable ? 'this id and ' : ''}other data, which stands`;
+    const other = `${FROZEN.signalConflict(repeatableNameOf(name) ?? name)} ${isRepeatable ? 'this id and ' : ''}other data, which stands`;
     return { result: isRepeat ? success(stored) : failure(other) };
   }
   const wait = draft.find(name, 'wait');

@@ -99,7 +99,7 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
     ),
     method('PrepareWorkflow', 'admission', asInternal, async (coordinator, message: DtmRequest) => {
       const reply = await requests.prepareWorkflow(coordinator, transactionOf(message));
-      return reply.kind === 'success' ? successReply(progressesReply(reply.value)) : reply;
+      return reply.kind === 'success' ? { ...reply, value: progressesReply(reply.value) } : reply;
     }),
   ];
 }
@@ -134,5 +134,6 @@ function method(
 }
 
 function empty(reply: Reply): Reply<object> {
-  return reply.kind === 'success' ? successReply(EMPTY) : reply;
+  if (reply.kind !== 'success') return reply;
+  return reply.outcome === undefined ? successReply(EMPTY) : { ...reply, value: EMPTY };
 }

@@ -27,6 +27,7 @@ import {
   type Reply,
   successReply,
 } from '../../listener/reply.ts';
+import { subcodeOfTransaction } from '../../listener/subcodes.ts';
 import { TOO_MANY_REQUESTS } from '../../listener/ticket.ts';
 import { isWaitingSubmit, type TransactionRequests } from '../index.ts';
 import { parseJson } from '../json-body.ts';
@@ -161,7 +162,15 @@ function replyResponse(id: string, reply: Reply<unknown>): ApiResponse {
     case 'success':
       return jsonResponse(responseText(id, 'null', jsonText(reply.value ?? null)), undefined);
     case 'failure':
-      return outcomeResponse(id, FAILURE, reply);
+      return outcomeResponse(
+        id,
+        FAILURE,
+        reply,
+        reply.outcome && {
+          subcode: subcodeOfTransaction(reply),
+          outcome: reply.outcome,
+        },
+      );
     case 'ongoing':
       return outcomeResponse(id, INTERNAL_ERROR, reply);
     case 'error': {
@@ -179,12 +188,13 @@ function outcomeResponse(
   id: string,
   code: number,
   { message, detail }: { readonly message: string; readonly detail?: string },
+  facts?: object,
 ): ApiResponse {
   const fields = jsonText({ code, message });
   const error =
-    detail === undefined
+    (detail ?? facts) === undefined
       ? fields
-      : `${fields.slice(0, -1)},"data":${jsonTextWithEscapedKeywords({ detail })}}`;
+      : `${fields.slice(0, -1)},"data":${jsonTextWithEscapedKeywords({ detail, ...facts })}}`;
   return jsonResponse(responseText(id, error, 'null'), undefined);
 }
 

@@ -57,7 +57,7 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
       const cancellation = cancellationOf(state);
       return cancellation === undefined
         ? replyResponse(reply)
-        : valueResponse({ dtm_result: 'SUCCESS', cancellation });
+        : { ...replyResponse(reply), ...valueResponse({ dtm_result: 'SUCCESS', cancellation }) };
     });
   }
 

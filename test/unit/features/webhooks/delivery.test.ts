@@ -126,6 +126,14 @@ describe('an outbox', () => {
     ).toBe(expected);
   });
 
+  it('says of a failure whether steps may remain', async () => {
+    const leader = new Leader();
+    leader.sagas('a', 1);
+    leader.operate({ kind: 'forceStop', gid: 'a0', by: 'ann', reason: '' });
+    await leader.after(100);
+    expect(leader.sent.map(({ outcome }) => outcome)).toEqual([undefined, 'unknown']);
+  });
+
   it('OB2: never reuses a number, so a repeated report deletes no later event', async () => {
     const leader = new Leader();
     leader.sagas('a', 1);

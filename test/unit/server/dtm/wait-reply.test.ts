@@ -119,6 +119,8 @@ describe.each(['tcc', 'xa'] as const)('5.4: waiting for %s', (type) => {
     expect(final({ type, status: 'failed', forced, rollbackReason }, waited)).toEqual({
       kind: 'failure',
       message: 'force stopped by ops FAILURE',
+      status: 'failed',
+      outcome: 'unknown',
     });
   });
 });
@@ -127,7 +129,7 @@ describe('5.4: waiting for a message', () => {
   it('5.4.2: a branch that is ongoing is not finished', () => {
     const ongoing = notFinished(stuck('msg', 'submitted', 'ongoing'), 'submit');
     const detail = `${notYet('action')}; ${GOES_ON.submitted}; ${NEXT}`;
-    expect(ongoing).toEqual({ ...NOT_FINISHED, detail });
+    expect(ongoing).toEqual({ ...NOT_FINISHED, detail, status: 'submitted', outcome: 'unknown' });
   });
 
   it('5.4.3, 5.4.4: an unknown error is a plain error, a failure is FAILURE, both with the cause', () => {

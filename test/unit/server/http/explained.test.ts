@@ -112,7 +112,7 @@ describe('who waits for a stuck transaction', () => {
     expect((await rpc(call)).json.error).toEqual({
       code: -32_901,
       message: WORDS,
-      data: { detail },
+      data: { detail, subcode: 'STATUS_SUBMITTED', outcome: 'unknown' },
     });
   });
 

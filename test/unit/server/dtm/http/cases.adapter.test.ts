@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { defineWorkflow, WorkflowNotFoundError } from '../../../../../src/client/index.ts';
-import { SUBCODES } from '../../../../../src/server/http/subcodes.ts';
+import { SUBCODES } from '../../../../../src/server/listener/subcodes.ts';
 import { serve, startDevNode } from '../../node/dev-node.ts';
 
 async function start() {

@@ -159,6 +159,7 @@ describe('wait_result of a saga (docs/protocol.md §5.4)', () => {
       status: 409,
       text:
         '{"dtm_result":"FAILURE","message":"wait result not return success: FAILURE",' +
+        '"code":"STATUS_SUBMITTED","outcome":"unknown",' +
         '"detail":"action of branch 01: it answered that it has not finished yet; the transaction goes on and may still succeed"}',
     });
   });

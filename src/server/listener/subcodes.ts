@@ -1,12 +1,13 @@
 // Subcodes distinguish responses with the same status, such as the reasons for a 409
-// (docs/errors.md). They appear only in the body, because existing clients recognize an invalid
-// request by the error code in its header.
+// (docs/errors.md). They are never sent as `assent-code`, which tells released SDKs that the
+// request had no effect.
 //
-// They are derived from the message instead of being a field of the result, because results are
-// part of the Raft log's format, and may come from a leader of an older release.
+// Some are derived from the message, because results are part of the Raft log's format, and may
+// come from a leader of an older release.
 
 import { ENDING_TEXTS } from '../../engine/execution/index.ts';
-import { type ErrorReply, type FailureReply, GID_TAKEN } from '../listener/reply.ts';
+import type { TransactionStatus } from '../../engine/transaction/index.ts';
+import { type ErrorReply, type FailureReply, GID_TAKEN } from './reply.ts';
 
 /** Codes in a response body that distinguish errors with the same status (docs/errors.md). */
 export const SUBCODES = [
@@ -20,6 +21,11 @@ export const SUBCODES = [
   'SIGNAL_LATE',
   'SIGNAL_CONFLICT',
   'SIGNAL_REJECTED',
+  'STATUS_PREPARED',
+  'STATUS_SUBMITTED',
+  'STATUS_SUCCEED',
+  'STATUS_ABORTING',
+  'STATUS_FAILED',
 ] as const;
 
 export type Subcode = (typeof SUBCODES)[number];
@@ -37,6 +43,14 @@ const WORKFLOW_SUBCODES: readonly (readonly [RegExp, Subcode])[] = [
   [/^the workflow has rejected this signal: /, 'SIGNAL_REJECTED'],
 ];
 
+const STATUS_SUBCODES: Readonly<Record<TransactionStatus, Subcode>> = {
+  prepared: 'STATUS_PREPARED',
+  submitted: 'STATUS_SUBMITTED',
+  succeed: 'STATUS_SUCCEED',
+  aborting: 'STATUS_ABORTING',
+  failed: 'STATUS_FAILED',
+};
+
 const ENDING_SUBCODES: readonly (readonly [string, Subcode])[] = [
   [ENDING_TEXTS.succeeded, 'ALREADY_SUCCEEDED'],
   [ENDING_TEXTS['rolled-back'], 'ALREADY_ROLLED_BACK'],
@@ -46,7 +60,9 @@ const ENDING_SUBCODES: readonly (readonly [string, Subcode])[] = [
 /** Ignores the message of a failure, because that can be a user's own rollback reason. */
 export function subcodeOfTransaction(reply: FailureReply | ErrorReply): Subcode | undefined {
   if (reply.kind === 'failure')
-    return reply.detail?.startsWith(GID_TAKEN) === true ? 'GID_TAKEN' : undefined;
+    return reply.detail?.startsWith(GID_TAKEN) === true
+      ? 'GID_TAKEN'
+      : reply.status && STATUS_SUBCODES[reply.status];
   if (reply.code === undefined)
     return ENDING_SUBCODES.find(([text]) => reply.message.startsWith(text))?.[1];
   const isUnknown =
