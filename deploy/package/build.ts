@@ -8,7 +8,7 @@ import { BUNDLED_LICENSES, licensesText } from './licenses.ts';
 
 const DIST = join(ROOT, 'dist');
 /** Other steps of the build own these, or a part of them. */
-const KEPT: ReadonlySet<string> = new Set(['cjs', 'client', 'console', 'testing']);
+const KEPT: ReadonlySet<string> = new Set(['cjs', 'client', 'console', 'shared', 'testing']);
 
 for (const name of readdirSync(ROOT).includes('dist') ? readdirSync(DIST) : []) {
   if (!KEPT.has(name)) rmSync(join(DIST, name), { recursive: true });

@@ -456,8 +456,9 @@ export const SUITES: readonly Suite[] = [
     coveredBy: 'rolling-upgrade',
   }),
   {
-    // A seed that fails is printed, and fails nothing: the bug may be old (docs/testing.md).
+    // The bug that a new seed finds may be old, so it blocks a release, and not a merge.
     name: 'fresh-seeds',
+    isForRelease: true,
     lane: 'cluster',
     seconds: 110,
     command: 'npm run --silent sim:fresh -- --seconds 90',

@@ -4,14 +4,14 @@
 //
 // CI's own seeds are always the same, so what they cannot find stays hidden. These are drawn from
 // the commit: each commit tries others, and the same commit tries the same ones again. A failure is
-// told as loudly as possible, with the line that repeats it, and is no failure of CI: it may be
-// as old as the program, and has to be understood first. Then its seed joins regressions.ts.
+// printed with the command that reproduces it. It may be older than the commit, so it fails only
+// `.ci/run release`. Once it is fixed, its seed joins regressions.ts.
 //
 // `npm run sim:forever` goes on, round after round, until it is interrupted. It begins with the fixed seeds that
 // follow CI's. Then the time draws its seeds, so that two searches do not try the same ones.
 //
 // Owns: which seeds, the time, what is said at the end. Each level runs in a process of its own
-// (run.ts). Exit code 0, also when seeds fail; 1 when the seeds could not be run.
+// (run.ts). The exit code is 1 if a seed fails, or none could be run.
 
 import { execFileSync, spawn } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
@@ -112,7 +112,7 @@ function describe(tried: readonly Tried[]): string {
   const bar = '!'.repeat(100);
   return [
     bar,
-    `${failures.length} FRESH SEEDS FAIL (${counts} were tried). This does not fail CI.`,
+    `${failures.length} FRESH SEEDS FAIL (${counts} were tried).`,
     'Repeat them, find the cause, and add each to test/simulation/regressions.ts:',
     ...failures.map((line) => `  ${line}`),
     bar,
@@ -147,8 +147,9 @@ async function main(): Promise<void> {
     const tried = await Promise.all(LEVELS.map(tryNext));
     const report = describe(tried);
     process.stdout.write(report);
-    if (values.report !== undefined && tried.some(({ failures }) => failures.length > 0)) {
-      appendFileSync(values.report, report);
+    if (tried.some(({ failures }) => failures.length > 0)) {
+      process.exitCode = 1;
+      if (values.report !== undefined) appendFileSync(values.report, report);
     }
     firstSeed += SEEDS_MAX;
   } while (values.forever);

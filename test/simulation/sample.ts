@@ -9,9 +9,12 @@ import { describeFailure } from './report.ts';
 import type * as Simulator from './run-level.ts';
 
 const SEEDS = [1, 2];
+/** This level is cheap, and is where the features meet. */
+const MORE_COMBINED_SEEDS = Array.from({ length: 98 }, (_, at) => 3 + at);
 
 const RUNS = [
   ...SEEDS.flatMap((seed) => LEVELS.map((level) => ({ level, seed }))),
+  ...MORE_COMBINED_SEEDS.map((seed) => ({ level: 'combined', seed })),
   // A feature that was removed takes its level along.
   ...REGRESSIONS.filter(({ level }) => LEVELS.includes(level)),
 ];
