@@ -29,7 +29,13 @@ import { clientErrorCode, registerUnknownRoutes, respondToClientError } from './
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
 import { TrackedMessage, takeParser } from './parser-feed.ts';
 import { type HttpRequest, httpProtocol } from './protocol.ts';
-import { type ApiResponse, errorResponse, overloadedResponse, replyResponse } from './response.ts';
+import {
+  type ApiResponse,
+  bodyFor,
+  errorResponse,
+  overloadedResponse,
+  replyResponse,
+} from './response.ts';
 import type { Route } from './route.ts';
 import { sendStream } from './stream.ts';
 import { Uploads } from './uploads.ts';
@@ -459,7 +465,7 @@ export class ApiServer {
       this.#connections.closeAfter(exchange.request.socket, exchange.request);
     }
     if (apiResponse.stream === undefined) {
-      exchange.send(apiResponse.status, headers, apiResponse.body);
+      exchange.send(apiResponse.status, headers, bodyFor(exchange.request.url, apiResponse));
       return;
     }
     const onChunkRead = (): void => this.#connections.chunkRead(exchange.request.socket);

@@ -5,6 +5,7 @@ import { type Server, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Connections } from '../listener/listening.ts';
 import { Handshakes, type PortTls, REJECTIONS, type Rejection } from '../tls/index.ts';
+import { withErrorAsTransaction } from './response.ts';
 
 export interface Https {
   /** Whether the socket is being phased out (tls/keyring.ts): its next response must close it. */
@@ -55,7 +56,7 @@ function rejectionResponse(reason: Rejection): string {
     reason === 'plain_text'
       ? [400, 'MALFORMED_HTTP', `${REJECTIONS[reason]}: write https:// in place of http://`]
       : [401, 'UNAUTHENTICATED', `this client is rejected: ${REJECTIONS[reason]}`];
-  const body = JSON.stringify({ code, message });
+  const body = withErrorAsTransaction(JSON.stringify({ code, message }), code);
   return (
     `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\nassent-code: ${code}\r\n` +
     'content-type: application/json; charset=utf-8\r\n' +

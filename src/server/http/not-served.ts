@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import type { FastifyInstance, HTTPMethods } from 'fastify';
 import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
 import type { Metrics } from '../metrics/index.ts';
-import { errorResponse } from './response.ts';
+import { errorResponse, withErrorAsTransaction } from './response.ts';
 
 const REASON_PHRASES: Readonly<Record<number, string>> = {
   400: 'Bad Request',
@@ -30,7 +30,7 @@ export function respondToClientError(error: { readonly code?: string }, socket: 
     error.code === 'HPE_INVALID_URL'
       ? 'The URL has a space or a character that is not ASCII; percent-encode it.'
       : ERROR_CODES[code].meaning;
-  const { body } = errorResponse(code, message);
+  const body = withErrorAsTransaction(errorResponse(code, message).body, code);
   socket.end(
     `HTTP/1.1 ${http} ${REASON_PHRASES[http] ?? 'Error'}\r\n` +
       `content-type: application/json; charset=utf-8\r\nassent-code: ${code}\r\n` +

@@ -149,3 +149,22 @@ export function replyResponse<T>(
     }
   }
 }
+
+/**
+ * dtm's Go client ignores the status of `prepareWorkflow`, and panics if the body parses without a
+ * transaction. A string in that field makes it return an error, which quotes the string.
+ */
+export function bodyFor(
+  url: string | undefined,
+  { status, code, body }: ApiResponse,
+): ApiResponse['body'] {
+  if (status === 200 || typeof body !== 'string' || !body.endsWith('}')) return body;
+  return url?.includes('/prepareWorkflow') === true
+    ? withErrorAsTransaction(body, code ?? status)
+    : body;
+}
+
+/** Also for the errors that precede the parsing of a request's route. */
+export function withErrorAsTransaction(json: string, code: string | number): string {
+  return `${json.slice(0, -1)},"transaction":"error ${code}"}`;
+}

@@ -317,3 +317,20 @@ describe('draining', () => {
     expect((await get('/livez')).status).toBe(200);
   });
 });
+
+it("no error of prepareWorkflow parses as a reply in dtm's Go client, which would panic", async () => {
+  const { coordinator, post } = testApi();
+  const workflow = { gid: 'w', trans_type: 'workflow' };
+  const replies = [await post('prepareWorkflow', { gid: '' })];
+  for (const outcome of [
+    { kind: 'refused', code: 'OVERLOADED', message: 'not now', retryAfterMs: 1 },
+    { kind: 'unknown', message: 'no quorum' },
+    applied({ kind: 'failure', message: 'taken FAILURE' }),
+  ] as const) {
+    coordinator.outcome = outcome;
+    replies.push(await post('prepareWorkflow', workflow));
+  }
+  expect(replies.map(({ json }) => json['transaction'])).toEqual(
+    ['INVALID_REQUEST', 'OVERLOADED', 'OUTCOME_UNKNOWN', '409'].map((code) => `error ${code}`),
+  );
+});
