@@ -5,17 +5,15 @@
 // overload forms one queue, here. A slow disk, network or service makes no turn long, and limits nothing.
 //
 // Invariants
-//   AQ1. A queue that drains is absorbed: a burst, or the backlog after a failover. Only one that keeps
-//        growing, or stays long, is an overload. Then it is kept short, and the excess is refused at once.
+//   AQ1. A request that can be served within its time limit waits, as in a burst or after a failover. Only
+//        in a sustained overload is the queue kept short, and the excess refused at once.
 //   AQ2. Each client has its own queue, and they are served round robin, so a flood sheds only itself.
 //   AQ3. `done` runs exactly once for each request.
-//   AQ4. While the queue grows, the newest request goes first (adaptive LIFO). If that turns out to be an
-//        overload, the requests that have waited are the refused ones.
+//   AQ4. A client's requests are served in order. When shedding begins, its oldest ones are refused.
 //   AQ5. Shedding ends when the refusals themselves make the turns long, as in a retry storm. Clients
 //        that wait in the queue cost less than clients that retry at once.
 //
-// Sources: Nichols and Jacobson, "Controlling Queue Delay" (CoDel); Maurer, "Fail at Scale"; CockroachDB's
-// admission control.
+// Sources: Nichols and Jacobson, "Controlling Queue Delay" (CoDel); CockroachDB's admission control.
 
 import type { Clock } from '../../base/ports.ts';
 import { OverloadDetector } from './overload-detector.ts';
@@ -47,15 +45,18 @@ const TURN_MS_TARGET = 20;
  * Most of a transaction's work comes many turns after its admission. With `max` alone, an overloaded
  * node would admit a wave, and then almost nothing until the wave has passed.
  */
-const PER_TURN = { min: 4, first: 16, max: 64, maxUnderPressure: 16, decrease: 0.8 };
+const PER_TURN = { min: 4, first: 16, max: 64, maxWhileShedding: 16, decrease: 0.8 };
+/** Refusing a whole backlog in one turn would delay heartbeats, and look like a retry storm. */
+const TRIMMED_PER_TURN_MAX = 128;
 /** A retry storm: so many consecutive turns are this long and shed this much, at the least limit. */
-const STORM = { turns: 3, turnMs: 3 * TURN_MS_TARGET, shedCount: 500 };
+const STORM = { turns: 12, turnMs: 3 * TURN_MS_TARGET, shedCount: 500 };
 
 export class AdmissionQueue {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'defer'>;
   /** By client, the one to serve next first. None is empty. */
   readonly #queues = new Map<string, Waiter[]>();
-  #detector = new OverloadDetector();
+  readonly #lengthMax: number;
+  #detector: OverloadDetector;
   #queued = 0;
   #shedCount = 0;
   #perTurn = PER_TURN.first;
@@ -65,46 +66,47 @@ export class AdmissionQueue {
   /** Undefined while nothing has been admitted in this turn. */
   #turnStartMs: number | undefined;
 
-  constructor(clock: Pick<Clock, 'monotonicMs' | 'defer'>) {
+  constructor(clock: Pick<Clock, 'monotonicMs' | 'defer'>, lengthMax: number) {
+    this.#lengthMax = lengthMax;
     this.#clock = clock;
+    this.#detector = new OverloadDetector(clock.monotonicMs());
   }
 
   /** Admits a request that need not wait. After false, the caller may `enqueue` it. */
   tryAdmit(): boolean {
     if (this.#queued > 0 || this.#admittedInTurn >= this.#perTurn) return false;
-    this.#detector.window.arrived += 1;
     this.#countAdmission();
     return true;
   }
 
   /** Whether `enqueue` would shed the client's request at once. */
   isFull(client: string): boolean {
-    const lengthMax = this.#detector.lengthMax(client);
+    if (!this.#detector.isShedding && this.#queued < this.#lengthMax) return false;
+    const lengthMax = Math.min(this.#lengthMax, this.#detector.lengthMax);
     return (this.#queues.get(client)?.length ?? 0) >= lengthMax / Math.max(1, this.#queues.size);
   }
 
   /** A follower's queue must not absorb what the leader is shedding. */
-  leaderIsShedding(client: string): void {
-    this.#detector.isShedding = true;
-    this.#detector.countShed(client);
+  leaderIsShedding(): void {
+    this.#detector.shedFrom(this.#clock.monotonicMs());
   }
 
   /** Counts a request that was shed without `enqueue`. */
   countShed(client: string): void {
     this.#shedCount += 1;
-    if (!this.isFull(client)) return;
-    this.#detector.window.arrived += 1;
-    this.#detector.countShed(client);
+    if (this.isFull(client)) this.#detector.countShed();
   }
 
   enqueue(applicant: Applicant): void {
     const queue = this.#queues.get(applicant.client) ?? [];
-    this.#detector.window.arrived += 1;
     if (this.isFull(applicant.client)) {
       this.#shed(applicant, 0);
       return;
     }
-    queue.push({ ...applicant, sinceMs: this.#clock.monotonicMs() });
+    const sinceMs = this.#clock.monotonicMs();
+    // An idle node has no turns, so the detector has not seen that its queue was empty.
+    if (this.#queued === 0) this.#detector.observe(sinceMs, 0);
+    queue.push({ sinceMs, ...applicant });
     this.#queues.set(applicant.client, queue);
     this.#queued += 1;
     this.#beginTurn();
@@ -113,7 +115,7 @@ export class AdmissionQueue {
   status(): AdmissionStatus {
     const nowMs = this.#clock.monotonicMs();
     const delayMs = this.#delayMs(nowMs);
-    this.#detector.observe(nowMs, delayMs, this.#queued);
+    this.#detector.observe(nowMs, delayMs);
     const { isShedding } = this.#detector;
     return { queued: this.#queued, delayMs, isShedding, shedCount: this.#shedCount };
   }
@@ -127,7 +129,7 @@ export class AdmissionQueue {
 
   #countAdmission(): void {
     this.#admittedInTurn += 1;
-    this.#detector.window.admitted += 1;
+    this.#detector.countAdmission();
     this.#beginTurn();
   }
 
@@ -142,41 +144,51 @@ export class AdmissionQueue {
     const nowMs = this.#clock.monotonicMs();
     const turnMs = nowMs - (this.#turnStartMs ?? nowMs);
     const isLong = turnMs > TURN_MS_TARGET;
-    this.#watchForStorm(turnMs);
+    this.#watchForStorm(turnMs, nowMs);
     // The limit rises only while it is reached, or an overload would begin with a flood.
     const wanted = isLong
       ? this.#perTurn * PER_TURN.decrease
       : this.#perTurn + Math.min(1, this.#queued);
-    const max = this.#detector.isUnderPressure ? PER_TURN.maxUnderPressure : PER_TURN.max;
+    const max = this.#detector.isShedding ? PER_TURN.maxWhileShedding : PER_TURN.max;
     this.#perTurn = Math.min(max, Math.max(PER_TURN.min, wanted));
     this.#turnStartMs = undefined;
     this.#admittedInTurn = 0;
-    this.#detector.observe(nowMs, this.#delayMs(nowMs), this.#queued);
+    this.#detector.observe(nowMs, this.#delayMs(nowMs));
+    if (this.#detector.isShedding) this.#trim(nowMs);
     // A client that is put back comes up again in this loop, after the others (AQ2).
     for (const [client, queue] of this.#queues) {
       if (this.#admittedInTurn >= this.#perTurn) break;
       this.#queues.delete(client);
-      this.#serveNext(client, queue, nowMs);
+      this.#serveNext(queue, nowMs);
       if (queue.length > 0) this.#queues.set(client, queue);
     }
   }
 
   /** Keeps AQ5. */
-  #watchForStorm(turnMs: number): void {
+  #watchForStorm(turnMs: number, nowMs: number): void {
     const isOfRefusals =
-      this.#perTurn <= PER_TURN.min && this.#shedCount - this.#shedBeforeTurn >= STORM.shedCount;
+      this.#detector.isShedding &&
+      this.#perTurn <= PER_TURN.min &&
+      this.#shedCount - this.#shedBeforeTurn >= STORM.shedCount;
     this.#stormTurns = isOfRefusals && turnMs > STORM.turnMs ? this.#stormTurns + 1 : 0;
-    if (this.#stormTurns >= STORM.turns) this.#detector = new OverloadDetector();
+    if (this.#stormTurns >= STORM.turns) this.#detector = new OverloadDetector(nowMs);
   }
 
-  #serveNext(client: string, queue: Waiter[], nowMs: number): void {
-    const limitMs = this.#detector.waitMsMax(client);
-    const { isLifo } = this.#detector;
-    const take = (): Waiter | undefined => (isLifo ? queue.pop() : queue.shift());
-    for (let waiter = take(); waiter !== undefined; waiter = take()) {
+  /** Cuts each queue to its share (AQ4). */
+  #trim(nowMs: number): void {
+    const lengthMax = Math.ceil(this.#detector.lengthMax / this.#queues.size);
+    for (const queue of this.#queues.values()) {
+      const excess = queue.splice(0, Math.min(TRIMMED_PER_TURN_MAX, queue.length - lengthMax));
+      this.#queued -= excess.length;
+      for (const waiter of excess) this.#shed(waiter, nowMs - waiter.sinceMs);
+    }
+  }
+
+  #serveNext(queue: Waiter[], nowMs: number): void {
+    for (let waiter = queue.shift(); waiter !== undefined; waiter = queue.shift()) {
       const waitedMs = nowMs - waiter.sinceMs;
       this.#queued -= 1;
-      if (waitedMs <= Math.min(limitMs, waiter.waitMsMax)) {
+      if (waitedMs <= waiter.waitMsMax) {
         this.#countAdmission();
         waiter.done('admitted', waitedMs);
         return;
@@ -185,9 +197,9 @@ export class AdmissionQueue {
     }
   }
 
-  #shed({ client, done }: Applicant, waitedMs: number): void {
+  #shed({ done }: Applicant, waitedMs: number): void {
     this.#shedCount += 1;
-    this.#detector.countShed(client);
+    this.#detector.countShed();
     done('shed', waitedMs);
   }
 }

@@ -21,6 +21,10 @@ export interface AdmissionDeps {
 
 /** The rest of an operation's timeout is for its commit. */
 const WAIT_FRACTION = 0.8;
+/** A queued request holds a slot of its listener. The rest are for other tokens and accepted work. */
+const QUEUED_FRACTION = 0.75;
+/** A leader that sheds refuses at once. A later refusal means that the request's own time was up. */
+const SHED_REPLY_MS_MAX = 1_000;
 const SHED: RefusedOutcome = {
   kind: 'refused',
   code: 'OVERLOADED',
@@ -34,9 +38,9 @@ export class AdmittedOperations {
   readonly #queue: AdmissionQueue;
   readonly #backoff: ForwardBackoff;
 
-  constructor(deps: AdmissionDeps) {
+  constructor(deps: AdmissionDeps, inflightMax: number) {
     this.#deps = deps;
-    this.#queue = new AdmissionQueue(deps.clock);
+    this.#queue = new AdmissionQueue(deps.clock, QUEUED_FRACTION * inflightMax);
     this.#backoff = new ForwardBackoff(deps.clock);
   }
 
@@ -44,9 +48,10 @@ export class AdmittedOperations {
     return this.#queue.status();
   }
 
-  leaderRefused(request: OperationRequest): void {
+  leaderRefused(request: OperationRequest, afterMs: number): void {
+    if (afterMs > SHED_REPLY_MS_MAX) return;
     this.#backoff.leaderRefused(clientOf(request));
-    this.#queue.leaderIsShedding(clientOf(request));
+    this.#queue.leaderIsShedding();
   }
 
   /** The refusal of a request that would create this transaction, if it need not even queue. */

@@ -98,8 +98,8 @@ export class LocalCoordinator implements Coordinator {
   ) {
     this.#deps = deps;
     this.#config = config;
-    const leaderRefused = (request: OperationRequest): void =>
-      this.#admission?.leaderRefused(request);
+    const leaderRefused = (request: OperationRequest, afterMs: number): void =>
+      this.#admission?.leaderRefused(request, afterMs);
     this.#operations = new OpenOperations(self, { ...deps, leaderRefused }, config);
     this.#waits = new Waits(
       deps.clock,
@@ -109,7 +109,7 @@ export class LocalCoordinator implements Coordinator {
     );
     const { clock, consensus, isStored = () => false } = deps;
     this.#admission = config.shedsLoad
-      ? new AdmittedOperations({ clock, consensus, isStored })
+      ? new AdmittedOperations({ clock, consensus, isStored }, config.openOperationsMax)
       : undefined;
     const propose = this.#admission?.forwarded(config.waitLeaderMs);
     serveForwarding(

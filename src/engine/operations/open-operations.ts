@@ -56,7 +56,7 @@ export class OpenOperations {
   readonly #consensus: Consensus;
   readonly #forward: ForwardTransport;
   readonly #clock: Clock;
-  readonly #leaderRefused: ((request: OperationRequest) => void) | undefined;
+  readonly #leaderRefused: ((request: OperationRequest, afterMs: number) => void) | undefined;
   readonly #config: OperationsConfig;
   readonly #open = new SlotMap<number, OpenOperation>();
   #nextSeq = 1;
@@ -77,7 +77,7 @@ export class OpenOperations {
       readonly forward: ForwardTransport;
       readonly clock: Clock;
       /** The leader has refused a small request that this node has forwarded, for load. */
-      readonly leaderRefused?: (request: OperationRequest) => void;
+      readonly leaderRefused?: (request: OperationRequest, afterMs: number) => void;
     },
     config: OperationsConfig,
   ) {
@@ -300,10 +300,11 @@ export class OpenOperations {
     } else {
       const request = encodeForward(encodeCommand(command), priority);
       const isSmall = request.length <= SMALL_COMMAND_BYTES_MAX;
+      const sentMs = this.#clock.monotonicMs();
       this.#forward.forward(leaderId, request, (reply) => {
         const result = reply.kind === 'reply' ? decodeForwardReply(reply.bytes) : reply.kind;
         if (isSmall && command.kind === 'operation' && isRefusedForLoad(result))
-          this.#leaderRefused?.(command.request);
+          this.#leaderRefused?.(command.request, this.#clock.monotonicMs() - sentMs);
         done(result);
       });
     }

@@ -54,16 +54,16 @@ export const SERVING_SECTIONS = {
       'Maximum response size of `query`, `all`, `queryKV` and `scanKV`. A longer response is truncated, and says so. It is capped at three quarters of inflightBytesMax.',
     ),
     inflightRequestsMax: count(
-      2_000,
+      8_000,
       1,
       1_000_000,
-      'Maximum concurrent requests per port, without those that wait for a transaction. Beyond it, new ones are rejected (load shedding). An abort or forceStop is rejected only at 110 %.',
+      'Maximum concurrent requests per port, without those that wait for a transaction. Beyond it, new ones are rejected, so it bounds a burst. An abort or forceStop is rejected only at 110 %.',
     ),
     waitingRequestsMax: count(
       0,
       0,
       4_000_000,
-      'Maximum requests per port that wait for a transaction, as with `wait_result`. Beyond it, they are rejected before anything is recorded. 0 means four times inflightRequestsMax, so 8,000. Their bodies count against inflightBytesMax.',
+      'Maximum requests per port that wait for a transaction, as with `wait_result`. Beyond it, they are rejected before anything is recorded. 0 means four times inflightRequestsMax, so 32,000. Their bodies count against inflightBytesMax.',
     ),
     inflightBytesMax: bytes(
       256 * MIB,

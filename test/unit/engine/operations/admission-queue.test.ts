@@ -5,19 +5,25 @@ import { AdmissionQueue } from '../../../../src/engine/operations/admission-queu
 import { AdmittedOperations } from '../../../../src/engine/operations/admitted-operations.ts';
 
 const CAPACITY = 2_000;
+const LENGTH_MAX = 6_000;
 const REFUSAL_MS = 0.04;
 
-function node(shedsEarly = false, refusalMs = 0) {
+function node(
+  shedsEarly = false,
+  refusalMs = 0,
+  capacityAt: (nowMs: number) => number = () => CAPACITY,
+  lengthMax = LENGTH_MAX,
+) {
   let nowMs = 0;
   let deferred: (() => void)[] = [];
   const clock = { monotonicMs: () => nowMs, defer: (run: () => void) => deferred.push(run) };
-  const queue = new AdmissionQueue(clock);
+  const queue = new AdmissionQueue(clock, lengthMax);
   const ended: { client: string; isShed: boolean; waitedMs: number }[] = [];
   const turnsMs: number[] = [];
   let workMs = 0;
   const end = (client: string, isShed: boolean, waitedMs: number) => {
     ended.push({ client, isShed, waitedMs });
-    workMs += isShed ? refusalMs : 1000 / CAPACITY;
+    workMs += isShed ? refusalMs : 1000 / capacityAt(nowMs);
   };
   const arrive = (client = '') => {
     if (queue.tryAdmit()) {
@@ -65,7 +71,7 @@ describe('an overload', () => {
     'of %f times the capacity is shed, and what is admitted is fast',
     (factor) => {
       const { offer, queue, turnsMs } = node();
-      offer(factor < 1.1 ? 30 : 3, { flood: factor * CAPACITY });
+      offer(factor < 1.1 ? 30 : 15, { flood: factor * CAPACITY });
       turnsMs.length = 0;
       const admitted = offer(10, { flood: factor * CAPACITY }).filter(({ isShed }) => !isShed);
       expect(admitted.length).toBeGreaterThan(0.95 * 10 * CAPACITY);
@@ -80,7 +86,7 @@ describe('an overload', () => {
     (shedsEarly) => {
       const [CLIENTS, SAGA_MS] = [5_000, 2_500];
       const { clock, offer, arrive, turn, ended, turnsMs } = node(shedsEarly, REFUSAL_MS);
-      offer(3, { '': 3 * CAPACITY });
+      offer(15, { '': 3 * CAPACITY });
       ended.length = 0;
       let dueMs = Array.from({ length: CLIENTS }, () => 0);
       let admittedCount = 0;
@@ -104,47 +110,27 @@ describe('an overload', () => {
   it('of ten times the capacity is no retry storm, even with a long turn now and then', () => {
     const { offer, freeze } = node(true, REFUSAL_MS);
     const rates = { flood: 10 * CAPACITY };
-    offer(5, rates);
+    offer(15, rates);
     const admitted = [1, 2, 3, 4].flatMap(() => {
       freeze(60);
       return offer(2, rates).filter(({ isShed }) => !isShed);
     });
     expect(admitted.length).toBeGreaterThan(1_000);
-    expect(admitted.filter(({ waitedMs }) => waitedMs > 150)).toEqual([]);
+    expect(admitted.filter(({ waitedMs }) => waitedMs > 400)).toEqual([]);
   });
 
-  it('is noticed although the queue shrinks in some windows', () => {
-    const { offer } = node();
-    const waits = [1, 2, 3, 4, 5, 6, 7, 8].flatMap(() => [
-      ...offer(0.4, { a: 1.6 * CAPACITY }),
-      ...offer(0.3, { a: 0.8 * CAPACITY }),
-    ]);
-    // Three of these cycles leave a backlog of half a second.
-    const firstShed = waits.findIndex(({ isShed }) => isShed);
-    expect(firstShed).toBeGreaterThan(0);
-    expect(firstShed).toBeLessThan(3 * 0.7 * CAPACITY);
-  });
-
-  it('refuses the requests that have waited through its start, and serves later ones (AQ4)', () => {
-    const { offer } = node();
-    const admitted = offer(3, { a: 3 * CAPACITY }).filter(({ isShed }) => !isShed);
-    expect(Math.max(...admitted.map(({ waitedMs }) => waitedMs))).toBeLessThan(200);
-  });
-
-  it('gives a flood a shorter queue than a slight excess', () => {
-    const [flood, slight] = [3, 1.15].map((factor) => {
-      const { offer } = node(true);
-      offer(10, { a: factor * CAPACITY });
-      const admitted = offer(2, { a: factor * CAPACITY }).filter(({ isShed }) => !isShed);
-      return Math.max(...admitted.map(({ waitedMs }) => waitedMs));
-    });
-    expect(flood).toBeLessThan(40);
-    expect(slight).toBeGreaterThan(50);
+  it('is noticed although the queue shrinks now and then', () => {
+    const { offer, queue } = node();
+    for (let cycle = 0; cycle < 21; cycle += 1) {
+      offer(0.4, { a: 1.6 * CAPACITY });
+      offer(0.3, { a: 0.8 * CAPACITY });
+    }
+    expect(queue.status().isShedding).toBe(true);
   });
 
   it("does not shed another client's request after a long turn (AQ2)", () => {
     const { offer, arrive, freeze, turn, ended } = node();
-    offer(3, { flood: 3 * CAPACITY });
+    offer(15, { flood: 3 * CAPACITY });
     arrive('shop');
     freeze(300);
     turn();
@@ -153,15 +139,15 @@ describe('an overload', () => {
 
   it('goes on while the excess is shed before the queue', () => {
     const { offer } = node(true);
-    offer(3, { flood: 3 * CAPACITY });
+    offer(15, { flood: 3 * CAPACITY });
     const admitted = offer(10, { flood: 3 * CAPACITY }).filter(({ isShed }) => !isShed);
     expect(admitted.filter(({ waitedMs }) => waitedMs > 150)).toEqual([]);
   });
 
   it('ends with the load, so that the next burst is absorbed', () => {
     const { offer, arrive, queue } = node();
-    offer(5, { flood: 3 * CAPACITY });
-    offer(2, {});
+    offer(15, { flood: 3 * CAPACITY });
+    offer(3, {});
     expect(queue.status()).toMatchObject({ queued: 0, isShedding: false });
     for (let count = 0; count < CAPACITY; count += 1) arrive();
     expect(offer(2, {}).filter(({ isShed }) => isShed)).toEqual([]);
@@ -169,9 +155,9 @@ describe('an overload', () => {
 
   it('sheds only the client that causes it (AQ2)', () => {
     const others = node()
-      .offer(10, { flood: 5 * CAPACITY, shop: 0.3 * CAPACITY })
+      .offer(20, { flood: 5 * CAPACITY, shop: 0.3 * CAPACITY })
       .filter(({ client }) => client === 'shop');
-    expect(others.length).toBeGreaterThan(2.9 * CAPACITY);
+    expect(others.length).toBeGreaterThan(5.9 * CAPACITY);
     expect(others.filter(({ isShed, waitedMs }) => isShed || waitedMs > 100)).toEqual([]);
   });
 });
@@ -194,29 +180,29 @@ describe('the signs of a retry storm (AQ5)', () => {
 
   function overloaded() {
     const at = node();
-    at.offer(3, { '': 3 * CAPACITY });
+    at.offer(15, { '': 3 * CAPACITY });
     return at;
   }
 
-  it('end the shedding in the third turn', () => {
+  it('end the shedding in the twelfth turn', () => {
     const at = overloaded();
-    expect(isSheddingAfter(at, [...TO_LEAST_LIMIT, STORMY, STORMY])).toBe(true);
+    expect(isSheddingAfter(at, [...TO_LEAST_LIMIT, ...times(11, STORMY)])).toBe(true);
     expect(isSheddingAfter(at, [STORMY])).toBe(false);
   });
 
   it.each<[string, Turn[]]>([
-    ['while the limit can still fall', times(6, STORMY)],
-    ['in long turns with fewer refusals', [...TO_LEAST_LIMIT, ...times(3, [70, 400])]],
-    ['in shorter turns with as many refusals', [...TO_LEAST_LIMIT, ...times(3, [50, 600])]],
-    ['if another turn comes between', [...TO_LEAST_LIMIT, STORMY, STORMY, [30, 100], STORMY]],
+    ['while the limit can still fall', times(15, STORMY)],
+    ['in long turns with fewer refusals', [...TO_LEAST_LIMIT, ...times(12, [70, 400])]],
+    ['in shorter turns with as many refusals', [...TO_LEAST_LIMIT, ...times(12, [50, 600])]],
+    ['if another turn comes between', [...TO_LEAST_LIMIT, ...times(11, STORMY), [30, 100], STORMY]],
   ])('are not there %s', (_, turns) => {
     expect(isSheddingAfter(overloaded(), turns)).toBe(true);
   });
 
-  it('discard the growth that began the shedding, so that the retries are absorbed', () => {
+  it('discard the backlog that began the shedding, so that the retries are absorbed', () => {
     const at = node();
-    expect(times(30, STORMY).some((turn) => isSheddingAfter(at, [turn]))).toBe(true);
-    expect(isSheddingAfter(at, times(3, STORMY))).toBe(false);
+    expect(times(200, STORMY).some((turn) => isSheddingAfter(at, [turn]))).toBe(true);
+    expect(isSheddingAfter(at, times(12, STORMY))).toBe(false);
     expect(isSheddingAfter(at, [STORMY, ...times(7, [70, 0])])).toBe(false);
   });
 });
@@ -248,12 +234,65 @@ describe('what drains is absorbed (AQ1)', () => {
     expect(queue.status().shedCount).toBe(0);
   });
 
+  it('until the queue is full, which leaves room for other clients (AQ2)', () => {
+    const { arrive, queue } = node();
+    for (let count = 0; count < 2 * LENGTH_MAX; count += 1) arrive('batch');
+    arrive('shop');
+    expect(queue.status().queued).toBe(LENGTH_MAX + 1);
+  });
+
   it('until a request has waited too long, and each gets one verdict (AQ3)', () => {
     const { arrive, offer, ended } = node();
-    for (let count = 0; count < 4 * CAPACITY; count += 1) arrive();
+    for (let count = 0; count < LENGTH_MAX; count += 1) arrive();
     offer(5, {});
-    expect(ended).toHaveLength(4 * CAPACITY);
+    expect(ended).toHaveLength(LENGTH_MAX);
     expect(ended.filter(({ isShed, waitedMs }) => isShed !== waitedMs > 2_500)).toEqual([]);
+  });
+});
+
+describe.each([300, 750, 2_000])('a host that serves %i a second (AQ1)', (capacity) => {
+  const host = (speedAt: (nowMs: number) => number = () => 1) =>
+    node(true, 0, (nowMs) => capacity * speedAt(nowMs), Infinity);
+
+  it('absorbs bursts, whether they arrive at once or over seconds', () => {
+    const { offer, freeze, turn, queue } = host();
+    for (const seconds of [0.01, 1, 2, 4]) {
+      freeze(60_000);
+      turn();
+      offer(seconds, { a: capacity * (1 + 2 / seconds) });
+      offer(3, {});
+    }
+    expect(queue.status()).toMatchObject({ queued: 0, shedCount: 0 });
+  });
+
+  it('absorbs a cold start at half its warm capacity', () => {
+    const { offer, queue } = host((nowMs) => Math.min(1, 0.2 + nowMs / 15_000));
+    offer(20, { a: capacity / 2 });
+    expect(queue.status().shedCount).toBe(0);
+  });
+
+  it.each([2, 3])(
+    'at %i times that, refuses only what is late, and is fast from 15 s on (AQ4)',
+    (factor) => {
+      const { offer } = host();
+      const rates = { a: factor * capacity };
+      expect(
+        offer(11, rates).filter(({ isShed, waitedMs }) => isShed && waitedMs <= 2_500),
+      ).toEqual([]);
+      offer(4, rates);
+      const admitted = offer(5, rates).filter(({ isShed }) => !isShed);
+      expect(admitted.length).toBeGreaterThan(0.95 * 5 * capacity);
+      expect(admitted.filter(({ waitedMs }) => waitedMs > 300)).toEqual([]);
+    },
+  );
+
+  it('sheds a ramp within 15 s of passing its capacity', () => {
+    const { offer, queue } = host();
+    const isShedding = Array.from({ length: 26 }, (_, second) => {
+      offer(1, { a: capacity * (0.5 + second / 20) });
+      return queue.status().isShedding;
+    });
+    expect(isShedding.indexOf(true)).toBeGreaterThan(20);
   });
 });
 
@@ -268,11 +307,14 @@ describe('on a busy node', () => {
       leadership: () => ({ isLeader: true, term: 3, leaderId: 1 }),
       propose: (command: unknown) => started.push(command),
     };
-    const operations = new AdmittedOperations({
-      clock,
-      consensus,
-      isStored: (gid: string) => gid === 'prepared',
-    } as never);
+    const operations = new AdmittedOperations(
+      {
+        clock,
+        consensus,
+        isStored: (gid: string) => gid === 'prepared',
+      } as never,
+      8_000,
+    );
     const execute = (request: never, isGone = false) =>
       operations.execute(
         request,
@@ -350,10 +392,8 @@ describe('a follower whose leader has shed a request (FB1)', () => {
   function follower() {
     const { clock, turn, freeze } = node();
     const isStored = (gid: string) => gid === 'prepared';
-    const operations = new AdmittedOperations({ clock, isStored } as never);
-    // Begins the first window.
-    operations.status();
-    operations.leaderRefused(submit('first'));
+    const operations = new AdmittedOperations({ clock, isStored } as never, 8_000);
+    operations.leaderRefused(submit('first'), 5);
     const kindsOf = async (...requests: never[]) => {
       const run = async () => ({ kind: 'unknown', message: '' }) as const;
       const outcomes = requests.map((one) => operations.execute(one, 5_000, undefined, run));
@@ -370,9 +410,15 @@ describe('a follower whose leader has shed a request (FB1)', () => {
     expect(operations.status().shedCount).toBe(3);
   });
 
+  it('sheds none for a request that has run out of time in a burst', async () => {
+    const { operations, kindsOf } = follower();
+    operations.leaderRefused(submit('late', 'shop'), 4_000);
+    expect(await kindsOf(submit('a', 'shop'))).toBe('unknown');
+  });
+
   it('adds up the refusals of the leader', async () => {
     const { operations, kindsOf } = follower();
-    operations.leaderRefused(submit('second'));
+    operations.leaderRefused(submit('second'), 5);
     await kindsOf(...'abcdefg'.split('').map((gid) => submit(gid)));
     expect(operations.status().shedCount).toBe(6);
   });
@@ -388,9 +434,9 @@ describe('a follower whose leader has shed a request (FB1)', () => {
     expect(await follower().kindsOf(submit('m', '', 'msg'), callback)).toBe('unknown unknown');
   });
 
-  it('keeps its own queue short, until the leader has been calm for a second', () => {
+  it('keeps its own queue short, until the leader has been calm for two seconds', () => {
     const { operations, turn, freeze } = follower();
-    const states = [200, 200, 200, 200, 200, 200, 200].map((ms) => {
+    const states = [1_000, 1_100, 0].map((ms) => {
       const { isShedding } = operations.status();
       freeze(ms);
       turn();
