@@ -2,6 +2,7 @@
 // answers either a running server or { kind: 'skipped', reason }: a missing program is said, not hidden.
 
 export { startMariaDb } from './mariadb.ts';
+export { startMeasuredPostgreSql } from './measured-postgresql.ts';
 export { startMongoDb } from './mongodb.ts';
 export { startMySql } from './mysql.ts';
 export { startPostgreSql } from './postgresql.ts';

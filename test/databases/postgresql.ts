@@ -92,6 +92,7 @@ export async function startStandby(
 /** `settings`, such as `fsync=on`, override those that suit tests. */
 export async function startPostgreSql(
   settings: readonly string[] = [],
+  initOptions: readonly string[] = [],
 ): Promise<SqlServer | Skipped> {
   const binary = findProgram('postgres');
   const initdb = findProgram('initdb');
@@ -111,6 +112,7 @@ export async function startPostgreSql(
     `--pwfile=${passwordFile}`,
     '-A',
     'scram-sha-256',
+    ...initOptions,
   ];
   await runToEnd(initdb, [...initParameters, '-E', 'UTF8', '--locale=C', '--no-sync'], account);
   const { port, url, server } = await serve(binary, directory, account, settings);

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Branch, DtmClient, UsageError } from '../../src/client/index.ts';
 import { LocalCluster } from '../helpers/local-cluster.ts';
-import { type SqlServer, startMariaDb, startMySql, startPostgreSql } from './index.ts';
+import { type SqlServer, startMariaDb, startMeasuredPostgreSql, startMySql } from './index.ts';
 import { type FakeCluster, fakeCluster } from './lib/fake-cluster.ts';
 import { type Ledger, openLedger } from './lib/ledger.ts';
 
@@ -41,7 +41,7 @@ beforeAll(async () => {
 afterAll(() => cluster.destroy());
 
 describe.each([
-  ['PostgreSQL', startPostgreSql],
+  ['PostgreSQL', startMeasuredPostgreSql],
   ['MariaDB', startMariaDb],
   ['MySQL', startMySql],
 ])('pruning on %s', (name, start) => {
@@ -85,6 +85,28 @@ describe.each([
     const rest = await viewer.pruneBarrier(ledger.barrier, { clusterId, after: first.next });
     expect([first.deletedRows, rest.deletedRows, rest.next]).toEqual([210, 240, undefined]);
   });
+
+  if (name === 'PostgreSQL')
+    it.each(['C', 'da-x-icu', 'default'])(
+      'misses no gid, and uses the index, with the collation %s',
+      async (collation) => {
+        await ledger.query(
+          `ALTER TABLE ${TABLE} ALTER gid TYPE varchar(128) COLLATE "${collation}"`,
+        );
+        await recordOld('a', 'B', 'c', 'D', 'aa', '_e', 'Z');
+        const prune = (after?: string) =>
+          viewer.pruneBarrier(ledger.barrier, { clusterId, gidsMax: 1, after });
+        let { next } = await prune();
+        while (next !== undefined) ({ next } = await prune(next));
+        expect(await left()).toEqual([]);
+        await recordOld('z');
+        await ledger.query(`VACUUM ${TABLE}`);
+        await ledger.query('SELECT fill_barrier()');
+        await prune('y');
+        expect(await ledger.query('SELECT barrier_scans() AS scans')).toEqual([{ scans: '' }]);
+        expect(await left()).toEqual([]);
+      },
+    );
 
   it('rejects a service token, another cluster and bad options (BN1)', async () => {
     await recordOld('open', 'gone');

@@ -6,11 +6,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { startMariaDb, startPostgreSql } from '../databases/index.ts';
+import { startMariaDb, startMeasuredPostgreSql } from '../databases/index.ts';
 import { PYTHON, PYTHON_SDK } from '../helpers/python.ts';
 import type { Stops } from './go-sdk/fixtures.ts';
 
-const DATABASES = { POSTGRESQL: startPostgreSql, MARIADB: startMariaDb };
+const DATABASES = { POSTGRESQL: startMeasuredPostgreSql, MARIADB: startMariaDb };
 
 const stops: Stops = [];
 try {

@@ -14,7 +14,12 @@ import {
   UsageError,
 } from '../../src/client/index.ts';
 import { startCluster, type TestCluster } from '../../src/testing/index.ts';
-import { type SqlServer, startMariaDb, startMySql, startPostgreSql } from '../databases/index.ts';
+import {
+  type SqlServer,
+  startMariaDb,
+  startMeasuredPostgreSql,
+  startMySql,
+} from '../databases/index.ts';
 import { fakeCluster } from '../databases/lib/fake-cluster.ts';
 import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
 import { ORMS } from './lib/orms.ts';
@@ -23,7 +28,7 @@ import type { Subject } from './lib/subject.ts';
 type Handler = (tx: unknown) => Promise<unknown>;
 
 const SERVERS = Object.entries({
-  PostgreSQL: startPostgreSql,
+  PostgreSQL: startMeasuredPostgreSql,
   MariaDB: startMariaDb,
   MySQL: startMySql,
 });
@@ -100,6 +105,20 @@ describe.each(SERVERS)('on %s', (database, start) => {
       barrier = orm.barrier();
     });
     afterAll(() => orm.close());
+
+    if (isPostgres)
+      it('uses the index of a large table', async () => {
+        await ledger.query('SELECT fill_barrier()');
+        const deliver = async (op: string, handler: (own: Branch) => Promise<unknown>) =>
+          (await serveBranch(query(op, { barrier_retried: '1' }), handler)).status;
+        expect(await deliver('action', (own) => barrier.call(own, refuse))).toBe(409);
+        expect(await deliver('compensate', (own) => barrier.call(own, take))).toBe(200);
+        gid += '+';
+        for (const result of [7, 8])
+          expect(await barrier.remember(branch(), async () => result)).toBe(7);
+        await barrier.undo(branch('compensate'), take);
+        expect(await ledger.query('SELECT barrier_scans() AS scans')).toEqual([{ scans: '' }]);
+      });
 
     it('refuses the repeat of a crashed refusal once, and then runs it (BM1, BM2)', async () => {
       const retried = query('action', { barrier_retried: '1' });

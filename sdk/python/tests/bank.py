@@ -1,5 +1,6 @@
 """A FastAPI service with a ledger, on a blocking or an async engine."""
 
+from contextlib import contextmanager
 from decimal import Decimal
 
 import httpx
@@ -28,6 +29,20 @@ def amounts(engine, gid):
     with engine.connect() as connection:
         query = select(Entry.amount).where(Entry.gid == gid).order_by(Entry.id)
         return list(connection.scalars(query))
+
+
+@contextmanager
+def without_scans(engine):
+    """Fail if PostgreSQL scans a large barrier table (test/databases/measured-postgresql.ts)."""
+    if engine.name != "postgresql":
+        yield
+        return
+    with engine.begin() as connection:
+        connection.exec_driver_sql("SELECT fill_barrier()")
+    yield
+    with engine.begin() as connection:
+        scans = connection.exec_driver_sql("SELECT barrier_scans()").scalar()
+    assert not scans, scans
 
 
 def ids(gid, op="action"):

@@ -15,7 +15,7 @@ import django
 import httpx
 import pymysql
 import pytest
-from bank import amounts, ids
+from bank import amounts, ids, without_scans
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
 from django.db import IntegrityError, OperationalError, connections, models, transaction
@@ -120,6 +120,12 @@ def test_repeats_and_late_calls_take_no_effect(site):
     for op in ["action", "action", "compensate", "compensate", "action"]:
         assert site.call(site.book, op, long).status_code == 200
     assert site.amounts() == [Decimal(long)] * 2
+
+
+def test_statements_use_the_index(site):
+    with without_scans(site.observer):
+        for op in ["action", "action", "compensate", "compensate", "cancel"]:
+            assert site.call(site.book, op).status_code == 200
 
 
 def test_a_refusal_is_stored(site):

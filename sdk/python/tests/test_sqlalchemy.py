@@ -6,7 +6,7 @@ from contextlib import suppress
 import anyio
 import httpx
 import pytest
-from bank import Bank, Entry
+from bank import Bank, Entry, without_scans
 from fastapi.responses import JSONResponse
 from sqlalchemy import event, insert, text
 from sqlalchemy.exc import DBAPIError, IntegrityError
@@ -23,6 +23,12 @@ async def test_repeats_and_late_calls_take_no_effect(bank):
         response = await bank.run(lambda session, amount=amount: bank.book(session, amount), op)
         assert (response.status_code, response.headers["assent-barrier"]) == (200, "01")
     assert bank.amounts() == [-5, 5]
+
+
+async def test_statements_use_the_index(bank):
+    with without_scans(bank.observer):
+        for op in ["action", "action", "compensate", "compensate", "cancel"]:
+            assert (await bank.run(lambda _: "paid", op)).status_code == 200
 
 
 async def test_concurrent_repeats_take_effect_once(bank):

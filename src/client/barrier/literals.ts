@@ -16,12 +16,15 @@ export const FOUND_ON_MYSQL =
 /**
  * Encodes a string in hex, because mysql2 interpolates parameters with backslash escapes, which are
  * unsafe under NO_BACKSLASH_ESCAPES, and each ORM has its own placeholders.
+ *
+ * In PostgreSQL the value must take the collation of the column, or the index does not apply.
+ * `convert_from` would impose "C", and a bare COLLATE its own. Out of a subquery, the default yields.
  */
 export function literal(dialect: Dialect, text: string): string {
   const hex = Buffer.from(text).toString('hex');
   return dialect === 'mysql'
     ? `_utf8mb4 X'${hex}'`
-    : `convert_from(decode('${hex}', 'hex'), 'UTF8')`;
+    : `(SELECT convert_from(decode('${hex}', 'hex'), 'UTF8') COLLATE "default")`;
 }
 
 export function literalStatements(

@@ -101,6 +101,20 @@ export const BARRIERS: Cases = {
     expect(await effects()).toEqual(['action']);
   },
 
+  async 'every statement uses the index of a large table'(s) {
+    const { database, send } = await bank(s);
+    s.services.on('handler', instruct({ fail: 'no funds' }), instruct({ return: 'paid' }));
+    const scans = await database.scansOf(async () => {
+      expect(await send('call', 'action')).toMatchObject({ status: 409 });
+      expect(await send('call', 'compensate')).toMatchObject({ status: 200 });
+      for (const op of ['action', 'action', 'compensate', 'compensate']) {
+        const route = op === 'action' ? 'remember' : 'undo';
+        expect(await send(route, op, { branch_id: '02' })).toMatchObject({ status: 200 });
+      }
+    });
+    expect(scans).toBe('');
+  },
+
   async 'branches that differ are apart'(s) {
     const { send, effects } = await bank(s);
     for (const id of ['charge', 'Charge', 'charge~2'])

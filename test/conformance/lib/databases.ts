@@ -4,7 +4,7 @@ import mysql from 'mysql2/promise';
 import pg from 'pg';
 import { barrierSchema } from '../../../src/client/index.ts';
 import { startMariaDb } from '../../databases/mariadb.ts';
-import { startPostgreSql } from '../../databases/postgresql.ts';
+import { startMeasuredPostgreSql } from '../../databases/measured-postgresql.ts';
 
 export type Dialect = 'postgres' | 'mysql';
 type Rows = readonly { readonly op: string }[];
@@ -17,6 +17,8 @@ export interface Database {
   prune(gid: string): Promise<unknown>;
   /** How many transactions wait for a lock. Only for MariaDB. */
   lockWaits(): Promise<number>;
+  /** Runs `work` on a large table, and returns the statements that have scanned it. Only for PostgreSQL. */
+  scansOf(work: () => Promise<void>): Promise<string | undefined>;
   stop(): Promise<void>;
 }
 
@@ -36,7 +38,7 @@ async function queryMysql(url: string, text: string, values: string[]): Promise<
 
 export async function startDatabase(dialect: Dialect): Promise<Database> {
   const isMysql = dialect === 'mysql';
-  const server = await (isMysql ? startMariaDb() : startPostgreSql());
+  const server = await (isMysql ? startMariaDb() : startMeasuredPostgreSql());
   if (server.kind === 'skipped')
     throw new Error(`the suite needs ${isMysql ? 'MariaDB' : 'PostgreSQL'}: ${server.reason}`);
   const query = (text: string, ...values: string[]) =>
@@ -52,6 +54,11 @@ export async function startDatabase(dialect: Dialect): Promise<Database> {
     url: server.url,
     stop: () => server.stop(),
     prune: (gid) => query('DELETE FROM dtm_barrier.barrier WHERE gid = ?', gid),
+    scansOf: async (work) => {
+      await query('SELECT fill_barrier()');
+      await work();
+      return (await query('SELECT barrier_scans() AS op'))[0]?.op;
+    },
     lockWaits: async () => {
       const [row] = await query(
         "SELECT variable_value AS op FROM information_schema.global_status WHERE variable_name = 'Innodb_row_lock_current_waits'",

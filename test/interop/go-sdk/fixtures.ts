@@ -16,7 +16,7 @@ import {
   type Routes,
 } from '../../../src/client/index.ts';
 import { generateKey, parseKeys, serviceKeys } from '../../../src/shared/signature/keys.ts';
-import { startMariaDb, startMySql, startPostgreSql } from '../../databases/index.ts';
+import { startMariaDb, startMeasuredPostgreSql, startMySql } from '../../databases/index.ts';
 import { LocalCluster } from '../../helpers/local-cluster.ts';
 
 export type Stops = (() => unknown)[];
@@ -36,7 +36,7 @@ function barrierRoutes(kind: string, barrier: Barrier<unknown>): Routes {
 
 async function startDatabases(app: express.Express, stops: Stops): Promise<object> {
   const urls: Record<string, string> = {};
-  for (const start of [startPostgreSql, startMariaDb, startMySql]) {
+  for (const start of [startMeasuredPostgreSql, startMariaDb, startMySql]) {
     const server = await start();
     if (server.kind === 'skipped') throw new Error(server.reason);
     stops.push(() => server.stop());

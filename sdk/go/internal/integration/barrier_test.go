@@ -54,6 +54,21 @@ func testBarrier[Tx any](t *testing.T, b bank[Tx]) {
 		return undone
 	}
 
+	if b.kind == "postgresql" {
+		// test/databases/measured-postgresql.ts has the two functions.
+		t.Run("uses the index of a large table", func(t *testing.T) {
+			must(b.db.Exec("SELECT fill_barrier()"))
+			is(t, b.Call(delivery(t, "try"), func(Tx) error { return assent.Fail("no funds") }), assent.ErrFailure)
+			is(t, b.Call(delivery(t, "cancel"), b.book(t.Name(), 1)), nil)
+			equal(t, must(remember(t, paid)), paid)
+			equal(t, must(remember(t, receipt{})), paid)
+			equal(t, undo(t), paid)
+			var scans string
+			is(t, b.db.QueryRow("SELECT barrier_scans()").Scan(&scans), nil)
+			equal(t, scans, "")
+		})
+	}
+
 	t.Run("blocks a repeat while the fallback of a durable handler runs", func(t *testing.T) {
 		handler := durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ any) error {
 			is(t, b.Call(ctx, func(Tx) error { return assent.Fail("no funds") }), assent.ErrFailure)

@@ -79,7 +79,7 @@ export class OrmRows<Handle> implements SqlRows<Handle> {
   }
 
   readReason(row: BarrierRow): Promise<string | undefined> {
-    return this.#read(row, 'reason');
+    return this.#readText(row, 'reason');
   }
 
   async checkDuplicate(row: BarrierRow): Promise<void> {
@@ -88,7 +88,7 @@ export class OrmRows<Handle> implements SqlRows<Handle> {
   }
 
   async readStored(row: BarrierRow): Promise<StoredRow> {
-    const result = await this.#withResultColumn(this.#read(row, 'result'));
+    const result = await this.#withResultColumn(this.#readText(row, 'result'));
     return { result, reason: await this.readReason(row) };
   }
 
@@ -153,6 +153,13 @@ export class OrmRows<Handle> implements SqlRows<Handle> {
       if (hasCode(error, [IN_FAILED_TRANSACTION])) return 'failed';
       throw error;
     }
+  }
+
+  /** On MySQL as hex, because Prisma 6 takes a column with a binary collation for bytes, and fails. */
+  async #readText(row: BarrierRow, column: string): Promise<string | undefined> {
+    if (this.#dialect !== 'mysql') return await this.#read(row, column);
+    const hex = await this.#read(row, `HEX(CONVERT(COALESCE(${column}, 'null') USING utf8mb4))`);
+    return hex === undefined ? undefined : Buffer.from(hex, 'hex').toString();
   }
 
   /** On MySQL a plain read would start the snapshot before the handler has waited for its locks. */
