@@ -63,8 +63,10 @@ type Idempotency struct {
 
 	// The other fields are only for sagas.
 
-	// RefusedBy lists the only errors that refuse the action.
+	// RefusedBy lists the errors that refuse the action.
 	RefusedBy []Refusal
+	// UnlistedErrors lets the provider's other errors refuse a first attempt.
+	UnlistedErrors *UnlistedErrors
 	// LookupURL is asked by GET in a rollback, instead of repeating an action of unknown outcome.
 	// {idempotency_key} stands for the action's key.
 	LookupURL string
@@ -74,10 +76,28 @@ type Idempotency struct {
 	LookupSettleTime time.Duration
 	// AlreadyUndone lists the errors that count as the compensation's success.
 	AlreadyUndone []Refusal
+	// UndoneIf asks whether a rejected compensation has anything to undo.
+	UndoneIf *UndoneIf
 	// CompensatePayload defaults to the action's payload.
 	CompensatePayload any
 	// CompensateMethod defaults to POST, and CompensateEncoding to Encoding.
 	CompensateMethod, CompensateEncoding string
+}
+
+// UnlistedErrors says that a 400, 402, 403, 404 or 422 with an error code refuses an attempt that is provably the first.
+type UnlistedErrors struct {
+	// Path is a JSON Pointer to the code.
+	Path string `json:"path"`
+	// Except has the codes that are transient, or mean that the work is done.
+	Except []any `json:"except"`
+}
+
+// UndoneIf is a GET that the cluster sends after a compensation has got a 4xx.
+type UndoneIf struct {
+	// URL may have {name} for that input of the compensation.
+	URL string `json:"url"`
+	// Field has a value of Success if there is nothing to undo, as after a bounced debit. With Ongoing it is asked again.
+	Field OutcomeField `json:"field"`
 }
 
 // A LookupRule says what the response to a lookup proves. Any other response is retried.

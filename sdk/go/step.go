@@ -29,7 +29,15 @@ type stepBody struct {
 	CompensateMethod   string            `json:"compensate_method,omitempty"`
 	CompensateEncoding string            `json:"compensate_encoding,omitempty"`
 	CompensatePayload  string            `json:"compensate_payload,omitempty"`
+
+	UnlistedErrors jsonText[UnlistedErrors] `json:"unlisted_errors,omitzero"`
+	UndoneIf       jsonText[UndoneIf]       `json:"compensate_undone_if,omitzero"`
 }
+
+// jsonText sends an option of a step as a string, which an older node ignores. It would reject an object.
+type jsonText[T any] struct{ value *T }
+
+func (j jsonText[T]) MarshalText() ([]byte, error) { return core.Marshal(j.value) }
 
 type idempotencyBody struct {
 	Header        string     `json:"header,omitempty"`
@@ -64,6 +72,7 @@ func (t *txBody) addStep(step MsgStep) (*stepBody, error) {
 		lookup := lookupBody{key.LookupURL, roundUp(key.LookupSettleTime, time.Millisecond), key.LookupRule}
 		body.Idempotency = &idempotencyBody{Header: key.Header, LifetimeMs: key.Lifetime.Milliseconds(), Lookup: lookup, AlreadyUndone: key.AlreadyUndone}
 		body.RefusedBy, body.Method, body.Encoding = key.RefusedBy, key.Method, key.Encoding
+		body.UnlistedErrors.value, body.UndoneIf.value = key.UnlistedErrors, key.UndoneIf
 		body.CompensateMethod, body.CompensateEncoding = key.CompensateMethod, key.CompensateEncoding
 		if key.CompensatePayload != nil {
 			if body.CompensatePayload, err = payloadText(place+"Idempotency.CompensatePayload", key.CompensatePayload); err != nil {

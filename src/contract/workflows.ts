@@ -53,6 +53,7 @@ function responseFrom(statusMin: number) {
  * The responses by which an external provider, such as a payment API, definitely rejects a call.
  */
 const refusedBy = z.array(named('ProviderRefusal', responseFrom(400)));
+const unlistedErrors = named('UnlistedErrors', object({ path: z.string(), except: fieldValues }));
 const lookupResponses = z
   .array(named('LookupResponse', responseFrom(200)))
   .max(32)
@@ -103,6 +104,10 @@ const compensation = named(
     ...idempotentCallFields,
     idempotency: idempotency.optional(),
     inputs: stringMap.optional().describe("JSON Pointers into the action's result, by name."),
+    undone_if: object({
+      url: z.string(),
+      field: object({ path: z.string(), success: fieldValues, ongoing: fieldValues.optional() }),
+    }).optional(),
   }).describe('All but `url` and `payload` need `idempotency`.'),
 );
 
@@ -156,6 +161,7 @@ const events = z
           ...idempotentCallFields,
           idempotency,
           refused_by: refusedBy.max(32).optional(),
+          unlisted_errors: unlistedErrors.optional(),
         }),
         event('pivot_step', 'A step that cannot be undone is about to run.', {
           name,
@@ -165,6 +171,7 @@ const events = z
           ...idempotentCallFields,
           idempotency: idempotency.optional(),
           refused_by: z.union([refusedBy, z.array(z.int().min(400).max(599))]).optional(),
+          unlisted_errors: unlistedErrors.optional(),
           barrier: flag.describe('A step without a key has a barrier, so it may be repeated.'),
         }),
         event('closing_wait', 'Closes a repeatable signal, and takes one that has arrived.', {
@@ -268,6 +275,7 @@ const openStep = named(
       expires_in_ms: count,
       header: z.string().optional(),
       refused_by: refusedBy.optional(),
+      unlisted_errors: unlistedErrors.optional(),
       outcome: outcome.optional(),
       request: object({
         url: z.string(),

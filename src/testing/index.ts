@@ -9,6 +9,7 @@ import { startMemoryCluster } from './cluster.ts';
 import { search } from './explore/search.ts';
 import type { ClusterOptions, Exploration, Scenario, TestCluster } from './types.ts';
 
+export { checkStripe, type StripeCheckOptions } from './check-stripe.ts';
 export { ExplorationError } from './exploration-error.ts';
 export type * from './types.ts';
 

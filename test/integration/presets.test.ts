@@ -81,7 +81,7 @@ const server = createServer((request, response) => {
     const { provider, calls } = sceneOf(gid);
     const key = headers[provider === 'paypal' ? 'paypal-request-id' : 'idempotency-key'] as string;
     const body =
-      provider === 'stripe'
+      provider === 'stripe' || request.method === 'GET'
         ? Object.fromEntries(new URLSearchParams(sent))
         : (JSON.parse(sent.replace(key, 'KEY')) as object);
     const call = calls[Math.min(seen.get(gid)!.push({ path, body, key }), calls.length) - 1]!;
@@ -130,7 +130,7 @@ describe.for(PATTERNS)('in a %s', (pattern) => {
         expect.objectContaining({ path, ...(body && { body }) }),
       ),
     );
-    // A repeat has the same key, and any other call has its own.
+    // A repeat has the same key, and any other call has its own, or none if it is a GET.
     const count = (field: 'key' | 'path'): number => new Set(got.map((one) => one[field])).size;
     expect([count('key'), got[0]?.key.length]).toEqual([count('path'), 36]);
   });

@@ -5,9 +5,10 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { stripe as preset } from '../../src/client/index.ts';
 import {
+  checkStripe,
   explore,
   type FailureKind,
   startCluster,
@@ -117,6 +118,48 @@ it.each([
   const paid = card === 'good' ? 'succeeded' : 'requires_payment_method';
   expect(data).toMatchObject([{ status: operation === 'authorize' ? 'canceled' : paid }]);
   expect(await balance()).toEqual(dueAfter('failed'));
+});
+
+it.each([
+  [{ error_on_requires_action: true }, 'needs payment_method_types'],
+  [{ no_such_parameter: 1 }, 'no_such_parameter'],
+])('the server rejects a payment with %j', async (more, message) => {
+  const cluster = await startCluster();
+  onTestFinished(() => cluster.close());
+  const [method] = await open(cluster, 'keyed', ['good']);
+  const payload = { amount: CENTS, currency: 'eur', payment_method: method, ...more };
+  const step = preset.at(API, AUTHORIZATION).saga.paymentIntent({ payload });
+  await cluster.run(cluster.client.saga({ gid: 'order' }).add(step).submit());
+  expect(JSON.stringify(await cluster.ended('order'))).toContain(message);
+});
+
+describe('checkStripe', () => {
+  const key = 'sk_test_12345';
+
+  it('passes, and leaves nothing paid', async () => {
+    await stripe('DELETE', '/_config/data');
+    const print = vi.fn();
+    await expect.soft(checkStripe({ key, url: origins.keyed, print })).resolves.toBeUndefined();
+    expect(print.mock.calls.flat()).toEqual(Array(6).fill(expect.stringMatching(/^ok/)));
+    expect(await balance()).toEqual(dueAfter('failed'));
+  });
+
+  it('shows an unexpected response', async () => {
+    const print = vi.fn();
+    await expect(checkStripe({ key, url: `${origins.bare}/wrong`, print })).rejects.toThrow(
+      'failed 6 of',
+    );
+    expect(print).toHaveBeenCalledWith(expect.stringMatching(/^FAILED .* refunded: 40/));
+  });
+
+  it.each(['sk_live_12345', 'rk_live_sk_test_1', 'pk_test_1', ''])(
+    'refuses the key %j',
+    async (other) => {
+      await expect(checkStripe({ key: other, url: origins.keyed })).rejects.toThrow(
+        'a key of test mode',
+      );
+    },
+  );
 });
 
 describe('a call that is repeated', () => {

@@ -14,17 +14,36 @@ from aiohttp import web
 from idempotency_header_middleware import IdempotencyHeaderMiddleware
 from idempotency_header_middleware.backends import MemoryBackend
 from localstripe import resources, server
+from localstripe.errors import UserError
 from starlette.requests import Request
 from starlette.responses import Response
 
 # It would write every change to one fixed file, which all runs share.
 resources.Store.dump_to_disk = lambda self: None
 
-# Stripe has these parameters, and localstripe rejects them.
-create_intent = resources.PaymentIntent.__init__
-resources.PaymentIntent.__init__ = (
-    lambda self, automatic_payment_methods=None, error_on_requires_action=None, **rest: create_intent(self, **rest)
-)
+create_intent = resources.PaymentIntent._api_create.__func__
+WITHOUT_REDIRECTS = {"enabled": "true", "allow_redirects": "never"}
+# localstripe has no 402 for 3-D Secure, so both of Stripe's test cards are a plain decline here.
+DECLINED_CARDS = ("pm_card_visa_chargeDeclined", "pm_card_authenticationRequired")
+
+
+def create_checked_intent(
+    cls, automatic_payment_methods=None, payment_method_types=None, error_on_requires_action=None, **rest
+):
+    """Applies Stripe's rules to three parameters that localstripe lacks. That rejects any other."""
+    if (automatic_payment_methods, payment_method_types) not in ((WITHOUT_REDIRECTS, None), (None, ["card"])):
+        raise UserError(400, "give either automatic_payment_methods without redirects, or the type card")
+    if error_on_requires_action is not None and payment_method_types is None:
+        raise UserError(400, "error_on_requires_action needs payment_method_types")
+    if "true" not in (error_on_requires_action, rest.get("off_session")):
+        raise UserError(400, "this server has no customer who could authenticate")
+    if rest.get("payment_method") in DECLINED_CARDS:
+        card = {"number": "4000000000000341", "exp_month": 12, "exp_year": 2060, "cvc": "123"}
+        rest["payment_method"] = resources.PaymentMethod(type="card", card=card).id
+    return create_intent(cls, **rest)
+
+
+resources.PaymentIntent._api_create = classmethod(create_checked_intent)
 
 
 @web.middleware
@@ -56,8 +75,7 @@ async def main():
 
         async def forward(scope, receive, send):
             request = Request(scope, receive)
-            names = ("authorization", "content-type")
-            headers = {name: request.headers[name] for name in names if name in request.headers}
+            headers = dict(request.headers)
             path = f"{request.url.path}?{request.url.query}"
             body = await request.body()
             async with session.request(request.method, path, headers=headers, data=body) as got:

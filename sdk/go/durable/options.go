@@ -137,8 +137,8 @@ func (i Idempotency) engine() workflow.Option { return workflow.Idempotency{Life
 func (Idempotency) forStep()                  {}
 func (Idempotency) forCall()                  {}
 
-// CallIdempotency is [Idempotency] with the fields that only a call has: Header, LookupURL, LookupRule and
-// LookupSettleTime, as in [workflow.Idempotency].
+// CallIdempotency is [Idempotency] with the fields that only a call has: Header, UnlistedErrors, LookupURL,
+// LookupRule and LookupSettleTime, as in [workflow.Idempotency].
 type CallIdempotency workflow.Idempotency
 
 func (i CallIdempotency) engine() workflow.Option { return workflow.Idempotency(i) }

@@ -30,6 +30,7 @@ type scene struct {
 	Steps               []struct {
 		Operation, ID, IDOfFirst   string
 		Payload, CompensatePayload any
+		RefusedBy                  []assent.Refusal
 		Pivot, AcceptPending       bool
 	}
 	Calls []call
@@ -59,7 +60,7 @@ func (s scene) steps(base string, idOf func(path string) string, take func(strin
 			"adyen.capture": As[anyResult](adyen.Capture(id, p)), "adyen.refund": As[anyResult](adyen.Refund(id, p)),
 			"paypal.captureOrder": As[anyResult](paypal.CaptureOrder(id, p)), "paypal.refund": As[anyResult](paypal.Refund(id, p)),
 			"square.payment": As[anyResult](square.Payment(p)), "square.refund": As[anyResult](square.Refund(p)),
-		}[s.Provider+"."+given.Operation].CompensatePayload(given.CompensatePayload)
+		}[s.Provider+"."+given.Operation].CompensatePayload(given.CompensatePayload).Refusals(given.RefusedBy...)
 		if given.Pivot {
 			step = step.Pivot()
 		}
@@ -104,10 +105,11 @@ func (s scene) provider(t *testing.T) (string, func() []call) {
 		if s.Provider == "paypal" && r.Header.Get("Prefer") == "return=representation" {
 			key = r.Header.Get("PayPal-Request-Id")
 		}
-		if len(key) != 36 {
+		isRead := r.Method == http.MethodGet
+		if len(key) != 36 && !isRead {
 			t.Errorf("%s: %s has the key %q", s.What, r.URL.Path, key)
 		}
-		if s.Provider == "stripe" {
+		if s.Provider == "stripe" || isRead {
 			form, _ := url.ParseQuery(string(text))
 			for name := range form {
 				body[name] = form.Get(name)

@@ -41,21 +41,34 @@ func (m mistake) MarshalJSON() ([]byte, error) { return nil, m.err }
 func (s spec) request(isForSaga bool) request {
 	provider := s.preset.rules
 	rules := provider.Operations[s.operation]
+	variant := s.variantOf(rules)
+	rules.Defaults, rules.Fixed = variant.Defaults, variant.Fixed
 	r := request{
 		encoding:    provider.Encoding,
 		header:      map[string]string{},
-		idempotency: workflow.Idempotency{Header: provider.KeyHeader, Lifetime: s.preset.Idempotency().Lifetime},
-		refusedBy:   refusalsOf(rules.RefusedBy),
+		idempotency: workflow.Idempotency{Header: provider.KeyHeader, Lifetime: s.preset.Idempotency().Lifetime, UnlistedErrors: &provider.UnlistedErrors},
+		refusedBy:   append(refusalsOf(rules.RefusedBy), s.refusals...),
 		outcome:     rules.Outcome.field(s.acceptsPending),
 	}
-	for name, value := range provider.Headers {
-		r.header[http.CanonicalHeaderKey(name)] = value
+	for _, header := range []map[string]string{provider.Headers, variant.Headers, s.header} {
+		for name, value := range header {
+			r.header[http.CanonicalHeaderKey(name)] = value
+		}
 	}
-	maps.Copy(r.header, s.header)
 	if err := s.complete(&r, rules, isForSaga); err != nil {
 		r.url, r.payload = "https://provider.invalid", mistake{fmt.Errorf("%s.%s: %w", s.preset.name, s.operation, err)}
 	}
 	return r
+}
+
+func (s spec) variantOf(rules operationRules) variant {
+	given, _ := merged("the payload", nil, s.payload, nil) // complete reports the error.
+	for _, one := range rules.Variants {
+		if _, isLater := s.inputs[one.When]; isLater || !slices.Contains([]string{"", `""`}, string(given[one.When])) {
+			return one
+		}
+	}
+	return variant{Defaults: rules.Defaults, Fixed: rules.Fixed}
 }
 
 // complete adds what depends on the caller's values.
@@ -77,6 +90,11 @@ func (s spec) complete(r *request, rules operationRules, isForSaga bool) error {
 		}
 	}
 	r.payload = payload
+	if added := rules.Fingerprinted; added != nil && !isForSaga {
+		fingerprinted, _ := merged("the payload", added.Defaults, s.payload, nil) // It was valid above.
+		maps.Copy(fingerprinted, added.Fixed)
+		r.payload = core.FingerprintedPayload{Sent: payload, Fingerprinted: fingerprinted}
+	}
 	if rules.Compensation != nil && !s.isPivot {
 		r.compensation, err = s.compensationOf(*rules.Compensation, payload)
 	} else if s.compensatePayload != nil {
@@ -124,10 +142,14 @@ func (s spec) compensationOf(rules compensationRules, action fields) (*workflow.
 			return nil, fmt.Errorf("the CompensatePayload cannot have %s, which the preset sets", field)
 		}
 	}
+	var undoneIf *assent.UndoneIf
+	if rules.UndoneIf != nil && s.acceptsPending {
+		undoneIf = &assent.UndoneIf{URL: s.preset.URL() + rules.UndoneIf.URL, Field: rules.UndoneIf.Field}
+	}
 	outcome := rules.Outcome.field(false)
 	return &workflow.Compensation{
 		URL: s.preset.URL() + rules.Path, Payload: payload, Inputs: maps.Clone(rules.Inputs),
-		Outcome: &outcome, AlreadyUndone: refusalsOf(rules.AlreadyUndone),
+		Outcome: &outcome, AlreadyUndone: refusalsOf(rules.AlreadyUndone), UndoneIf: undoneIf,
 	}, nil
 }
 

@@ -21,6 +21,7 @@ type providerRules struct {
 	URL, KeyHeader, Encoding string
 	KeyLifetimeMs            int64
 	Headers                  map[string]string
+	UnlistedErrors           assent.UnlistedErrors
 	Operations               map[string]operationRules
 }
 
@@ -28,9 +29,17 @@ type operationRules struct {
 	Path            string
 	Required        []string
 	Defaults, Fixed fields
+	Variants        []variant
+	Fingerprinted   *variant
 	RefusedBy       []refusal
 	Outcome         outcome
 	Compensation    *compensationRules
+}
+
+type variant struct {
+	When            string
+	Defaults, Fixed fields
+	Headers         map[string]string
 }
 
 type compensationRules struct {
@@ -41,6 +50,7 @@ type compensationRules struct {
 	Inputs        map[string]string
 	Outcome       outcome
 	AlreadyUndone []refusal
+	UndoneIf      *assent.UndoneIf
 }
 
 type outcome struct {

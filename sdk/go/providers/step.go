@@ -3,6 +3,7 @@ package providers
 import (
 	"maps"
 	"net/http"
+	"slices"
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
@@ -18,6 +19,7 @@ type spec struct {
 	payload, compensatePayload any
 	header                     map[string]string
 	inputs                     map[string]assent.Input
+	refusals                   []assent.Refusal
 	isPivot, acceptsPending    bool
 }
 
@@ -38,6 +40,12 @@ func (s Step[T]) Pivot() Step[T] {
 // provider's webhook before you deliver.
 func (s Step[T]) AcceptPending() Step[T] {
 	s.acceptsPending = true
+	return s
+}
+
+// Refusals adds responses that refuse the step, besides the preset's.
+func (s Step[T]) Refusals(refusals ...assent.Refusal) Step[T] {
+	s.refusals = slices.Concat(s.refusals, refusals)
 	return s
 }
 
@@ -110,13 +118,14 @@ func (s Step[T]) CallInWorkflow(flow *workflow.Flow, name string, options ...wor
 func (s Step[T]) Saga(name string) assent.SagaStep {
 	r := s.request(true)
 	key := &assent.Idempotency{Header: r.idempotency.Header, Lifetime: r.idempotency.Lifetime, Encoding: r.encoding, RefusedBy: r.refusedBy}
+	key.UnlistedErrors = r.idempotency.UnlistedErrors
 	step := assent.SagaStep{
 		Name: name, Action: r.url, Payload: r.payload, Headers: r.header, Inputs: maps.Clone(s.inputs),
 		Outcome: &assent.Outcome{Field: &r.outcome}, Idempotency: key, Pivot: r.compensation == nil,
 	}
 	if undo := r.compensation; undo != nil {
 		step.Compensate, step.CompensateOutcome = undo.URL, &assent.Outcome{Field: undo.Outcome}
-		key.CompensatePayload, key.AlreadyUndone = undo.Payload, undo.AlreadyUndone
+		key.CompensatePayload, key.AlreadyUndone, key.UndoneIf = undo.Payload, undo.AlreadyUndone, undo.UndoneIf
 		for field, path := range undo.Inputs {
 			step.CompensateInputs = with(step.CompensateInputs, field, assent.Input{Path: path})
 		}

@@ -221,6 +221,9 @@ func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
 	return end
 }
 
+// fixedHeaders decide how a provider reads a request, so a repeat has the recorded ones, or none.
+var fixedHeaders = map[string]bool{"Content-Type": true, "Stripe-Version": true, "Square-Version": true}
+
 // recordedCall takes only the headers from today's code, as credentials rotate, unless they are meant for
 // another origin.
 func (a *attempt) recordedCall() core.Call {
@@ -231,20 +234,20 @@ func (a *attempt) recordedCall() core.Call {
 	}
 	if originOf(recorded.URL) == originOf(current.URL) {
 		for name, value := range current.Header {
-			if name != "Content-Type" && !strings.EqualFold(name, a.key.Header) {
+			if !fixedHeaders[name] && !strings.EqualFold(name, a.key.Header) {
 				header[name] = value
 			}
 		}
 	}
 	var firstOnly []int
 	for _, refusal := range current.RefusedBy {
-		if status, _ := strconv.Atoi(string(refusal)); core.RefusesOnlyFirst(status) {
+		if status, _ := strconv.Atoi(string(refusal)); core.RefusesOnlyFirst(status) && a.key.Unlisted == nil {
 			firstOnly = append(firstOnly, status)
 		}
 	}
 	return core.Call{
 		Method: recorded.Method, URL: recorded.URL, Header: header, Body: []byte(recorded.Body),
-		Provider: true, RefusedBy: a.key.RefusedBy, FirstOnly: firstOnly, Field: a.key.Outcome.Field,
+		Provider: true, RefusedBy: a.key.RefusedBy, UnlistedErrors: a.key.Unlisted, FirstOnly: firstOnly, Field: a.key.Outcome.Field,
 	}
 }
 

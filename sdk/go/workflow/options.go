@@ -65,6 +65,7 @@ type settings struct {
 	method       string
 	isForm       bool
 	refusedBy    []json.RawMessage
+	unlisted     *assent.UnlistedErrors
 	outcome      *assent.OutcomeField
 	trustAnyPage bool
 
@@ -207,6 +208,8 @@ type Compensation struct {
 	Outcome *assent.OutcomeField
 	// AlreadyUndone lists the errors that count as its success.
 	AlreadyUndone []assent.Refusal
+	// UndoneIf asks whether it has anything to undo, after it was rejected.
+	UndoneIf *assent.UndoneIf
 }
 
 func (c Compensation) apply(s *settings) error {
@@ -273,11 +276,14 @@ type Idempotency struct {
 	LookupRule *assent.LookupRule
 	// LookupSettleTime is how long after the rollback began "not found" counts. Default: 5 minutes.
 	LookupSettleTime time.Duration
+	// UnlistedErrors is for a call. It lets errors that no refusal lists refuse a first attempt.
+	UnlistedErrors *assent.UnlistedErrors
 }
 
 func (i Idempotency) apply(s *settings) error {
 	return option{"Idempotency", forStep | forCall, func(s *settings) error {
 		s.idempotency = &idempotency{Header: i.Header, LifetimeMs: roundUp(i.Lifetime, time.Millisecond)}
+		s.unlisted = i.UnlistedErrors
 		if i.LookupURL != "" || i.LookupSettleTime != 0 || i.LookupRule != nil {
 			s.idempotency.Lookup = &lookup{URL: i.LookupURL, SettleMs: roundUp(i.LookupSettleTime, time.Millisecond), LookupRule: i.LookupRule}
 		}

@@ -152,7 +152,11 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 	if err != nil {
 		return nil, err
 	}
-	canonical, err := encodeCanonical(json.RawMessage(body))
+	var fingerprinted any = json.RawMessage(body)
+	if preset, ok := payload.(core.FingerprintedPayload); ok {
+		fingerprinted = preset.Fingerprinted
+	}
+	canonical, err := encodeCanonical(fingerprinted)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +170,7 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 		begin.Type, keyed = "keyed_step", &begin.request
 		*keyed = request{
 			URL: target, Payload: body, Idempotency: s.idempotency, Method: s.method, Encoding: encodingOf(s.isForm),
-			Headers: s.header, RefusedBy: s.refusedBy, Outcome: outcomeRule(s.outcome),
+			Headers: s.header, RefusedBy: s.refusedBy, UnlistedErrors: s.unlisted, Outcome: outcomeRule(s.outcome),
 		}
 	} else if core.HasKeyPlaceholder(body) && placeholderAsKey.MatchString(body) {
 		return nil, errors.New("the payload has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text")
@@ -256,13 +260,16 @@ func (c *Compensation) request(stepBody string, keyed *request) (*request, error
 		if c.Method != "" || c.Encoding != "" || c.Inputs != nil || c.Outcome != nil || c.AlreadyUndone != nil {
 			return nil, errors.New("the Method, Encoding, Inputs, Outcome and AlreadyUndone of a Compensation need a call with Idempotency")
 		}
+		if c.UndoneIf != nil {
+			return nil, errors.New("the UndoneIf of a Compensation needs a call with Idempotency")
+		}
 		return &request{URL: c.URL, Payload: payload}, nil
 	}
 	key := *keyed.Idempotency
 	key.Lookup, key.InBody, key.AlreadyUndone = nil, core.HasKeyPlaceholder(payload), slices.Clone(c.AlreadyUndone)
 	return &request{
 		URL: c.URL, Payload: payload, Idempotency: &key, Method: c.Method, Encoding: cmp.Or(c.Encoding, keyed.Encoding),
-		Inputs: maps.Clone(c.Inputs), Outcome: outcomeRule(c.Outcome), Headers: keyed.Headers,
+		Inputs: maps.Clone(c.Inputs), Outcome: outcomeRule(c.Outcome), Headers: keyed.Headers, UndoneIf: c.UndoneIf,
 	}, nil
 }
 

@@ -95,6 +95,9 @@ type request struct {
 	RefusedBy   []json.RawMessage `json:"refused_by,omitempty"`
 	// Outcome is a rule for a provider's response. In an attempt it is a word.
 	Outcome any `json:"outcome,omitempty"`
+
+	UnlistedErrors *assent.UnlistedErrors `json:"unlisted_errors,omitempty"`
+	UndoneIf       *assent.UndoneIf       `json:"undone_if,omitempty"`
 }
 
 type idempotency struct {
@@ -150,6 +153,7 @@ type handedKey struct {
 	ExpiresInMs int64             `json:"expires_in_ms"`
 	Header      string            `json:"header"`
 	RefusedBy   []json.RawMessage `json:"refused_by"`
+	Unlisted    json.RawMessage   `json:"unlisted_errors"`
 	Outcome     struct {
 		Field json.RawMessage `json:"field"`
 	} `json:"outcome"`

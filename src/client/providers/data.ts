@@ -3,11 +3,12 @@
 //
 // Invariants
 //   PS1. A refusal that applies to every attempt lists its error codes, none of which can answer the
-//        repeat of a success. Adyen has too many, and names those that can.
-//   PS2. A replay compares a step's path and payload, so an operation's `path`, `defaults` and
-//        `fixed` never change. Add an operation instead.
+//        repeat of a success. Any other code refuses only a first attempt, and only if it is neither
+//        transient nor means "paid".
+//   PS2. A step's fingerprint has its path and payload, and never changes. An operation whose
+//        `defaults` or `fixed` are corrected keeps the first ones in `fingerprinted`.
 
-import type { ProviderRules } from './rules.ts';
+import type { OperationRules, ProviderRules } from './rules.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -45,14 +46,40 @@ const STRIPE_INTENT_STATUS = '/error/payment_intent/status';
 /** Stripe replays its first response, so a pending refund cannot be polled. */
 const STRIPE_REFUNDED = { path: '/status', success: ['succeeded', 'pending'] } as const;
 const STRIPE_UNPAID = ['requires_payment_method', 'canceled'];
-const STRIPE_INTENT = {
-  path: '/v1/payment_intents',
-  required: ['amount', 'currency'],
-  defaults: { automatic_payment_methods: { enabled: true, allow_redirects: 'never' } },
-  refusedBy: STRIPE_REFUSALS,
-} as const;
-/** Nobody is there to authenticate, and a payment that waits for that could succeed later. */
-const STRIPE_CONFIRMED = { confirm: true, error_on_requires_action: true };
+const STRIPE_METHODS = { automatic_payment_methods: { enabled: true, allow_redirects: 'never' } };
+
+/**
+ * Nobody is there to authenticate, and a payment that waits for that could succeed later. Two
+ * parameters make Stripe decline it instead. It rejects `error_on_requires_action` without
+ * `payment_method_types`, and `off_session` with `setup_future_usage`.
+ */
+function stripeIntent(captureMethod: string): Omit<OperationRules, 'outcome'> {
+  const fixed = { confirm: true, capture_method: captureMethod };
+  const withoutAction = {
+    confirm: true,
+    error_on_requires_action: true,
+    capture_method: captureMethod,
+  };
+  return {
+    path: '/v1/payment_intents',
+    required: ['amount', 'currency'],
+    defaults: { ...STRIPE_METHODS, off_session: true },
+    fixed,
+    variants: [
+      {
+        when: 'payment_method_types',
+        defaults: { automatic_payment_methods: {} },
+        fixed: withoutAction,
+        // The preset's version no longer has that parameter.
+        headers: { 'Stripe-Version': '2025-08-27.basil' },
+      },
+      { when: 'setup_future_usage', defaults: STRIPE_METHODS, fixed },
+    ],
+    fingerprinted: { defaults: STRIPE_METHODS, fixed: withoutAction },
+    refusedBy: STRIPE_REFUSALS,
+  };
+}
+
 const STRIPE_REFUND = {
   path: '/v1/refunds',
   // Otherwise the platform would pay the refund of a destination charge alone.
@@ -63,6 +90,11 @@ const STRIPE_REFUND = {
   inputs: { payment_intent: '/id' },
   outcome: STRIPE_REFUNDED,
   alreadyUndone: [{ status: 400, path: '/error/code', values: ['charge_already_refunded'] }],
+  // The error for an unpaid PaymentIntent has no code, and does not say whether money can still come.
+  undoneIf: {
+    url: '/v1/payment_intents/{payment_intent}',
+    field: { path: '/status', success: STRIPE_UNPAID, ongoing: ['processing'] },
+  },
 } as const;
 
 const stripe: ProviderRules = {
@@ -70,10 +102,20 @@ const stripe: ProviderRules = {
   keyHeader: 'Idempotency-Key',
   keyLifetimeMs: 24 * HOUR_MS,
   encoding: 'form',
+  headers: { 'Stripe-Version': '2026-12-16.endive' },
+  unlistedErrors: {
+    path: '/error/code',
+    except: [
+      'charge_already_captured',
+      'idempotency_key_in_use',
+      'lock_timeout',
+      'payment_intent_unexpected_state',
+      'rate_limit',
+    ],
+  },
   operations: {
     paymentIntent: {
-      ...STRIPE_INTENT,
-      fixed: { ...STRIPE_CONFIRMED, capture_method: 'automatic' },
+      ...stripeIntent('automatic'),
       outcome: {
         path: '/status',
         success: ['succeeded'],
@@ -83,8 +125,7 @@ const stripe: ProviderRules = {
       compensation: STRIPE_REFUND,
     },
     authorize: {
-      ...STRIPE_INTENT,
-      fixed: { ...STRIPE_CONFIRMED, capture_method: 'manual' },
+      ...stripeIntent('manual'),
       outcome: { path: '/status', success: ['requires_capture'], failure: STRIPE_UNPAID },
       compensation: {
         path: '/v1/payment_intents/{intent}/cancel',
@@ -134,8 +175,16 @@ const stripe: ProviderRules = {
 
 // ----------------------------------------------------------------------------------------- Adyen
 
-/** 704 says that the key is in use, and 703 that it cannot be checked. */
-const ADYEN_REFUSALS = [400, { status: 422, path: '/errorCode', except: ['703', '704'] }] as const;
+/** The codes are those of invalid cards, amounts and missing fields. */
+const ADYEN_REFUSALS = [
+  400,
+  422,
+  {
+    status: 422,
+    path: '/errorCode',
+    values: ['100', '101', '102', '103', '129', '130', '137', '138', '14_030'],
+  },
+] as const;
 const ADYEN_RECEIVED = { path: '/status', success: ['received'] } as const;
 const ADYEN_MODIFICATION = {
   required: ['amount', 'merchantAccount'],
@@ -148,6 +197,8 @@ const adyen: ProviderRules = {
   keyHeader: 'Idempotency-Key',
   keyLifetimeMs: 7 * 24 * HOUR_MS,
   encoding: 'json',
+  // 703 says that the key cannot be checked, 704 that it is in use, and 705 is a rate limit.
+  unlistedErrors: { path: '/errorCode', except: ['703', '704', '705'] },
   operations: {
     payment: {
       path: '/v72/payments',
@@ -192,6 +243,26 @@ const paypal: ProviderRules = {
   encoding: 'json',
   // The minimal response need not have the capture.
   headers: { Prefer: 'return=representation' },
+  unlistedErrors: {
+    path: PAYPAL_ISSUE,
+    except: [
+      'AUTHORIZATION_ALREADY_CAPTURED',
+      'DUPLICATE_INVOICE_ID',
+      'DUPLICATE_REQUEST_ID',
+      'DUPLICATE_TRANSACTION',
+      'INTERNAL_SERVER_ERROR',
+      'INTERNAL_SERVICE_ERROR',
+      'ORDER_ALREADY_AUTHORIZED',
+      'ORDER_ALREADY_CAPTURED',
+      'ORDER_ALREADY_COMPLETED',
+      'ORDER_COMPLETED_OR_VOIDED',
+      'ORDER_COMPLETION_IN_PROGRESS',
+      'ORDER_IS_PENDING_APPROVAL',
+      'PAYMENT_ALREADY_DONE',
+      'PREVIOUS_REQUEST_IN_PROGRESS',
+      'RATE_LIMIT_REACHED',
+    ],
+  },
   operations: {
     captureOrder: {
       path: '/v2/checkout/orders/{id}/capture',
@@ -206,6 +277,8 @@ const paypal: ProviderRules = {
             'AGREEMENT_ALREADY_CANCELLED',
             'BILLING_AGREEMENT_NOT_FOUND',
             'CARD_BRAND_NOT_SUPPORTED',
+            'CARD_CLOSED',
+            'CARD_EXPIRED',
             'COMPLIANCE_VIOLATION',
             'DECLINED_DUE_TO_RELATED_TXN',
             'DOMESTIC_TRANSACTION_REQUIRED',
@@ -217,6 +290,8 @@ const paypal: ProviderRules = {
             'PAYER_ACCOUNT_RESTRICTED',
             'PAYER_ACTION_REQUIRED',
             'PAYER_CANNOT_PAY',
+            'PAYMENT_DENIED',
+            'PAYMENT_SOURCE_DECLINED_BY_PROCESSOR',
             'PAYMENT_SOURCE_NOT_SUPPORTED',
             'REDIRECT_PAYER_FOR_ALTERNATE_FUNDING',
             'REFERENCED_CARD_EXPIRED',
@@ -240,6 +315,10 @@ const paypal: ProviderRules = {
         inputs: { capture: `${PAYPAL_CAPTURE}/id` },
         outcome: PAYPAL_REFUNDED,
         alreadyUndone: [{ status: 422, path: PAYPAL_ISSUE, values: ['CAPTURE_FULLY_REFUNDED'] }],
+        undoneIf: {
+          url: '/v2/payments/captures/{capture}',
+          field: { path: '/status', success: ['DECLINED', 'FAILED'], ongoing: ['PENDING'] },
+        },
       },
     },
     refund: {
@@ -312,6 +391,10 @@ const square: ProviderRules = {
   keyLifetimeMs: 24 * HOUR_MS,
   encoding: 'json',
   headers: { 'Square-Version': '2025-08-20' },
+  unlistedErrors: {
+    path: SQUARE_CODE,
+    except: ['IDEMPOTENCY_KEY_REUSED', 'RATE_LIMITED', 'TEMPORARY_ERROR'],
+  },
   operations: {
     payment: {
       path: '/v2/payments',
@@ -330,6 +413,10 @@ const square: ProviderRules = {
         // The total includes a tip.
         inputs: { payment_id: '/payment/id', amount_money: '/payment/total_money' },
         outcome: SQUARE_REFUNDED,
+        undoneIf: {
+          url: '/v2/payments/{payment_id}',
+          field: { path: '/payment/status', success: ['FAILED', 'CANCELED'], ongoing: ['PENDING'] },
+        },
       },
     },
     refund: {

@@ -67,12 +67,14 @@ const BASE_URL = /^https?:\/\/[^/?#@{}\s]+(?:\/[^?#{}\s]*)?$/;
 function presetOf(
   providerName: ProviderName,
   provider: ProviderRules = PROVIDERS[providerName],
+  headers: Endpoint['headers'] = {},
 ): unknown {
   const operations = (stepOf: (endpoint: Endpoint, options: object) => unknown): object =>
     Object.fromEntries(
       Object.entries(provider.operations).map(([name, rules]) => [
         name,
-        (options: object) => stepOf({ name: `${providerName}.${name}`, provider, rules }, options),
+        (options: object) =>
+          stepOf({ name: `${providerName}.${name}`, provider, rules, headers }, options),
       ]),
     );
   return Object.freeze({
@@ -80,14 +82,14 @@ function presetOf(
     saga: operations(sagaStepOf),
     url: provider.url,
     idempotency: { lifetime: provider.keyLifetimeMs },
-    at(url: unknown, headers?: Readonly<Record<string, string>>): unknown {
+    at(url: unknown, more?: Readonly<Record<string, string>>): unknown {
       if (typeof url !== 'string' || !BASE_URL.test(url) || !URL.canParse(url))
         throw new UsageError(
           `the URL of ${providerName} must be like ${provider.url}, without credentials or a query`,
         );
-      checkStringMap(headers, 'headers');
-      const all = mergedHeaders(provider.headers, headers);
-      return presetOf(providerName, { ...provider, url: url.replace(/\/$/, ''), headers: all });
+      checkStringMap(more, 'headers');
+      const all = mergedHeaders(headers, more);
+      return presetOf(providerName, { ...provider, url: url.replace(/\/$/, '') }, all);
     },
   });
 }

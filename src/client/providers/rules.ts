@@ -1,7 +1,7 @@
 // The form of a preset: what a provider's API needs and what its responses prove. It is plain JSON,
 // because the Go SDK reads the same data.
 
-import type { ProviderRefusal } from '../transactions/idempotency.ts';
+import type { ProviderRefusal, UndoneIf, UnlistedErrors } from '../transactions/idempotency.ts';
 import type { JsonPointer } from '../transactions/outcome-rule.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -13,6 +13,7 @@ export interface ProviderRules {
   readonly keyLifetimeMs: number;
   readonly encoding: 'json' | 'form';
   readonly headers?: Readonly<Record<string, string>>;
+  readonly unlistedErrors: UnlistedErrors;
   readonly operations: Readonly<Record<string, OperationRules>>;
 }
 
@@ -25,6 +26,10 @@ export interface OperationRules {
   readonly defaults?: Fields;
   /** Fields on which the rules rely. Another value in the payload is an error. */
   readonly fixed?: Fields;
+  /** The first whose field `when` is in the payload replaces `defaults` and `fixed`. */
+  readonly variants?: readonly Variant[];
+  /** What a step's fingerprint has in place of `defaults` and `fixed` (PS2). */
+  readonly fingerprinted?: AddedFields;
   readonly refusedBy: readonly ProviderRefusal[];
   /** A value in none of the lists waits for an operator. */
   readonly outcome: {
@@ -38,6 +43,17 @@ export interface OperationRules {
   readonly compensation?: CompensationRules;
 }
 
+interface AddedFields {
+  readonly defaults: Fields;
+  readonly fixed: Fields;
+}
+
+interface Variant extends AddedFields {
+  readonly when: string;
+  /** They replace the provider's, but not the application's. */
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
 export interface CompensationRules {
   /** `{name}` stands for that entry of `inputs`. */
   readonly path: string;
@@ -49,4 +65,6 @@ export interface CompensationRules {
   readonly inputs: Readonly<Record<string, JsonPointer>>;
   readonly outcome: { readonly path: JsonPointer; readonly success: readonly string[] };
   readonly alreadyUndone?: readonly ProviderRefusal[];
+  /** For a step that accepts a pending payment. Its `url` is a path. */
+  readonly undoneIf?: UndoneIf;
 }

@@ -2,6 +2,7 @@
 
 import { checkFields, checkObject, checkStringMap, invalidOption } from '../core/arguments.ts';
 import { UsageError } from '../core/errors.ts';
+import { fingerprintedAs } from '../core/fingerprinted-payload.ts';
 import { typed } from '../core/schema.ts';
 import type { SagaStep } from '../transactions/saga.ts';
 import type { StepResult } from '../transactions/step-options.ts';
@@ -14,11 +15,16 @@ export interface Endpoint {
   readonly name: string;
   readonly provider: ProviderRules;
   readonly rules: OperationRules;
+  /** The application's, for every step. */
+  readonly headers: Readonly<Record<string, string>>;
 }
 
 type Options = PresetOptions & UndoOptions & { readonly id?: unknown };
 type Shared = Required<
-  Pick<CallStep, 'encoding' | 'idempotency' | 'headers' | 'refusedBy' | 'outcome'>
+  Pick<
+    CallStep,
+    'encoding' | 'idempotency' | 'headers' | 'refusedBy' | 'unlistedErrors' | 'outcome'
+  >
 > & {
   readonly payload: Fields;
 };
@@ -69,6 +75,7 @@ export function sagaStepOf(endpoint: Endpoint, options: Options & PresetSagaOpti
     ),
     compensateOutcome: undo.outcome,
     ...(undo.alreadyUndone && { alreadyUndone: undo.alreadyUndone }),
+    ...(undo.undoneIf && { undoneIf: undo.undoneIf }),
   };
 }
 
@@ -82,11 +89,14 @@ function checkOptions(
     payload: true,
     headers: true,
     acceptPending: true,
+    refusedBy: true,
     ...(rules.path.includes(ID) && { id: true }),
     ...(rules.compensation && { pivot: true, compensatePayload: true }),
     ...more,
   });
   checkStringMap(options.headers, 'headers');
+  if (!Array.isArray(options.refusedBy ?? []))
+    throw invalidOption('refusedBy', 'a list of refusals', options.refusedBy);
   const { pivot, acceptPending = false }: { pivot?: unknown; acceptPending?: unknown } = options;
   if (pivot !== undefined && pivot !== true) throw invalidOption('pivot', 'true', pivot);
   if (typeof acceptPending !== 'boolean')
@@ -107,7 +117,7 @@ function urlOf({ name, provider, rules }: Endpoint, id: unknown): string {
 
 /** `later` names the fields that the cluster adds to the payload. */
 function sharedOf(
-  { name, provider, rules }: Endpoint,
+  { name, provider, rules, headers }: Endpoint,
   options: Options,
   later: readonly string[] = [],
 ): Shared {
@@ -120,12 +130,19 @@ function sharedOf(
   if (missing !== undefined) throw new UsageError(`${what} needs ${missing}`);
   const { pending = [], ...field } = rules.outcome;
   const isPendingDone = options.acceptPending === true;
+  const variant = rules.variants?.find(({ when }) => given[when] || later.includes(when));
+  const { defaults, fixed } = variant ?? rules;
+  const payload = withFixed({ ...defaults, ...given }, fixed, what);
+  const { fingerprinted } = rules;
   return {
-    payload: withFixed({ ...rules.defaults, ...given }, rules.fixed, what),
+    payload: fingerprinted
+      ? fingerprintedAs(payload, { ...fingerprinted.defaults, ...given, ...fingerprinted.fixed })
+      : payload,
     encoding: provider.encoding,
     idempotency: { header: provider.keyHeader, lifetime: provider.keyLifetimeMs },
-    headers: mergedHeaders(provider.headers, options.headers),
-    refusedBy: rules.refusedBy,
+    headers: mergedHeaders(provider.headers, variant?.headers, headers, options.headers),
+    refusedBy: [...rules.refusedBy, ...(options.refusedBy ?? [])],
+    unlistedErrors: provider.unlistedErrors,
     outcome: {
       field: {
         ...field,
@@ -138,7 +155,7 @@ function sharedOf(
 
 function compensationOf(
   { name, provider, rules }: Endpoint,
-  { pivot, compensatePayload = {} }: Options,
+  { pivot, acceptPending, compensatePayload = {} }: Options,
   payload: Fields,
 ): (CompensationCall & Required<Pick<CompensationCall, 'inputs' | 'outcome'>>) | undefined {
   const undo = rules.compensation;
@@ -154,6 +171,8 @@ function compensationOf(
     inputs: undo.inputs,
     outcome: { field: undo.outcome },
     ...(undo.alreadyUndone && { alreadyUndone: undo.alreadyUndone }),
+    ...(acceptPending &&
+      undo.undoneIf && { undoneIf: { ...undo.undoneIf, url: provider.url + undo.undoneIf.url } }),
   };
 }
 

@@ -2,7 +2,7 @@
 
 import type { Duration } from '../core/duration.ts';
 import type { Schema } from '../core/schema.ts';
-import type { KeyOptions } from '../transactions/idempotency.ts';
+import type { KeyOptions, ProviderRefusal } from '../transactions/idempotency.ts';
 import type { SagaStep } from '../transactions/saga.ts';
 import type { StepResult } from '../transactions/step-options.ts';
 import type { CallStep, CompensationCall, RetryPolicy } from '../typed-workflows/definition.ts';
@@ -17,6 +17,8 @@ export interface PresetOptions {
    * the provider's webhook before you deliver.
    */
   readonly acceptPending?: boolean;
+  /** Further responses that refuse the step, besides the preset's. */
+  readonly refusedBy?: readonly ProviderRefusal[];
 }
 
 export interface UndoOptions {

@@ -58,6 +58,22 @@ export type ProviderRefusal =
   | { readonly status: number; readonly path: JsonPointer; readonly values: readonly FieldValue[] }
   | { readonly status: number; readonly path: JsonPointer; readonly except: readonly FieldValue[] };
 
+/** A 400, 402, 403, 404 or 422 that has an error code refuses an attempt that is provably the first. */
+export interface UnlistedErrors {
+  /** Where the provider puts the code. */
+  readonly path: JsonPointer;
+  /** The codes that are transient, or mean that the work is done. */
+  readonly except: readonly FieldValue[];
+}
+
+/** A GET that the cluster sends after a compensation has got a 4xx. */
+export interface UndoneIf {
+  /** `{name}` stands for that input of the compensation. */
+  readonly url: string;
+  /** `success`: there is nothing to undo, as after a bounced debit. `ongoing`: ask again. */
+  readonly field: Omit<FieldRule, 'failure'>;
+}
+
 /** Reads the outcome from a response field, for a provider that can reject a call with a 2xx. */
 export interface ProviderOutcome {
   readonly field: FieldRule;

@@ -67,6 +67,8 @@ export class Saga {
       readOnly: true,
       refusedBy: true,
       alreadyUndone: true,
+      unlistedErrors: true,
+      undoneIf: true,
       compensatePayload: true,
       compensateMethod: true,
       compensateEncoding: true,

@@ -15,6 +15,8 @@ import {
   keyInBody,
   type ProviderRefusal,
   type ProviderRequestOptions,
+  type UndoneIf,
+  type UnlistedErrors,
 } from './idempotency.ts';
 import { type JsonPointer, type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
 import type { TransactionOptions } from './transaction.ts';
@@ -64,8 +66,12 @@ export interface SagaStepOptions extends StepOptions {
    * With `idempotency`: the only error responses that count as a definite failure of the action.
    */
   readonly refusedBy?: readonly ProviderRefusal[];
+  /** With `idempotency`: lets the provider's other errors refuse a first attempt. */
+  readonly unlistedErrors?: UnlistedErrors;
   /** With `idempotency`: the errors that count as the compensation's success. */
   readonly alreadyUndone?: readonly ProviderRefusal[];
+  /** With `idempotency`: asks whether a rejected compensation has anything to undo. */
+  readonly undoneIf?: UndoneIf;
   /** With `idempotency`. Default: the action's payload and encoding, by POST. */
   readonly compensatePayload?: Payload;
   readonly compensateMethod?: ProviderRequestOptions['method'];
@@ -108,6 +114,9 @@ export function stepOptionsOnWire(
     read_only: flagOf(step.readOnly, 'readOnly'),
     idempotency: idempotencyOf(step),
     refused_by: step.refusedBy,
+    // As text, which an older node ignores.
+    unlisted_errors: step.unlistedErrors && JSON.stringify(step.unlistedErrors),
+    compensate_undone_if: step.undoneIf && JSON.stringify(step.undoneIf),
     method: step.method,
     encoding: step.encoding,
     compensate_method: step.compensateMethod,

@@ -19,6 +19,8 @@ import type {
   ProviderOutcome,
   ProviderRefusal,
   ProviderRequestOptions,
+  UndoneIf,
+  UnlistedErrors,
 } from '../transactions/idempotency.ts';
 import type { JsonPointer } from '../transactions/outcome-rule.ts';
 
@@ -50,6 +52,8 @@ export interface CompensationCall extends ProviderRequestOptions {
   readonly inputs?: Readonly<Record<string, JsonPointer>>;
   /** The errors that count as its success, in the form of `refusedBy`. */
   readonly alreadyUndone?: readonly ProviderRefusal[];
+  /** With `idempotency`: asks whether a rejected compensation has anything to undo. */
+  readonly undoneIf?: UndoneIf;
   /**
    * The compensation is retried until this field of its response has a value listed in `success`.
    */
@@ -88,6 +92,8 @@ export interface CallStep extends ProviderRequestOptions, EffectOptions {
    * entry can also name the provider's errors.
    */
   readonly refusedBy?: readonly ProviderRefusal[];
+  /** With `idempotency`: lets the provider's other errors refuse a first attempt. */
+  readonly unlistedErrors?: UnlistedErrors;
   /** With `idempotency`: a field of the response decides what a 2xx means. */
   readonly outcome?: ProviderOutcome;
   /**

@@ -20,6 +20,8 @@ import type {
   IdempotencyOnWire,
   ProviderOutcome,
   ProviderRefusal,
+  UndoneIf,
+  UnlistedErrors,
 } from '../transactions/idempotency.ts';
 import type { TransactionRequest } from '../transactions/transaction.ts';
 import { type FailedView, WorkflowNotFoundError } from './errors.ts';
@@ -40,6 +42,7 @@ const NEEDED_RELEASES: Readonly<Record<string, string>> = {
 export interface Compensation extends IdempotentCallFields {
   readonly url: string;
   readonly inputs?: Headers | undefined;
+  readonly undone_if?: UndoneIf | undefined;
 }
 
 type Headers = Readonly<Record<string, string>>;
@@ -67,7 +70,10 @@ export type BeginEvent =
       /** The further fields of a pivot. The event is then sent with the type `pivot_step`. */
       readonly pivot?: object;
       /** For a step with an idempotency key. The event is then sent with the type `keyed_step`. */
-      readonly keyed?: IdempotentCallFields & { readonly refused_by?: readonly ProviderRefusal[] };
+      readonly keyed?: IdempotentCallFields & {
+        readonly refused_by?: readonly ProviderRefusal[];
+        readonly unlisted_errors?: UnlistedErrors | undefined;
+      };
     }
   | {
       readonly type: 'sleep' | 'wait';
@@ -180,11 +186,12 @@ export interface IssuedIdempotencyKey {
   /** The key's remaining lifetime, counted from the request that this response belongs to. */
   readonly expires_in_ms: number;
   /**
-   * This field and the next three are only for a step that calls a URL. The request is the recorded
+   * This field and the next four are only for a step that calls a URL. The request is the recorded
    * one, so that every attempt is the same.
    */
   readonly header?: string;
   readonly refused_by?: readonly ProviderRefusal[];
+  readonly unlisted_errors?: UnlistedErrors;
   readonly outcome?: ProviderOutcome;
   readonly request?: {
     readonly url: string;

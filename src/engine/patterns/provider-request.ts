@@ -18,6 +18,7 @@ import {
   jsonValueAt,
   KEY_HEADER,
   KEY_PLACEHOLDER,
+  keyStateOf,
   keyTextOf,
   type Lookup,
   type LookupRule,
@@ -61,11 +62,39 @@ const decoder = new TextDecoder();
 
 /**
  * Whether the row's next call is its lookup: a GET, during a rollback, that asks the provider
- * whether the action took effect.
+ * whether the action took effect, or whether that effect is gone.
  */
 export function isLookup(transaction: Transaction, row: number): boolean {
   const lookup = transaction.state.branches[row]?.key?.call.lookup;
-  return lookup !== undefined && isResolving(transaction, row);
+  if (lookup !== undefined) return isResolving(transaction, row);
+  return dueUndoneIf(transaction, row) !== undefined;
+}
+
+/**
+ * A compensation's `undoneIf`, if that is its next call: after the provider has rejected the
+ * compensation, and for as long as the action is pending. After any other response to it, the
+ * compensation is sent again.
+ */
+function dueUndoneIf(transaction: Transaction, row: number): ProviderCall['undoneIf'] {
+  const progress = transaction.state.branches[row];
+  if (progress?.key?.call.undoneIf === undefined) return undefined;
+  const { url, field } = progress.key.call.undoneIf;
+  const { outcome, error } = lastAttempt(progress) ?? {};
+  const isRejected = error?.delivery === 'sent' && error.kind.startsWith('http_4');
+  if (keyStateOf(progress.key).kind !== 'sent' || !(isRejected || outcome === 'ongoing'))
+    return undefined;
+  // An operator may have moved the compensation, or supplied an input that is not recorded.
+  if (originOf(url) !== originOf(transaction.definition.branches[row]?.url ?? '')) return undefined;
+  const values = valuesOf(transaction, row, progress.key.call);
+  if (placeholdersIn(url).some((name) => idIn(values.get(name)) === undefined)) return undefined;
+  return {
+    url: url.replace(PLACEHOLDERS, (_, name: string) => idIn(values.get(name)) ?? ''),
+    field,
+  };
+}
+
+function originOf(url: string): string | undefined {
+  return /^https?:\/\/[^/?#]*/.exec(url.toLowerCase())?.[0];
 }
 
 /** @throws if an input is not recorded, or is not valid in a URL. */
@@ -90,6 +119,11 @@ export function providerRequestOf(
       body: NO_BODY,
       outcomeRule: { ...rule, lookup: lookupRuleOf(call.lookup, field) },
     };
+  }
+  const undoneIf = dueUndoneIf(transaction, row);
+  if (undoneIf !== undefined) {
+    const outcomeRule = { ...rule, lookup: { notFound: [], field: undoneIf.field } };
+    return { url: undoneIf.url, method: 'GET', headers: shared, body: NO_BODY, outcomeRule };
   }
   const values = valuesOf(transaction, row, call);
   const inUrl = new Set(
@@ -146,7 +180,7 @@ export function mayBeResponseToRetry(
 ): boolean {
   const key = state.branches[result.row]?.key;
   if (key === undefined || result.outcome !== 'failure' || result.term === term) return false;
-  return firstOnlyRefusalsOf(key.call).length > 0;
+  return firstOnlyRefusalsOf(key.call).length > 0 || key.call.unlistedErrors !== undefined;
 }
 
 function lookupRuleOf({ rule }: Lookup, actionField: OutcomeRule['field']): LookupRule {
@@ -158,7 +192,8 @@ function ruleOf(call: ProviderCall, isFirst: boolean): OutcomeRule {
   return {
     failure: refusedBy.filter((one) => typeof one === 'number'),
     bodyRefusals: refusedBy.filter((one) => typeof one !== 'number'),
-    firstOnly: firstOnlyRefusalsOf(call),
+    firstOnly: isFirst ? [] : firstOnlyRefusalsOf(call),
+    unlistedErrors: isFirst ? call.unlistedErrors : undefined,
     alreadyUndone: call.alreadyUndone,
   };
 }
@@ -265,11 +300,17 @@ function withPlaceholdersFilled(
   missing: (name: string) => Error,
 ): string {
   return url.replace(PLACEHOLDERS, (_, name: string) => {
-    const value = parseKeepingDigits(values.get(name) ?? 'null');
-    // Reject '', '.' and '..': URL parsers resolve dot segments even when they are escaped.
-    if (typeof value === 'string' && !/^\.{0,2}$/.test(value)) return percentEncoded(value);
-    throw missing(name);
+    const id = idIn(values.get(name));
+    if (id === undefined) throw missing(name);
+    return id;
   });
+}
+
+/** An input as part of a URL. */
+function idIn(json = 'null'): string | undefined {
+  const value = parseKeepingDigits(json);
+  // Reject '', '.' and '..': URL parsers resolve dot segments even when they are escaped.
+  return typeof value === 'string' && !/^\.{0,2}$/.test(value) ? percentEncoded(value) : undefined;
 }
 
 export function mergeHeaders(headers: Headers, own: Headers): Headers {

@@ -39,7 +39,7 @@ export function readsBody(rule: OutcomeRule | undefined): boolean {
   if (rule === undefined) return false;
   const { field, bodyRefusals = [], isOfTypedWorkflow, lookup, alreadyUndone } = rule;
   return (
-    (field ?? lookup ?? alreadyUndone) !== undefined ||
+    (field ?? lookup ?? alreadyUndone ?? rule.unlistedErrors) !== undefined ||
     bodyRefusals.length > 0 ||
     (isOfTypedWorkflow ?? rule.isOfPivot) === true
   );

@@ -4,6 +4,7 @@
 //
 // Sources: docs/architecture.md §Transactions; docs/protocol.md §1.3, §1.5, §5.
 
+import type { UnlistedErrors } from '../../shared/responses/body-rules.ts';
 import type { Continuation, Lineage, RowDetails } from './lineage.ts';
 import type { WorkflowProgress } from './workflow-progress.ts';
 
@@ -126,6 +127,9 @@ export interface ProviderCall {
   readonly alreadyUndone?: readonly ProviderRefusal[] | undefined;
   /** The key replaces its placeholder in the payload. Older calls keep their bytes without it. */
   readonly isKeyInBody?: true | undefined;
+  /** A node that does not know these two ignores them, and leaves more calls to an operator. */
+  readonly unlistedErrors?: UnlistedErrors | undefined;
+  readonly undoneIf?: UndoneIf | undefined;
   /** These four are for workflows. `inputs`: JSON Pointers into the result of the action. */
   readonly inputs?: StepValues | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
@@ -150,6 +154,13 @@ export interface Lookup {
   readonly settleMs?: number | undefined;
   /** Requires cluster version 14. */
   readonly rule?: LookupRule | undefined;
+}
+
+/** A GET that shows whether a rejected compensation has nothing to undo, as after a bounced debit. */
+interface UndoneIf {
+  /** It may have the compensation's inputs as placeholders. */
+  readonly url: string;
+  readonly field: NonNullable<OutcomeRule['field']>;
 }
 
 /** How the response to a lookup is read (provider-evidence.ts). */
@@ -243,6 +254,8 @@ export interface OutcomeRule {
   /** An internal rule: any 2xx is a success, and only `failure` and `bodyRefusals` are failures. */
   readonly isOfProvider?: true;
   readonly bodyRefusals?: readonly BodyRefusal[];
+  /** Set only for a first attempt. */
+  readonly unlistedErrors?: UnlistedErrors | undefined;
   readonly alreadyUndone?: ProviderCall['alreadyUndone'];
   /** An internal rule: the call is a lookup, and nothing else decides its outcome. */
   readonly lookup?: LookupRule;

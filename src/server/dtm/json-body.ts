@@ -170,11 +170,13 @@ export interface RawStep {
  */
 export const PROVIDER_FIELDS: readonly string[] = [
   'refused_by',
+  'unlisted_errors',
   'method',
   'encoding',
   'compensate_method',
   'compensate_encoding',
   'compensate_payload',
+  'compensate_undone_if',
 ];
 
 /** The options of a step, which dtm lacks (docs/protocol.md §13). */

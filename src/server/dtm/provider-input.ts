@@ -25,11 +25,16 @@ import {
   wrongType,
 } from './json-body.ts';
 import { outcomeRuleOf, pointerOf } from './outcome-input.ts';
-import { checkUnkeyedPivotRefusals, refusalsOf, responseListOf } from './refusal-input.ts';
+import {
+  checkUnkeyedPivotRefusals,
+  refusalsOf,
+  responseListOf,
+  unlistedErrorsOf,
+} from './refusal-input.ts';
 import { checkBranchHeaders, checkBranchUrl } from './validation.ts';
 
 const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'] as const;
-/** Newer options are members of `idempotency`, where an older node rejects what it does not know. */
+/** Options that no node may ignore are members of `idempotency`, where an older node rejects what it does not know. */
 const KEY_FIELDS = ['header', 'lifetime_ms', 'lookup', 'in_body', 'already_undone'];
 const LOOKUP_FIELDS = ['url', 'settle_ms', 'found', 'not_found', 'result', 'outcome'];
 const DURATION_MS_MIN = 1_000;
@@ -96,18 +101,59 @@ function providerActionOf(raw: RawProviderOptions, url: string): ProviderCall {
   return {
     ...providerCallOf(raw),
     refusedBy: refusedBy === undefined ? undefined : refusalsOf(refusedBy, `${path}.refused_by`),
+    unlistedErrors: unlistedErrorsOf(ruleIn(raw, 'unlisted_errors'), `${path}.unlisted_errors`),
     lookup: lookup === undefined ? undefined : lookupOf(lookup, url, `${path}.idempotency.lookup`),
   };
 }
 
 /** @throws InvalidRequestError */
-function providerCompensationOf(raw: RawProviderOptions): ProviderCall {
+function providerCompensationOf(
+  raw: RawProviderOptions,
+  url: string,
+  inputs: readonly string[],
+): ProviderCall {
   const alreadyUndone = responseListOf(
     raw.idempotency,
     'already_undone',
     `${raw.path}.idempotency`,
   );
-  return { ...providerCallOf(raw), alreadyUndone };
+  return { ...providerCallOf(raw), alreadyUndone, undoneIf: undoneIfOf(raw, url, inputs) };
+}
+
+/** A saga's step has these rules as JSON text, which an older node ignores. */
+function ruleIn({ holder, path, prefix = '' }: RawProviderOptions, name: string): unknown {
+  const [value, field] = [holder[prefix + name] ?? undefined, `${path}.${prefix}${name}`];
+  if (typeof value !== 'string') return value;
+  checkBytes(field, Buffer.byteLength(value), CALL_BYTES_MAX);
+  try {
+    return JSON.parse(value);
+  } catch {
+    throw wrongType(field, 'an object, or its JSON text', value);
+  }
+}
+
+function undoneIfOf(
+  options: RawProviderOptions,
+  compensationUrl: string,
+  inputs: readonly string[],
+): ProviderCall['undoneIf'] {
+  const [raw, name] = [
+    ruleIn(options, 'undone_if'),
+    `${options.path}.${options.prefix ?? ''}undone_if`,
+  ];
+  if (raw === undefined) return undefined;
+  const { url, ...rule } = objectOf(raw, name, ['url', 'field']);
+  if (typeof url !== 'string') throw wrongType(`${name}.url`, 'a URL', url);
+  checkBranchUrl(url, 'http', `${name}.url`);
+  checkProviderUrl(url, inputs, `${name}.url`);
+  if (new URL(url).origin !== new URL(compensationUrl).origin)
+    throw new InvalidRequestError(
+      `${name}.url must have the scheme, host and port of its compensation`,
+    );
+  const { field } = outcomeRuleOf(rule, name);
+  if (field === undefined || field.failure !== undefined)
+    throw new InvalidRequestError(`${name} needs a field, which can list only success and ongoing`);
+  return { url, field };
 }
 
 function checkHasNoUndoRule({ idempotency, path }: RawProviderOptions): void {
@@ -226,7 +272,9 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
   }
   const hasCompensation = isSagaStep && compensate !== '';
   const ineffectiveField = PROVIDER_FIELDS.filter(has).find((name) =>
-    name === 'refused_by' ? !isSagaStep : name.startsWith('compensate_') && !hasCompensation,
+    name === 'refused_by' || name === 'unlisted_errors'
+      ? !isSagaStep
+      : name.startsWith('compensate_') && !hasCompensation,
   );
   if (ineffectiveField !== undefined) {
     const why = isSagaStep ? 'the step has no compensation' : 'a message cannot be rolled back';
@@ -243,17 +291,18 @@ export function providerOptionsOf(step: RawProviderStep, path: string): StepOpti
     checkHasNoUndoRule(raw);
     return { provider };
   }
-  checkProviderUrl(
-    compensate,
-    Object.keys({ ...inputs, ...compensateInputs }),
-    `${path}.compensate`,
-  );
+  const inputNames = Object.keys({ ...inputs, ...compensateInputs });
+  checkProviderUrl(compensate, inputNames, `${path}.compensate`);
   const compensateProvider = bounded(
-    providerCompensationOf({
-      ...raw,
-      holder: { compensate_encoding: fields['encoding'], ...fields },
-      prefix: 'compensate_',
-    }),
+    providerCompensationOf(
+      {
+        ...raw,
+        holder: { compensate_encoding: fields['encoding'], ...fields },
+        prefix: 'compensate_',
+      },
+      compensate,
+      inputNames,
+    ),
     path,
   );
   const compensatePayload = fields['compensate_payload'];
@@ -331,7 +380,7 @@ export function workflowCompensationOf(undo: JsonObject, path: string, url: stri
   }
   checkProviderUrl(url, [...inputs.keys()], `${path}.url`);
   const call = {
-    ...providerCompensationOf(raw),
+    ...providerCompensationOf(raw, url, [...inputs.keys()]),
     headers: headersOf(undo, path),
     field: fieldRuleOf(undo, path),
     inputs: inputs.size === 0 ? undefined : Object.fromEntries(inputs),

@@ -3,7 +3,7 @@
 // the step without a compensation, so it must prove that no earlier attempt has succeeded either.
 
 import { firstOnlyRefusalsOf } from '../../engine/patterns/index.ts';
-import type { ProviderRefusal } from '../../engine/transaction/index.ts';
+import type { ProviderRefusal, UnlistedErrors } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { type JsonObject, objectOf, wrongType } from './json-body.ts';
 import { fieldValuesOf, pointerOf } from './outcome-input.ts';
@@ -17,6 +17,16 @@ const RULE = `a list of at most ${REFUSALS_MAX} statuses from ${ERRORS}, which s
 /** @throws InvalidRequestError */
 export function refusalsOf(raw: unknown, field: string): readonly ProviderRefusal[] {
   return responsesOf(raw, field, RULE, isConclusive);
+}
+
+/** @throws InvalidRequestError */
+export function unlistedErrorsOf(raw: unknown, field: string): UnlistedErrors | undefined {
+  if (raw === undefined || raw === null) return undefined;
+  const { path, except } = objectOf(raw, field, ['path', 'except']);
+  return {
+    path: pointerOf(path, `${field}.path`),
+    except: fieldValuesOf(except, `${field}.except`),
+  };
 }
 
 /**

@@ -12,6 +12,16 @@ interface RefusalRule {
   readonly except?: Values;
 }
 
+/** Lets a provider's errors refuse a first attempt, although no refusal lists their codes. */
+export interface UnlistedErrors {
+  /** A JSON Pointer to the error's code. */
+  readonly path: string;
+  /** The codes that are transient, or mean that the work is done. */
+  readonly except: Values;
+}
+
+const UNLISTED_ERROR_STATUSES = [400, 402, 403, 404, 422];
+
 /** The longest response body that a node keeps in memory. A worker reads longer ones. */
 export const READ_RESPONSE_LENGTH_MAX = 64 * 1024;
 
@@ -37,6 +47,20 @@ export function isRefusedByBody(refusal: RefusalRule, body: string, lengthMax?: 
   const isScalar =
     typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
   return isScalar && refusal.except?.every((one) => String(one) !== String(value)) === true;
+}
+
+/**
+ * What an error's code says of a first attempt. It ranks below a refusal that names the code, and
+ * above one that names only the status. Undefined: the response has no code.
+ */
+export function verdictByErrorCode(
+  rule: UnlistedErrors | undefined,
+  status: number,
+  body: string,
+): 'failure' | 'unknown' | undefined {
+  if (rule === undefined || !UNLISTED_ERROR_STATUSES.includes(status)) return undefined;
+  if (!isRefusedByBody({ path: rule.path, except: [] }, body)) return undefined;
+  return isRefusedByBody(rule, body) ? 'failure' : 'unknown';
 }
 
 /** Undefined: the body is not JSON, or lacks the value. */

@@ -13,7 +13,15 @@ export interface Route {
 
 const ROUTE = /^([A-Z]+) (\/[^\s?]*)$/;
 const PARAMETER = /^\{(\w+)\}$/;
-const FORM_LIMITS = { depth: 32, arrayLimit: 10_000, parameterLimit: 10_000 };
+/** By default, qs drops what exceeds a limit, and fields with names such as `constructor`. */
+const FORM_OPTIONS = {
+  depth: 32,
+  arrayLimit: 10_000,
+  parameterLimit: 10_000,
+  strictDepth: true,
+  throwOnLimitExceeded: true,
+  allowPrototypes: true,
+};
 
 /** @throws TypeError */
 export function routesOf(input: ProviderOptions['routes']): readonly Route[] {
@@ -47,11 +55,11 @@ export function parametersOf(
   return params;
 }
 
-/** @throws SyntaxError */
+/** @throws SyntaxError, RangeError */
 export function fieldsOf(text: string, { headers }: SentRequest): ProviderRequest['body'] {
   if (text === '') return {};
   const type = new Headers([...headers]).get('content-type') ?? '';
-  if (/^application\/x-www-form-urlencoded\b/i.test(type)) return parseForm(text, FORM_LIMITS);
+  if (/^application\/x-www-form-urlencoded\b/i.test(type)) return parseForm(text, FORM_OPTIONS);
   const value: unknown = /\bjson\b/i.test(type) ? JSON.parse(text) : undefined;
   return typeof value === 'object' && value !== null ? (value as ProviderRequest['body']) : {};
 }

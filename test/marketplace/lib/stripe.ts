@@ -13,6 +13,12 @@ const DECLINES = 0.15;
 const LOST_REQUESTS = 0.03;
 const LOST_RESPONSES = 0.08;
 const LATENCY_MS = 40;
+const PARAMETERS: Readonly<Record<string, RegExp>> = {
+  '/v1/payment_intents':
+    /^(?:amount|currency|metadata\[\w+\]|payment_method|confirm|off_session|capture_method|automatic_payment_methods\[(?:enabled|allow_redirects)\])$/,
+  '/v1/transfers': /^(?:amount|currency|metadata\[\w+\]|destination)$/,
+  '/v1/refunds': /^payment_intent$/,
+};
 
 export interface Movement {
   readonly id: string;
@@ -89,9 +95,12 @@ export class MockStripe {
   }
 
   #execute(path: string, form: URLSearchParams, id: string): Reply {
+    const known = PARAMETERS[path];
+    if (known === undefined) return this.#misuse(404, `no route ${path}`);
+    const unknown = [...form.keys()].find((name) => !known.test(name));
+    if (unknown !== undefined) return this.#misuse(400, `${path} has no parameter ${unknown}`);
     if (path === '/v1/refunds') return this.#refund(form.get('payment_intent'));
     const isCharge = path === '/v1/payment_intents';
-    if (!isCharge && path !== '/v1/transfers') return this.#misuse(404, `no route ${path}`);
     if (this.#random.chance(DECLINES)) {
       this.counts.declines++;
       return isCharge ? failure(402, 'card_declined') : failure(400, 'transfers_not_allowed');

@@ -155,3 +155,12 @@ it('names what is wrong with its options', async () => {
     cause: { code: 'ECONNREFUSED' },
   });
 });
+
+it('gives a route every field of a form, or rejects the form', async () => {
+  const { send } = await started();
+  const put = (form: string) =>
+    send('PUT /charges/1/notes/2', form, { 'content-type': 'application/x-www-form-urlencoded' });
+  expect(await put('metadata[constructor]=a')).toContain('"metadata":{"constructor":"a"}');
+  expect(await put(`${'a=1&'.repeat(10_000)}amount=5`)).toMatch(/^400 .*limit exceeded/);
+  expect(await put(`a${'[b]'.repeat(33)}=1`)).toMatch(/^400 .*depth/);
+});

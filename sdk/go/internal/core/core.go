@@ -61,6 +61,8 @@ type Call struct {
 	Provider bool
 	// RefusedBy has statuses, and for a provider also objects, as on the wire.
 	RefusedBy []json.RawMessage
+	// UnlistedErrors is the wire's unlisted_errors, which only a first attempt has.
+	UnlistedErrors json.RawMessage
 	// FirstOnly has the statuses that the code lists, but that the cluster has left out of RefusedBy
 	// because this may be a repeat. They change only the Detail.
 	FirstOnly []int

@@ -16,6 +16,7 @@ type Rule struct {
 	trustAnyPage bool
 	pivot        bool
 	refusedBy    []refusal
+	unlisted     *unlistedErrors
 	firstOnly    []int
 	field        *field
 }
@@ -28,6 +29,13 @@ type refusal struct {
 	// isBare says that it was given as a number.
 	isBare bool
 }
+
+type unlistedErrors struct {
+	Path   string
+	Except []any
+}
+
+var unlistedErrorStatuses = []int{400, 402, 403, 404, 422}
 
 type field struct {
 	Path                      string
@@ -46,6 +54,11 @@ func RuleOf(call core.Call) (Rule, error) {
 		}
 		rule.refusedBy = append(rule.refusedBy, one)
 	}
+	if len(call.UnlistedErrors) > 0 {
+		if err := json.Unmarshal(call.UnlistedErrors, &rule.unlisted); err != nil {
+			return Rule{}, fmt.Errorf("unlisted_errors is invalid: %w", err)
+		}
+	}
 	if len(call.Field) > 0 {
 		if err := json.Unmarshal(call.Field, &rule.field); err != nil {
 			return Rule{}, fmt.Errorf("outcome.field is invalid: %w", err)
@@ -60,7 +73,7 @@ func (r Rule) ForRepeat() Rule {
 		return r
 	}
 	repeat := r
-	repeat.refusedBy, repeat.firstOnly = nil, slices.Clone(r.firstOnly)
+	repeat.refusedBy, repeat.unlisted, repeat.firstOnly = nil, nil, slices.Clone(r.firstOnly)
 	for _, one := range r.refusedBy {
 		if one.isBare && core.RefusesOnlyFirst(one.Status) {
 			repeat.firstOnly = append(repeat.firstOnly, one.Status)
@@ -73,18 +86,29 @@ func (r Rule) ForRepeat() Rule {
 
 func (r Rule) refusesOnlyFirst(status int) bool { return slices.Contains(r.firstOnly, status) }
 
+// refuses ranks an unlisted error's code below a refusal that names it, and above one that names only the status.
 func (r Rule) refuses(status int, body string) bool {
+	var code any
+	if r.unlisted != nil && slices.Contains(unlistedErrorStatuses, status) {
+		code, _ = valueAt(body, r.unlisted.Path)
+	}
+	if code != nil && !isExcepted(code, r.unlisted.Except) {
+		return true
+	}
 	return slices.ContainsFunc(r.refusedBy, func(one refusal) bool {
 		if one.Status != status || one.Path == nil {
-			return one.Status == status
+			return one.Status == status && code == nil
 		}
 		value, ok := valueAt(body, *one.Path)
 		if one.Except == nil {
 			return ok && slices.Contains(one.Values, value)
 		}
-		isExcepted := func(other any) bool { return textOf(other) == textOf(value) }
-		return ok && value != nil && !slices.ContainsFunc(one.Except, isExcepted)
+		return ok && value != nil && !isExcepted(value, one.Except)
 	})
+}
+
+func isExcepted(value any, except []any) bool {
+	return slices.ContainsFunc(except, func(other any) bool { return textOf(other) == textOf(value) })
 }
 
 func (f *field) verdict(body string) core.Verdict {

@@ -12,6 +12,7 @@ import {
 } from '../../core/arguments.ts';
 import { type Duration, durationMs } from '../../core/duration.ts';
 import { UsageError } from '../../core/errors.ts';
+import { fingerprintedPayload } from '../../core/fingerprinted-payload.ts';
 import { isDate } from '../../core/realms.ts';
 import type { Schema } from '../../core/schema.ts';
 import { idempotencyOnWire, keyInBody } from '../../transactions/idempotency.ts';
@@ -87,6 +88,7 @@ const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
   idempotency: true,
   headers: true,
   refusedBy: true,
+  unlistedErrors: true,
   outcome: true,
   trustAnyPage: true,
   result: true,
@@ -118,6 +120,7 @@ const COMPENSATION_FIELDS: FieldsOf<CompensationOptions> = {
   encoding: true,
   inputs: true,
   alreadyUndone: true,
+  undoneIf: true,
   outcome: true,
 };
 const RETRY_FIELDS: FieldsOf<RetryPolicy> = {
@@ -147,9 +150,10 @@ export function callStep(
   if (result !== undefined) checkSchema(result, 'result');
   checkStringMap(headers, 'headers');
   const body = bodyOf(options);
+  const fingerprinted = fingerprintedPayload(options.payload);
   // The host and the query are left out, because they differ between environments and hold
   // credentials.
-  const content = `${method} ${path} ${result !== undefined} ${canonical(body)}`;
+  const content = `${method} ${path} ${result !== undefined} ${canonical(fingerprinted ? toJson(fingerprinted) : body)}`;
   const keyed = idempotencyFieldsOf(options, body);
   const fingerprint = fingerprintOf(
     workflow,
@@ -220,6 +224,8 @@ function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFie
   if (idempotency === undefined) {
     if (encoding !== undefined) throw new UsageError("encoding needs idempotency: 'key'");
     if (outcome !== undefined) throw new UsageError("outcome needs idempotency: 'key'");
+    if (options.unlistedErrors !== undefined)
+      throw new UsageError("unlistedErrors needs idempotency: 'key'");
     if (keyInBody(payload) && PLACEHOLDER_AS_KEY.test(payload))
       throw new UsageError(
         'the payload has {idempotency_key} as a key, but its step has no idempotency, so every call would send that same text',
@@ -237,6 +243,7 @@ function idempotencyFieldsOf(options: CallStep, payload: string): IdempotencyFie
     headers,
     outcome,
     refused_by: refusedBy,
+    unlisted_errors: options.unlistedErrors,
   };
 }
 
@@ -392,6 +399,8 @@ function compensationOf(
   if (keyed === undefined) {
     if (alreadyUndone !== undefined)
       throw new UsageError("alreadyUndone needs a call with idempotency: 'key'");
+    if (compensate.undoneIf !== undefined)
+      throw new UsageError("undoneIf needs a call with idempotency: 'key'");
     if ((method ?? encoding ?? inputs ?? outcome) === undefined) return { url, payload };
     throw new UsageError(
       "method, encoding, inputs and outcome of compensate need a call with idempotency: 'key'",
@@ -404,7 +413,17 @@ function compensationOf(
     in_body: keyInBody(payload),
     already_undone: alreadyUndone,
   };
-  return { url, payload, idempotency, method, encoding, inputs, outcome, headers: keyed.headers };
+  return {
+    url,
+    payload,
+    idempotency,
+    method,
+    encoding,
+    inputs,
+    outcome,
+    headers: keyed.headers,
+    undone_if: compensate.undoneIf,
+  };
 }
 
 function positiveMs(duration: Duration, option: string): number {

@@ -80,6 +80,8 @@ const JITTER = 0.1;
  * can get them too. The cluster omits them from `refused_by` for a retry.
  */
 const FIRST_ATTEMPT_ONLY_STATUSES = [400, 403, 404, 405, 410, 412, 421, 422];
+/** They decide how a provider reads a request, so a repeat has the recorded ones, or none. */
+const API_VERSION_HEADERS = ['stripe-version', 'square-version'];
 const ONLY_FIRST_ATTEMPT =
   ', which refuses only a first attempt, and this may be a repeat (if the provider has declined it, record that with "assent txn resolve")';
 const WRAPPED_REFUSAL = ' (to refuse the step, throw the FailureError itself, not as a cause)';
@@ -246,7 +248,7 @@ function originOf(url: string): string {
 function withIdempotencyKey(http: HttpCall, key: IssuedIdempotencyKey | undefined): HttpCall {
   if (key?.request === undefined) return http;
   const { request, header = '', refused_by: refusedBy = [] } = key;
-  const fixed = [header.toLowerCase(), 'content-type'];
+  const fixed = [header.toLowerCase(), 'content-type', ...API_VERSION_HEADERS];
   const headers = new Map(
     Object.entries(request.headers).map((header) => [header[0].toLowerCase(), header]),
   );
@@ -255,11 +257,12 @@ function withIdempotencyKey(http: HttpCall, key: IssuedIdempotencyKey | undefine
     if (!fixed.includes(header[0].toLowerCase())) headers.set(header[0].toLowerCase(), header);
   const sent = Object.fromEntries(headers.values());
   const field = key.outcome?.field;
-  const firstAttemptOnly = FIRST_ATTEMPT_ONLY_STATUSES.filter((status) =>
-    http.refusedBy.includes(status),
+  const firstAttemptOnly = FIRST_ATTEMPT_ONLY_STATUSES.filter(
+    (status) => http.refusedBy.includes(status) && !refusedBy.includes(status),
   );
   const rule = {
     refusedBy,
+    unlistedErrors: key.unlisted_errors,
     firstAttemptOnly,
     field,
     trustAnyPage: false,

@@ -2,7 +2,11 @@
 //
 // The cluster classifies a compensation's response by the same rules, which are in shared/responses.
 
-import { isRefusedByBody, verdictByField } from '../../../shared/responses/body-rules.ts';
+import {
+  isRefusedByBody,
+  verdictByErrorCode,
+  verdictByField,
+} from '../../../shared/responses/body-rules.ts';
 import {
   isHtmlPage,
   isResponseToCall,
@@ -14,7 +18,7 @@ import {
   type Verdict,
 } from '../../../shared/responses/step-response.ts';
 import { isSignatureRejection } from '../../../shared/signature/token.ts';
-import type { ProviderRefusal } from '../../transactions/idempotency.ts';
+import type { ProviderRefusal, UnlistedErrors } from '../../transactions/idempotency.ts';
 import type { FieldRule } from '../../transactions/outcome-rule.ts';
 
 export interface ServiceResponse {
@@ -45,6 +49,8 @@ export interface ResponseRule {
    */
   readonly field?: FieldRule | undefined;
   readonly firstAttemptOnly?: readonly number[];
+  /** The cluster sends it only for a first attempt. */
+  readonly unlistedErrors?: UnlistedErrors | undefined;
 }
 
 export function verdictOf(response: ServiceResponse, rule: ResponseRule): Verdict {
@@ -74,10 +80,17 @@ function verdictOfOk(body: string, { trustAnyPage, isPivot }: ResponseRule): Ver
   return isAmbiguous ? 'unknown' : verdict;
 }
 
-function verdictOfProvider(response: ServiceResponse, { refusedBy, field }: ResponseRule): Verdict {
+function verdictOfProvider(
+  response: ServiceResponse,
+  { refusedBy, unlistedErrors, field }: ResponseRule,
+): Verdict {
   const { status, text, redirection } = response;
   if (redirection?.lostBody === true) return 'unknown';
-  if (refusedBy.some((one) => matchesRefusal(one, status, text ?? ''))) return 'failure';
+  const refusals = refusedBy.filter((one) => matchesRefusal(one, status, text ?? ''));
+  if (refusals.some((one) => typeof one !== 'number')) return 'failure';
+  const byCode = verdictByErrorCode(unlistedErrors, status, text?.trim() ?? '');
+  if (byCode !== undefined) return byCode;
+  if (refusals.length > 0) return 'failure';
   const isOk = status >= 200 && status < 300;
   if (!isOk || text === undefined || isHtmlPage(text.trim())) return 'unknown';
   return field === undefined

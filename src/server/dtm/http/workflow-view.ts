@@ -196,10 +196,12 @@ function idempotencyView(transaction: Transaction, row: number): View | undefine
   if (key.call.isCode === true) return view;
   const { url, method, headers, body } = providerRequestOf(transaction, row, key.call);
   const request = { url, method, headers, body: textOf(body) };
+  const isFirst = keyStateOf(key).kind === 'issued';
   return {
     ...view,
     header: key.call.header ?? KEY_HEADER,
-    refused_by: refusalsOf(key.call, keyStateOf(key).kind === 'issued'),
+    refused_by: refusalsOf(key.call, isFirst),
+    unlisted_errors: isFirst ? key.call.unlistedErrors : undefined,
     outcome: key.call.field && { field: key.call.field },
     request,
   };

@@ -16,6 +16,7 @@ import {
   lookupVerdict,
   type OutcomeRule,
   statusByRule,
+  verdictByErrorCode,
   verdictByField,
 } from '../../../engine/transaction/index.ts';
 import { dtmResultInError, isHtmlPage } from '../../../shared/responses/gateway-pages.ts';
@@ -114,6 +115,10 @@ export function readByRule(
     (one) => one.status === response.status && isRefusedByBody(one, responseBody.toString()),
   );
   if (isRefused === true) return 'failure';
+  const byCode =
+    rule.unlistedErrors &&
+    verdictByErrorCode(rule.unlistedErrors, response.status, responseBody.toString());
+  if (byCode !== undefined) return byCode;
   const status = statusByRule(rule, response.status);
   if (rule.ignoresWords !== true) {
     const read = (body: ResponseBody): OutcomeKind =>

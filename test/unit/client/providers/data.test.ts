@@ -22,8 +22,8 @@ it.each(operations)(
 
 it('keeps what workflows in flight have recorded (PS2)', () => {
   const recorded = operations.map(
-    ([name, { path, defaults, fixed }]) =>
-      `${name} ${path} ${JSON.stringify({ ...defaults, ...fixed })}`,
+    ([name, { path, defaults, fixed, fingerprinted = { defaults, fixed } }]) =>
+      `${name} ${path} ${JSON.stringify({ ...fingerprinted.defaults, ...fingerprinted.fixed })}`,
   );
   expect(recorded).toMatchInlineSnapshot(`
     [

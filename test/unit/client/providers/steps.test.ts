@@ -63,3 +63,19 @@ it.each<[() => unknown, string]>([
   expect(make).toThrow(UsageError);
   expect(make).toThrow(message);
 });
+
+it("pins Stripe's API version, unless the application names one", () => {
+  const typed = { ...payload, payment_method_types: ['card'] };
+  const own = { 'STRIPE-VERSION': '2024-06-20' };
+  const steps = [
+    stripe.paymentIntent({ payload }),
+    stripe.paymentIntent({ payload: typed }),
+    stripe.at(stripe.url, own).paymentIntent({ payload: typed }),
+    stripe.refund({ payload, headers: own }),
+  ];
+  expect(steps.map(({ headers }) => headers)).toEqual(
+    ['2026-12-16.endive', '2025-08-27.basil', '2024-06-20', '2024-06-20'].map((version) => ({
+      'stripe-version': version,
+    })),
+  );
+});

@@ -1,0 +1,106 @@
+// Steps of presets that outlast a deploy of another SDK, or the lifetime of a key.
+
+import { expect, it, onTestFinished } from 'vitest';
+import {
+  createWorkflow,
+  fetchHandler,
+  type SagaStep,
+  stripe,
+} from '../../../../src/client/index.ts';
+import { startCluster } from '../../../../src/testing/index.ts';
+
+const preset = stripe.at('http://pay');
+const PAYMENT = { amount: 900, currency: 'eur' };
+
+async function started() {
+  const cluster = await startCluster();
+  onTestFinished(() => cluster.close());
+  return cluster;
+}
+
+const current = (payload: object) => preset.paymentIntent({ payload });
+/** The request of 1.0.0-rc.2. */
+const former = (payload: object) => ({
+  ...current(payload),
+  headers: {},
+  payload: {
+    automatic_payment_methods: { enabled: true, allow_redirects: 'never' },
+    ...payload,
+    confirm: true,
+    error_on_requires_action: true,
+    capture_method: 'automatic',
+  },
+});
+
+it.each(
+  [{}, { off_session: true }, { payment_method_types: ['card'] }].flatMap((more) => [
+    [more, 'an upgrade', former, current] as const,
+    [more, 'a downgrade', current, former] as const,
+  ]),
+)('a payment with %j keeps its request through %s (PS2)', async (more, _, before, after) => {
+  const cluster = await started();
+  const requests: unknown[] = [];
+  cluster.serve('http://pay', async (request: Request) => {
+    requests.push([await request.text(), ...request.headers]);
+    return Response.json(
+      { id: 'pi_1', status: 'succeeded' },
+      { status: requests.length === 1 ? 503 : 200 },
+    );
+  });
+  const order = createWorkflow({
+    name: 'order',
+    async run(flow) {
+      const step = (requests.length === 0 ? before : after)({ ...PAYMENT, ...more });
+      await flow.call('pay', { ...step, retry: { initialInterval: '1h' } });
+    },
+  });
+  const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [order] });
+  cluster.serve('http://shop', fetchHandler({ '/resume': worker }));
+  await cluster.run(worker.start(order, undefined, { gid: 'order' }));
+  expect(await cluster.ended('order')).toMatchObject({ status: 'succeed' });
+  expect(requests).toEqual([requests[0], requests[0]]);
+});
+
+it.each([
+  [200, { status: 'requires_payment_method' }, 'failed'],
+  [200, { status: 'succeeded' }, 'aborting'],
+  [404, { error: { code: 'resource_missing' } }, 'aborting'],
+])(
+  "after the refund's key has expired, a debit with %i %j leaves its saga %s",
+  async (status, body, end) => {
+    const cluster = await started();
+    let read = () => Response.json({ id: 'pi_1', status: 'processing' });
+    let refunds = 0;
+    cluster.serve('http://shop', () => new Response(null, { status: 409 }));
+    cluster.serve('http://pay', ({ url }: Request) => {
+      if (!url.endsWith('/refunds')) return read();
+      refunds += 1;
+      return Response.json({ error: {} }, { status: 400 });
+    });
+    const saga = cluster.client
+      .saga({ gid: 'order', retryIntervalSeconds: 3_600 })
+      .add(preset.saga.paymentIntent({ payload: PAYMENT, acceptPending: true }))
+      .add({ action: 'http://shop/ship', compensate: '' });
+    await cluster.run(saga.submit());
+    await cluster.skip('26h');
+    await cluster.crashLeader();
+    expect(await cluster.run(cluster.client.query('order'))).toMatchObject({ status: 'aborting' });
+    read = () => Response.json(body, { status });
+    await cluster.skip('5h');
+    expect([(await cluster.run(cluster.client.query('order')))?.status, refunds]).toEqual([end, 1]);
+  },
+);
+
+const field = { path: '/status', success: ['failed'] } as const;
+
+it.each<[Partial<SagaStep>, string]>([
+  [{ undoneIf: { url: 'http://shop/a', field } }, 'host and port of its compensation'],
+  [{ undoneIf: { url: 'http://pay/{other}', field } }, 'the placeholder {other}'],
+  [{ unlistedErrors: { path: '/code', except: [] } }, 'unlisted_errors.except'],
+])('the cluster rejects %j', async (rule, message) => {
+  const cluster = await started();
+  const step = { ...preset.saga.paymentIntent({ payload: PAYMENT }), ...rule };
+  await expect(
+    cluster.run(cluster.client.saga({ gid: 'order' }).add(step).submit()),
+  ).rejects.toThrow(message);
+});
