@@ -84,8 +84,8 @@ export const BUGS: readonly Bug[] = [
   {
     what: "a provider's 409 for a key in use is taken for a refusal",
     file: `${CLIENT}/typed-workflows/worker/response.ts`,
-    from: 'if (refusedBy.some((one) => matchesRefusal(',
-    to: 'if (status === 409 || refusedBy.some((one) => matchesRefusal(',
+    from: 'if (refusals.length > 0)',
+    to: 'if (status === 409 || refusals.length > 0)',
     caughtBy: 'responses: a call with a key that gets 409 is repeated',
     symptom: /'is refused' to be 'is repeated'/,
   },

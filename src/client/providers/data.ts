@@ -178,7 +178,6 @@ const stripe: ProviderRules = {
 /** The codes are those of invalid cards, amounts and missing fields. */
 const ADYEN_REFUSALS = [
   400,
-  422,
   {
     status: 422,
     path: '/errorCode',
