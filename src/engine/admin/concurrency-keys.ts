@@ -1,7 +1,7 @@
 // Frees a concurrency key that no running transaction will free (execution/concurrency-keys.ts CK3).
 
 import { type AdminOutcome, refuse } from '../commands/index.ts';
-import { type AdminContext, passKeyOn } from '../execution/index.ts';
+import { type AdminContext, passKeyOn, withKeptKey } from '../execution/index.ts';
 import { type KeyLock, lockOf } from '../state/index.ts';
 import {
   CONCURRENCY_KEYS_VERSION,
@@ -28,8 +28,11 @@ export const releaseConcurrencyKey = adminCommand({
     const { key, holder } = release;
     const lock = lockOf(state, key);
     if (lock === undefined) return refuse('NO_SUCH_THING', notHeldText(key));
-    const problem = releaseProblem(release, lock, table.loadIfIntact(lock.holder));
+    const stored = table.loadIfIntact(lock.holder);
+    const problem = releaseProblem(release, lock, stored);
     if (problem !== undefined) return refuse('NOT_POSSIBLE', problem);
+    if (stored?.state.lineage?.keepsKey === true && concurrencyKeyOf(stored) === key)
+      table.save(stored, withKeptKey(stored, false));
     passKeyOn(context, key, lock);
     const next = lock.first ?? null;
     const auditEvent = {

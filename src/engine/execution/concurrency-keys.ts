@@ -8,7 +8,9 @@
 //   CK4. A family has at most one key, its root's, and takes it before its first step. So no holder
 //        waits for a key, and there is no deadlock.
 //   CK5. A restored transaction counts as one that may have run, even if it was queued.
+//   CK7. The record of a transaction that keeps its key does not expire before the release.
 
+import { assertThat } from '../../raft/index.ts';
 import { type Actor, isAllowedGid } from '../commands/index.ts';
 import { effectsOf, hasOpenJoins } from '../patterns/index.ts';
 import {
@@ -88,6 +90,21 @@ export function withQueueMark(
     : withLineage(after, { isQueued: isMarked || undefined });
 }
 
+/** Whether only an operator frees the key, now that `before` has ended as `after` (CK3, CK5). */
+export function keepsKey(state: ReadableState, before: Transaction, after: Transaction): boolean {
+  const key = concurrencyKeyOf(after);
+  if (key === undefined || isFinal(before.state.status) || !isFinal(after.state.status))
+    return false;
+  return isQueued(before)
+    ? after.state.forced !== undefined && isFromOldCluster(state, after)
+    : lockOf(state, key)?.holder === after.state.gid && isStoppedHalfway(after);
+}
+
+/** Suspends its retention, or resumes it (CK7). */
+export function withKeptKey(transaction: Transaction, isKept: boolean): Transaction {
+  return withLineage(transaction, { keepsKey: isKept || undefined });
+}
+
 function withLineage({ definition, state }: Transaction, change: Lineage): Transaction {
   const draft = draftOf(state);
   const lineage = { ...state.lineage, ...change };
@@ -106,14 +123,16 @@ export function updateKey(
   const { gid, status } = saved.state;
   if (before === undefined) {
     if (isQueued(saved)) addWaiter(state, key, gid);
-    else if (!isFinal(status))
+    else if (!isFinal(status)) {
+      assertThat(lockOf(state, key) === undefined, 'CK2: a key gets a second holder');
       writeLock(state, key, undefined, { holder: gid, sinceMs: timeMs, waiting: 0 });
+    }
     return;
   }
   if (!isFinal(status) || isFinal(before.state.status)) return;
   if (isQueued(before)) {
     // A restored waiter that was stopped keeps its place, and then the key (CK5).
-    if (isQueued(saved) || saved.state.forced === undefined) removeWaiter(state, gid);
+    if (!keepsKey(state, before, saved)) removeWaiter(state, gid);
     return;
   }
   const lock = lockOf(state, key);

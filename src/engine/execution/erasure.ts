@@ -10,12 +10,13 @@ import {
   markerKey,
 } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
+import { withKeptKey } from './concurrency-keys.ts';
 import { writeErasedTombstone } from './gid-reuse.ts';
 import { expiresMs } from './index-keys.ts';
 
 export function writeErasure(state: MutableState, transaction: Transaction): void {
   const { gid } = transaction.definition;
-  const expiryMs = expiresMs(transaction);
+  const expiryMs = expiresMs(withKeptKey(transaction, false));
   assertThat(expiryMs !== undefined, 'only a finished transaction is erased');
   // A live copy may have another expiry than the record that it shadows.
   const recordMs = historyRecordOf(state, gid)?.expiresMs ?? 0;

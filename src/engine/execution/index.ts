@@ -3,7 +3,7 @@
 export { advance, decide, park, postpone, purge } from './advance.ts';
 export { recordResult } from './branch-progress.ts';
 export { CommandBudget, CommandTooLargeError, MeteredState } from './command-budget.ts';
-export { passKeyOn } from './concurrency-keys.ts';
+export { isStoppedHalfway, keepsKey, passKeyOn, withKeptKey } from './concurrency-keys.ts';
 export {
   type AdminContext,
   applyOutcome,
@@ -13,7 +13,7 @@ export {
   validateInput,
 } from './creation.ts';
 export { clearDeferredHistory, deferredExpiryMs, hasDeferredHistory } from './deferred-history.ts';
-export { affectedAncestors } from './durable/ancestors.ts';
+export { affectedAncestors, ancestorsOf } from './durable/ancestors.ts';
 export { WorkflowDraft } from './durable/draft.ts';
 export { rowsOfWorker } from './durable/keyed.ts';
 export { NOT_DURABLE } from './durable/operations.ts';

@@ -56,12 +56,13 @@ import {
   draftOf,
   EVIDENCE_VERSION,
   isFinal,
+  KEPT_HOLDERS_VERSION,
   type Transaction,
   type TransactionDefinition,
 } from '../transaction/index.ts';
 import { assertValidChange } from './assertions.ts';
 import type { CommandBudget } from './command-budget.ts';
-import { updateKey, withQueueMark } from './concurrency-keys.ts';
+import { keepsKey, updateKey, withKeptKey, withQueueMark } from './concurrency-keys.ts';
 import { isDeferred, markDeferredHistory } from './deferred-history.ts';
 import { reportToParent } from './durable/child-reports.ts';
 import { orphanChildren } from './durable/orphans.ts';
@@ -181,6 +182,7 @@ export class TransactionTable {
   readonly storesEffects: boolean;
   readonly hasConcurrencyKeys: boolean;
   readonly #hasTombstones: boolean;
+  readonly #keepsHolders: boolean;
   #lastKeys: RecordKeys | undefined;
   /**
    * Whether the cluster keeps a history. Only true is cached: a command of this entry may start it.
@@ -204,6 +206,7 @@ export class TransactionTable {
     this.#aheadOfWallMs = aheadOfWallMs;
     this.storesEffects = clusterVersion >= EVIDENCE_VERSION;
     this.hasConcurrencyKeys = clusterVersion >= CONCURRENCY_KEYS_VERSION;
+    this.#keepsHolders = clusterVersion >= KEPT_HOLDERS_VERSION;
     this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
     this.#hasTombstones = clusterVersion >= EVIDENCE_VERSION;
   }
@@ -331,7 +334,8 @@ export class TransactionTable {
       ? withUnprovenCompensationsHeld(updated, this.#timeMs)
       : updated;
     const dueMs = by.dueMs ?? this.#dueMs(decided);
-    const saved = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
+    const timed = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
+    const saved = this.#withRetention(before, timed);
     if (before !== undefined) assertValidChange(before, saved);
     const { writtenBytes } = this.#deps.budget;
     const stored = this.#store(before, saved);
@@ -351,6 +355,12 @@ export class TransactionTable {
         orphanChildren({ table: this, state: this.#state }, saved);
     }
     return stored;
+  }
+
+  #withRetention(before: Transaction | undefined, after: Transaction): Transaction {
+    const isKept =
+      this.#keepsHolders && before !== undefined && keepsKey(this.#state, before, after);
+    return isKept ? withKeptKey(after, true) : after;
   }
 
   /**
@@ -402,6 +412,8 @@ export class TransactionTable {
    */
   #mayEnterHistory(transaction: Transaction): boolean {
     if ((expiresMs(transaction) ?? 0) <= this.#timeMs) return false;
+    // The expiry of a history record cannot change.
+    if (transaction.state.lineage?.keepsKey === true) return false;
     this.#hasHistory ||= watermarkOf(this.#state) !== undefined;
     return this.#hasHistory;
   }

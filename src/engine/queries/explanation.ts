@@ -102,7 +102,7 @@ export function explain(transaction: Transaction, queryContext: QueryContext): E
   if (isFinal(status))
     return {
       cause: 'finished',
-      sentence: `${subject} ${endText(transaction, nowMs)}.${status === 'failed' ? effectsText(transaction.state.gid, effectsOf(transaction)) : ''}`,
+      sentence: `${subject} ${endText(transaction, nowMs)}.${status === 'failed' ? effectsText(transaction.state.gid, effectsOf(transaction)) : ''}${keptKeyText(transaction, queryContext)}`,
     };
   const { event, ...wait } = waitOf(transaction, queryContext);
   const { waitsFor, untilMs, unblock } = wait;
@@ -112,6 +112,11 @@ export function explain(transaction: Transaction, queryContext: QueryContext): E
   }
   clauses.push(unblock === undefined ? 'nothing needs to be done' : `it continues when ${unblock}`);
   return { ...wait, sentence: `${clauses.join('; ')}.` };
+}
+
+function keptKeyText(transaction: Transaction, { lock }: QueryContext): string {
+  if (lock?.isKept !== true || lock.holder !== transaction.state.gid) return '';
+  return ` It keeps the concurrency key${quoted(concurrencyKeyOf(transaction))} until an operator runs "assent concurrency-key release".`;
 }
 
 function directionText(transaction: Transaction): string {

@@ -5,8 +5,6 @@ import type { Clock } from '../../base/ports.ts';
 import { REQUEST_PACE, TimeSlice } from '../../base/time-slice.ts';
 import type { ListFilter, ListPage, TopicFilter, TransactionReads } from '../operations/index.ts';
 import {
-  dueOfKey,
-  dueRange,
   type Key,
   listRanges,
   mergeListing,
@@ -22,9 +20,7 @@ import {
 } from '../state/index.ts';
 import { readListed, readTransaction } from '../store/index.ts';
 import type { Transaction } from '../transaction/index.ts';
-
-/** Later than any timestamp in the index of transactions by due time. */
-const END_OF_TIME_MS = 2 ** 48 - 1;
+import { retryableAfter } from './retryable.ts';
 
 export class StateQueries implements TransactionReads {
   readonly #reader: () => StateReader;
@@ -82,11 +78,9 @@ export class StateQueries implements TransactionReads {
     return { value, bytes };
   }
 
-  /** The gids that are due after `dueMs`. Returns one more than `limit` if more remain. */
-  async dueAfter(dueMs: number, limit: number): Promise<readonly string[]> {
-    const range = dueRange(dueMs + 1, END_OF_TIME_MS);
-    const pairs = await this.#reader().range({ ...range, limit: limit + 1 });
-    return pairs.map(([key]) => dueOfKey(key).gid);
+  /** Returns one more than `limit` if more remain. */
+  dueAfter(dueMs: number, limit: number): Promise<readonly string[]> {
+    return retryableAfter(this.#reader, new TimeSlice(this.#clock, REQUEST_PACE), dueMs, limit + 1);
   }
 
   async topics(filter: TopicFilter): Promise<TopicPage | undefined> {

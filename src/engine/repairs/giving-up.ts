@@ -41,6 +41,7 @@ import {
   isFinal,
   type Transaction,
 } from '../transaction/index.ts';
+import { keptKeyWarnings } from './kept-key.ts';
 
 const PATTERNS = createPatterns();
 
@@ -185,6 +186,7 @@ export function planForceStop(stored: Transaction, context: RepairContext): Plan
   if (type === 'tcc' || type === 'xa')
     warnings.push('Branches that are still open keep their reservations and locks.');
   if (type === 'msg') warnings.push('Whoever has not got the message yet never gets it.');
+  warnings.push(...keptKeyWarnings(stored, after, context));
   return { kind: 'planned', after, summary, warnings, notUndone: uncompensated };
 }
 

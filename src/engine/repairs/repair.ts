@@ -37,6 +37,7 @@ import {
 import { withFamily, withPassedPivot } from './family.ts';
 import { planAbort, planForceStop } from './giving-up.ts';
 import { planHeaders } from './headers.ts';
+import { hashedWarnings } from './kept-key.ts';
 import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
 import { hasStepOutcomes, openStepRows } from './steps.ts';
@@ -199,7 +200,7 @@ function hashOf({ state }: Transaction, request: RepairRequest, plan: PlannedRep
   const hashed = [
     [state.gid, state.createTimeMs, state.status, lastEdit],
     [action, branchId, op, url, payloadBase64, registration],
-    [plan.after.state.status, plan.compensated, plan.notUndone, plan.warnings],
+    [plan.after.state.status, plan.compensated, plan.notUndone, hashedWarnings(plan)],
     // An outcome that the operator has checked with a payment provider is valid only until the next
     // attempt, and only for the current idempotency key.
     ...(key === undefined ? [] : [[outcome, key.generation, attemptCount]]),

@@ -6,7 +6,11 @@
 //   0x15 'w' gid    a waiter's neighbours
 //
 // The queue is a doubly linked list, so its length does not affect the cost of joining or leaving.
+//
+// Invariant, asserted in constant time at every change
+//   CK6. The ends of a queue fit its length, and a waiter's neighbours link back to it.
 
+import { assertThat } from '../../raft/index.ts';
 import { type ReadableState, readDocument, writeDocument } from './collections.ts';
 import { gidBytes, gidOfBytes } from './keyspace.ts';
 import type { MutableState } from './types.ts';
@@ -43,6 +47,11 @@ export function lockOf(state: ReadableState, key: string): KeyLock | undefined {
 const isContended = (lock: KeyLock | undefined): boolean =>
   lock !== undefined && (lock.waiting > 0 || lock.isKept === true);
 
+function hasValidEnds({ waiting, first, last }: KeyLock): boolean {
+  if (first === undefined || last === undefined) return waiting === 0 && first === last;
+  return first === last ? waiting === 1 : waiting > 1;
+}
+
 /** `before` is undefined if the key is free, and `after` to free it. */
 export function writeLock(
   state: MutableState,
@@ -50,6 +59,14 @@ export function writeLock(
   before: KeyLock | undefined,
   after: KeyLock | undefined,
 ): void {
+  assertThat(
+    after === undefined || hasValidEnds(after),
+    'CK6: the ends of a queue do not fit its length',
+  );
+  assertThat(
+    after !== undefined || before?.first === undefined,
+    'CK6: a key with waiters is freed',
+  );
   const name = gidBytes(key);
   if (after === undefined) state.delete(HELD + name);
   // A new lock that is freed before the next flush never reaches the disk.
@@ -60,6 +77,18 @@ export function writeLock(
 
 function waiterOf(state: ReadableState, gid: string): Waiter | undefined {
   return readDocument(state, WAITER + gidBytes(gid)) as Waiter | undefined;
+}
+
+/** Undefined stands for an end of the queue. */
+function assertAdjacent(
+  state: ReadableState,
+  lock: KeyLock,
+  earlier: string | undefined,
+  later: string | undefined,
+): void {
+  const next = earlier === undefined ? lock.first : waiterOf(state, earlier)?.next;
+  const previous = later === undefined ? lock.last : waiterOf(state, later)?.previous;
+  assertThat(next === later && previous === earlier, 'CK6: a link of a queue is broken');
 }
 
 function link(state: MutableState, gid: string | undefined, change: Omit<Waiter, 'key'>): void {
@@ -74,6 +103,7 @@ export function addWaiter(state: MutableState, key: string, gid: string): void {
   const lock = lockOf(state, key);
   if (lock === undefined) throw new Error(`${gid} cannot wait for a key that nobody holds`);
   const { first = gid, last, waiting } = lock;
+  assertAdjacent(state, lock, last, undefined);
   link(state, last, { next: gid });
   // A flush keeps new records out of the read cache.
   const isNew = waiterOf(state, gid) === undefined;
@@ -86,6 +116,8 @@ export function removeWaiter(state: MutableState, gid: string): void {
   const lock = waiter && lockOf(state, waiter.key);
   if (waiter === undefined || lock === undefined) return;
   const { key, previous, next } = waiter;
+  assertAdjacent(state, lock, previous, gid);
+  assertAdjacent(state, lock, gid, next);
   link(state, previous, { next });
   link(state, next, { previous });
   state.delete(WAITER + gidBytes(gid));

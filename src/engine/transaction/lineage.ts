@@ -55,6 +55,8 @@ export interface Lineage {
   readonly isQueued?: true | undefined;
   /** A force stop of a descendant has left steps, so the root keeps its concurrency key. */
   readonly hasStoppedChild?: true | undefined;
+  /** It has ended, and does not expire until an operator releases its concurrency key. */
+  readonly keepsKey?: true | undefined;
 }
 
 export type SignalCounts = readonly (readonly [name: string, count: number])[];

@@ -57,6 +57,12 @@ interface RawTransaction {
   readonly options: { readonly branchHeaders: ReadonlyMap<string, string> };
 }
 
+/** The request or its header. `prefix` says which in an error message. */
+interface OptionSource {
+  readonly options: JsonObject;
+  readonly prefix: string;
+}
+
 interface ValidationContext {
   readonly type: TransactionType;
   readonly protocol: Protocol;
@@ -85,6 +91,11 @@ export function extensionsOf(
     throw new InvalidRequestError('outcome is not for a workflow, whose client calls the steps');
   }
   const steps = stepsOf(raw, inHeader['steps'] ?? [], context);
+  // For these options the header wins, because older nodes read only that.
+  const sourceOf = (name: string): OptionSource =>
+    inHeader[name] === undefined && raw.extensions?.[name] !== undefined
+      ? { options: { ...raw.extensions, ...inHeader }, prefix: '' }
+      : { options: inHeader, prefix: `${OPTIONS_HEADER}.` };
   const extensions = withoutUndefined<Extensions>({
     name: nameOf(field('name'), 'name', NAME_LENGTH_MAX),
     labels: labelsOf(textsIn(field('labels'), 'labels', limits)),
@@ -93,10 +104,9 @@ export function extensionsOf(
     keySeed: steps?.some(({ provider }) => provider !== undefined) ? newKeySeed() : undefined,
     continuation: undefined,
     progress: undefined,
-    // Only in the header, where an older node rejects it. It would ignore a field of the request.
-    gidRetentionMs: gidRetentionOf(inHeader, 'gid_retention_ms'),
-    gidRetentionMsMin: gidRetentionOf(inHeader, 'gid_retention_ms_min'),
-    ...concurrencyOf(inHeader),
+    gidRetentionMs: gidRetentionOf(sourceOf('gid_retention_ms'), 'gid_retention_ms'),
+    gidRetentionMsMin: gidRetentionOf(sourceOf('gid_retention_ms_min'), 'gid_retention_ms_min'),
+    ...concurrencyOf(sourceOf('concurrency_key')),
   });
   if (Object.keys(extensions).length === 0) return undefined;
   const bytes = Buffer.byteLength(extensionsText(extensions));
@@ -148,23 +158,23 @@ function nameOf(value: unknown, field: string, lengthMax: number): string | unde
   return checkShownText(value, field, lengthMax);
 }
 
-function gidRetentionOf(options: JsonObject, field: string): number | undefined {
+function gidRetentionOf({ options, prefix }: OptionSource, field: string): number | undefined {
   const value = options[field] ?? undefined;
   if (value === undefined) return undefined;
   const isInteger = typeof value === 'number' && Number.isInteger(value);
   if (isInteger && value > 0 && value <= GID_RETENTION_MS_MAX) return value;
   const expected = `an integer from 1 to ${GID_RETENTION_MS_MAX}`;
-  throw wrongType(`${OPTIONS_HEADER}.${field}`, expected, value);
+  throw wrongType(prefix + field, expected, value);
 }
 
-function concurrencyOf(options: JsonObject): {
+function concurrencyOf({ options, prefix }: OptionSource): {
   readonly concurrencyKey: string | undefined;
   readonly isRefusedIfHeld: true | undefined;
 } {
   const { concurrency_key: key, on_conflict: onConflict = 'queue' } = options;
-  const field = `${OPTIONS_HEADER}.concurrency_key`;
+  const field = `${prefix}concurrency_key`;
   if (onConflict !== 'queue' && onConflict !== 'refuse')
-    throw wrongType(`${OPTIONS_HEADER}.on_conflict`, '"queue" or "refuse"', onConflict);
+    throw wrongType(`${prefix}on_conflict`, '"queue" or "refuse"', onConflict);
   if (key === undefined && options['on_conflict'] === undefined)
     return { concurrencyKey: undefined, isRefusedIfHeld: undefined };
   // An empty or null key is usually a missing id, and must not turn the isolation off.
@@ -175,7 +185,8 @@ function concurrencyOf(options: JsonObject): {
   };
 }
 
-function labelsOf(labels: ReadonlyMap<string, string>): Extensions['labels'] {
+/** @throws InvalidRequestError */
+export function labelsOf(labels: ReadonlyMap<string, string>): Extensions['labels'] {
   if (labels.size > LABELS_MAX) {
     throw new InvalidRequestError(`labels must be at most ${LABELS_MAX}, got ${labels.size}`);
   }

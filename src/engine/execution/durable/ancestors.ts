@@ -11,7 +11,7 @@ import type { Relatives } from './child-reports.ts';
 type Loader = Pick<Relatives, 'loadIfIntact'>;
 
 /** The parent first. The list ends before one that is gone, or whose gid has been used again. */
-function ancestorsOf(table: Loader, child: Transaction): readonly Transaction[] {
+export function ancestorsOf(table: Loader, child: Transaction): readonly Transaction[] {
   const link = child.state.lineage?.parent;
   const parent = link && table.loadIfIntact(link.gid);
   if (parent === undefined || parent.state.createTimeMs > child.state.createTimeMs) return [];

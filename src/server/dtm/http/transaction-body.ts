@@ -45,6 +45,9 @@ const NAMES = [
   'name',
   'labels',
   'outcome',
+  'concurrency_key',
+  'on_conflict',
+  'gid_retention_ms',
 ] as const;
 type TransactionFields = Fields<(typeof NAMES)[number]>;
 
@@ -158,7 +161,22 @@ function readExtensions(fields: TransactionFields): JsonObject | undefined {
   const name = fields.get('name');
   const labels = fields.get('labels');
   const outcome = fields.get('outcome');
-  return (name ?? labels ?? outcome) === undefined ? undefined : { name, labels, outcome };
+  const key = fields.get('concurrency_key');
+  const retentionMs = fields.get('gid_retention_ms');
+  if ((name ?? labels ?? outcome ?? key ?? retentionMs) === undefined) return undefined;
+  return {
+    name,
+    labels,
+    outcome,
+    // As in dtm's own fields, a zero value counts as absent.
+    concurrency_key: unless('', key),
+    on_conflict: unless('', fields.get('on_conflict')),
+    gid_retention_ms: unless(0, retentionMs),
+  };
+}
+
+function unless(zero: '' | 0, value: unknown): unknown {
+  return value === zero || value === null ? undefined : value;
 }
 
 function readOptions(fields: TransactionFields): RawOptions {

@@ -1,18 +1,28 @@
 // Who holds a concurrency key and who waits, on the bare state machine.
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { systemClock } from '../../../../src/base/system.ts';
 import { CLUSTER_ACTOR } from '../../../../src/engine/commands/index.ts';
 import { plannedActions } from '../../../../src/engine/descriptions/index.ts';
 import { TransactionCache } from '../../../../src/engine/execution/index.ts';
 import { outcomeOf } from '../../../../src/engine/patterns/index.ts';
-import { lockOf, waitersOf } from '../../../../src/engine/state/index.ts';
+import { StateQueries } from '../../../../src/engine/queries/index.ts';
+import {
+  expiryRange,
+  gidOfExpiryKey,
+  lockOf,
+  removeWaiter,
+  type StateReader,
+  waitersOf,
+  writeLock,
+} from '../../../../src/engine/state/index.ts';
 import {
   ACCEPTED_BEFORE,
-  CONCURRENCY_KEYS_VERSION,
+  KEPT_HOLDERS_VERSION,
   type TransactionInput,
 } from '../../../../src/engine/transaction/index.ts';
 import { Prng } from '../../../simulation/prng.ts';
-import { bareInput, DEFAULTS, result, sagaInput } from '../machine/fixtures.ts';
+import { bareInput, DAY_MS, DEFAULTS, result, sagaInput } from '../machine/fixtures.ts';
 import { WithHistory } from '../machine/history-fixtures.ts';
 import { restore } from '../machine/keyed-fixtures.ts';
 
@@ -29,7 +39,7 @@ const message = (gid: string): TransactionInput =>
   });
 
 class Keys extends WithHistory {
-  override clusterVersion = CONCURRENCY_KEYS_VERSION;
+  override clusterVersion = KEPT_HOLDERS_VERSION;
 
   /** The holder, and then the waiters. */
   order(key = 'k'): string {
@@ -50,6 +60,9 @@ class Keys extends WithHistory {
   }
   stop(gid: string) {
     return this.operate({ kind: 'forceStop', gid, by: 'operator', reason: '' });
+  }
+  expiringInAYear(): readonly string[] {
+    return this.state.keys(expiryRange(this.nowMs + 365 * DAY_MS)).map(gidOfExpiryKey);
   }
   release(holder: string): string {
     return JSON.stringify(this.give('releaseConcurrencyKey', { key: 'k', holder }));
@@ -227,4 +240,62 @@ it('a waiter is not cached until it has the key', () => {
   const replica = withSagas('a', 'b', 'c');
   replica.succeed('a');
   expect([...new Set(cached.mock.calls.map(([gid]) => gid))]).toEqual(['a', 'b']);
+});
+
+it('CK5: a restored waiter does not count as uncalled when it gets the key', () => {
+  const replica = withSagas('a', 'b');
+  const { acceptedTerm } = replica.get('b').state;
+  restore(replica.state, replica.nowMs, () => undefined);
+  replica.term += 1;
+  replica.succeed('a');
+  expect([replica.order(), replica.get('b').state.acceptedTerm]).toEqual(['b', acceptedTerm]);
+});
+
+it('CK6: refuses to break a queue, or to build on a broken one', () => {
+  const { state } = withSagas('a', 'b', 'c', 'd');
+  const lock = lockOf(state, 'k')!;
+  for (const after of [undefined, { ...lock, waiting: 1 }, { ...lock, last: undefined }])
+    expect(() => writeLock(state, 'k', lock, after)).toThrow('CK6');
+  writeLock(state, 'k', lock, { ...lock, first: 'c' });
+  expect(() => removeWaiter(state, 'b')).toThrow('CK6');
+});
+
+it('CK7: a holder does not expire before the release, also after a late result', () => {
+  const replica = withSagas('a', 'b').expire(0);
+  replica.stop('a');
+  replica.advance('a', 'submitted', [result(1, 'success')]);
+  replica.migrate();
+  expect([replica.placeOf('a'), replica.expiringInAYear()]).toEqual(['live', []]);
+  replica.release('a');
+  expect([replica.order(), replica.expiringInAYear()]).toEqual(['b', ['a']]);
+});
+
+it('CK7: until the upgrade is finalized, a holder is stored as older nodes expect', () => {
+  const replica = withSagas('a').expire(0);
+  replica.clusterVersion = KEPT_HOLDERS_VERSION - 1;
+  replica.stop('a');
+  expect([replica.order(), replica.placeOf('a')]).toEqual(['a', 'history']);
+});
+
+it('a force stop warns only if it keeps the key', () => {
+  const replica = withSagas('a', 'b');
+  const stop = (gid: string) =>
+    JSON.stringify(replica.give('repairTransaction', { gid, action: 'force-stop' }));
+  expect(stop('b')).not.toContain('KEPT');
+  expect(stop('a')).toContain('is KEPT');
+});
+
+it('resetCronTime passes over waiters, with or without a timeout', async () => {
+  const replica = withSagas('a', 'b');
+  replica.submit(
+    sagaInput('timed', 1, { options: { ...withKey().options, timeoutToFailS: 3_600 } }),
+  );
+  expect(replica.get('timed').state.dueMs).toBeLessThanOrEqual(replica.nowMs + DAY_MS);
+  replica.prepare(sagaInput('later', 1));
+  const { state } = replica;
+  const reader: StateReader = {
+    get: async (key) => state.get(key),
+    range: async (range) => state.keys(range).map((key) => [key, new Uint8Array()]),
+  };
+  expect(await new StateQueries(() => reader, systemClock).dueAfter(0, 10)).toEqual(['a', 'later']);
 });
