@@ -25,9 +25,11 @@ export const ERASURE_ENDPOINTS = {
       gids: z.array(gid).min(1).max(1_000).optional(),
       label: z
         .string()
-        .regex(/^[A-Za-z0-9][\w./-]{0,62}=[^,]{1,128}$/, 'must be like key=value')
+        .max(4_096)
         .optional()
-        .describe('Instead of gids: all transactions with this label.'),
+        .describe(
+          'Instead of gids: all transactions with this label, as key=value. Of several, separated by commas, all must match.',
+        ),
       force: z
         .boolean()
         .default(false)

@@ -3,12 +3,13 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { usageFailure } from '../failure.ts';
-import { CHANGE_OPTIONS, flag, many, optional, text } from '../parameters.ts';
+import { CHANGE_OPTIONS, flag, list, many, optional, text } from '../parameters.ts';
 import type { Session } from '../session.ts';
 import { durationText, pluralize } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 
 const ENDPOINT = 'POST /v1/erasures';
+const GIDS_MAX = 1_000;
 const LISTED_MAX = 30;
 
 type Erasure = ResponseOf<typeof ENDPOINT>;
@@ -26,15 +27,18 @@ export const ERASE_COMMAND = command({
   example: '--label customer=c-17 --reason "request 4711"',
   args: { gids: { ...many(text('gid', 'Transaction ids.')), isOptional: true } },
   options: {
-    label: optional(text('key=value', 'Instead of gids: all transactions with this label.')),
+    label: optional(
+      list(text('key=value', 'Instead of gids: all transactions with all these labels.')),
+    ),
     force: flag('Also erase failed transactions of which steps are done or in doubt.'),
     ...CHANGE_OPTIONS,
   },
   prints: [ENDPOINT],
-  async run({ gids, label, force, reason, dryRun, yes }, session) {
+  async run({ label, force, reason, dryRun, yes, ...input }, session) {
+    const gids = gidsIn(input.gids);
     if ((gids.length === 0) === (label === undefined))
       throw usageFailure('give either gids or --label');
-    const selection = label === undefined ? { gids } : { label };
+    const selection = label === undefined ? { gids } : { label: label.join() };
     const options = { force, reason };
     const preview = await session.cluster.call(ENDPOINT, {
       ...selection,
@@ -45,7 +49,12 @@ export const ERASE_COMMAND = command({
     if (!yes) await session.confirm(preview, show);
     return erasePreviewed(preview, options, session);
   },
-  show,
+  show: (erasure, view, { label }) => [
+    label !== undefined &&
+      erasure.families.length === 0 &&
+      `No stored transaction matches ${JSON.stringify(label.join())}.`,
+    show(erasure, view),
+  ],
   exit({ families, count, notFound, complete }) {
     if (families.some(({ obstacle }) => obstacle !== null))
       return count > 0 ? 'partly' : 'notPossible';
@@ -53,6 +62,22 @@ export const ERASE_COMMAND = command({
     return complete ? 'ok' : 'partly';
   },
 });
+
+/** A gid can have blanks and commas, but no line end or byte order mark. */
+function gidsIn(texts: readonly string[]): string[] {
+  const gids = new Set(
+    texts.flatMap((lines) => lines.split(/[\r\n\ufeff]/)).filter((gid) => gid !== ''),
+  );
+  if (gids.size > GIDS_MAX)
+    throw usageFailure(`give at most ${GIDS_MAX} gids at a time, got ${gids.size}`);
+  return [...gids];
+}
+
+function notFoundText(gid: string): string {
+  return /[\s,;"']/.test(gid)
+    ? `${JSON.stringify(gid)} was not found. Blanks, commas and quotes count as part of a gid, so give each gid alone, as an argument or a line.`
+    : `${gid} was not found. It was never used, or has expired.`;
+}
 
 /** Erases only the families that the preview has listed, however many requests they take. */
 async function erasePreviewed(
@@ -90,7 +115,7 @@ function show(erasure: Erasure, view: View): Lines {
       obstacle === null ? [] : [view.wrapped(`${gid} is not erased: ${obstacle.message}.`)],
     ),
     ...alreadyErased.map((gid) => `${gid} was erased before.`),
-    ...notFound.map((gid) => `${gid} was not found. It was never used, or has expired.`),
+    ...notFound.map(notFoundText),
     count === 0 && 'There is nothing to erase.',
     count > 0 && index === null && `This erases ${complete ? '' : 'at least '}${what} for good.`,
     index !== null &&

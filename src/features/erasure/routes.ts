@@ -10,6 +10,7 @@ import { ConcurrencyLimit, requestSlice } from '../../server/http/pacing.ts';
 import { eraseTransactions, obstacleText } from './commands.ts';
 import type { FamilyReads } from './family.ts';
 import { batchOf, planErasure } from './plan.ts';
+import { checkMissingGids, labelsIn } from './selector.ts';
 
 type Input = CheckedInputOf<'POST /v1/erasures'>;
 
@@ -38,8 +39,10 @@ async function erase(input: Input, call: Call): Promise<ResponseOf<'POST /v1/era
   const { gids = [], label, force, reason, dryRun } = input;
   const reads = readsOf(call);
   const missing: string[] = [];
-  const found = label === undefined ? byGid(reads, gids, missing) : byLabel(call, label);
+  const found = label === undefined ? byGid(reads, gids, missing) : byLabels(call, labelsIn(label));
   const plan = await planErasure(reads, found, force);
+  const notFound = missing.filter((gid) => !reads.isErased(gid));
+  checkMissingGids(notFound);
   const members = plan.families.flatMap((family) => family.members);
   let index: number | null = null;
   for (let from = 0; from < members.length && !dryRun; ) {
@@ -56,7 +59,7 @@ async function erase(input: Input, call: Call): Promise<ResponseOf<'POST /v1/era
     })),
     count: members.length,
     alreadyErased: missing.filter((gid) => reads.isErased(gid)),
-    notFound: missing.filter((gid) => !reads.isErased(gid)),
+    notFound,
     complete: plan.isComplete,
     vacuumMs: call.deps.settings.current.retention.vacuumMs,
     index,
@@ -87,9 +90,12 @@ async function* byGid(
   }
 }
 
-async function* byLabel({ replica }: Call, label: string): AsyncGenerator<Transaction, void> {
+async function* byLabels(
+  { replica }: Call,
+  labels: readonly string[],
+): AsyncGenerator<Transaction, void> {
   const search = {
-    filter: { labels: [label] },
+    filter: { labels },
     limit: SEARCH_PAGE,
     nowMs: replica.raft.logTimeNowMs(),
     timeSlice: requestSlice(),

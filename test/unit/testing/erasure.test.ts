@@ -147,6 +147,11 @@ it.each([
   [{}, 'give either gids or a label'],
   [{ gids: ['a'], label }, 'give either gids or a label'],
   [{ label: 'customer' }, 'must be like key=value'],
+  [{ label: 'customer= c-17' }, 'no blanks at its ends'],
+  [{ label: 'customer=c-17\nc-18' }, 'control characters'],
+  [{ label: 'customer=c-17,c-18' }, 'must be like key=value'],
+  [{ label: 'customer=c-17,customer=c-18' }, 'only once'],
+  [{ gids: ['order-1\r'] }, 'control characters'],
   [{ labels: [label] }, 'labels'],
 ])('refuses %j, and names the cause', async (options, cause) => {
   const { client } = await shop();
