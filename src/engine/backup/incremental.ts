@@ -3,7 +3,7 @@
 // beside the backups that refer to it.
 //
 // Invariant: no backup refers to a part that has expired by the backup's watermark, and watermarks
-// only rise. So a part can be deleted once the oldest backup's watermark has passed its expiry,
+// only rise. So a part can always be deleted once the oldest backup's watermark has passed its expiry,
 // even if the leader changes meanwhile.
 
 import { hash as digestOf } from 'node:crypto';

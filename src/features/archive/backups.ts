@@ -9,12 +9,13 @@
 
 import { addAbortListener } from 'node:events';
 import { itemsOf } from '../../base/parse.ts';
-import { expiryOfPart, type Packing, packed, suffixOf } from '../../engine/backup/index.ts';
+import { type Packing, packed, suffixOf } from '../../engine/backup/index.ts';
 import { MANAGEMENT_VERSION } from '../../engine/commands/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import type { ExportContext } from './context.ts';
 import { DestinationError, type StoredFile, stampOf } from './destination.ts';
-import { readBack, watermarkOfBackup } from './read-back.ts';
+import { deleteUnusedParts, isEncrypted, writeManifest } from './parts.ts';
+import { readBack } from './read-back.ts';
 import { backupDueMs } from './status.ts';
 
 /**
@@ -65,10 +66,6 @@ async function discard({ destination }: ExportContext, { name }: StoredFile): Pr
   });
 }
 
-function isEncrypted({ name }: StoredFile): boolean {
-  return name.endsWith('.age');
-}
-
 function packingOf({ deps: { config, replica } }: ExportContext): Packing {
   const { compression, recipients } = config.backup;
   // Compresses only once the cluster version allows it: a leader of an older version would overlook
@@ -91,27 +88,8 @@ async function deleteOld(context: ExportContext): Promise<void> {
   );
   const old = backups.slice(0, newest + 1).slice(0, -deps.config.backup.keep);
   for (const { name } of old) await destination.remove(name);
-  const oldest = backups[old.length];
-  if (oldest !== undefined) await deleteExpiredParts(context, files, oldest);
-}
-
-/**
- * Deletes the parts that expired by the oldest backup's watermark. No backup refers to them
- * (engine/backup/incremental.ts).
- */
-async function deleteExpiredParts(
-  context: ExportContext,
-  files: readonly StoredFile[],
-  oldest: StoredFile,
-): Promise<void> {
-  if (!files.some(({ name }) => expiryOfPart(name) !== undefined)) return;
-  const watermarkMs = isEncrypted(oldest)
-    ? Number(NAME.exec(oldest.name)?.[4] ?? 0)
-    : await watermarkOfBackup(context, oldest);
-  for (const { name } of files) {
-    if ((expiryOfPart(name) ?? Number.POSITIVE_INFINITY) <= watermarkMs)
-      await context.destination.remove(name);
-  }
+  // A listing that lacks the last backup proves nothing about the parts.
+  if (newest >= 0) await deleteUnusedParts(context, files, backups.slice(old.length));
 }
 
 async function backUp(
@@ -150,9 +128,10 @@ async function backUp(
       await readBack(context, stored ?? (await write(part.name, part.pieces)));
       context.verifiedParts.add(part.name);
     }
-    const watermarkSuffix =
-      encrypts && watermarkMs !== undefined ? `.${Math.floor(watermarkMs)}` : '';
-    return await write(`${stamp}${watermarkSuffix}.backup${suffixOf(packing)}`, pieces);
+    const needsManifest = encrypts && watermarkMs !== undefined;
+    const fileName = `${stamp}${needsManifest ? `.${Math.floor(watermarkMs)}` : ''}.backup${suffixOf(packing)}`;
+    if (needsManifest) await writeManifest(context, fileName, [...named]);
+    return await write(fileName, pieces);
   } finally {
     listener[Symbol.dispose]();
     await backup.close();

@@ -43,18 +43,21 @@ export async function readBack(context: ExportContext, file: StoredFile): Promis
   }
 }
 
-/** Returns zero, so that no part is deleted, for a full or damaged backup, and after a 403. */
-export async function watermarkOfBackup(context: ExportContext, file: StoredFile): Promise<number> {
+/** A full backup has no parts. Undefined for a damaged backup, and after a 403. */
+export async function incrementOf(
+  context: ExportContext,
+  file: StoredFile,
+): Promise<BackupFile['increment']> {
   try {
-    return (await open(context, file)).increment?.watermarkMs ?? 0;
+    return (await open(context, file)).increment ?? { watermarkMs: 0, parts: [] };
   } catch (error) {
-    if (error instanceof BackupError || isReadForbidden(error)) return 0;
+    if (error instanceof BackupError || isReadForbidden(error)) return undefined;
     throw error;
   }
 }
 
 /** Operators may choose write-only credentials as a protection. */
-function isReadForbidden(error: unknown): boolean {
+export function isReadForbidden(error: unknown): boolean {
   return error instanceof DestinationError && error.status === 403;
 }
 

@@ -25,6 +25,7 @@ class Scheduled {
   readonly verifiedParts = new Set<string>();
   recipients = '';
   mayDelete = true;
+  isDeposed = false;
   #run = { fileKeys: new Map<string, unknown>() };
   readonly recorded = { last: null as object | null, begun: null as string | null, problem: null };
   #store!: Store;
@@ -105,6 +106,9 @@ class Scheduled {
         },
       },
       recorded: this.recorded,
+      record: async () => {
+        if (this.isDeposed) throw new Error('another term');
+      },
       verifiedParts,
       yieldIfOver: async () => undefined,
       write: async (name: string, content: AsyncIterable<Uint8Array>) => {
@@ -193,14 +197,11 @@ it('encrypted backups share no plain part, and leaders without a key still delet
   await scheduled.add(30, 1_000);
   await scheduled.add(25, 2_000);
   await scheduled.backUp();
-  const plain = scheduled.files.paths();
   scheduled.recipients = RECIPIENT;
   await scheduled.backUp();
   await scheduled.backUp();
-  expect(scheduled.paths('.part')).toHaveLength(4);
-  for (const path of plain.filter((one) => one.endsWith('.part')))
-    await scheduled.files.remove(path);
-  for (const path of scheduled.files.paths())
+  expect(scheduled.paths('.part')).toHaveLength(2);
+  for (const path of scheduled.files.paths().filter((one) => !one.endsWith('.manifest')))
     expect(Buffer.from(scheduled.files.content(path)).toString('latin1', 0, 4)).toBe('age-');
   expect(await scheduled.counts()).toEqual([55, 55]);
 
@@ -238,4 +239,38 @@ it('a key that may not delete still gets encrypted backups after a leader has di
   scheduled.failOver();
   await scheduled.backUp();
   expect(await scheduled.counts()).toEqual([30, 30]);
+});
+
+/** Its first backup names a part that the second has replaced, long before its expiry. */
+async function withReplacedPart(): Promise<Scheduled> {
+  const scheduled = Object.assign(await new Scheduled().open(), { recipients: RECIPIENT });
+  await scheduled.add(30, 1_000);
+  await scheduled.backUp();
+  scheduled.failOver();
+  await scheduled.backUp();
+  expect([scheduled.paths('.part').length, await scheduled.counts()]).toEqual([2, [30, 30]]);
+  return scheduled;
+}
+
+it('a replaced part goes with the last backup that names it', async () => {
+  const scheduled = await withReplacedPart();
+  await scheduled.backUp();
+  expect([scheduled.paths('.part').length, await scheduled.counts()]).toEqual([1, [30, 30]]);
+  expect(scheduled.paths('.manifest')).toHaveLength(2);
+});
+
+it.each(['missing', 'damaged'])('a backup whose manifest is %s loses no part', async (harm) => {
+  const scheduled = await withReplacedPart();
+  const manifest = scheduled.paths('.manifest').toSorted()[1]!;
+  if (harm === 'missing') await scheduled.files.remove(manifest);
+  else scheduled.files.flipBit(manifest, 90, 1);
+  scheduled.failOver();
+  await scheduled.backUp();
+  expect(await scheduled.counts()).toEqual([30, 30]);
+});
+
+it('a deposed leader deletes no part', async () => {
+  const scheduled = Object.assign(await withReplacedPart(), { isDeposed: true });
+  await expect(scheduled.backUp()).rejects.toThrow('another term');
+  expect(scheduled.paths('.part')).toHaveLength(2);
 });
