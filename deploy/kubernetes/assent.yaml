@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-23294d13
+  name: assent-record-68fdfdd2
   namespace: assent
 spec:
   backoffLimit: 20

@@ -331,6 +331,25 @@ groups:
           summary: "{{ $labels.assent_cluster }}: A schedule cannot start its runs."
           runbook: docs/operations/monitoring.md#assentscheduleheldup
 
+      - alert: AssentConcurrencyKeyKept
+        expr: max by (assent_cluster) (assent_concurrency_keys_kept or assent_problems{kind="key_kept"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: A concurrency key waits for its release."
+          runbook: docs/operations/monitoring.md#assentconcurrencykeykept
+
+      # Every kind on the list of problems that has no rule of its own.
+      - alert: AssentNeedsOperator
+        expr: |
+          max by (assent_cluster, kind) (assent_problems{severity="problem",
+            kind!~"key_kept|schedule_(blocked|stalled)|webhook_(dropped|filling)|(archive|backup)_(failing|overdue)"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The problem {{ $labels.kind }} needs an operator."
+          runbook: docs/operations/monitoring.md#assentneedsoperator
+
       - alert: AssentEgressDenied
         expr: sum by (assent_cluster) (increase(assent_egress_refusals_total{result="denied"}[30m])) > 0
         labels: { severity: warning }

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { type DeepReadonly, ENDPOINTS, type EndpointName, type ResponseOf } from './index.ts';
+import { problemArea } from './problems.ts';
 
 function perNode<Schema extends z.ZodType>(response: Schema) {
   return z.object({
@@ -94,21 +95,14 @@ export const OUTPUTS = {
     healthy: z.boolean(),
     checks: z.array(
       z.object({
-        name: z.enum([
-          'endpoints',
-          'cluster',
-          'transactions',
-          'targets',
-          'archive',
-          'backup',
-          'webhooks',
-          'certificates',
-          'peers',
-        ]),
+        name: z.enum(['endpoints', ...problemArea.options, 'certificates', 'peers']),
         state: z.enum(['ok', 'warning', 'problem']),
         message: z.string(),
       }),
     ),
+  }),
+  stuck: ENDPOINTS['GET /v1/stuck'].response.extend({
+    problems: ENDPOINTS['GET /v1/problems'].response.shape.problems.optional(),
   }),
   import: z.object({
     store: z.string(),

@@ -15,6 +15,7 @@ import { JOB_ENDPOINTS } from './jobs.ts';
 import { MEMBERSHIP_ENDPOINTS } from './membership.ts';
 import { MIGRATION_ENDPOINTS } from './migration.ts';
 import { OVERVIEW_ENDPOINTS } from './overview.ts';
+import { PROBLEM_ENDPOINTS } from './problems.ts';
 import { RECOVERY_ENDPOINTS } from './recovery.ts';
 import { REPAIR_ENDPOINTS } from './repairs.ts';
 import { SCHEDULE_ENDPOINTS } from './schedules.ts';
@@ -36,6 +37,7 @@ export const ENDPOINTS = {
   ...MEMBERSHIP_ENDPOINTS,
   ...TRANSACTION_ENDPOINTS,
   ...OVERVIEW_ENDPOINTS,
+  ...PROBLEM_ENDPOINTS,
   ...TOPIC_ENDPOINTS,
   ...WEBHOOK_ENDPOINTS,
   ...RECOVERY_ENDPOINTS,

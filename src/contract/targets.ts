@@ -118,6 +118,12 @@ const alert = z.object({
   state: z.enum(['open', 'ended']),
   target: z.string().describe('Empty if it is about no single target.'),
   errorKind: z.string(),
+  area: z
+    .string()
+    .optional()
+    .describe(
+      'Set if it is about entries of /v1/problems. `errorKind` is then their kind, and `count` their number.',
+    ),
   summary: z.string().describe('A human-readable sentence.'),
   count: z.int().describe('Transactions stuck on this error.'),
   countMax: z.int().describe('Peak of that count.'),

@@ -228,7 +228,7 @@ export const SUITES: readonly Suite[] = [
   integration(
     'operations',
     90,
-    'alerts command-faults command-guidance command-walk debugging live-settings monitoring openapi repair targets features/jobs/jobs',
+    'alerts command-faults command-guidance command-walk debugging live-settings monitoring openapi problems repair targets features/jobs/jobs',
   ),
   integration(
     'features',

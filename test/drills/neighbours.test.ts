@@ -74,6 +74,20 @@ it('neighbours that fail raise alerts, and more of them when hours have passed',
         transaction,
       });
     }),
+    site.raises(['AssentConcurrencyKeyKept'], async () => {
+      const gid = await site.saga(service.on('held', ONGOING), '', { concurrency_key: 'account' });
+      await v1('POST /v1/transactions/{gid}/force-stop', { gid, reason: 'a drill' });
+    }),
+    site.raises(['AssentNeedsOperator'], async () => {
+      const { secret } = await v1('POST /v1/tokens', { name: 'gone', role: 'service' });
+      const transaction = { trans_type: 'msg', steps: [{ action: broken }], payloads: ['{}'] };
+      await v1(
+        'POST /v1/schedules/{id}',
+        { id: 'ownerless', cron: '0 0 29 2 *', transaction },
+        { authorization: `Bearer ${secret!}` },
+      );
+      await v1('POST /v1/tokens/{name}/revoke', { name: 'gone' });
+    }),
     site.raises(['AssentDestinationFailing', 'AssentBackupMissing'], () =>
       setBackups(join(cluster.directory, 'missing')),
     ),

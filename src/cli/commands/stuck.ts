@@ -1,10 +1,12 @@
-// assent stuck: stuck transactions, grouped by cause.
+// assent stuck: stuck transactions, grouped by cause, and the other problems.
 
+import type { OutputOf } from '../../contract/command.ts';
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { integer, orElse } from '../parameters.ts';
+import { readProblems, showFindings } from '../problems.ts';
 import { durationText, operand, pathOption, pluralize, shellQuote } from '../text.ts';
-import { columnIfUsed, type View } from '../view.ts';
+import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { keyHints, keysTable } from './concurrency-keys.ts';
 
 /** The names of a group's transactions. A node of an older version does not send them. */
@@ -51,52 +53,87 @@ export function stuckTable(
   });
 }
 
+function noneStuckText({ problems = [] }: OutputOf<'stuck'>): string {
+  const hasStoppedSchedule = problems.some(
+    ({ area, severity }) => area === 'schedules' && severity === 'problem',
+  );
+  return hasStoppedSchedule ? 'No transaction is stuck.' : 'Nothing is stuck.';
+}
+
+function showStuck(stuck: OutputOf<'stuck'>, view: View): Lines {
+  const { count, groups, groupCount, blockedKeys = [], complete, nowMs } = stuck;
+  const keys = blockedKeys.length > 0 && [
+    view.colors.bold(
+      `${pluralize(blockedKeys.length, 'concurrency key is', 'concurrency keys are')} blocked.`,
+    ),
+    view.section(keysTable(blockedKeys, nowMs, view)),
+  ];
+  const caveat =
+    !complete && 'There were too many transactions to scan completely, so more may be stuck.';
+  const [largest] = groups;
+  if (largest === undefined)
+    return keys
+      ? [caveat, keys, view.next(keyHints(blockedKeys[0]))]
+      : caveat || noneStuckText(stuck);
+  const {
+    target,
+    errorKind,
+    hold,
+    pausedPath,
+    sampleGids: [gid],
+  } = largest;
+  const filter = `${target === null ? '' : `--target ${shellQuote(target)} `}--error ${errorKind}`;
+  return [
+    view.colors.bold(`${pluralize(count, 'transaction is', 'transactions are')} stuck.`),
+    caveat,
+    view.section(stuckTable(groups, nowMs, view)),
+    groupCount > groups.length && `and ${pluralize(groupCount - groups.length, 'smaller group')}`,
+    keys && ['', keys],
+    view.next({
+      'Explain one': gid && `txn explain ${operand(gid)}`,
+      'Resolve each one': errorKind === 'outcome_unknown' && 'txn resolve --help',
+      'Pause the target': target !== null && hold === null && `target pause ${operand(target)}`,
+      'Resume the target':
+        target !== null &&
+        hold === 'paused' &&
+        `target resume ${operand(target)}${pathOption(pausedPath)}`,
+      'If it was restored': errorKind === 'parked' && gid && `txn release ${operand(gid)}`,
+      'Once it is fixed':
+        hold !== 'quarantine' && errorKind !== 'outcome_unknown' && `txn retry ${filter}`,
+    }),
+  ];
+}
+
+/** The entries of the list of problems that the tables do not explain. */
+function showOthers(
+  { problems = [], groups, blockedKeys = [] }: OutputOf<'stuck'>,
+  view: View,
+): Lines {
+  const isInTable = (key: string | null): boolean =>
+    blockedKeys.some((one) => one.key === key && one.kept);
+  const others = problems
+    .filter(({ kind, subject }) => kind !== 'key_kept' || !isInTable(subject))
+    .filter(({ area, kind }) => area !== 'transactions' && kind !== 'key_blocked')
+    .filter(
+      ({ area, subject }) => area !== 'targets' || !groups.some(({ target }) => target === subject),
+    )
+    .map(({ area, severity, message }) => ({ name: area, state: severity, message }));
+  return others.length > 0 && ['', showFindings(others, view)];
+}
+
 export const STUCK_COMMAND = command({
   name: 'stuck',
-  summary: 'Group stuck transactions by target, route and error.',
-  options: { limit: orElse('30', integer('Maximum number of groups.', 1, 1_000)) },
-  prints: ['GET /v1/stuck'],
-  run: (input, { cluster }) => cluster.call('GET /v1/stuck', input),
-  show({ count, groups, groupCount, blockedKeys = [], complete, nowMs }, view) {
-    const keys = blockedKeys.length > 0 && [
-      view.colors.bold(
-        `${pluralize(blockedKeys.length, 'concurrency key is', 'concurrency keys are')} blocked.`,
-      ),
-      view.section(keysTable(blockedKeys, nowMs, view)),
-    ];
-    const caveat =
-      !complete && 'There were too many transactions to scan completely, so more may be stuck.';
-    const [largest] = groups;
-    if (largest === undefined)
-      return keys
-        ? [caveat, keys, view.next(keyHints(blockedKeys[0]))]
-        : caveat || 'Nothing is stuck.';
-    const {
-      target,
-      errorKind,
-      hold,
-      pausedPath,
-      sampleGids: [gid],
-    } = largest;
-    const filter = `${target === null ? '' : `--target ${shellQuote(target)} `}--error ${errorKind}`;
-    return [
-      view.colors.bold(`${pluralize(count, 'transaction is', 'transactions are')} stuck.`),
-      caveat,
-      view.section(stuckTable(groups, nowMs, view)),
-      groupCount > groups.length && `and ${pluralize(groupCount - groups.length, 'smaller group')}`,
-      keys && ['', keys],
-      view.next({
-        'Explain one': gid && `txn explain ${operand(gid)}`,
-        'Resolve each one': errorKind === 'outcome_unknown' && 'txn resolve --help',
-        'Pause the target': target !== null && hold === null && `target pause ${operand(target)}`,
-        'Resume the target':
-          target !== null &&
-          hold === 'paused' &&
-          `target resume ${operand(target)}${pathOption(pausedPath)}`,
-        'If it was restored': errorKind === 'parked' && gid && `txn release ${operand(gid)}`,
-        'Once it is fixed':
-          hold !== 'quarantine' && errorKind !== 'outcome_unknown' && `txn retry ${filter}`,
-      }),
-    ];
+  summary: 'Group stuck transactions by cause, and list what else needs an operator.',
+  options: {
+    limit: orElse(
+      '30',
+      integer('Maximum number of groups, and of problems in each area.', 1, 1_000),
+    ),
   },
+  prints: ['stuck'],
+  run: async (input, { cluster }) => ({
+    ...(await cluster.call('GET /v1/stuck', input)),
+    problems: (await readProblems(cluster, input))?.problems,
+  }),
+  show: (stuck, view) => [showStuck(stuck, view), showOthers(stuck, view)],
 });

@@ -1,5 +1,5 @@
 // The replicated alerts, open and recently resolved. An alert reports that calls to a target
-// service keep failing. engine/alerts decides what is recorded.
+// service keep failing, or another problem. engine/alerts decides what is recorded.
 
 import type { AdminOutcome } from '../commands/index.ts';
 import type { AdminContext } from '../execution/index.ts';
@@ -23,6 +23,8 @@ export interface Alert {
   readonly revision: number;
   readonly target: string;
   readonly errorKind: string;
+  /** Set if it is about entries of the list of problems. `errorKind` is then their kind. */
+  readonly area?: string;
   readonly summary: string;
   /** The number of failing transactions, and its peak. */
   readonly count: number;

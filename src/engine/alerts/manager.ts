@@ -18,6 +18,12 @@ import { isConnectFailure } from '../descriptions/index.ts';
 import type { Admin, PeerRpc } from '../operations/index.ts';
 import type { TargetThrottle } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
+import {
+  advancedConditionAlert,
+  type Condition,
+  isAlertOf,
+  openedConditionAlert,
+} from './conditions.ts';
 import { advancedAlert, openedAlert } from './lifecycle.ts';
 import { Notifier } from './notifier.ts';
 import { type Group, Tally } from './tally.ts';
@@ -90,7 +96,7 @@ export class AlertManager {
     this.#term = term;
     for (const alert of this.#readRecorded()) {
       this.#alerts.set(alert.id, alert);
-      if (alert.endedMs === null)
+      if (alert.endedMs === null && alert.area === undefined)
         this.#tally.groupOf(alert, alert.id).lastFiringMs = this.#deps.nowMs();
       if (alert.delivery === 'pending' && this.#notifier === undefined) this.#put(alert);
     }
@@ -109,6 +115,26 @@ export class AlertManager {
   observe(transaction: Transaction): void {
     this.#tally.observe(transaction);
     if (!this.#tally.isEmpty) this.#scheduleEvaluation();
+  }
+
+  /** Call regularly on the leader, with all conditions that hold. No alert of `unknownAreas` is resolved. */
+  report(conditions: readonly Condition[], unknownAreas: readonly string[] = []): void {
+    if (this.#term === undefined) return;
+    const nowMs = Math.round(this.#deps.nowMs());
+    const open = [...this.#alerts.values()].filter(
+      ({ area, endedMs }) => area !== undefined && endedMs === null,
+    );
+    for (const before of open) {
+      const condition = conditions.find((one) => isAlertOf(one, before));
+      if (condition === undefined && unknownAreas.includes(before.area ?? '')) continue;
+      const alert = advancedConditionAlert(before, condition, nowMs, this.#config);
+      if (alert !== undefined) this.#change(before, alert);
+    }
+    for (const condition of conditions.filter(
+      (one) => !open.some((alert) => isAlertOf(one, alert)),
+    ))
+      this.#change(undefined, openedConditionAlert(this.#newId(nowMs), condition, nowMs));
+    if (this.#unrecorded.size > 0) this.#scheduleEvaluation();
   }
 
   stats(): AlertStats {
@@ -154,12 +180,20 @@ export class AlertManager {
     if (before !== undefined) {
       if (isRecoveryScanComplete) alert = advancedAlert(before, group, count, nowMs, this.#config);
     } else if (isFiring) {
-      this.#openedCount += 1;
-      alert = openedAlert(`${nowMs.toString(36)}-${this.#openedCount}`, group, count, nowMs);
+      alert = openedAlert(this.#newId(nowMs), group, count, nowMs);
     }
     if (alert === undefined) return;
+    group.alertId = alert.endedMs === null ? alert.id : undefined;
+    this.#change(before, alert);
+  }
+
+  #newId(nowMs: number): string {
+    this.#openedCount += 1;
+    return `${nowMs.toString(36)}-${this.#openedCount}`;
+  }
+
+  #change(before: Alert | undefined, alert: Alert): void {
     const { id, summary, endedMs } = alert;
-    group.alertId = endedMs === null ? id : undefined;
     if (before?.endedMs !== endedMs) {
       this.#deps.logger.warn(
         { alert: id, summary },

@@ -6,6 +6,7 @@ import { requireStarted } from '../../server/admin/call.ts';
 import type { Feature, FeatureDeps } from '../../server/admin/feature.ts';
 import { archiveEngine } from './engine.ts';
 import { registerExportMetrics } from './metrics.ts';
+import { exportProblems } from './problems.ts';
 import { exportStatus } from './status.ts';
 
 export function archive(deps: FeatureDeps): Feature {
@@ -26,6 +27,7 @@ export function archive(deps: FeatureDeps): Feature {
       // Only a leader that has a destination loads the S3 client.
       loadIo: async () => (await import('./io.ts')).systemIo(settings, egress),
     }),
+    problems: exportProblems(() => settings.current),
     routes: {
       'GET /v1/backup/status': (_input, call) =>
         call.read(() => exportStatus(call.replica, settings.current)),

@@ -5,6 +5,7 @@ import type { TransactionDefaults } from '../../engine/transaction/index.ts';
 import type { Feature, FeatureDeps, StateGauge } from '../../server/admin/feature.ts';
 import { transactionDefaults } from '../../server/dtm/input-defaults.ts';
 import { SCHEDULES_MACHINE } from './engine.ts';
+import { scheduleProblems } from './problems.ts';
 import { scheduleHandlers } from './routes.ts';
 import { pausedCountOf, totalsOf } from './schedule.ts';
 import { ScheduleTask } from './task.ts';
@@ -39,5 +40,6 @@ export function schedules({ settings }: Pick<FeatureDeps, 'settings'>): Feature 
     leaderTasks: [{ start: (leader) => new ScheduleTask(leader, defaults) }],
     routes: scheduleHandlers,
     gauges: GAUGES,
+    problems: [scheduleProblems()],
   };
 }

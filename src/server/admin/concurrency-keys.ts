@@ -10,7 +10,7 @@ import { ApiError, type Call, type Handlers } from './call.ts';
 type HeldKey = ResponseOf<'GET /v1/concurrency-keys'>['keys'][number];
 
 /** A key with waiters counts as blocked once it has had the same holder for this long. */
-const BLOCKED_AFTER_MS = 60_000;
+export const BLOCKED_AFTER_MS = 60_000;
 
 function viewOf(lock: KeyLock & { readonly key: string }): HeldKey {
   const { key, holder, sinceMs, isKept = false, waiting } = lock;

@@ -11,6 +11,7 @@ import type { NodeLog } from '../logging/logger.ts';
 import type { Directory } from '../participants/discovery/directory.ts';
 import type { Certificates } from '../tls/index.ts';
 import type { Handlers } from './call.ts';
+import type { ProblemSource } from './problems/source.ts';
 
 /**
  * What the node provides to a feature. Do not call these while the feature is being created: the
@@ -46,6 +47,8 @@ export interface Feature extends EngineFeature {
   readonly routes?: Partial<Handlers>;
   /** The node registers them, so that the test kit can have the feature without a metrics library. */
   readonly gauges?: readonly StateGauge[];
+  /** What it adds to the list of what needs an operator. */
+  readonly problems?: readonly ProblemSource[];
   /** At most one feature has this. */
   readonly wrapRequest?: RequestWrapper;
   /** Service discovery for the URLs of branches. */

@@ -60,12 +60,8 @@ export function overviewHandlers() {
 }
 
 async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overview> {
-  const { members, monitor, coordinator, store } = replica;
-  const [confirmed, description] = await Promise.all([
-    members.configuration(timeoutMs),
-    members.describe(),
-  ]);
-  const stale = confirmed === undefined;
+  const { monitor, coordinator, store } = replica;
+  const { cluster, stale } = await clusterHealth(replica, timeoutMs);
   const read = await coordinator.readLocal(() => monitor.count());
   if (read.kind === 'refused') throw new ApiError(read.code, read.message);
   const count = read.value;
@@ -81,7 +77,7 @@ async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overv
     nowMs,
     index: store.appliedIndex,
     stale,
-    cluster: clusterView(replica, description, stale),
+    cluster,
     complete: count.isComplete,
     unfinished: {
       count: prepared + submitted + aborting,
@@ -94,6 +90,19 @@ async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overv
     perSecond: { begun: mean('begun'), succeeded: mean('succeeded'), failed: mean('failed') },
     history,
   };
+}
+
+export async function clusterHealth(
+  replica: LocalReplica,
+  timeoutMs: number,
+): Promise<Pick<Overview, 'cluster' | 'stale'>> {
+  const { members } = replica;
+  const [confirmed, description] = await Promise.all([
+    members.configuration(timeoutMs),
+    members.describe(),
+  ]);
+  const stale = confirmed === undefined;
+  return { cluster: clusterView(replica, description, stale), stale };
 }
 
 function clusterView(

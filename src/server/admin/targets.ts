@@ -17,6 +17,7 @@ import {
   StepLimiter,
   type TargetRecord,
 } from '../../engine/execution/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
 import {
   findTarget,
   HEALTH_STATES,
@@ -46,12 +47,7 @@ interface TargetChangeInput {
 
 export const targetHandlers = {
   'GET /v1/targets': async ({ limit }, call) => {
-    const { names, stats, alerts } = await readTargets(call);
-    const targets = names
-      .map((name) => viewOfTarget(recordOf(call, name), stats, alerts))
-      .sort(
-        (one, other) => HEALTH_STATES.indexOf(one.health) - HEALTH_STATES.indexOf(other.health),
-      );
+    const targets = await call.read(() => targetViews(call.replica));
     return { targets: targets.slice(0, limit), total: targets.length };
   },
   'GET /v1/targets/{target}': async ({ target }, call) => {
@@ -132,12 +128,25 @@ async function withStuckTargets(names: readonly string[], call: Call): Promise<s
 }
 
 function readTargets(call: Call): Promise<TargetsSnapshot> {
-  const { targets, alerts: manager } = call.replica;
-  return call.read(async () => {
-    const [stats, all = []] = await Promise.all([targets.live(), manager?.list()]);
-    const names = [...new Set([...targets.records().keys(), ...(stats?.keys() ?? [])])].sort();
-    return { names, stats, alerts: all.filter(({ endedMs }) => endedMs === null) };
-  });
+  return call.read(() => snapshotOf(call.replica));
+}
+
+async function snapshotOf({ targets, alerts }: LocalReplica): Promise<TargetsSnapshot> {
+  const [stats, all = []] = await Promise.all([targets.live(), alerts?.list()]);
+  const names = [...new Set([...targets.records().keys(), ...(stats?.keys() ?? [])])].sort();
+  return { names, stats, alerts: all.filter(({ endedMs }) => endedMs === null) };
+}
+
+/** Those that need attention come first. */
+export async function targetViews(
+  replica: LocalReplica,
+): Promise<ResponseOf<'GET /v1/targets'>['targets']> {
+  const { names, stats, alerts } = await snapshotOf(replica);
+  return names
+    .map((name) =>
+      viewOfTarget(replica.targets.recordOf(name) ?? defaultTargetRecord(name), stats, alerts),
+    )
+    .sort((one, other) => HEALTH_STATES.indexOf(one.health) - HEALTH_STATES.indexOf(other.health));
 }
 
 function recordOf(call: Call, name: string): TargetRecord {
@@ -215,6 +224,7 @@ function alertView(alert: Alert): ResponseOf<'GET /v1/alerts'>['alerts'][number]
     state,
     target,
     errorKind,
+    area: alert.area,
     summary,
     count,
     countMax,

@@ -17,10 +17,13 @@ export function alertBody(alert: Alert): string {
     branch: withoutUserInfo(example.url),
     // When the alert ends, send its summary here, so that a receiver that reads only dtm's fields
     // does not show the old error again.
-    error: message.event === 'end' ? alert.summary : RESULT_HINT + example.detail,
+    error:
+      message.event === 'end' || alert.area !== undefined
+        ? alert.summary
+        : RESULT_HINT + example.detail,
     gid: example.gid,
     retry_count: example.retryCount,
-    status: example.status,
+    status: alert.area === undefined ? example.status : '',
     id: alert.id,
     event: message.event,
     sequence: message.sequence,
@@ -31,6 +34,7 @@ export function alertBody(alert: Alert): string {
       alert.count === 0 ? 0 : Math.round((message.timeMs - alert.oldestMs) / 1_000),
     gids: alert.gids,
     text: alert.summary,
+    ...(alert.area !== undefined && { area: alert.area }),
   });
 }
 

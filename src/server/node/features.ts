@@ -4,6 +4,7 @@ import { Gauge } from 'prom-client';
 import { FEATURE_PATHS } from '../../contract/index.ts';
 import * as FEATURES from '../../features/index.ts';
 import type { Feature, FeatureDeps, StateGauge } from '../admin/feature.ts';
+import { problemList } from '../admin/problems/index.ts';
 import type { RequestWrapper } from '../listener/request-wrapper.ts';
 
 /** The API path prefixes of the features that were removed from that list. */
@@ -16,7 +17,7 @@ export function createFeatures(deps: FeatureDeps): readonly Feature[] {
     create(deps),
   );
   for (const gauge of features.flatMap(({ gauges = [] }) => gauges)) register(gauge, deps);
-  return features;
+  return [...features, problemList(features, deps)];
 }
 
 function register(definition: StateGauge, { registry, replica }: FeatureDeps): void {

@@ -112,6 +112,11 @@ export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values
     'assent_schedules{state="stalled"}': ['1', '1 1 0'],
     'assent_schedules{state="paused"}': '1',
   },
+  AssentConcurrencyKeyKept: { assent_concurrency_keys_kept: ['1', '1 1 0'] },
+  AssentNeedsOperator: {
+    'assent_problems{kind="schedule_restored",severity="problem"}': ['1', '1 1 0'],
+    'assent_problems{kind="key_blocked",severity="warning"}': '1',
+  },
   AssentEgressDenied: {
     'assent_egress_refusals_total{result="denied"}': ['0 0 1', '0'],
     'assent_egress_refusals_total{result="audited"}': '0+1',

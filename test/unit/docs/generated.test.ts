@@ -92,7 +92,7 @@ const METRIC_TABLES: Readonly<Record<string, RegExp>> = {
   scheduler: /^assent_(?:scheduler|discovery|second|egress)_/,
   webhooks: /^assent_webhook_/,
   schedules: /^assent_schedule(?:s$|_)/,
-  targets: /^assent_(?:targets?|alerts)_/,
+  targets: /^assent_(?:targets?_|alerts_|problems$)/,
   exports: /^assent_(?:export|safekeeping)_/,
   peers: /^assent_(?:peer|tls|etcd|tracing)_/,
 };

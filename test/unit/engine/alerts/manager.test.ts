@@ -361,3 +361,39 @@ it.each([
     expect(watched.events).toEqual(['1 open 1']);
   },
 );
+
+describe('alerts about the list of problems', () => {
+  const kept = (...gids: string[]) => [
+    { area: 'keys', kind: 'key_kept', count: gids.length, summary: 'A key is kept.', gids },
+  ];
+  async function report(
+    watched: Watched,
+    minutes: number,
+    conditions: ReturnType<typeof kept>,
+    unknownAreas?: string[],
+  ): Promise<void> {
+    for (let minute = 0; minute < minutes; minute += 1) {
+      watched.node.alerts?.report(conditions, unknownAreas);
+      await watched.minutes(1);
+    }
+  }
+
+  it('AM2: one stays open through a failover, and a check that fails', async () => {
+    const watched = new Watched();
+    await report(watched, 2, kept('a'));
+    watched.node.leadAgain();
+    await watched.minutes(5);
+    await report(watched, 5, [], ['keys']);
+    await report(watched, 2, kept('a'));
+    expect(watched.events).toEqual(['1 open 1']);
+    await report(watched, 3, []);
+    expect(watched.events).toEqual(['1 open 1', '2 end 0']);
+  });
+
+  it('a problem that replaces another of its kind is announced', async () => {
+    const watched = new Watched();
+    await report(watched, 1, kept('a'));
+    await report(watched, 15, kept('b'));
+    expect(watched.alerts.map(({ gids }) => gids)).toEqual([['a'], ['b']]);
+  });
+});

@@ -3,11 +3,12 @@
 import { expect, it } from 'vitest';
 import { ENDPOINTS, FEATURE_PATHS } from '../../../../src/contract/index.ts';
 import { v1Routes } from '../../../../src/server/admin/index.ts';
+import { problemHandlers } from '../../../../src/server/admin/problems/routes.ts';
 
 const ALL_REMOVED = Object.values(FEATURE_PATHS);
 /** No handler runs, so none needs the parts of a node. */
 const routesOf = (ofFeatures: Parameters<typeof v1Routes>[2], removedPaths: readonly string[]) =>
-  v1Routes({} as never, {} as never, ofFeatures, removedPaths);
+  v1Routes({} as never, {} as never, [problemHandlers([]), ...ofFeatures], removedPaths);
 
 it('an endpoint without a handler is an error', () => {
   const others = ALL_REMOVED.filter((path) => path !== FEATURE_PATHS.archive);

@@ -1,0 +1,63 @@
+// The leader's task that passes the list's problems to the alert manager.
+
+import type { Cancel } from '../../../base/ports.ts';
+import type { Condition } from '../../../engine/alerts/index.ts';
+import type { LeaderTask, LocalReplica } from '../../../engine/replica/index.ts';
+import {
+  type AreaReport,
+  CHECK_FAILED,
+  checkAll,
+  isSevere,
+  type ProblemSource,
+  summaryOf,
+} from './source.ts';
+
+/** An older leader would take these alerts for stuck transactions, and resolve them. */
+const PROBLEM_ALERTS_VERSION = 17;
+const INTERVAL_MS = 10_000;
+
+export function problemAlertsTask(
+  sources: readonly ProblemSource[],
+  replicaOf: () => LocalReplica | undefined,
+): LeaderTask {
+  return {
+    start({ clock }) {
+      let cancel: Cancel | undefined;
+      let isStopped = false;
+      const schedule = (): void => {
+        if (!isStopped) cancel = clock.after(INTERVAL_MS, () => void report().then(schedule));
+      };
+      const report = async (): Promise<void> => {
+        const replica = replicaOf();
+        if (replica?.admin.isAtLeast(PROBLEM_ALERTS_VERSION) !== true) return;
+        const conditions = (await checkAll(sources, replica)).flatMap(conditionsOf);
+        const unknownAreas = conditions
+          .filter(({ kind }) => kind === CHECK_FAILED)
+          .map(({ area }) => area);
+        if (!isStopped) replica.alerts?.report(conditions, unknownAreas);
+      };
+      schedule();
+      return {
+        stop() {
+          isStopped = true;
+          cancel?.();
+        },
+      };
+    },
+  };
+}
+
+/** One for each kind, so that a restore of a thousand schedules opens one alert. */
+function conditionsOf({ area, problems }: AreaReport): readonly Condition[] {
+  const severe = problems.filter(isSevere);
+  return [...new Set(severe.map(({ kind }) => kind))].map((kind) => {
+    const own = severe.filter((problem) => problem.kind === kind);
+    return {
+      area,
+      kind,
+      count: own.length,
+      summary: summaryOf(own),
+      gids: own.flatMap(({ gids = [] }) => gids),
+    };
+  });
+}

@@ -1,0 +1,88 @@
+// The problems of members, transactions and targets. They are checked only on request, because
+// that asks other nodes or reads transactions. They have alerts and metrics of their own.
+
+import type { ResponseOf } from '../../../contract/index.ts';
+import { spanText } from '../../../engine/queries/index.ts';
+import { targetViews } from '../targets.ts';
+import {
+  type AreaReport,
+  countText,
+  type Problem,
+  type ProblemSource,
+  reportOf,
+} from './source.ts';
+
+const INCOMPLETE: Problem = {
+  kind: 'incomplete',
+  severity: 'warning',
+  message: 'There are too many transactions to scan completely.',
+};
+
+export function clusterReport(cluster: ResponseOf<'GET /v1/overview'>['cluster']): AreaReport {
+  const { leaderId, tolerance, health } = cluster;
+  const sentences = cluster.problems.map(
+    (text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`,
+  );
+  const leadership =
+    leaderId === null ? [] : [`Node ${leaderId} is the leader.`, toleranceText(tolerance)];
+  return {
+    area: 'cluster',
+    message: [...sentences, ...leadership].join(' '),
+    problems: sentences.map((message) => ({
+      kind: `cluster_${health}`,
+      severity: 'problem',
+      message,
+    })),
+  };
+}
+
+function toleranceText(tolerance: number): string {
+  if (tolerance < 0) return 'The cluster has no quorum.';
+  return `The cluster tolerates ${tolerance === 0 ? 'no voter failure' : countText(tolerance, 'voter failure')}.`;
+}
+
+export function transactionProblems(patienceMs: number): ProblemSource {
+  return {
+    area: 'transactions',
+    async check({ monitor, raft }) {
+      const { groups, byStatus, stuckCount, oldestStuckMs, isComplete } = await monitor.count();
+      const ageOf = (sinceMs: number): number => Math.max(0, raft.logTimeNowMs() - sinceMs);
+      const problems = groups.map(
+        ({ target, route, errorKind, count, samples }): Problem => ({
+          kind: 'transactions_stuck',
+          severity: ageOf(samples[0]?.createdMs ?? 0) >= patienceMs ? 'problem' : 'warning',
+          subject: target || undefined,
+          message: `${countText(count, 'transaction is', 'transactions are')} stuck${target && ` on ${target}${route}`} (${errorKind}).`,
+          gids: samples.map(({ gid }) => gid),
+        }),
+      );
+      if (!isComplete) problems.push(INCOMPLETE);
+      const unfinished = byStatus.prepared + byStatus.submitted + byStatus.aborting;
+      if (stuckCount === 0)
+        return reportOf(
+          problems,
+          `${countText(unfinished, 'is', 'are')} in progress, and none is stuck on a call.`,
+        );
+      const message = `${countText(stuckCount, 'is', 'are')} stuck. The oldest started ${spanText(ageOf(oldestStuckMs))} ago.`;
+      return { message, problems };
+    },
+  };
+}
+
+/** An unhealthy target is only a warning, because what is stuck on it is listed too. */
+export const TARGET_PROBLEMS: ProblemSource = {
+  area: 'targets',
+  async check(replica) {
+    const problems = (await targetViews(replica))
+      .filter(({ health }) => ['paused', 'down', 'failing'].includes(health))
+      .map(
+        ({ target, health }): Problem => ({
+          kind: `target_${health}`,
+          severity: 'warning',
+          subject: target,
+          message: `${target} is ${health}.`,
+        }),
+      );
+    return reportOf(problems, 'None is paused, down or failing.');
+  },
+};

@@ -1,0 +1,36 @@
+// The one list of what needs an operator: its endpoint, its alerts and its metric.
+
+import { Gauge } from 'prom-client';
+import { systemClock } from '../../../base/system.ts';
+import { StaleWhileRevalidate } from '../../metrics/stale-while-revalidate.ts';
+import type { Feature, FeatureDeps } from '../feature.ts';
+import { problemAlertsTask } from './alerts.ts';
+import { KEY_PROBLEMS } from './keys.ts';
+import { problemHandlers } from './routes.ts';
+import { CHECK_FAILED, checkAll } from './source.ts';
+
+export function problemList(
+  features: readonly Feature[],
+  { registry, replica }: Pick<FeatureDeps, 'registry' | 'replica'>,
+): Feature {
+  const sources = [KEY_PROBLEMS, ...features.flatMap(({ problems = [] }) => problems)];
+  const latest = new StaleWhileRevalidate(systemClock, async () => {
+    const open = replica();
+    return open && (await checkAll(sources, open));
+  });
+  new Gauge({
+    name: 'assent_problems',
+    help: 'Entries of the list of problems. Members, transactions and targets have their own metrics.',
+    labelNames: ['area', 'kind', 'severity'],
+    registers: [registry],
+    collect(): void {
+      this.reset();
+      // So that a healthy node has series too.
+      for (const { area } of sources)
+        this.set({ area, kind: CHECK_FAILED, severity: 'problem' }, 0);
+      for (const { area, problems } of latest.read()?.value ?? [])
+        for (const { kind, severity } of problems) this.inc({ area, kind, severity });
+    },
+  });
+  return { routes: problemHandlers(sources), leaderTasks: [problemAlertsTask(sources, replica)] };
+}
