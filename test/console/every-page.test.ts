@@ -40,7 +40,9 @@ const PLANS: Readonly<Record<(typeof CONSOLE_PAGES)[number], Plan>> = {
   '/alerts': {},
   '/topics': { dialogs: ['New topic', 'Unsubscribe', 'Delete'] },
   '/webhooks': { dialogs: ['Discard all'] },
-  '/schedules': { dialogs: ['History', 'Trigger'] },
+  '/schedules': { dialogs: ['Trigger'] },
+  '/schedule': { query: `id=${PREFIX}` },
+  '/keys': { dialogs: ['Release the key'] },
   '/cluster': { dialogs: ['Add a node', 'Make leader', 'Replace', 'Download a backup'] },
   '/settings': { query: IS_THOROUGH ? '' : 'q=security', dialogs: [/^Edit /] },
   '/audit': { query: IS_THOROUGH ? '' : `subject=${PREFIX}`, dialogs: [/^Record \d/] },
@@ -68,6 +70,7 @@ beforeAll(async () => {
   const transaction = { trans_type: 'msg', steps: [{ action: shop.steps[0]! }], payloads: ['{}'] };
   await stage.v1('POST /v1/schedules/{id}', { id: name, cron: '0 0 29 2 *', transaction });
   await stage.v1('POST /v1/schedules/{id}/trigger', { id: name });
+  await stage.seed.keptKey(name, shop.steps[1]!);
   visited = await stage.visit('/');
   await settled(visited.page);
   await goTo(visited.page, '/nowhere');

@@ -98,6 +98,17 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
       selector: 'tbody td:first-child a',
       truth: async () => (await v1('GET /v1/schedules')).schedules.map(({ id }) => id),
     },
+    '/schedule': {
+      query: `id=${name}yearly`,
+      selector: '.card-body .badge',
+      truth: async () => [
+        word((await v1('GET /v1/schedules/{id}', { id: `${name}yearly` })).state),
+      ],
+    },
+    '/keys': {
+      selector: 'tbody td:first-child',
+      truth: async () => (await v1('GET /v1/concurrency-keys')).keys.map(({ key }) => key),
+    },
     '/cluster': {
       selector: `${stat('Available voters')}, ${stat('Leader')}`,
       truth: async () => ['2 / 3', `Node ${(await v1('GET /v1/members')).leaderId!}`],
@@ -123,13 +134,19 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
   };
 }
 
+async function declareSchedule(id: string, action: string): Promise<void> {
+  const transaction = { trans_type: 'msg', steps: [{ action }], payloads: ['{}'] };
+  await v1('POST /v1/schedules/{id}', { id, cron: '0 0 29 2 *', transaction });
+}
+
 async function change(name: string, shop: Awaited<ReturnType<typeof seedShop>>): Promise<void> {
   await stage.seed.sagas(`${name}late`, 3, shop.steps);
   await v1('POST /v1/transactions/{gid}/force-stop', { gid: `${name}order-1`, reason: name });
   await v1('POST /v1/topics/{name}/subscribe', { name: `${name}order-paid`, url: shop.steps[0]! });
   await v1('POST /v1/webhooks', { name, url: shop.steps[0]!, gidPrefix: `${name}told` });
-  const transaction = { trans_type: 'msg', steps: [{ action: shop.steps[0]! }], payloads: ['{}'] };
-  await v1('POST /v1/schedules/{id}', { id: name, cron: '0 0 29 2 *', transaction });
+  await declareSchedule(name, shop.steps[0]!);
+  await v1('POST /v1/schedules/{id}/pause', { id: `${name}yearly` });
+  await stage.seed.keptKey(name, shop.steps[1]!);
   await v1('POST /v1/tokens', { name, role: 'viewer' });
   for (const value of [123_000, null])
     await v1('POST /v1/settings', { values: { [SETTING]: value } });
@@ -175,6 +192,7 @@ it('every page goes on when the leader dies, whether that is another node or its
       gidPrefix: `${name}slow`,
       ratePerSecond: 1,
     });
+    await declareSchedule(`${name}yearly`, shop.steps[0]!);
     const views = viewsOf(name, shop.payments.url);
     for (const path of PATHS) {
       const address = `${path}?${views[path].query ?? ''}`;

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import type { Route } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
 import { startCluster } from '../unit/server/real-nodes.ts';
-import { shows } from './lib/changes.ts';
+import { button, confirmAndClose, shows } from './lib/changes.ts';
 import { open, stage } from './lib/harness.ts';
 import { seedsAt } from './lib/seed.ts';
 
@@ -28,9 +28,41 @@ it('the cluster is not shown as healthy while backups fail or a webhook drops ev
   await node.v1('POST /v1/webhooks', { name: 'small', url: service.url, eventsMax: 1 });
   await jam(3);
   const page = await open('/', { base });
-  await page.getByText('Scheduled backups are failing.').waitFor();
-  await page.getByText('It was full, and has dropped 2 events.').waitFor();
+  await page.getByText('The backup has been failing').waitFor();
+  await page.getByText('small has dropped 2 events').waitFor();
   await page.getByText('The cluster is available, but needs attention.').waitFor();
+});
+
+it('a kept key is shown on the overview and the Stuck page, until it is released', async () => {
+  const { node, base, service } = await startAlone();
+  const steps = [{ action: `${service.url}/pay`, compensate: '' }];
+  for (const gid of ['holder', 'waiter'])
+    await node.submit({
+      gid,
+      trans_type: 'saga',
+      steps,
+      payloads: ['{}'],
+      concurrency_key: MARKUP,
+    });
+  await node.v1('POST /v1/transactions/{gid}/force-stop', { gid: 'holder', reason: 'test' });
+  const page = await open('/', { base });
+  const main = page.locator('main');
+  for (const link of ['Overview', 'Stuck']) {
+    await page.getByRole('navigation').getByRole('link', { name: link }).click();
+    await page.getByRole('heading', { level: 1, name: link }).waitFor();
+    await shows(main, `"${MARKUP}" is kept by holder`);
+    expect(await main.textContent()).not.toMatch(/Nothing is stuck|cluster is healthy/);
+  }
+  await page.getByRole('link', { name: 'Concurrency keys' }).click();
+  await button(page.locator('tbody'), 'Release the key').click();
+  await shows(page.getByRole('dialog'), 'The key goes to waiter');
+  expect(await confirmAndClose(page, 'Release the key')).toEqual([
+    'concurrency-key',
+    'release',
+    MARKUP,
+    'holder',
+  ]);
+  await shows(main, 'No key is kept');
 });
 
 it('an incident appears by itself with its cause, and is ended by keyboard', async () => {

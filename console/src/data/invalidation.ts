@@ -8,7 +8,7 @@ import { RefetchThrottle } from './refetch-throttle.ts';
 export type ClusterEvent = ResponseOf<'GET /v1/events'>;
 
 const APART_FROM_TRANSACTIONS =
-  /^GET \/v1\/(node|members|settings|tokens|audit|topics|alerts|jobs|certificates|egress|backup|history)/;
+  /^GET \/v1\/(node|members|settings|tokens|audit|topics|alerts|jobs|certificates|egress|backup|history|problems)/;
 
 const cache = queryClient.getQueryCache();
 const throttles = new WeakMap<object, RefetchThrottle>();

@@ -5,6 +5,7 @@ import {
   Gauge,
   KeyRound,
   ListChecks,
+  LockKeyhole,
   Network,
   Radio,
   ScrollText,
@@ -26,6 +27,7 @@ const GROUPS = [
     { name: 'stuck', key: 's', icon: TriangleAlert },
     { name: 'jobs', key: 'j', icon: ListChecks },
     { name: 'schedules', key: 'h', icon: CalendarClock },
+    { name: 'keys', key: 'k', icon: LockKeyhole },
   ],
   [
     { name: 'targets', key: 'r', icon: Server },

@@ -13,6 +13,7 @@ const LOADERS = import.meta.glob<ComponentType>('../pages/*/page.tsx', { import:
 const SUBJECTS: Readonly<Record<string, string>> = {
   '/transaction': 'gid',
   '/job': 'id',
+  '/schedule': 'id',
   '/target': 'name',
 };
 

@@ -43,6 +43,8 @@ export const CONSOLE_PAGES = [
   '/topics',
   '/webhooks',
   '/schedules',
+  '/schedule',
+  '/keys',
   '/cluster',
   '/settings',
   '/audit',

@@ -110,6 +110,12 @@ export function seedsAt(base: string) {
     xa: twoPhases('xa', (url) => ({ url })),
     workflow,
     /** Begins the sagas `prefix-1` to `prefix-count`, and returns their gids. */
+    /** Force-stops a saga that holds the key. `url` must not succeed. */
+    async keptKey(key: string, url: string): Promise<void> {
+      const gid = `holder-${key}`;
+      await saga(gid, [url], { fields: { concurrency_key: key } });
+      await dtm('forceStop', { gid });
+    },
     async sagas(
       prefix: string,
       count: number,

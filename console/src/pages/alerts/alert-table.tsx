@@ -94,13 +94,17 @@ export function AlertTable({ alerts }: { readonly alerts: readonly Alert[] }) {
   );
 }
 
-function Count({ state, target, errorKind, count, countMax }: Alert) {
+function Count({ state, area, target, errorKind, count, countMax }: Alert) {
   const words = useWords();
   const format = useFormat();
   const filter = target === '' ? { stuck: true } : { target, errorKind, stuck: true };
   return (
     <>
-      {state === 'open' && <Link href={href('/transactions', filter)}>{format.number(count)}</Link>}
+      {state === 'open' && (
+        <Link href={area === undefined ? href('/transactions', filter) : '/stuck'}>
+          {format.number(count)}
+        </Link>
+      )}
       {(state === 'ended' || countMax > count) && (
         <div className="muted small nowrap">{words.peak(format.number(countMax))}</div>
       )}

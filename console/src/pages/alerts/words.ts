@@ -4,7 +4,7 @@ export const useWords = defineWords(
   {
     title: 'Alerts',
     description:
-      'When calls keep failing, one alert opens per target and error kind. It resolves automatically.',
+      'One alert opens for each failing target and error kind, and for each kind of other problem. It resolves automatically.',
     settings: 'Alert settings',
     state: 'State',
     all: 'All',
@@ -29,7 +29,8 @@ export const useWords = defineWords(
   },
   {
     title: '告警',
-    description: '调用持续失败时，每个目标服务的每类错误会产生一条告警。故障消除后告警自动结束。',
+    description:
+      '调用持续失败时，每个目标服务的每类错误会产生一条告警；其他每类问题也各有一条。故障消除后告警自动结束。',
     settings: '告警设置',
     state: '状态',
     all: '全部',

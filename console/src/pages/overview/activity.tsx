@@ -9,6 +9,7 @@ import {
   ErrorKind,
   Link,
   QueryState,
+  ServerText,
   Status,
   TargetLink,
   Time,
@@ -55,20 +56,29 @@ function Alerts() {
           keyOf={({ id }) => id}
           empty={<Empty icon={Bell} title={words.noAlerts} />}
         >
-          {({ target, errorKind, count, openedMs }) => (
-            <>
-              <div className="overview-line">
-                <TargetLink target={target} />
-                <ErrorKind kind={errorKind} />
-              </div>
-              <div className="overview-line muted small">
-                <Link href={href('/transactions', { target, stuck: true })}>
-                  {words.groupCount(format.number(count))}
-                </Link>
-                <Time ms={openedMs} />
-              </div>
-            </>
-          )}
+          {({ area, summary, target, errorKind, count, openedMs }) =>
+            area !== undefined ? (
+              <>
+                <ServerText text={summary} />
+                <div className="muted small">
+                  <Time ms={openedMs} />
+                </div>
+              </>
+            ) : (
+              <>
+                <div className="overview-line">
+                  <TargetLink target={target} />
+                  <ErrorKind kind={errorKind} />
+                </div>
+                <div className="overview-line muted small">
+                  <Link href={href('/transactions', { target, stuck: true })}>
+                    {words.groupCount(format.number(count))}
+                  </Link>
+                  <Time ms={openedMs} />
+                </div>
+              </>
+            )
+          }
         </ShortList>
       )}
     </QueryState>

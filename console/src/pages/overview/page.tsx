@@ -17,7 +17,13 @@ import { useFormat } from '../../words/index.ts';
 import { Activity } from './activity.tsx';
 import { Causes } from './causes.tsx';
 import { Charts, FLOWS } from './charts.tsx';
-import { useProblems } from './problems.tsx';
+import {
+  areasOfGroups,
+  hasStoppedWork,
+  ProblemNotices,
+  type Problems,
+  useProblems,
+} from './problems.tsx';
 import { useWords } from './words.ts';
 import './overview.css';
 
@@ -26,29 +32,41 @@ type Overview = ResponseOf<'GET /v1/overview'>;
 const UNFINISHED = ['prepared', 'submitted', 'aborting'];
 
 function Verdict({ isOld, ...overview }: Overview & { isOld: boolean }) {
-  const { cluster, stuck, complete } = overview;
-  const problems = useProblems(overview);
-  const [words, format] = [useWords(), useFormat()];
+  const { stuck } = overview;
+  const problems = useProblems(['cluster', ...areasOfGroups(stuck.count)]);
+  const words = useWords();
+  if (!isOld && stuck.count === 0 && !problems.isKnown && problems.error === null)
+    return <Notice tone="neutral" title={words.checking} />;
   if (isOld) return <Notice tone="neutral" title={words.isOld} />;
-  const health = cluster.health === 'well' && problems.length > 0 ? 'degraded' : cluster.health;
-  const isNothingStuck = stuck.count === 0 && complete;
+  return (
+    <>
+      <Headline {...overview} problems={problems} />
+      <ProblemNotices {...problems} />
+    </>
+  );
+}
+
+function Headline({ cluster, stuck, complete, problems }: Overview & { problems: Problems }) {
+  const [words, format] = [useWords(), useFormat()];
+  const health =
+    cluster.health === 'well' && problems.areas.length > 0 ? 'degraded' : cluster.health;
+  const isNothingStuck =
+    stuck.count === 0 && complete && problems.isKnown && !hasStoppedWork(problems);
   const tone = (
     { well: isNothingStuck ? 'good' : 'warn', degraded: 'warn', unavailable: 'bad' } as const
   )[health];
   const stuckText = stuck.count > 0 && words.stuckCount(format.number(stuck.count), complete);
-  const healthText = health === 'well' && stuckText ? words.itselfWell : words.health[health];
+  const healthText =
+    health === 'well' && (stuckText || !problems.isKnown) ? words.itselfWell : words.health[health];
   // The worst comes first, and good news is never in the title beside bad news.
   const [title, rest] =
     stuckText && health !== 'unavailable'
       ? [stuckText, healthText]
       : [healthText, stuckText || (isNothingStuck && words.noneStuck)];
   return (
-    <>
-      <Notice tone={tone} title={title}>
-        {rest} {!complete && words.incomplete}
-      </Notice>
-      {problems}
-    </>
+    <Notice tone={tone} title={title}>
+      {rest} {!complete && words.incomplete}
+    </Notice>
   );
 }
 

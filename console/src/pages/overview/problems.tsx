@@ -1,73 +1,114 @@
-// Failures outside transactions: the archive, scheduled backups and webhooks.
+// The cluster's list of what needs an operator, for the Overview and the Stuck page.
 
-import type { ReactNode } from 'react';
-import { type ResponseOf, useDenial, useRead } from '../../data/index.ts';
-import { ButtonLink, Notice, ServerText, Time } from '../../ui/index.ts';
+import { useState } from 'react';
+import { href, type ResponseOf, useRead } from '../../data/index.ts';
+import { ButtonLink, ErrorNotice, Link, Notice, ServerText } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
+import { type Release, ReleaseButton, ReleaseDialog } from '../keys/release.tsx';
 import { useWords } from './words.ts';
+import './problems.css';
 
-type Overview = ResponseOf<'GET /v1/overview'>;
+type List = ResponseOf<'GET /v1/problems'>;
+type Area = List['areas'][number]['area'];
 
-/** Below this cluster version none of them runs, and an old node may lack the endpoints. */
-const PLATFORM_VERSION = 4;
-/** The same grace period as in the alert rules. */
-const OVERDUE_MS_MAX = 3_600_000;
-/** The count of dropped events cannot be reset, so the notice has to expire. */
-const LOSS_SHOWN_MS = 7 * 86_400_000;
-
-function useBackupNotices(canQuery: boolean): readonly ReactNode[] {
-  const words = useWords();
-  const enabled = useDenial('status:read') === undefined && canQuery;
-  const { data } = useRead('GET /v1/backup/status', {}, { enabled });
-  if (data?.hold !== null) return [];
-  return (['archive', 'backup'] as const).flatMap((use) => {
-    const { problem = null, dueMs = null } = data[use] ?? {};
-    const isLate = dueMs !== null && data.nowMs - dueMs > OVERDUE_MS_MAX;
-    if (problem === null && !isLate) return [];
-    return (
-      <Notice key={use} tone="bad" title={(problem ? words.failing : words.late)[use]}>
-        {problem && (
-          <p>
-            {words.node(problem.nodeId)}: <ServerText text={`${problem.message}.`} />
-          </p>
-        )}
-        {words.began} <Time ms={problem?.sinceMs ?? dueMs} /> · <code>assent {use} status</code>
-      </Notice>
-    );
-  });
+export interface Problems extends List {
+  /** While it is false, nothing may be called healthy. */
+  readonly isKnown: boolean;
+  readonly error: Error | null;
 }
 
-function useWebhookNotices(canQuery: boolean, nowMs: number): readonly ReactNode[] {
+const ENTRIES_PER_AREA = 5;
+const PAGES: Readonly<Partial<Record<Area, string>>> = {
+  cluster: '/cluster',
+  targets: '/targets',
+  keys: '/keys',
+  schedules: '/schedules',
+  webhooks: '/webhooks',
+};
+
+/** The areas that the groups of stuck transactions show. */
+export function areasOfGroups(stuckCount: number): readonly Area[] {
+  return stuckCount > 0 ? ['transactions', 'targets'] : ['transactions'];
+}
+
+/** Leaves out the areas that the page shows in its own way. */
+export function useProblems(shownAreas: readonly Area[]): Problems {
+  const { data, error, isSuccess } = useRead('GET /v1/problems', { limit: ENTRIES_PER_AREA });
+  const areas = data?.areas
+    .filter(({ area, count }) => count > 0 && !shownAreas.includes(area))
+    .toSorted((one, other) => Number(other.state === 'problem') - Number(one.state === 'problem'));
+  return { areas: areas ?? [], problems: data?.problems ?? [], isKnown: isSuccess, error };
+}
+
+/** Whether work has stopped, even if no call is failing. */
+export function hasStoppedWork({ areas }: Problems): boolean {
+  return areas.some(
+    ({ area, state }) => area === 'keys' || (area === 'schedules' && state === 'problem'),
+  );
+}
+
+function addressOf({ area, subject, gids: [gid] }: List['problems'][number]): string | undefined {
+  if (area === 'schedules' && subject !== null) return href('/schedule', { id: subject });
+  return gid === undefined ? undefined : href('/transaction', { gid });
+}
+
+function Entry({
+  problem,
+  onRelease,
+}: {
+  problem: List['problems'][number];
+  onRelease: (release: Release) => void;
+}) {
+  const {
+    kind,
+    message,
+    subject: key,
+    gids: [holder],
+  } = problem;
+  const [text, address] = [<ServerText key="text" text={message} />, addressOf(problem)];
+  return (
+    <li className="row">
+      {address === undefined ? text : <Link href={address}>{text}</Link>}
+      {kind === 'key_kept' && key !== null && holder !== undefined && (
+        <ReleaseButton onPress={() => onRelease({ key, holder })} />
+      )}
+    </li>
+  );
+}
+
+export function ProblemNotices({ areas, problems, error }: Problems) {
   const [words, format] = [useWords(), useFormat()];
-  const enabled = useDenial('txn:read') === undefined && canQuery;
-  const { data } = useRead('GET /v1/webhooks', {}, { enabled });
-  return (data?.webhooks ?? []).flatMap((hook) => {
-    const hasLost = hook.lastDroppedMs !== null && nowMs - hook.lastDroppedMs < LOSS_SHOWN_MS;
-    const sentences = [
-      hasLost && words.lost(format.number(hook.dropped)),
-      hook.deadLetters > 0 && words.deadLetters(format.number(hook.deadLetters)),
-      Boolean(hook.paused) && words.hookPaused,
-      !hook.paused && hook.failing && hook.waiting > 0 && words.receiverFails,
-    ].filter((sentence) => sentence !== false);
-    if (sentences.length === 0) return [];
-    return (
-      <Notice
-        key={`hook ${hook.name}`}
-        tone={hasLost ? 'bad' : 'warn'}
-        title={words.hook(hook.name)}
-        action={<ButtonLink href="/webhooks">{words.allWebhooks}</ButtonLink>}
-      >
-        {sentences.join(' ')}
-      </Notice>
-    );
-  });
-}
-
-/**
- * Returns a notice for each problem. Queries that the role may not make are skipped, because
- * denials are audited.
- */
-export function useProblems({ cluster, stale, nowMs }: Overview): readonly ReactNode[] {
-  const canQuery = !stale && cluster.clusterVersion >= PLATFORM_VERSION;
-  return [...useBackupNotices(canQuery), ...useWebhookNotices(canQuery, nowMs)];
+  const [release, setRelease] = useState<Release>();
+  const titles: Readonly<Partial<Record<Area, string>>> = words.areas;
+  return (
+    <>
+      {error !== null && <ErrorNotice error={error} />}
+      {areas.map(({ area, state, count }) => (
+        <Notice
+          key={area}
+          tone={state === 'problem' ? 'bad' : 'warn'}
+          title={titles[area] ?? area}
+          action={
+            PAGES[area] !== undefined && <ButtonLink href={PAGES[area]}>{words.seeAll}</ButtonLink>
+          }
+        >
+          <ul className="problem-list">
+            {problems
+              .filter((problem) => problem.area === area)
+              .map((problem) => (
+                <Entry
+                  key={`${problem.kind} ${problem.subject ?? problem.message}`}
+                  problem={problem}
+                  onRelease={setRelease}
+                />
+              ))}
+            {count > ENTRIES_PER_AREA && (
+              <li>{words.moreProblems(format.number(count - ENTRIES_PER_AREA))}</li>
+            )}
+          </ul>
+        </Notice>
+      ))}
+      {release && <ReleaseDialog release={release} onClose={() => setRelease(undefined)} />}
+    </>
+  );
 }

@@ -1,40 +1,61 @@
-// The dialogs that show a schedule's last occurrences, and pause, resume and trigger it.
+// The buttons and dialogs that pause, resume and trigger schedules.
 
 import { useState } from 'react';
-import { useRead } from '../../data/index.ts';
+import { call } from '../../data/index.ts';
+import { quote } from '../../ui/escaping.ts';
 import {
   ActionDialog,
-  CommandLine,
+  Button,
+  ChangeDialog,
   commandLine,
-  Empty,
-  GidLink,
-  Modal,
-  QueryState,
-  ServerText,
-  Status,
   Table,
-  Time,
   UntrustedText,
 } from '../../ui/index.ts';
+import { type Schedule, State } from './summary.tsx';
 import { useWords } from './words.ts';
 
 export interface Choice {
-  readonly id: string;
-  readonly action: 'history' | 'pause' | 'resume' | 'trigger';
+  readonly schedule: Schedule;
+  readonly action: 'pause' | 'resume' | 'trigger';
+}
+
+export interface BulkChoice {
+  readonly schedules: readonly Schedule[];
+  readonly action: 'pause' | 'resume';
+}
+
+export function ScheduleButtons({
+  schedule,
+  small,
+  onChoose,
+}: {
+  schedule: Schedule;
+  small?: boolean;
+  onChoose: (choice: Choice) => void;
+}) {
+  const words = useWords();
+  return (
+    <div className="row">
+      {([schedule.paused ? 'resume' : 'pause', 'trigger'] as const).map((action) => (
+        <Button
+          key={action}
+          small={small}
+          permission="schedule:operate"
+          onPress={() => onChoose({ schedule, action })}
+        >
+          {words[action]}
+        </Button>
+      ))}
+    </div>
+  );
 }
 
 export function ScheduleDialog({ choice, onClose }: { choice: Choice; onClose: () => void }) {
   const words = useWords();
   // It makes resending a trigger idempotent.
   const [requestId] = useState(() => crypto.getRandomValues(new Uint32Array(3)).join('-'));
-  const { id, action } = choice;
-  if (action === 'history') {
-    return (
-      <Modal title={words.history} onClose={onClose}>
-        <History id={id} />
-      </Modal>
-    );
-  }
+  const { schedule, action } = choice;
+  const { id } = schedule;
   const props = {
     title: words[action],
     confirmLabel: words[action],
@@ -43,6 +64,7 @@ export function ScheduleDialog({ choice, onClose }: { choice: Choice; onClose: (
     children: (
       <>
         <UntrustedText mono text={id} />
+        <State {...schedule} />
         <p>{words.effects[action]}</p>
       </>
     ),
@@ -54,44 +76,60 @@ export function ScheduleDialog({ choice, onClose }: { choice: Choice; onClose: (
   );
 }
 
-function History({ id }: { id: string }) {
+/** Changes those that were shown when it opened, and stops at the first error. A repeat is harmless. */
+export function BulkDialog({
+  choice: { schedules, action },
+  onClose,
+}: {
+  choice: BulkChoice;
+  onClose: () => void;
+}) {
   const words = useWords();
-  const query = useRead('GET /v1/schedules/{id}', { id });
-  const date = (ms: number): string => new Date(ms).toISOString();
-  const gap = query.data?.gaps.at(-1);
-  const period = gap && { from: date(gap.fromMs), to: date(gap.untilMs - 1) };
+  const title = words.bulk[action](schedules.length);
+  const send = async ({ reason }: { reason?: string }): Promise<null> => {
+    for (const { id } of schedules) await call(`POST /v1/schedules/{id}/${action}`, { id, reason });
+    return null;
+  };
   return (
-    <QueryState query={query}>
-      {({ events }) => (
-        <div className="stack">
-          <Table
-            label={words.history}
-            rows={events}
-            rowKey={(event) => String(events.indexOf(event))}
-            empty={<Empty title={words.noEvents} />}
-            columns={[
-              {
-                header: words.scheduled,
-                cell: ({ scheduledMs }) => <Time ms={scheduledMs} absolute />,
-              },
-              {
-                header: words.outcome,
-                cell: ({ outcome, status, count, gid, reason }) => (
-                  <>
-                    {status === null ? words.outcomes[outcome] : <Status value={status} />}
-                    {count > 1 && ` × ${count}`}
-                    <div className="small">
-                      {gid === null ? <ServerText text={reason ?? ''} /> : <GidLink gid={gid} />}
-                    </div>
-                  </>
-                ),
-              },
-            ]}
-          />
-          {period && <p>{words.backfill}</p>}
-          {period && <CommandLine line={commandLine('schedule backfill', [id], period)} />}
-        </div>
-      )}
-    </QueryState>
+    <ChangeDialog
+      title={title}
+      confirmLabel={title}
+      send={send}
+      input={{}}
+      onClose={onClose}
+      command={(reason) =>
+        `for id in ${schedules.map(({ id }) => quote(id)).join(' ')}; do ${commandLine(`schedule ${action}`, [], { reason })} -- "$id"; done`
+      }
+    >
+      <p>{words.effects[action]}</p>
+      <Table
+        label={title}
+        rows={groupsOf(schedules)}
+        rowKey={([{ id }]) => id}
+        columns={[
+          {
+            header: words.title,
+            cell: (group) => <UntrustedText mono text={group.map(({ id }) => id).join(', ')} />,
+          },
+          {
+            header: words.state,
+            cell: ([first]) => <State {...first} problem={null} failedInARow={0} />,
+          },
+        ]}
+      />
+    </ChangeDialog>
   );
+}
+
+type Group = readonly [Schedule, ...Schedule[]];
+
+/** By state and pause, so that a person's pause stands out among those of a restore. */
+function groupsOf(schedules: readonly Schedule[]): readonly Group[] {
+  const groups = new Map<string, Group>();
+  for (const schedule of schedules) {
+    const key = JSON.stringify([schedule.state, schedule.paused?.by, schedule.paused?.reason]);
+    const known = groups.get(key);
+    groups.set(key, known === undefined ? [schedule] : [...known, schedule]);
+  }
+  return [...groups.values()];
 }

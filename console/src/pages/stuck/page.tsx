@@ -1,4 +1,4 @@
-// The Stuck page: stuck transactions, grouped by target and error.
+// The Stuck page: stuck transactions, grouped by target and error, and the other problems.
 
 import { CircleCheck } from 'lucide-react';
 import { useState } from 'react';
@@ -6,6 +6,12 @@ import { type ResponseOf, useRead } from '../../data/index.ts';
 import { Card, Duration, Empty, Notice, Page, QueryState, Stat } from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { StartJob } from '../jobs/start-job.tsx';
+import {
+  areasOfGroups,
+  hasStoppedWork,
+  ProblemNotices,
+  useProblems,
+} from '../overview/problems.tsx';
 import { PauseDialog, ResumeDialog } from '../targets/actions.tsx';
 import { type Group, GroupCard, type Intent, keyOf } from './group.tsx';
 import { useWords } from './words.ts';
@@ -14,13 +20,19 @@ import './stuck.css';
 export default function Stuck() {
   const words = useWords();
   const query = useRead('GET /v1/stuck', {});
+  const problems = useProblems(areasOfGroups(query.data?.count ?? 1));
+  const isOtherwiseClear = problems.isKnown && !hasStoppedWork(problems);
   const [intent, setIntent] = useState<Intent>();
   const close = () => setIntent(undefined);
   return (
     <Page title={words.title} description={words.description}>
       <QueryState query={query}>
-        {(stuck) => <Groups stuck={stuck} onIntent={setIntent} />}
+        {(stuck) => (
+          <Groups stuck={stuck} isOtherwiseClear={isOtherwiseClear} onIntent={setIntent} />
+        )}
       </QueryState>
+      {/* Below the groups, which must not move under the pointer. */}
+      <ProblemNotices {...problems} />
       {intent?.action === 'pause' && <PauseDialog target={intent.target} onClose={close} />}
       {intent?.action === 'resume' && (
         <ResumeDialog target={intent.target} path={intent.path} onClose={close} />
@@ -32,9 +44,11 @@ export default function Stuck() {
 
 function Groups({
   stuck,
+  isOtherwiseClear,
   onIntent,
 }: {
   stuck: ResponseOf<'GET /v1/stuck'>;
+  isOtherwiseClear: boolean;
   onIntent: (intent: Intent) => void;
 }) {
   const { count, groups, groupCount, complete, oldestAgeMs } = stuck;
@@ -47,6 +61,7 @@ function Groups({
   );
   if (count === 0 && complete) {
     if (frozen.length > 0) setFrozen([]);
+    if (!isOtherwiseClear) return null;
     return (
       <Card>
         <Empty icon={CircleCheck} title={words.none}>

@@ -4,7 +4,7 @@ export const useWords = defineWords(
   {
     title: 'Stuck',
     description:
-      'Transactions whose calls are failing, paused or throttled, grouped by target (service) and error.',
+      'Transactions whose calls are failing, paused or throttled, grouped by target (service) and error, and whatever else needs an operator.',
     none: 'Nothing is stuck',
     noneHint: 'Transactions appear here when a call fails, or is paused or throttled.',
     count: 'Stuck transactions',
@@ -33,7 +33,8 @@ export const useWords = defineWords(
   },
   {
     title: '受阻事务',
-    description: '因调用失败或未发出而无法继续的事务，按目标服务和错误分组。',
+    description:
+      '因调用失败或未发出而无法继续的事务，按目标服务和错误分组；以及其他需要运维人员处理的问题。',
     none: '没有受阻的事务',
     noneHint: '调用失败或被暂缓时，相应的事务会显示在这里。',
     count: '受阻事务数',

@@ -51,7 +51,10 @@ const NAMED_MAX = 100;
 /** For a typed workflow, an abort is called a cancellation. */
 function useLabel(intent: Intent): string {
   const words = useWords();
-  if (intent.action === 'resolve-branch' && intent.row.idempotencyKey !== undefined)
+  if (
+    intent.action === 'resolve-branch' &&
+    (intent.row.idempotencyKey !== undefined || intent.row.pivot === true)
+  )
     return words.recordOutcome;
   if (intent.action === 'resolve-branch' && intent.isStep) return words.recordResult;
   return 'isCancel' in intent && intent.isCancel ? words.cancel : words.actions[intent.action];

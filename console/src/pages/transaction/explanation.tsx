@@ -1,5 +1,6 @@
 // What a transaction waits for, in one sentence, and the facts about it.
 
+import { useState } from 'react';
 import { href } from '../../data/index.ts';
 import {
   Duration,
@@ -15,6 +16,7 @@ import {
   UntrustedText,
 } from '../../ui/index.ts';
 import { useFormat, useLanguage, useTerms } from '../../words/index.ts';
+import { type Release, ReleaseButton, ReleaseDialog } from '../keys/release.tsx';
 import { Committed, Lineage, StuckChildren } from './lineage.tsx';
 import { awaitedSignals, type Detail, isTypedWorkflow, stuckChildren } from './model.ts';
 import { useWords } from './words.ts';
@@ -116,7 +118,12 @@ export function Explanation({ detail }: { detail: Detail }) {
   );
 }
 
-function ConcurrencyKey({ detail: { gid, concurrencyKey, keyHolder } }: { detail: Detail }) {
+function ConcurrencyKey({
+  detail: { gid, concurrencyKey, keyHolder, finishedMs },
+}: {
+  detail: Detail;
+}) {
+  const [release, setRelease] = useState<Release>();
   const words = useWords();
   if (concurrencyKey === undefined) return null;
   return (
@@ -128,7 +135,11 @@ function ConcurrencyKey({ detail: { gid, concurrencyKey, keyHolder } }: { detail
           {' '}
           <span className="muted">{words.heldBy}</span> <GidLink gid={keyHolder} />
         </>
+      )}{' '}
+      {keyHolder === gid && finishedMs !== null && (
+        <ReleaseButton onPress={() => setRelease({ key: concurrencyKey, holder: gid })} />
       )}
+      {release && <ReleaseDialog release={release} onClose={() => setRelease(undefined)} />}
     </p>
   );
 }

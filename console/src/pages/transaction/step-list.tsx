@@ -195,6 +195,11 @@ function Note({ line: { row } }: { line: StepLine }) {
   if (row.cleanup) return words.cleanup;
   if (row.inherited) return words.inherited;
   if (op === 'child' || op === 'sleep' || op === 'wait') return words.kinds[op];
+  // While a call waits for an operator, its reminders count as attempts, but nothing is sent.
+  if (row.attempts.some(({ errorKind }) => errorKind === 'outcome_unknown'))
+    return awaited && row.attempts.at(-1)?.errorKind === 'outcome_unknown'
+      ? words.outcomeUnknown
+      : null;
   // The attempt that ends a step is not recorded as one.
   return op === 'action' && attemptCount > 0 ? words.failedAttempts(attemptCount) : null;
 }

@@ -18,6 +18,7 @@ export const useStepWords = defineWords(
     commitPoint: 'commit point',
     cleanup: 'cleanup',
     inherited: 'earlier run',
+    outcomeUnknown: 'outcome unknown',
     failedAttempts: (count: number) =>
       `${count.toLocaleString('en')} failed attempt${count === 1 ? '' : 's'}`,
     allSignals: (count: number) => `Show all ${count.toLocaleString('en')} signals`,
@@ -42,6 +43,7 @@ export const useStepWords = defineWords(
     commitPoint: '提交点',
     cleanup: '清理',
     inherited: '较早的轮次',
+    outcomeUnknown: '结果未知',
     failedAttempts: (count) => `${count.toLocaleString('en')} 次尝试未成功`,
     allSignals: (count) => `显示全部 ${count.toLocaleString('en')} 个信号`,
     child: (name) => `子工作流 ${name}`,

@@ -1,0 +1,191 @@
+// The page of one schedule: its state, what it starts, and its last occurrences.
+
+import { useState } from 'react';
+import { Redirect } from 'wouter';
+import { href, type ResponseOf, useParams, useRead } from '../../data/index.ts';
+import {
+  Card,
+  CommandLine,
+  commandLine,
+  Duration,
+  Empty,
+  Facts,
+  GidLink,
+  LabelLinks,
+  Link,
+  Page,
+  QueryState,
+  ServerText,
+  Stat,
+  Status,
+  Table,
+  Time,
+  UntrustedText,
+} from '../../ui/index.ts';
+import { useFormat } from '../../words/index.ts';
+import { type Choice, ScheduleButtons, ScheduleDialog } from '../schedules/dialogs.tsx';
+import { Starts, State, startsRuns, Times } from '../schedules/summary.tsx';
+import { useWords } from '../schedules/words.ts';
+
+type Details = ResponseOf<'GET /v1/schedules/{id}'>;
+
+export default function SchedulePage() {
+  const id = useParams()[0].get('id') ?? '';
+  return id === '' ? <Redirect to="/schedules" replace /> : <OneSchedule id={id} />;
+}
+
+function OneSchedule({ id }: { id: string }) {
+  const words = useWords();
+  const query = useRead('GET /v1/schedules/{id}', { id });
+  const [choice, setChoice] = useState<Choice>();
+  return (
+    <Page
+      title={id}
+      back={{ href: '/schedules', label: words.title }}
+      actions={query.data && <ScheduleButtons schedule={query.data} onChoose={setChoice} />}
+    >
+      <QueryState query={query}>
+        {(schedule) => (
+          <>
+            <div className="grid">
+              <Progress {...schedule} />
+              <Definition {...schedule} />
+            </div>
+            <Counts {...schedule} />
+            <History {...schedule} />
+            <Backfill {...schedule} />
+          </>
+        )}
+      </QueryState>
+      {choice && <ScheduleDialog choice={choice} onClose={() => setChoice(undefined)} />}
+    </Page>
+  );
+}
+
+function Progress(schedule: Details) {
+  const words = useWords();
+  const { runningGid, queued, upcoming } = schedule;
+  return (
+    <Card title={words.state}>
+      <div className="stack">
+        <State {...schedule} />
+        <Facts
+          items={[
+            runningGid !== null && [words.running, <GidLink key="run" gid={runningGid} />],
+            [words.queued, queued],
+          ]}
+        />
+        {startsRuns(schedule) && (
+          <div>
+            <div className="small muted">{words.next}</div>
+            {upcoming.map((ms) => (
+              <div key={ms}>
+                <Time ms={ms} absolute />
+              </div>
+            ))}
+          </div>
+        )}
+      </div>
+    </Card>
+  );
+}
+
+function Definition(schedule: Details) {
+  const words = useWords();
+  const { urls, labels, overlap, catchupWindowMs, owner, updatedMs } = schedule;
+  return (
+    <Card title={words.definition}>
+      <Facts
+        items={[
+          [words.times, <Times key="times" {...schedule} />],
+          [words.starts, <Starts key="starts" {...schedule} />],
+          [
+            words.calls,
+            [...new Set(urls)].map((url) => (
+              <div key={url}>
+                <UntrustedText mono text={url} />
+              </div>
+            )),
+          ],
+          Object.keys(labels).length > 0 && [
+            words.labels,
+            <div key="labels" className="row">
+              <LabelLinks labels={labels} />
+            </div>,
+          ],
+          [words.overlap, <code key="overlap">{overlap}</code>],
+          [words.catchupWindow, <Duration key="window" ms={catchupWindowMs} />],
+          [words.owner, <UntrustedText key="owner" text={owner} />],
+          [words.updated, <Time key="updated" ms={updatedMs} />],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Counts({ counts }: Details) {
+  const [{ outcomes, failed }, format] = [useWords(), useFormat()];
+  const labels = { ...outcomes, failed, inDoubt: outcomes.in_doubt };
+  return (
+    <div className="stats">
+      {(['started', 'failed', 'skipped', 'paused', 'missed', 'inDoubt'] as const).map((name) => (
+        <Stat key={name} label={labels[name]} value={format.number(counts[name])} />
+      ))}
+    </div>
+  );
+}
+
+function History({ id, events }: Details) {
+  const words = useWords();
+  return (
+    <Card
+      flush
+      title={words.history}
+      actions={
+        <Link className="small" href={href('/transactions', { gidPrefix: `${id}@` })}>
+          {words.allRuns}
+        </Link>
+      }
+    >
+      <Table
+        label={words.occurrences}
+        rows={events}
+        rowKey={(event) => String(events.indexOf(event))}
+        empty={<Empty title={words.noEvents} />}
+        columns={[
+          {
+            header: words.scheduled,
+            cell: ({ scheduledMs }) => <Time ms={scheduledMs} absolute />,
+          },
+          {
+            header: words.outcome,
+            cell: ({ outcome, status, count, gid, reason }) => (
+              <>
+                {status === null ? words.outcomes[outcome] : <Status value={status} />}
+                {count > 1 && ` × ${count}`}
+                <div className="small">
+                  {gid === null ? <ServerText text={reason ?? ''} /> : <GidLink gid={gid} />}
+                </div>
+              </>
+            ),
+          },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Backfill({ id, gaps }: Details) {
+  const words = useWords();
+  const gap = gaps.at(-1);
+  if (gap === undefined) return null;
+  const [from, to] = [gap.fromMs, gap.untilMs - 1].map((ms) => new Date(ms).toISOString());
+  return (
+    <Card>
+      <div className="stack">
+        <p>{words.backfill}</p>
+        <CommandLine line={commandLine('schedule backfill', [id], { from, to })} />
+      </div>
+    </Card>
+  );
+}
