@@ -76,7 +76,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'engine/alerts/manager.ts',
-        replace: 'if (alert.endedMs === null)\n        this.#tally',
+        replace: 'if (alert.endedMs === null && alert.area === undefined)\n        this.#tally',
         by: 'if (false) this.#tally',
       },
     ],
