@@ -89,12 +89,17 @@ func declareSchedule(ctx context.Context, c core.Conn, s Schedule, transaction a
 		Version         int64                      `json:"version"`
 		Transaction     map[string]json.RawMessage `json:"transaction"`
 	}{s.Cron, s.TimeZone, roundUp(s.Every, time.Millisecond), roundUp(s.Offset, time.Millisecond), s.Overlap, roundUp(s.CatchupWindow, time.Millisecond), s.Paused, s.Version, fields}
-	return (&ScheduleHandle{s.ID, c}).send(ctx, "", body, nil)
+	var reply struct{ Warnings []string }
+	err = (&ScheduleHandle{s.ID, c}).send(ctx, "", body, &reply)
+	for _, warning := range reply.Warnings {
+		c.Logger().WarnContext(ctx, warning, "schedule", s.ID)
+	}
+	return err
 }
 
 var scheduledGID = regexp.MustCompile(`@(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)(?:-t\d+)?$`)
 
-// ScheduledTime returns the time of the occurrence or the trigger that a gid belongs to. For any other gid, ok is false.
+// ScheduledTime returns the time in the gid of an occurrence, or of a trigger without an id. For any other gid, ok is false.
 func ScheduledTime(gid string) (scheduled time.Time, ok bool) {
 	match := scheduledGID.FindStringSubmatch(gid)
 	if match == nil {
@@ -156,6 +161,10 @@ func (h *ScheduleHandle) Resume(ctx context.Context) error {
 // Trigger queues one extra run, which starts once the last run has ended.
 func (h *ScheduleHandle) Trigger(ctx context.Context) (gid string, err error) {
 	err = h.conn.WithID(ctx, "trigger "+h.id, func(id string, _ bool) (err error) {
+		if !core.IsRepeatable(ctx) {
+			// With this prefix, the run's gid has its time instead of the id's hash.
+			id = "assent-random:" + id
+		}
 		gid, err = h.TriggerWithID(ctx, id)
 		return err
 	})
@@ -182,6 +191,8 @@ type Backfill struct {
 	From, To time.Time
 	// IncludeInDoubt also starts those that may have run: before the schedule's creation, a restore or a change of its times.
 	IncludeInDoubt bool
+	// IncludeRolledBack also repeats those whose runs were rolled back whole, under new gids.
+	IncludeRolledBack bool
 }
 
 // A BackfilledOccurrence has the State queued, ran, in_doubt, forgotten or pending. Only queued ones start.
@@ -191,6 +202,9 @@ type BackfilledOccurrence struct{ GID, State string }
 func (h *ScheduleHandle) Backfill(ctx context.Context, period Backfill) ([]BackfilledOccurrence, error) {
 	var reply struct{ Occurrences []BackfilledOccurrence }
 	body := map[string]any{"fromMs": period.From.UnixMilli(), "toMs": period.To.UnixMilli(), "includeInDoubt": period.IncludeInDoubt}
+	if period.IncludeRolledBack {
+		body["includeRolledBack"] = true
+	}
 	err := h.send(ctx, "/backfill", body, &reply)
 	return reply.Occurrences, err
 }

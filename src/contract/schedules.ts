@@ -39,8 +39,10 @@ const index = raftIndex.nullable();
 const state = z
   .enum(['active', 'waiting', 'stalled', 'paused', 'blocked', 'revoked'])
   .describe(
-    "`waiting`: for the end of the last run. `stalled`: that run is over an hour old, and holds up a later one. `blocked`: a run cannot be created. `revoked`: the owner's token is not valid.",
+    "`waiting`: for the end of the last run. `stalled`: that run is over an hour old, and holds up a later one. `blocked`: a run cannot be created, or the clocks were ahead. `revoked`: the owner's token is not valid.",
   );
+
+const outcome = z.enum(['started', 'skipped', 'paused', 'missed', 'in_doubt']);
 
 const summary = z.object({
   id: z.string(),
@@ -87,7 +89,7 @@ const schedule = summary.extend({
     .array(
       z.object({
         scheduledMs: z.int(),
-        outcome: z.enum(['started', 'skipped', 'paused', 'missed', 'in_doubt']),
+        outcome,
         count: z.int().describe('Consecutive occurrences with this outcome.'),
         gid: z.string().nullable(),
         status: z.enum(['succeed', 'failed']).nullable(),
@@ -144,12 +146,24 @@ export const SCHEDULE_ENDPOINTS = {
       paused: z.boolean().default(false).describe('Whether a new schedule begins paused.'),
       transaction: z
         .record(z.string(), z.unknown())
-        .describe('The body of a submit or of startWorkflow, without gid, run and events.'),
+        .describe(
+          'The body of a submit or of startWorkflow, without gid, run and events. With `stable_gids: true`, no program needs a time in the gid of a trigger with an id.',
+        ),
       ...changeFields,
     }),
     response: z.object({
       schedule,
       change: z.enum(['created', 'updated', 'unchanged', 'outdated']),
+      affected: z
+        .array(z.object({ scheduledMs: z.int(), outcome, reason: z.string() }))
+        .optional()
+        .describe(
+          'The occurrences that new times start at once or leave out: at most 20 old and 20 new ones.',
+        ),
+      warnings: z
+        .array(z.string())
+        .optional()
+        .describe('The same as sentences, and what else may surprise about new times.'),
       index,
     }),
   },
@@ -168,7 +182,9 @@ export const SCHEDULE_ENDPOINTS = {
       id,
       requestId: text(64)
         .optional()
-        .describe('Idempotency key: a repeat within 90 days queues no second run.'),
+        .describe(
+          'Idempotency key: a repeat within 90 days queues no second run, and gets the same gid even after a restore.',
+        ),
       ...changeFields,
     }),
     response: z.object({ gid: z.string(), index }),
@@ -184,6 +200,10 @@ export const SCHEDULE_ENDPOINTS = {
         .boolean()
         .default(false)
         .describe('Also queue those that may have run, such as before a restore.'),
+      includeRolledBack: z
+        .boolean()
+        .optional()
+        .describe('Also repeat those whose runs were rolled back whole, under new gids.'),
       ...changeFields,
     }),
     response: z.object({

@@ -133,8 +133,14 @@ it.each(versionsFrom('0.28.0'))(
 it.each(versionsFrom('1.0.0-rc.2'))('version %s remembers its triggers', async (version) => {
   const { node } = await openRecorded(version);
   const schedule = new DtmClient({ endpoints: [node.node(1).url] }).schedule('bonus');
-  expect(await schedule.trigger({ id: 'bonus-1' })).toMatch(/-t1$/);
-  expect(await schedule.trigger({ id: 'bonus-10' })).toMatch(/-t10$/);
+  await v1At(node.node(1).url)('POST /v1/upgrade/finalize');
+  const { events } = (await schedule.describe())!;
+  const first = events.findLast(({ outcome }) => outcome === 'started')!;
+  const gid = await schedule.trigger({ id: 'bonus-1' });
+  // The recorded ids expire too, unless the cluster takes the time since then for a jump of the clocks.
+  if (Date.now() - first.scheduledMs < 89 * 86_400_000) expect(gid).toBe(first.gid);
+  expect(await schedule.trigger({ id: 'bonus-1' })).toBe(gid);
+  expect(await schedule.trigger({ id: 'bonus-10' })).toMatch(/^bonus@trigger-[\da-f]{24}$/);
 });
 
 it('a typed workflow is refused until the upgrade is finalized', async () => {

@@ -14,5 +14,6 @@ func (w *Workflow[In, Out]) Schedule(ctx context.Context, host Host, schedule as
 	return w.definition.Schedule(ctx, host, schedule, input, engineOptions(options)...)
 }
 
-// ScheduledTime returns the time of the occurrence, in UTC. If no schedule has started the workflow, ok is false.
+// ScheduledTime returns the time of the occurrence or the trigger, in UTC. If no schedule has started the workflow or
+// its root, ok is false.
 func (f *Flow) ScheduledTime() (scheduled time.Time, ok bool) { return f.engine().ScheduledTime() }

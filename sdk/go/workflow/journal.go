@@ -25,6 +25,7 @@ type journal struct {
 	isRollingBack bool
 	generation    int
 	startMs       int64
+	scheduledMs   int64
 	latestMs      int64
 }
 
@@ -44,6 +45,9 @@ func (j *journal) merge(v *view) {
 	j.generation = max(1, v.Generation)
 	if j.startMs == 0 {
 		j.startMs = v.Run.StartMs
+	}
+	if j.scheduledMs == 0 && v.Run.ScheduledMs != 0 {
+		j.scheduledMs = v.Run.ScheduledMs
 	}
 	j.latestMs = max(j.latestMs, v.Run.NowMs)
 	j.lateSignals, j.stalled = v.Run.LateSignals, v.Run.Stalled
@@ -115,6 +119,6 @@ func (j *journal) clone() *journal {
 		rows = append(rows, &r, &row{Op: opSignal, Name: r.Name, Status: statusSucceed, Data: j.signals[r.Name]})
 	}
 	clone := newJournal()
-	clone.merge(&view{Status: statusPrepared, Generation: j.generation, Run: &runView{StartMs: j.startMs, Journal: rows}})
+	clone.merge(&view{Status: statusPrepared, Generation: j.generation, Run: &runView{StartMs: j.startMs, ScheduledMs: j.scheduledMs, Journal: rows}})
 	return clone
 }

@@ -30,5 +30,11 @@ func (w *Workflow[In, Out]) Schedule(ctx context.Context, host Host, schedule as
 	return core.DeclareSchedule(ctx, host.cluster().Conn, schedule, newRootRequest(w.def, "", text, s))
 }
 
-// ScheduledTime returns the time of the occurrence, in UTC. If no schedule has started the workflow, ok is false.
-func (f *Flow) ScheduledTime() (scheduled time.Time, ok bool) { return assent.ScheduledTime(f.GID()) }
+// ScheduledTime returns the time of the occurrence or the trigger, in UTC. If no schedule has started the workflow or
+// its root, ok is false.
+func (f *Flow) ScheduledTime() (scheduled time.Time, ok bool) {
+	if ms := f.e.journal.scheduledMs; ms != 0 {
+		return time.UnixMilli(ms).UTC(), true
+	}
+	return assent.ScheduledTime(f.GID())
+}

@@ -168,6 +168,8 @@ type handedKey struct {
 
 // A runView is what the holder of the lease is told.
 type runView struct {
+	ScheduledMs int64 `json:"scheduled_ms"`
+
 	LeaseMs int64  `json:"lease_ms"`
 	Input   string `json:"input"`
 	StartMs int64  `json:"start_ms"`

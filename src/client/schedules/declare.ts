@@ -68,6 +68,8 @@ export async function declareSchedule(
     version,
     transaction: { ...transactionBody({ ...request, gid: '' }), gid: undefined },
   };
-  await sendToSchedule(context, id, '', body, { signal });
+  const response = await sendToSchedule(context, id, '', body, { signal });
+  const { warnings = [] } = response as { readonly warnings?: readonly string[] };
+  for (const warning of warnings) process.emitWarning(`schedule ${id}: ${warning}`, 'DtmWarning');
   return handle;
 }

@@ -71,6 +71,8 @@ export interface BackfillOptions extends CallOptions {
   readonly to: Date;
   /** Also starts those that may have run: before its creation, a restore or a change of its times. */
   readonly includeInDoubt?: boolean;
+  /** Also repeats those whose runs were rolled back whole, under new gids. */
+  readonly includeRolledBack?: boolean;
 }
 
 export interface BackfilledOccurrence {
@@ -130,7 +132,7 @@ export class ScheduleHandle {
     await this.#send('/resume', {}, options);
   }
 
-  /** Queues one extra run, and resolves to its gid. It starts once the last run has ended. */
+  /** Queues one extra run behind the last. Its gid can be read, awaited and cancelled at once. */
   async trigger(options: TriggerOptions = {}): Promise<string> {
     checkStep(options, 'the options of trigger', { id: true, signal: true });
     const { id: given } = options;
@@ -139,7 +141,8 @@ export class ScheduleHandle {
       throw invalidOption('id', 'text of 1 to 64 characters', given);
     const id = requestId(given, {
       target: `trigger ${this.id}`,
-      random: this.#context.newRunId,
+      // With this prefix, the run's gid has its time instead of the id's hash.
+      random: () => `assent-random:${this.#context.newRunId()}`,
     });
     const response = await id.send(() => this.#send('/trigger', { requestId: id.value }, options));
     return (response as { readonly gid: string }).gid;
@@ -147,14 +150,21 @@ export class ScheduleHandle {
 
   /** Queues the occurrences of a period that have not run, and says what becomes of each. */
   async backfill(options: BackfillOptions): Promise<readonly BackfilledOccurrence[]> {
-    const fields = { from: true, to: true, includeInDoubt: true, signal: true } as const;
+    const fields = {
+      from: true,
+      to: true,
+      includeInDoubt: true,
+      includeRolledBack: true,
+      signal: true,
+    } as const;
     checkStep(options, 'the options of backfill', fields);
     const msOf = (option: 'from' | 'to'): number => {
       const date: unknown = options[option];
       if (isDate(date) && !Number.isNaN(date.getTime())) return date.getTime();
       throw invalidOption(option, 'a valid Date', date);
     };
-    const body = { fromMs: msOf('from'), toMs: msOf('to'), includeInDoubt: options.includeInDoubt };
+    const { includeInDoubt, includeRolledBack } = options;
+    const body = { fromMs: msOf('from'), toMs: msOf('to'), includeInDoubt, includeRolledBack };
     const response = await this.#send('/backfill', body, options);
     return (response as { readonly occurrences: readonly BackfilledOccurrence[] }).occurrences;
   }

@@ -14,7 +14,7 @@ import {
   splitQueuedChildren,
   withHold,
 } from '../execution/index.ts';
-import { withReplayPlanned } from '../patterns/index.ts';
+import { plannerOf, withReplayPlanned } from '../patterns/index.ts';
 import {
   changedNames,
   planMismatch,
@@ -57,7 +57,7 @@ export const repairTransaction = adminCommand({
     const { gid, action } = request;
     const roleDenial = permissionDenial(actor, EXTRA_PERMISSIONS[action] ?? 'txn:operate');
     if (roleDenial !== undefined) return refuse('FORBIDDEN', roleDenial);
-    const stored = load(context, gid);
+    const stored = load(context, gid) ?? context.findPlanned?.(state, gid);
     if (stored === undefined)
       return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
     const repairContext = {
@@ -151,7 +151,7 @@ export function saveRepaired(
   after: Transaction,
 ): void {
   table.save(
-    stored,
+    plannerOf(stored) === undefined ? stored : undefined,
     withReplayPlanned(stored, after, { timeMs, clusterVersion }),
     isFinal(after.state.status) || isHeld(after) ? { opId } : { opId, dueMs: timeMs },
   );

@@ -3,6 +3,7 @@
 import type { Actor, OperationId } from '../commands/index.ts';
 import {
   createPatterns,
+  type FindPlanned,
   type Pattern,
   type Patterns,
   type RequestOutcome,
@@ -56,6 +57,7 @@ export interface OperationContext {
   readonly ownCallsOf?: OwnCallsOf | undefined;
   /** Who requests the operation, for those of dtm's protocol. Absent: not known. */
   readonly actor?: Actor | undefined;
+  readonly findPlanned?: FindPlanned;
   readonly sessions?: Pick<Sessions, 'close'> | undefined;
 }
 

@@ -10,6 +10,7 @@
 import type { DtmOperation, OperationRequest } from '../commands/index.ts';
 import {
   cancelAllOrNothing,
+  cancelledBeforeStart,
   endWorkflow,
   hasPlannedAttempt,
   isDurable,
@@ -349,8 +350,7 @@ function tryAgain(context: OperationContext, stored: Transaction): OperationResu
  */
 function abort(context: OperationContext, request: Request<'abort'>): OperationResult {
   const stored = load(context, request.gid);
-  if (stored === undefined)
-    return refusalIfRemembered(context.state, request.gid) ?? unknownGid(request.gid);
+  if (stored === undefined) return cancelPlanned(context, request);
   if (isHeld(stored) && request.requester?.isRescue !== true) return HELD_ERROR;
   const { definition, state } = stored;
   // A stated type must match: a client of another transaction with the same gid must not abort a
@@ -377,6 +377,22 @@ function abortOutcome(
   return request.isAllOrNothing && isDurable(stored)
     ? cancelAllOrNothing(stored, request.rollbackReason, timeMs)
     : patterns[stored.definition.type]?.abort?.(stored, request, timeMs);
+}
+
+/** For a gid that has no transaction. */
+function cancelPlanned(
+  { state, table, opId, timeMs, findPlanned }: OperationContext,
+  { gid, type, rollbackReason }: Pick<Request<'abort'>, 'gid' | 'type' | 'rollbackReason'>,
+): OperationResult {
+  const planned = findPlanned?.(state, gid);
+  if (planned === undefined) return refusalIfRemembered(state, gid) ?? unknownGid(gid);
+  if (type !== '' && type !== planned.state.type)
+    return error(
+      `this is a queued ${planned.state.type}, and the request names another trans_type`,
+    );
+  return success(
+    table.save(undefined, cancelledBeforeStart(planned, rollbackReason, timeMs), { opId }),
+  );
 }
 
 /** It ends in the same command, so that it cannot get its key in between. */
@@ -446,7 +462,7 @@ function prepareWorkflow(
 function forceStop(context: OperationContext, request: Request<'forceStop'>): OperationResult {
   const stored = load(context, request.gid);
   if (stored === undefined)
-    return refusalIfRemembered(context.state, request.gid) ?? unknownGid(request.gid);
+    return cancelPlanned(context, { gid: request.gid, type: '', rollbackReason: request.reason });
   const { state } = stored;
   if (isFinal(state.status)) {
     if (state.forced !== undefined && request.strict !== true) return success(stored);

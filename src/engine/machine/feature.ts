@@ -3,9 +3,16 @@
 
 import type { AdminCommand } from '../admin/index.ts';
 import type { StatusListener } from '../commands/index.ts';
+import type { FindPlanned } from '../patterns/index.ts';
 
 export interface MachineFeature {
   readonly commands?: readonly AdminCommand[];
   /** Called once for each state machine. */
   readonly statusListener?: () => StatusListener;
+  readonly findPlanned?: FindPlanned;
+}
+
+export function findPlannedOf(features: readonly MachineFeature[]): FindPlanned {
+  const finders = features.flatMap(({ findPlanned }) => findPlanned ?? []);
+  return (state, gid) => finders.map((find) => find(state, gid)).find(Boolean);
 }

@@ -48,7 +48,7 @@ import {
   TransactionTable,
   timeJumpsOf,
 } from '../execution/index.ts';
-import { createPatterns, type Patterns } from '../patterns/index.ts';
+import { createPatterns, type FindPlanned, type Patterns } from '../patterns/index.ts';
 import {
   DamagedRecordError,
   IncompleteTransactionError,
@@ -59,7 +59,7 @@ import {
 import { ACCEPTED_BEFORE, error, type OperationResult } from '../transaction/index.ts';
 import { sizeOfCommand } from '../wire/index.ts';
 import { commandsByName } from './admin-commands.ts';
-import type { MachineFeature } from './feature.ts';
+import { findPlannedOf, type MachineFeature } from './feature.ts';
 
 export interface MachineOptions {
   readonly features?: readonly MachineFeature[];
@@ -71,6 +71,7 @@ export interface MachineOptions {
 
 interface MachineDeps extends TableDeps {
   readonly commands: AdminCommands;
+  readonly findPlanned: FindPlanned;
 }
 
 export class Machine {
@@ -80,6 +81,7 @@ export class Machine {
     const { features = [] } = options;
     this.#deps = {
       commands: commandsByName(features.flatMap(({ commands = [] }) => commands)),
+      findPlanned: findPlannedOf(features),
       patterns: guardPatterns(options.patterns ?? createPatterns()),
       isLarge: options.isLarge ?? isLarge,
       partsCache: new PartsCache(),
@@ -255,6 +257,7 @@ export class Execution {
       clusterVersion,
       actor: request.requester?.actor,
       sessions: this.#sessions,
+      findPlanned: this.#deps.findPlanned,
     };
     const isRefused = this.#position.isQuarantined === true && isFromClient(request);
     const run = (): OperationResult =>

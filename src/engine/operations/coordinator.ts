@@ -79,6 +79,8 @@ export interface CoordinatorDeps {
   readonly isAtLeast: (clusterVersion: number) => boolean;
   /** Whether this node's applied state has the transaction. */
   readonly isStored?: (gid: string) => boolean;
+  /** The placeholder of a transaction that a feature creates later (patterns/planned.ts). */
+  readonly findPlanned?: (gid: string) => Transaction | undefined;
   readonly onLateResult: LateResultHandler;
   readonly onComparisonResponse: ComparisonHandler;
   readonly onRpc: ForwardHandler;
@@ -103,7 +105,7 @@ export class LocalCoordinator implements Coordinator {
     this.#operations = new OpenOperations(self, { ...deps, leaderRefused }, config);
     this.#waits = new Waits(
       deps.clock,
-      (gid) => deps.reads.load(gid),
+      (gid) => this.storedOrPlanned(gid),
       deps.logTimeNowMs,
       self.nodeId,
     );
@@ -250,11 +252,20 @@ export class LocalCoordinator implements Coordinator {
   }
 
   async query(gid: string): Promise<QueryOutcome> {
-    const found = await this.readNewest(() => this.#deps.reads.load(gid));
+    const found = await this.readNewest(() => this.storedOrPlanned(gid));
     if (found.kind !== 'value' || found.value !== undefined) return found;
     const read = await this.readLocal(() => this.#deps.reads.remembered(gid));
     if (read.kind !== 'value') return read;
     return read.value === undefined ? found : { ...found, remembered: read.value };
+  }
+
+  /** A local read. The placeholder comes first, or a creation between the two would hide both. */
+  async storedOrPlanned(
+    gid: string,
+    load = (): Promise<Transaction | undefined> => this.#deps.reads.load(gid),
+  ): Promise<Transaction | undefined> {
+    const planned = this.#deps.findPlanned?.(gid);
+    return (await load()) ?? planned;
   }
 
   /** Read-your-writes after `execute`, which needs no ReadIndex. */

@@ -71,6 +71,13 @@ export {
   withPivotsCommitted,
 } from './pivots.ts';
 export {
+  cancelledBeforeStart,
+  type FindPlanned,
+  plannerOf,
+  type ScheduleExtensions,
+  scheduleExtensionsOf,
+} from './planned.ts';
+export {
   checkInputs,
   firstOnlyRefusalsOf,
   isLookup,

@@ -12,6 +12,7 @@ import {
   type Transaction,
   UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
+import { plannerOf } from './planned.ts';
 import { NO_UNCOMMITTED_PROGRESS } from './saga-compensation.ts';
 import type { NextActions, Pattern } from './types.ts';
 
@@ -47,7 +48,12 @@ function heldBack(transaction: Transaction, nowMs: number, { record }: NextActio
     call: [],
     record: givesUp(record?.decision) ? record : undecided,
     waitUntilMs: deadlineOf(transaction, nowMs),
-    waitingFor: () => `the concurrency key ${concurrencyKeyOf(transaction)}`,
+    waitingFor: () => {
+      const planner = plannerOf(transaction);
+      return planner === undefined
+        ? `the concurrency key ${concurrencyKeyOf(transaction)}`
+        : `its turn in the schedule ${planner}`;
+    },
   };
 }
 

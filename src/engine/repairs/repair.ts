@@ -24,7 +24,7 @@ import {
   unparked,
   withHold,
 } from '../execution/index.ts';
-import { ignoresLimits, retryNow, sagaPivotOf } from '../patterns/index.ts';
+import { ignoresLimits, plannerOf, retryNow, sagaPivotOf } from '../patterns/index.ts';
 import { restorePointOf } from '../state/index.ts';
 import {
   hashPayload,
@@ -38,6 +38,7 @@ import { withFamily, withPassedPivot } from './family.ts';
 import { planAbort, planForceStop } from './giving-up.ts';
 import { planHeaders } from './headers.ts';
 import { hashedWarnings } from './kept-key.ts';
+import { planBeforeStart } from './planned.ts';
 import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
 import { hasStepOutcomes, openStepRows } from './steps.ts';
@@ -57,7 +58,11 @@ export function planRepair(
   request: RepairRequest,
   context: RepairContext,
 ): Plan {
-  const own = planOf(stored, request, context);
+  const own = (plannerOf(stored) === undefined ? planOf : planBeforeStart)(
+    stored,
+    request,
+    context,
+  );
   if (own.kind === 'refused' || own.after === stored) return own;
   const plan = withFamily(stored, request, withPassedPivot(stored, own), context);
   if (plan.kind === 'refused') return plan;

@@ -22,7 +22,7 @@ import { AlertManager } from '../alerts/index.ts';
 import { type Command, INTEGRITY_VERSION } from '../commands/index.ts';
 import { aheadOfWallUntilMsOf } from '../execution/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
-import { Machine } from '../machine/index.ts';
+import { findPlannedOf, Machine } from '../machine/index.ts';
 import type { LeaderPreference, Management, Members } from '../members/index.ts';
 import {
   Admin,
@@ -369,7 +369,8 @@ export class LocalReplica {
   }
 
   #makeCoordinator(forward: ForwardTransport): LocalCoordinator {
-    const { clock } = this.#deps;
+    const { clock, features = [] } = this.#deps;
+    const findPlanned = findPlannedOf(features);
     return new LocalCoordinator(
       { nodeId: this.identity.nodeId, bootId: this.bootId },
       {
@@ -385,6 +386,7 @@ export class LocalReplica {
         isAtLeast: (version) => this.admin.isAtLeast(version),
         isQuarantined: () => this.quarantine.isActive,
         isStored: (gid) => this.store.apply.hasDefinition(definitionKey(gid)),
+        findPlanned: (gid) => findPlanned(this.admin.state, gid),
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
         onComparisonResponse: (from, response) => this.comparison.onResponse(from, response),
         onRpc: (_from, request, reply) => void this.rpc.serve(request, reply),

@@ -202,6 +202,7 @@ export {
   scheduleTemplateKey,
   scheduleTombstoneKey,
   scheduleTriggerKey,
+  scheduleTriggerUseKey,
 } from './schedule-keys.ts';
 export {
   hasSearchIndex,

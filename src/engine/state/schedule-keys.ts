@@ -1,6 +1,7 @@
 // The keys of schedules (features/schedules). Their values are JSON documents, and an id is ASCII.
 //
 //   0x16 'd' due id    every schedule and tombstone, by the time at which the leader must look at it
+//   0x16 'g' id 00 hash how often, and when last, a trigger's id with this hash has got a gid
 //   0x16 'r' id 00 key the gid of the run that a trigger with this idempotency key has queued
 //   0x16 's' id        its settings and progress
 //   0x16 't' id        the transaction that it starts
@@ -10,6 +11,7 @@ import { gidBytes, type KeyRange, u48 } from './keyspace.ts';
 import type { Key } from './types.ts';
 
 const DUE = '\x16d';
+const TRIGGER_USE = '\x16g';
 const TRIGGER = '\x16r';
 const SCHEDULE = '\x16s';
 const TEMPLATE = '\x16t';
@@ -31,6 +33,10 @@ export function scheduleTombstoneKey(id: string): Key {
 
 export function scheduleTriggerKey(id: string, requestId: string): Key {
   return `${TRIGGER}${gidBytes(id)}\x00${gidBytes(requestId)}`;
+}
+
+export function scheduleTriggerUseKey(id: string, hash: string): Key {
+  return `${TRIGGER_USE}${gidBytes(id)}\x00${hash}`;
 }
 
 export function scheduleDueKey(dueMs: number, id: string): Key {

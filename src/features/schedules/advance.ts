@@ -16,16 +16,18 @@ import type { AdminOutcome } from '../../engine/commands/index.ts';
 import { type AdminContext, load } from '../../engine/execution/index.ts';
 import { IncompleteTransactionError } from '../../engine/state/index.ts';
 import { isFinal, isQueued, type TransactionDefaults } from '../../engine/transaction/index.ts';
+import { assertThat } from '../../raft/index.ts';
 import { stateAt, withSpan } from './gaps.ts';
 import { revocationOf } from './owner.ts';
 import { cancelRun, createRun, isTaken } from './runs.ts';
 import {
   gidOfOccurrence,
+  gidOfQueued,
   isPausedByRestore,
   isQuarantined,
+  type LocalTime,
   noticeRestore,
   type Outcome,
-  type Period,
   type QueuedRun,
   type Run,
   restoredMsOf,
@@ -36,11 +38,13 @@ import {
   scheduleOf,
   wallMsOf,
   withEvent,
+  withRun,
 } from './schedule.ts';
 import { takeTombstone } from './tombstone.ts';
 import type { Transition } from './transition.ts';
 import { forgetTriggers } from './triggers.ts';
 
+const DAY_MS = 86_400_000;
 const START_INTERVAL_MS = 100;
 const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 60_000;
@@ -49,10 +53,11 @@ const WAIT_MS_MAX = 3_600_000;
 /** A run of this age stalls its schedule if it holds up a later one. */
 const OVERDUE_MS = 3_600_000;
 
-const RESTORED = 'the cluster was restored, and the old one may have started it';
+export const RESTORED = 'the cluster was restored, and the old one may have started it';
 const NOT_RESUMED = 'the schedule has not been resumed since the restore';
 const TAKEN = 'its gid belongs to another transaction';
 const OVERLAPS = 'an earlier run had not ended';
+const BACKLOG = 'several were due at once after an outage, and only the oldest has started';
 const KEY_IS_HELD = 'another transaction held its concurrency key';
 const TOO_SOON = 'the times changed, and the last run may have covered its period';
 
@@ -64,6 +69,9 @@ export interface Step {
   readonly throughMs: number;
   readonly count: number;
   readonly nextMs: number;
+  readonly nextLocal?: LocalTime | undefined;
+  /** The leader's rules for the zone are not those by which the first occurrence was computed. */
+  readonly hasOtherRules?: boolean;
   /** For a schedule without `nextMs`. */
   readonly transition?: Transition | undefined;
   /** An error has kept the leader from computing or executing the step. */
@@ -90,6 +98,14 @@ interface Turn extends Present {
   readonly defaults: TransactionDefaults;
 }
 
+/**
+ * The last time at which an occurrence can start. One that a change has moved into the past is late
+ * only from that change, unless a window of less than a day says that the hour matters.
+ */
+function deadlineOf({ catchupWindowMs, changedMs }: Schedule, scheduledMs: number): number {
+  return Math.max(scheduledMs, catchupWindowMs < DAY_MS ? 0 : changedMs) + catchupWindowMs;
+}
+
 /** Why the due occurrence at `headMs` gets no run, whatever the last run does. */
 export function omissionOf(
   schedule: Schedule,
@@ -104,15 +120,15 @@ export function omissionOf(
   if (headMs === tooSoon?.scheduledMs)
     return { throughMs: headMs, outcome: tooSoon.outcome, reason: TOO_SOON, isInDoubt: true };
   if (skip !== null && headMs <= skip.throughMs) {
-    const reason = skip.outcome === 'skipped' ? OVERLAPS : undefined;
+    const reason = skip.outcome === 'skipped' ? (skip.isBacklog ? BACKLOG : OVERLAPS) : undefined;
     return { throughMs: Math.min(skip.throughMs, nowMs), outcome: skip.outcome, reason };
   }
   if (paused !== null) return { throughMs: nowMs, outcome: 'paused' };
   // As `missed`, it alerts.
   if (isPausedByRestore(schedule, restoreIndex))
     return { throughMs: nowMs, outcome: 'missed', reason: NOT_RESUMED };
+  if (nowMs <= deadlineOf(schedule, headMs)) return undefined;
   const throughMs = nowMs - schedule.catchupWindowMs - 1;
-  if (headMs > throughMs) return undefined;
   const reason = problem?.message ?? 'it could not start within the catch-up window';
   return { throughMs, outcome: 'missed', reason };
 }
@@ -186,17 +202,17 @@ function decided(turn: Turn, schedule: Schedule, step: Step): Schedule {
     // A backfill or a trigger must not cost an occurrence, nor be cancelled by one.
     if (overlap === 'skip' && !run.isQueued) return behindRun(turn, omit('skipped', OVERLAPS));
     if (overlap === 'cancel_other' && !run.isQueued) cancelRun(context, schedule, run.gid);
-    return waiting(turn, schedule, scheduledMs + schedule.catchupWindowMs + 1);
+    return waiting(turn, schedule, deadlineOf(schedule, scheduledMs) + 1);
   }
   const gid = gidOfOccurrence(id, scheduledMs);
   if (isTaken(context, gid)) return omit('in_doubt', TAKEN);
-  const refusal = createRun(context, schedule, gid, turn.defaults);
+  const refusal = createRun(context, schedule, { gid, scheduledMs }, turn.defaults);
   if (refusal?.isKeyHeld === true) return omit('skipped', KEY_IS_HELD);
   if (refusal !== undefined) return blocked(turn, schedule, refusal.message);
   const skipsOthers = overlap === 'skip' || (overlap === 'buffer_one' && isWaiting);
   const moved: Schedule = {
     ...withRun(pastStep(schedule, step), { scheduledMs, untilMs: step.nextMs }),
-    skip: skipsOthers ? { throughMs: nowMs, outcome: 'skipped' } : null,
+    skip: skipsOthers ? { throughMs: nowMs, outcome: 'skipped', isBacklog: !isWaiting } : null,
   };
   return started(turn, moved, { gid, isQueued: false }, scheduledMs);
 }
@@ -205,7 +221,7 @@ function decided(turn: Turn, schedule: Schedule, step: Step): Schedule {
 function dequeued(turn: Turn, schedule: Schedule, queued: QueuedRun): Schedule {
   const { context, nowMs } = turn;
   const { scheduledMs, untilMs = scheduledMs } = queued;
-  const { gid = gidOfOccurrence(schedule.id, scheduledMs) } = queued;
+  const gid = gidOfQueued(schedule.id, queued);
   const rest = { ...schedule, queue: schedule.queue.slice(1) };
   const drop = (outcome: Outcome, reason: string): Schedule => {
     const triggers = forgetTriggers(context.state, schedule, [queued]);
@@ -219,7 +235,7 @@ function dequeued(turn: Turn, schedule: Schedule, queued: QueuedRun): Schedule {
   if (revocation !== undefined) return drop('missed', revocation);
   if (isBusy(turn, schedule)) return waiting(turn, schedule, schedule.nextMs ?? nowMs);
   if (isTaken(context, gid)) return drop('in_doubt', TAKEN);
-  const refusal = createRun(context, schedule, gid, turn.defaults);
+  const refusal = createRun(context, schedule, { gid, scheduledMs }, turn.defaults);
   if (refusal !== undefined) {
     if (refusal.isKeyHeld) return drop('skipped', KEY_IS_HELD);
     const isOver = nowMs - (schedule.problem?.sinceMs ?? nowMs) > schedule.catchupWindowMs;
@@ -237,21 +253,11 @@ function isBusy({ context }: Turn, { overlap, run }: Schedule): boolean {
   return last !== undefined && !isFinal(last.state.status) && (!allowsAll || isQueued(last));
 }
 
-/** The occurrence has its run. */
-function withRun(schedule: Schedule, period: Period): Schedule {
-  const { scheduledMs, untilMs } = period;
-  const { gaps, highestMs, last } = schedule;
-  return {
-    ...schedule,
-    gaps: withSpan(gaps, scheduledMs, untilMs, 'ran'),
-    highestMs: Math.max(highestMs, scheduledMs),
-    last: last !== null && last.scheduledMs > scheduledMs ? last : period,
-  };
-}
-
-function pastStep(schedule: Schedule, { throughMs, nextMs }: Step): Schedule {
+function pastStep(schedule: Schedule, step: Step): Schedule {
+  const { throughMs, nextMs, nextLocal, hasOtherRules } = step;
+  const changedMs = Math.max(schedule.changedMs, hasOtherRules ? throughMs : 0);
   const highestMs = Math.max(schedule.highestMs, throughMs);
-  return { ...schedule, cursorMs: throughMs, nextMs, highestMs };
+  return { ...schedule, cursorMs: throughMs, nextMs, nextLocal, highestMs, changedMs };
 }
 
 function omitted(turn: Turn, schedule: Schedule, step: Step, omission: Omission): Schedule {
@@ -273,6 +279,11 @@ function started(
   start: Pick<Run, 'gid' | 'isQueued'>,
   scheduledMs: number,
 ): Schedule {
+  assertThat(start.isQueued || scheduledMs <= turn.nowMs, 'OQ3: an occurrence has started early');
+  assertThat(
+    start.isQueued || schedule.paused === null,
+    'OQ6: a paused schedule has started an occurrence',
+  );
   const run = { ...start, startedMs: turn.nowMs, isOverdue: false };
   const event = { scheduledMs, outcome: 'started', count: 1, gid: run.gid } as const;
   const after = settled(turn, withEvent({ ...schedule, run }, event));

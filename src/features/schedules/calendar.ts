@@ -16,11 +16,15 @@ const CACHED_MAX = 128;
 const COUNTED_MAX = 100;
 /** No zone changes its offset and back within this time. */
 const STEADY_MS = 7 * 86_400_000;
+const QUARTZ_HINT =
+  '. If it is from Quartz or AWS, also write weekdays as names such as FRI: 1 is Sunday there, and Monday here';
 
 /** A parsed expression and its last result, which the schedules that are due together share. */
 interface Parsed {
   readonly cron: Croner.Cron;
-  /** Only for fixed times in a zone other than UTC. */
+  /** Neither its minute nor its hour has a wildcard or a step. */
+  readonly isFixed: boolean;
+  /** Only for a zone other than UTC. */
   readonly offsetAt: OffsetAt | undefined;
   /** The expression on a clock without a zone. Parsed when needed. */
   wallCron?: Croner.Cron;
@@ -43,9 +47,9 @@ function parse(expression: string, zone: string): Croner.Cron {
 
 /** The library moves a skipped time to the end of its gap, unless that is on the next date. */
 function nextOf(parsed: Parsed, expression: string, timeMs: number): number {
-  const { cron, offsetAt } = parsed;
+  const { cron, isFixed, offsetAt } = parsed;
   const nextMs = cron.nextRun(new Date(timeMs))?.getTime() ?? NEVER_MS;
-  if (offsetAt === undefined || nextMs === NEVER_MS) return nextMs;
+  if (!isFixed || offsetAt === undefined || nextMs === NEVER_MS) return nextMs;
   const offsetMs = offsetAt(timeMs);
   if (nextMs - timeMs < STEADY_MS && offsetAt(nextMs) === offsetMs) return nextMs;
   parsed.wallCron ??= parse(expression, 'UTC');
@@ -59,8 +63,8 @@ function parsedOf(expression: string, timeZone: string): Parsed {
   if (known !== undefined) return known;
   const zone = canonicalZone(timeZone);
   const isFixed = !/^@hourly|^\s*(\S+\s+)?\S*[*?/]/.test(expression);
-  const offsetAt = isFixed && zone !== 'UTC' ? offsetsOf(zone) : undefined;
-  const parsed = { cron: parse(expression, zone), offsetAt };
+  const offsetAt = zone === 'UTC' ? undefined : offsetsOf(zone);
+  const parsed = { cron: parse(expression, zone), isFixed, offsetAt };
   if (cache.size >= CACHED_MAX) cache.clear();
   cache.set(key, parsed);
   return parsed;
@@ -80,11 +84,18 @@ export function occurrenceAfter(spec: Spec, timeMs: number): number {
   return parsed.nextMs;
 }
 
-/** In the zone of the spec, which is UTC for an interval. */
-export function isSameDate(spec: Spec, oneMs: number, otherMs: number): boolean {
-  const timeZone = 'timeZone' in spec ? spec.timeZone : 'UTC';
-  const date = new Intl.DateTimeFormat('en-US', { timeZone });
-  return date.format(oneMs) === date.format(otherMs);
+/** Undefined for an interval and for UTC, which have no rules that could change. */
+export function offsetsOfSpec(spec: Spec): OffsetAt | undefined {
+  return 'cron' in spec ? parsedOf(spec.cron, spec.timeZone).offsetAt : undefined;
+}
+
+/** What the clocks of the spec's zone show, as if that were a time in UTC. */
+export function wallMsAt(spec: Spec, timeMs: number): number {
+  return timeMs + (offsetsOfSpec(spec)?.(timeMs) ?? 0);
+}
+
+export function isOccurrence(spec: Spec, timeMs: number): boolean {
+  return occurrenceAfter(spec, timeMs - 1) === timeMs;
 }
 
 /** Up to `countMax` occurrences from `firstMs`, which is one, through `throughMs`, and the next. */
@@ -122,7 +133,7 @@ export function cronProblem(cron: string, timeZone: string, nowMs: number): stri
   const { length } = cron.trim().split(/\s+/);
   // The library would take a text with a colon for a single date.
   if (cron.includes(':') || (length !== 5 && !/^@(year|annual|month|week|dai|hour)ly$/.test(cron)))
-    return `cron must have five fields (minute, hour, day of the month, month, day of the week), such as "30 2 * * *", ${got}`;
+    return `cron must have five fields (minute, hour, day of the month, month, day of the week), such as "30 2 * * *", ${got}${length > 5 ? QUARTZ_HINT : ''}`;
   try {
     const isNever = occurrenceAfter({ cron, timeZone }, nowMs) === NEVER_MS;
     return isNever ? `cron must match some date, ${got}` : undefined;

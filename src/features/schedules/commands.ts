@@ -3,9 +3,9 @@
 //
 // Invariants
 //   OQ6. Declaring what is stored changes nothing, and no declaration ends a pause.
-//   OQ7. A backfill starts no occurrence that has run, and one in doubt only if it says so.
+//   OQ7. A backfill starts no occurrence whose run stands, and one in doubt only if it says so.
 
-import { type AdminCommand, canonicalJson } from '../../engine/admin/index.ts';
+import type { AdminCommand } from '../../engine/admin/index.ts';
 import {
   type Actor,
   type AdminOutcome,
@@ -18,12 +18,16 @@ import {
   scheduleTemplateKey,
   writeDocument,
 } from '../../engine/state/index.ts';
+import { FROZEN } from '../../engine/transaction/index.ts';
+import { RESTORED } from './advance.ts';
 import { stateAt, withSpan } from './gaps.ts';
+import { needsTimedGid } from './legacy/timed-gids.ts';
 import { isOperator, isOwnedBy, nextOwnerOf, notOwnedText, revocationOf } from './owner.ts';
 import {
   gidOfOccurrence,
   isPausedByRestore,
   isQuarantined,
+  isSame,
   NO_COUNTS,
   noticeRestore,
   type Owner,
@@ -45,7 +49,8 @@ import {
   withEvent,
 } from './schedule.ts';
 import { takeTombstone, writeTombstone } from './tombstone.ts';
-import { forgetTriggers, rememberTrigger, triggeredGidOf } from './triggers.ts';
+import { DERIVED_GIDS_VERSION, derivedGidOf, recordUse } from './trigger-ids.ts';
+import { deleteExpiredKeys, forgetTriggers, rememberTrigger, triggeredGidOf } from './triggers.ts';
 
 export const IN_QUARANTINE =
   'the cluster is in quarantine, so schedules can only be paused, resumed and deleted';
@@ -61,7 +66,7 @@ interface ById {
 export interface Declaration
   extends Pick<
     Schedule,
-    'id' | 'version' | 'spec' | 'overlap' | 'catchupWindowMs' | 'type' | 'name'
+    'id' | 'version' | 'spec' | 'overlap' | 'catchupWindowMs' | 'type' | 'name' | 'hasStableGids'
   > {
   readonly template: Template;
   /** These two count only for a new schedule. */
@@ -73,15 +78,22 @@ type Change = 'created' | 'updated' | 'unchanged' | 'outdated';
 
 export type BackfillState = 'queued' | 'ran' | 'in_doubt' | 'forgotten' | 'pending';
 
-interface Backfill extends ById {
+interface Trigger extends ById, Pick<QueuedRun, 'retentionMs'> {
+  readonly requestId: string;
+  /** That of `requestId`, unless the caller has drawn it at random. */
+  readonly hash?: string | undefined;
+  readonly mayBeRandom?: boolean;
+}
+
+export interface Backfill extends ById, Pick<QueuedRun, 'retentionMs'> {
+  /** The gaps up to this time were recorded by other rules of the zone. */
+  readonly otherRulesMs?: number;
+  /** The new gids of the occurrences that were rolled back and are to run again, by their times. */
+  readonly repeats?: Readonly<Record<number, string>>;
   readonly spec: Spec;
   /** The occurrences of `spec`, and the one that follows them. */
   readonly times: readonly number[];
   readonly includesInDoubt: boolean;
-}
-
-export function noSuchSchedule(id: string): string {
-  return `there is no schedule ${id}`;
 }
 
 /** A token with a gid prefix sees only the schedules whose ids have it. */
@@ -143,7 +155,7 @@ function prefixText({ name, gidPrefix }: Actor, what: string): string {
 function store(
   context: ScheduleContext,
   stored: Schedule | undefined,
-  { template, keySeed, isPaused, ...fields }: Declaration,
+  { template, keySeed, isPaused, hasStableGids, ...fields }: Declaration,
   owner: Owner,
 ): AdminOutcome<Change> {
   const { state, actor } = context;
@@ -152,12 +164,17 @@ function store(
   const isUnchanged =
     stored !== undefined &&
     isSame([{ ...stored, ...declared }, template], [stored, templateOf(state, id)]);
-  if (isUnchanged) return { kind: 'done', result: 'unchanged' };
+  // It is never taken back, or the gid of a trigger would depend on which worker has started last.
+  const marked = hasStableGids && !stored?.hasStableGids ? { hasStableGids } : undefined;
+  if (isUnchanged) {
+    if (marked !== undefined) saveSchedule(state, id, { ...stored, ...marked });
+    return { kind: 'done', result: 'unchanged' };
+  }
   noticeRestore(context);
   const nowMs = wallMsOf(context);
   const before = stored ?? newSchedule(context, { ...declared, keySeed }, isPaused);
   const moved = isSame(before.spec, fields.spec) ? before : retimed(context, before);
-  const after = woken({ ...moved, ...declared, updatedMs: nowMs }, nowMs);
+  const after = woken({ ...moved, ...declared, ...marked, updatedMs: nowMs }, nowMs);
   writeDocument(state, scheduleTemplateKey(id), template);
   if (isSame(before.owner, owner) || isOwnedBy(state, before, actor)) {
     saveSchedule(state, id, after);
@@ -172,7 +189,7 @@ function store(
 function withoutQueue(
   state: MutableState,
   schedule: Schedule,
-  outcome: 'paused' | 'missed',
+  outcome: 'paused' | 'missed' | 'in_doubt',
   reason?: string,
 ): Schedule {
   const { queue } = schedule;
@@ -182,10 +199,13 @@ function withoutQueue(
   return withEvent({ ...schedule, queue: [], triggers }, event);
 }
 
-/** Compares as stored, where an undefined field is absent. */
-function isSame(one: unknown, other: unknown): boolean {
-  const text = (value: unknown): string => canonicalJson(JSON.parse(JSON.stringify(value)));
-  return text(one) === text(other);
+/** The leader drops the queue of a backup (advance.ts OQ4), but a request can come first, and must not count on it. */
+function withoutRestoredRuns(state: MutableState, schedule: Schedule): Schedule {
+  const last = schedule.queue.at(-1);
+  if (last === undefined || last.index > restoreIndexOf(state)) return schedule;
+  const emptied = withoutQueue(state, schedule, 'in_doubt', RESTORED);
+  saveSchedule(state, schedule.id, emptied);
+  return emptied;
 }
 
 function newSchedule(
@@ -272,7 +292,7 @@ function operation<Input extends ById, Result>(
     run(context, input) {
       const { state, actor } = context;
       const schedule = visibleSchedule(state, actor, input.id);
-      if (schedule === undefined) return refuse('NO_SUCH_THING', noSuchSchedule(input.id));
+      if (schedule === undefined) return refuse('NO_SUCH_THING', FROZEN.noSchedule(input.id));
       const { paused } = schedule;
       if (isOperator(actor)) return run(context, schedule, input);
       if (!isOwnedBy(state, schedule, actor)) return refuse('FORBIDDEN', notOwnedText(schedule));
@@ -328,7 +348,6 @@ function queueProblemOf(
   { owner, queue }: Schedule,
   added: readonly QueuedRun[],
 ): string | undefined {
-  if (isQuarantined(context.state)) return IN_QUARANTINE;
   if (queue.length + added.length > QUEUE_LENGTH_MAX)
     return `${queue.length} runs wait already, and a schedule queues at most ${QUEUE_LENGTH_MAX}`;
   const revocation = revocationOf(context.state, owner, wallMsOf(context));
@@ -336,20 +355,36 @@ function queueProblemOf(
 }
 
 /** Returns the gid of the extra run, which is never that of an occurrence. */
-export const triggerSchedule = operation<ById & { readonly requestId: string }, string>(
+export const triggerSchedule = operation<Trigger, string>(
   'triggerSchedule',
-  (context, schedule, { id, requestId }) => {
-    const known = triggeredGidOf(context.state, schedule, requestId);
+  (context, stored, { id, requestId, hash, mayBeRandom = false, retentionMs }) => {
+    const { state, index, clusterVersion = 0 } = context;
+    if (isQuarantined(state)) return refuse('NOT_POSSIBLE', IN_QUARANTINE);
+    const schedule = withoutRestoredRuns(state, stored);
+    const known =
+      triggeredGidOf(context, schedule, requestId) ?? (hash && derivedGidOf(context, { id, hash }));
     if (known !== undefined) return { kind: 'done', result: known };
     const nowMs = wallMsOf(context);
-    const triggerCount = schedule.triggerCount + 1;
-    const gid = `${gidOfOccurrence(id, nowMs)}-t${triggerCount}`;
-    const queued = { scheduledMs: nowMs - (nowMs % 1_000), index: context.index, gid, requestId };
-    const problem = queueProblemOf(context, schedule, [queued]);
+    const run = { scheduledMs: nowMs - (nowMs % 1_000), index, retentionMs };
+    const problem = queueProblemOf(context, schedule, [run]);
     if (problem !== undefined) return refuse('NOT_POSSIBLE', problem);
-    const triggers = rememberTrigger(context, schedule, requestId, gid);
-    const queue = [...schedule.queue, queued];
-    saveSchedule(context.state, id, woken({ ...schedule, triggerCount, triggers, queue }, nowMs));
+    deleteExpiredKeys(context);
+    const triggerCount = schedule.triggerCount + 1;
+    const isDerived =
+      hash !== undefined &&
+      clusterVersion >= DERIVED_GIDS_VERSION &&
+      !needsTimedGid(schedule, mayBeRandom);
+    const gid = isDerived
+      ? recordUse(context, { id, hash })
+      : `${gidOfOccurrence(id, nowMs)}-t${triggerCount}`;
+    const triggers = isDerived
+      ? schedule.triggers
+      : rememberTrigger(context, schedule, requestId, gid);
+    const queue = [
+      ...schedule.queue,
+      isDerived ? { ...run, gid, hash } : { ...run, gid, requestId },
+    ];
+    saveSchedule(state, id, woken({ ...schedule, triggerCount, triggers, queue }, nowMs));
     return done(context, gid, 'trigger', id, { gid });
   },
 );
@@ -357,20 +392,31 @@ export const triggerSchedule = operation<ById & { readonly requestId: string }, 
 /** Returns what becomes of each occurrence. */
 export const backfillSchedule = operation<Backfill, readonly BackfillState[]>(
   'backfillSchedule',
-  (context, schedule, { id, spec, times, includesInDoubt }) => {
+  (
+    context,
+    stored,
+    { id, spec, times, includesInDoubt, otherRulesMs = 0, repeats = {}, retentionMs },
+  ) => {
+    const { index } = context;
+    if (isQuarantined(context.state)) return refuse('NOT_POSSIBLE', IN_QUARANTINE);
+    const schedule = withoutRestoredRuns(context.state, stored);
     if (!isSame(spec, schedule.spec))
       return refuse('NOT_POSSIBLE', 'the times of the schedule have just changed; try again');
     // A gap of earlier times can hold a new time whose period has had its run.
-    const doubtMs = Math.max(restoredMsOf(context), schedule.changedMs);
+    const doubtMs = Math.max(restoredMsOf(context), schedule.changedMs, otherRulesMs);
     const added: QueuedRun[] = [];
     const states = times.slice(0, -1).map((scheduledMs, at): BackfillState => {
       if (scheduledMs > Math.min(schedule.cursorMs, wallMsOf(context))) return 'pending';
-      const state = stateAt(schedule.gaps, scheduledMs, doubtMs);
+      const gid = repeats[scheduledMs];
+      // The cluster that a backup came from may have repeated it already.
+      const ofRepeat = scheduledMs <= restoredMsOf(context) ? 'in_doubt' : 'not_run';
+      const state = gid === undefined ? stateAt(schedule.gaps, scheduledMs, doubtMs) : ofRepeat;
       if (state === 'ran' || state === 'forgotten') return state;
-      if (schedule.queue.some((one) => one.gid === undefined && one.scheduledMs === scheduledMs))
+      if (schedule.queue.some((one) => one.gid === gid && one.scheduledMs === scheduledMs))
         return 'queued';
       if (state === 'in_doubt' && !includesInDoubt) return state;
-      added.push({ scheduledMs, untilMs: times[at + 1] ?? scheduledMs + 1, index: context.index });
+      const identity = gid === undefined ? { untilMs: times[at + 1] ?? scheduledMs + 1 } : { gid };
+      added.push({ scheduledMs, ...identity, index, retentionMs });
       return 'queued';
     });
     if (added.length === 0) return { kind: 'done', result: states };

@@ -2,6 +2,7 @@
 
 import type { CheckedInputOf } from '../../contract/index.ts';
 import { validateInput } from '../../engine/execution/index.ts';
+import type { ReadableState } from '../../engine/state/index.ts';
 import { type TransactionInput, workflowNameIn } from '../../engine/transaction/index.ts';
 import { ApiError, type V1Deps } from '../../server/admin/call.ts';
 import { forbiddenUrlOf } from '../../server/dtm/allowed-urls.ts';
@@ -10,9 +11,20 @@ import { inputLimits } from '../../server/dtm/input-defaults.ts';
 import { textOf } from '../../server/dtm/input-limits.ts';
 import { newKeySeed } from '../../server/dtm/provider-input.ts';
 import { InvalidRequestError } from '../../server/listener/errors.ts';
+import { ambiguityOfCron, ambiguityOfZone, standardCron } from './ambiguities.ts';
 import { cronProblem } from './calendar.ts';
 import type { Declaration } from './commands.ts';
-import { gidOfOccurrence, SCHEDULE_LABEL, type Spec, type Template } from './schedule.ts';
+import { impliesStableGids } from './legacy/timed-gids.ts';
+import {
+  gidOfOccurrence,
+  isSame,
+  SCHEDULE_LABEL,
+  type Spec,
+  scheduleOf,
+  type Template,
+  templateOf,
+} from './schedule.ts';
+import { knownFieldsOf, unknownFieldProblem } from './template-fields.ts';
 
 type Input = CheckedInputOf<'POST /v1/schedules/{id}'>;
 type Deps = Pick<V1Deps, 'settings' | 'egress'>;
@@ -26,7 +38,12 @@ function invalid(message: string): ApiError {
 }
 
 /** @throws ApiError */
-export function declarationOf(input: Input, deps: Deps, nowMs: number): Declaration {
+export function declarationOf(
+  input: Input,
+  deps: Deps,
+  nowMs: number,
+  userAgent: string,
+): Declaration {
   const { id, version, overlap, catchupWindowMs, paused: isPaused } = input;
   const spec = specOf(input, nowMs);
   const transaction = transactionOf(input, deps);
@@ -46,15 +63,46 @@ export function declarationOf(input: Input, deps: Deps, nowMs: number): Declarat
   const name =
     (type === 'workflow' ? workflowNameIn(customData) : options.extensions?.name) ?? null;
   const keySeed = newKeySeed();
-  return { id, version, spec, overlap, catchupWindowMs, type, name, template, keySeed, isPaused };
+  const hasStableGids =
+    input.transaction['stable_gids'] === true || impliesStableGids(type, userAgent) || undefined;
+  return {
+    id,
+    version,
+    hasStableGids,
+    spec,
+    overlap,
+    catchupWindowMs,
+    type,
+    name,
+    template,
+    keySeed,
+    isPaused,
+  };
+}
+
+/** Checks only what differs from the stored schedule, which can so be declared again. @throws ApiError */
+export function requireUnambiguous(
+  state: ReadableState,
+  { transaction }: Pick<Input, 'transaction'>,
+  { id, spec, template }: Declaration,
+): void {
+  const stored = scheduleOf(state, id)?.spec;
+  const known = stored !== undefined && 'cron' in stored ? stored : undefined;
+  const problem = [
+    'cron' in spec && spec.cron !== known?.cron && ambiguityOfCron(spec.cron),
+    'cron' in spec && spec.timeZone !== known?.timeZone && ambiguityOfZone(spec.timeZone),
+    !(stored && isSame(template, templateOf(state, id))) && unknownFieldProblem(transaction),
+  ].find((one) => typeof one === 'string');
+  if (problem !== undefined) throw invalid(problem);
 }
 
 function specOf({ cron, timeZone, everyMs, offsetMs }: Input, nowMs: number): Spec {
   if (cron !== undefined && everyMs === undefined) {
     if (offsetMs !== undefined) throw invalid('offsetMs is only for an interval (everyMs)');
-    const problem = cronProblem(cron, timeZone ?? 'UTC', nowMs);
+    const spec = { cron: standardCron(cron), timeZone: timeZone ?? 'UTC' };
+    const problem = cronProblem(spec.cron, spec.timeZone, nowMs);
     if (problem !== undefined) throw invalid(problem);
-    return { cron, timeZone: timeZone ?? 'UTC' };
+    return spec;
   }
   if (cron !== undefined) throw invalid('a schedule cannot have both cron and an interval');
   if (everyMs === undefined) throw invalid('a schedule needs either cron or an interval (everyMs)');
@@ -68,7 +116,9 @@ function transactionOf({ id, transaction }: Input, { settings }: Deps): Transact
     throw invalid('transaction must have no gid, because each run gets its own');
   const reader = new TransactionBodyReader(inputLimits(settings.current), { sanitizesGids: false });
   try {
-    return reader.readTransaction(JSON.stringify({ ...transaction, gid: gidOfOccurrence(id, 0) }));
+    return reader.readTransaction(
+      JSON.stringify({ ...knownFieldsOf(transaction), gid: gidOfOccurrence(id, 0) }),
+    );
   } catch (error) {
     throw error instanceof InvalidRequestError ? invalid(`transaction: ${error.message}`) : error;
   }

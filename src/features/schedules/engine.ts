@@ -10,6 +10,7 @@ import {
   resumeSchedule,
   triggerSchedule,
 } from './commands.ts';
+import { placeholderOf } from './placeholder.ts';
 import { RUN_LISTENER } from './runs.ts';
 
 export const SCHEDULES_MACHINE: MachineFeature = {
@@ -23,4 +24,5 @@ export const SCHEDULES_MACHINE: MachineFeature = {
     triggerSchedule,
   ],
   statusListener: () => RUN_LISTENER,
+  findPlanned: placeholderOf,
 };

@@ -1,29 +1,50 @@
 // Declares, shows and operates schedules. A dry run executes the same command on a scratch copy of
 // the state.
 
+import { createHash } from 'node:crypto';
 import { newGid } from '../../base/gid.ts';
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import { hasPermission } from '../../engine/commands/index.ts';
 import type { Key, MutableState, ReadableState } from '../../engine/state/index.ts';
+import { FROZEN } from '../../engine/transaction/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
+import { transactionDefaults } from '../../server/dtm/input-defaults.ts';
+import { affectedBy, affectedText } from './affected.ts';
+import { warningsOfTimes } from './ambiguities.ts';
 import { occurrenceAfter, occurrencesFrom } from './calendar.ts';
 import {
+  type Backfill,
   backfillSchedule,
+  type Declaration,
   declareSchedule,
   deleteSchedule,
   IN_QUARANTINE,
-  noSuchSchedule,
   pauseSchedule,
   resumeSchedule,
   type ScheduleCommand,
   triggerSchedule,
   visibleSchedule,
 } from './commands.ts';
-import { declarationOf } from './declaration.ts';
+import { declarationOf, requireUnambiguous } from './declaration.ts';
+import { mayBeRandomId } from './legacy/timed-gids.ts';
 import { listSchedules } from './listing.ts';
 import { isOwnedBy, notOwnedText } from './owner.ts';
-import { gidOfOccurrence, QUEUE_LENGTH_MAX, type Schedule, type Spec } from './schedule.ts';
+import { repeatsOf } from './repeats.ts';
+import {
+  gidOfOccurrence,
+  isSame,
+  QUEUE_LENGTH_MAX,
+  type Schedule,
+  type Spec,
+  scheduleOf,
+} from './schedule.ts';
+import { presentOf } from './task.ts';
 import { detailsOf, unreadableText } from './views.ts';
+import { otherRulesMsOf } from './zone-rules.ts';
+
+/** Begins the id of a trigger that only the retries of one call repeat. Its gid has its time. */
+const RANDOM = 'assent-random:';
+const HASH_LENGTH = 24;
 
 interface ChangeOptions {
   readonly reason?: string | undefined;
@@ -37,9 +58,10 @@ export const scheduleHandlers = {
 
   'POST /v1/schedules/{id}': async (input, call) => {
     requireReleased(call);
-    const declaration = declarationOf(input, call.deps, nowMsOf(call));
+    const declaration = declarationOf(input, call.deps, nowMsOf(call), userAgentOf(call));
+    const preview = await call.read((stored) => previewOf(stored, input, declaration, call));
     const { result, state, index } = await change(call, declareSchedule, declaration, input);
-    return { schedule: viewOf(state, input.id, call), change: result, index };
+    return { schedule: viewOf(state, input.id, call), change: result, ...preview, index };
   },
 
   'POST /v1/schedules/{id}/pause': async ({ id, ...options }, call) => {
@@ -52,9 +74,15 @@ export const scheduleHandlers = {
     return { schedule: viewOf(state, id, call), index };
   },
 
-  'POST /v1/schedules/{id}/trigger': async ({ id, requestId = newGid(), ...options }, call) => {
+  'POST /v1/schedules/{id}/trigger': async (
+    { id, requestId = RANDOM + newGid(), ...options },
+    call,
+  ) => {
     requireReleased(call);
-    const { result, index } = await change(call, triggerSchedule, { id, requestId }, options);
+    const hash = requestId.startsWith(RANDOM) ? undefined : hashOf(requestId);
+    const mayBeRandom = mayBeRandomId(requestId, userAgentOf(call));
+    const trigger = { id, requestId, hash, mayBeRandom, retentionMs: retentionMsOf(call) };
+    const { result, index } = await change(call, triggerSchedule, trigger, options);
     return { gid: result, index };
   },
 
@@ -67,6 +95,36 @@ export const scheduleHandlers = {
   },
 } satisfies Partial<Handlers>;
 
+/** It precedes the command, after which the leader acts on the new times at once. @throws ApiError */
+function previewOf(
+  stored: ReadableState,
+  input: CheckedInputOf<'POST /v1/schedules/{id}'>,
+  declaration: Declaration,
+  call: Call,
+): Pick<ResponseOf<'POST /v1/schedules/{id}'>, 'affected' | 'warnings'> {
+  const { id, spec } = declaration;
+  const { result, state } = dryRunOf(stored, call, declareSchedule, declaration);
+  if (result !== 'outdated') requireUnambiguous(stored, input, declaration);
+  const [before, after] = [scheduleOf(stored, id), find(state, id, call)];
+  if (before !== undefined && isSame(before.spec, after.spec))
+    return { affected: [], warnings: [] };
+  const affected = affectedBy(before, after, presentOf(state, after.updatedMs));
+  const surprises = 'cron' in spec ? warningsOfTimes(spec.cron, spec.timeZone) : [];
+  return { affected, warnings: [...affected.map(affectedText), ...surprises] };
+}
+
+function userAgentOf({ request }: Call): string {
+  return request.head.headers['user-agent'] ?? '';
+}
+
+function hashOf(requestId: string): string {
+  return createHash('sha256').update(requestId).digest('hex').slice(0, HASH_LENGTH);
+}
+
+function retentionMsOf({ deps }: Call): number {
+  return transactionDefaults(deps.settings.current).retentionMs;
+}
+
 async function backfill(
   input: CheckedInputOf<'POST /v1/schedules/{id}/backfill'>,
   call: Call,
@@ -75,7 +133,8 @@ async function backfill(
   requireReleased(call);
   if (toMs < fromMs)
     throw new ApiError('BAD_REQUEST', 'the end of the range (toMs) is before its start (fromMs)');
-  const { spec } = await call.read((state) => find(state, id, call));
+  const schedule = await call.read((state) => find(state, id, call));
+  const { spec } = schedule;
   const times = timesOf(spec, fromMs, toMs);
   const nextMs = times.at(-1) ?? 0;
   if (nextMs <= toMs) {
@@ -84,11 +143,23 @@ async function backfill(
       `a backfill covers at most ${QUEUE_LENGTH_MAX} occurrences, so it must end before ${new Date(nextMs).toISOString()}`,
     );
   }
-  const request = { id, spec, times, includesInDoubt };
+  const repeats = input.includeRolledBack
+    ? await call.read(() => repeatsOf(call.replica.store, id, times.slice(0, -1)))
+    : {};
+  const request: Backfill = {
+    id,
+    spec,
+    times,
+    includesInDoubt,
+    repeats,
+    otherRulesMs: otherRulesMsOf(schedule),
+    retentionMs: retentionMsOf(call),
+  };
   const { result, index } = await change(call, backfillSchedule, request, input);
   const occurrences = result.map((state, at) => {
     const scheduledMs = times[at] ?? 0;
-    return { scheduledMs, gid: gidOfOccurrence(id, scheduledMs), state };
+    const repeat = state === 'queued' ? repeats[scheduledMs] : undefined;
+    return { scheduledMs, gid: repeat ?? gidOfOccurrence(id, scheduledMs), state };
   });
   return { occurrences, index };
 }
@@ -113,7 +184,7 @@ function requireReleased({ replica }: Call): void {
 /** A view names the runs, and a service can read the payloads of any gid that it knows. */
 function find(state: ReadableState, id: string, { actor }: Call): Schedule {
   const schedule = visibleSchedule(state, actor, id);
-  if (schedule === undefined) throw new ApiError('NO_SUCH_THING', noSuchSchedule(id));
+  if (schedule === undefined) throw new ApiError('NO_SUCH_THING', FROZEN.noSchedule(id));
   if (hasPermission(actor, 'txn:read') || isOwnedBy(state, schedule, actor)) return schedule;
   throw new ApiError('FORBIDDEN', notOwnedText(schedule));
 }
@@ -137,13 +208,32 @@ async function change<Input, Result>(
     const { result, index } = await call.propose(command, input, reason);
     return { result, index, state: call.replica.admin.state };
   }
-  const { state, outcome } = await call.read((stored) => {
-    const scratch = scratchCopyOf(stored);
-    const context = { state: scratch, timeMs: nowMsOf(call), index: 0, actor: call.actor, reason };
-    return { state: scratch, outcome: command.run(context, input) };
-  });
+  return {
+    ...(await call.read((stored) => dryRunOf(stored, call, command, input, reason))),
+    index: null,
+  };
+}
+
+/** @throws ApiError */
+function dryRunOf<Input, Result>(
+  stored: ReadableState,
+  call: Call,
+  command: ScheduleCommand<Input, Result>,
+  input: Input,
+  reason = '',
+): { result: Result; state: ReadableState } {
+  const {
+    actor,
+    replica: { admin, raft },
+  } = call;
+  const state = scratchCopyOf(stored);
+  const time = { timeMs: raft.logTimeNowMs(), aheadOfWallMs: raft.aheadOfWallMs() };
+  const outcome = command.run(
+    { state, ...time, index: 0, actor, reason, clusterVersion: admin.clusterVersion },
+    input,
+  );
   if (outcome.kind === 'refused') throw new ApiError(outcome.code, outcome.message);
-  return { result: outcome.result, state, index: null };
+  return { result: outcome.result, state };
 }
 
 function scratchCopyOf(stored: ReadableState): MutableState {

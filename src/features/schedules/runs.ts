@@ -3,22 +3,33 @@
 import { runIfAllowed } from '../../engine/authorization/index.ts';
 import type { DtmOperation, StatusListener } from '../../engine/commands/index.ts';
 import { type AdminContext, load } from '../../engine/execution/index.ts';
-import { tombstoneIn } from '../../engine/state/index.ts';
+import { type ScheduleExtensions, scheduleExtensionsOf } from '../../engine/patterns/index.ts';
+import { type ReadableState, tombstoneIn } from '../../engine/state/index.ts';
 import {
   isFinal,
   isQueued,
   KEY_HELD,
   type OperationResult,
   type TransactionDefaults,
+  type TransactionInput,
   withoutFailure,
 } from '../../engine/transaction/index.ts';
-import { type Schedule, saveSchedule, scheduleOf, templateOf } from './schedule.ts';
+import { assertThat } from '../../raft/index.ts';
+import { revocationOf } from './owner.ts';
+import {
+  gidOfQueued,
+  type Schedule,
+  saveSchedule,
+  scheduleOfRun,
+  templateOf,
+  wallMsOf,
+  withEvent,
+  withRun,
+} from './schedule.ts';
 
 const encoder = new TextEncoder();
 /** A workflow's first checkpoint. With nothing to wait for, the cluster calls a worker at once. */
 const FIRST_EVENTS = [{ type: 'suspend', force: false, retries: [] }] as const;
-/** Leaves out the children of a run, whose gids only begin like this. */
-const RUN_GID = /^([^@]+)@[\dT:-]+Z(?:-t\d+)?$/;
 
 const NEVER_HAD_KEY = 'it ended while it waited for its concurrency key, and called nothing';
 
@@ -42,25 +53,45 @@ export function isTaken(context: AdminContext, gid: string): boolean {
   return load(context, gid) !== undefined || tombstoneIn(context.state, gid) !== undefined;
 }
 
-/** The gid must not be taken. */
-export function createRun(
-  context: AdminContext,
+export function inputOfRun(
+  state: ReadableState,
   schedule: Schedule,
   gid: string,
-  defaults: TransactionDefaults,
-): Refusal | undefined {
-  const template = templateOf(context.state, schedule.id);
-  const extensions = { ...template.options.extensions, keySeed: schedule.keySeed };
-  const transaction = {
+  more: ScheduleExtensions,
+): TransactionInput {
+  const template = templateOf(state, schedule.id);
+  const extensions = { ...template.options.extensions, keySeed: schedule.keySeed, ...more };
+  return {
     ...template,
     gid,
     payloads: template.payloads?.map((payload) => encoder.encode(payload)),
     options: { ...template.options, extensions },
   };
+}
+
+/** The gid must not be taken, nor the owner revoked. */
+export function createRun(
+  context: AdminContext,
+  schedule: Schedule,
+  { gid, scheduledMs }: { readonly gid: string; readonly scheduledMs: number },
+  defaults: TransactionDefaults,
+): Refusal | undefined {
+  const { state } = context;
+  assertThat(
+    revocationOf(state, schedule.owner, wallMsOf(context)) === undefined,
+    'OQ5: a run starts for a revoked owner',
+  );
+  // The children that an older SDK has begun saw no time, and must replay without one.
+  const transaction = inputOfRun(
+    state,
+    schedule,
+    gid,
+    schedule.hasStableGids ? { scheduledMs } : {},
+  );
   const result = asOwner(
     context,
     schedule,
-    template.type === 'workflow'
+    transaction.type === 'workflow'
       ? { kind: 'startWorkflow', transaction, defaults, run: 'schedule', events: FIRST_EVENTS }
       : { kind: 'submit', transaction, defaults },
   );
@@ -69,10 +100,36 @@ export function createRun(
   return { message: withoutFailure(result.message), isKeyHeld };
 }
 
-/** Does nothing if the run cannot be cancelled, or already rolls back. */
+/** The run rolls back whole, or goes on if a pivot of its family stands. */
 export function cancelRun(context: AdminContext, schedule: Schedule, gid: string): void {
   const rollbackReason = `cancelled by the next occurrence of the schedule ${schedule.id}`;
-  asOwner(context, schedule, { kind: 'abort', gid, type: 'workflow', rollbackReason });
+  asOwner(context, schedule, {
+    kind: 'abort',
+    gid,
+    type: 'workflow',
+    rollbackReason,
+    isAllOrNothing: true,
+  });
+}
+
+/** A cancelled run keeps its gid, so neither a repeat of its trigger nor a backfill starts it. */
+function withoutCancelled(schedule: Schedule, gid: string): Schedule {
+  const { id, queue, dueMs, cursorMs } = schedule;
+  const cancelled = queue.find((queued) => gidOfQueued(id, queued) === gid);
+  if (cancelled === undefined) return schedule;
+  const { scheduledMs, untilMs } = cancelled;
+  const rest = {
+    ...schedule,
+    queue: queue.filter((queued) => queued !== cancelled),
+    dueMs: Math.min(dueMs, cursorMs),
+  };
+  const event = {
+    scheduledMs,
+    outcome: 'skipped',
+    count: 1,
+    reason: 'it was cancelled before its start',
+  } as const;
+  return withEvent(untilMs === undefined ? rest : withRun(rest, { scheduledMs, untilMs }), event);
 }
 
 /**
@@ -82,10 +139,13 @@ export function cancelRun(context: AdminContext, schedule: Schedule, gid: string
 export const RUN_LISTENER: StatusListener = {
   statusChanged(state, _before, transaction) {
     const { gid, status } = transaction.state;
-    const id = isFinal(status) && gid.includes('@') ? RUN_GID.exec(gid)?.[1] : undefined;
-    if (id === undefined) return;
-    const schedule = scheduleOf(state, id);
+    const schedule = isFinal(status) ? scheduleOfRun(state, gid) : undefined;
     if (schedule === undefined) return;
+    const { id } = schedule;
+    if (scheduleExtensionsOf(transaction).plannedBy === id) {
+      saveSchedule(state, id, withoutCancelled(schedule, gid));
+      return;
+    }
     const { counts, run, isWaiting, cursorMs, dueMs } = schedule;
     const ending = status === 'succeed' ? 'succeed' : 'failed';
     const end = {

@@ -2,6 +2,7 @@
 // is one of a schedule's times, and a run is the transaction that it starts. All times are wall-clock
 // dates, like a message's `deliver_at`. Stored as JSON: never rename a field. Pure.
 
+import { canonicalJson } from '../../engine/admin/index.ts';
 import type { Actor } from '../../engine/commands/index.ts';
 import type { AdminContext } from '../../engine/execution/index.ts';
 import {
@@ -16,7 +17,8 @@ import {
   writeDocument,
 } from '../../engine/state/index.ts';
 import type { TransactionInput } from '../../engine/transaction/index.ts';
-import type { Gap } from './gaps.ts';
+import { assertThat } from '../../raft/index.ts';
+import { type Gap, withSpan } from './gaps.ts';
 
 export const SCHEDULES_VERSION = 16;
 export const SCHEDULES_MAX = 50_000;
@@ -75,10 +77,14 @@ export interface QueuedRun {
   readonly index: number;
   /** For a backfill: the time of the following occurrence. */
   readonly untilMs?: number;
-  /** For a trigger. */
+  /** For a trigger, and for the repeat of an occurrence that was rolled back. */
   readonly gid?: string;
   /** For a trigger, unless a release before 1.0.0-rc.2 has queued it. */
   readonly requestId?: string;
+  /** Instead of `requestId`, if the gid is derived from that (trigger-ids.ts). */
+  readonly hash?: string;
+  /** How long its record is kept if it is cancelled in the queue. */
+  readonly retentionMs?: number | undefined;
 }
 
 /** An occurrence, and the time of the following one. */
@@ -91,6 +97,12 @@ export interface Period {
 export interface TooSoon {
   readonly scheduledMs: number;
   readonly outcome: 'skipped' | 'in_doubt';
+}
+
+/** What the zone's clocks show at an occurrence, by the rules of the leader that has computed it. */
+export interface LocalTime {
+  readonly scheduledMs: number;
+  readonly wallMs: number;
 }
 
 export interface Run {
@@ -116,9 +128,11 @@ export interface Schedule {
   /** A run's idempotency keys derive from this and its gid, so they are the same after a restore. */
   readonly keySeed: string;
   readonly owner: Owner;
+  /** A program has declared it that needs no time in a trigger's gid (legacy/timed-gids.ts). */
+  readonly hasStableGids?: true | undefined;
   readonly createdMs: number;
   readonly updatedMs: number;
-  /** When the spec last changed. 0: never. */
+  /** When the spec or the rules of its zone last changed. 0: never. */
   readonly changedMs: number;
   readonly paused: {
     readonly sinceMs: number;
@@ -132,6 +146,8 @@ export interface Schedule {
   readonly cursorMs: number;
   /** The first occurrence after the cursor. Null: the leader has not computed it yet. */
   readonly nextMs: number | null;
+  /** It counts only if it is that of `nextMs`, because an older leader does not update it. */
+  readonly nextLocal?: LocalTime | undefined;
   /** While `nextMs` is null: the next occurrence of the spec that was replaced. */
   readonly replacedMs: number | null;
   /** The latest occurrence that has started. */
@@ -142,7 +158,11 @@ export interface Schedule {
   /** When the leader must look at it. */
   readonly dueMs: number;
   /** The occurrences up to `throughMs` are not to start. */
-  readonly skip: { readonly throughMs: number; readonly outcome: 'skipped' | 'paused' } | null;
+  readonly skip: {
+    readonly throughMs: number;
+    readonly outcome: 'skipped' | 'paused';
+    readonly isBacklog?: boolean;
+  } | null;
   /** The last run, until it ends. */
   readonly run: Run | null;
   /** The next run waits for the end of the last. */
@@ -177,7 +197,14 @@ export const SCHEDULE_TOTALS = new Catalog<Totals>('schedules', 1);
 /** What the commands that create no run need. A dry run can provide it. */
 export type ScheduleContext = Pick<
   AdminContext,
-  'state' | 'timeMs' | 'aheadOfWallMs' | 'behindMs' | 'index' | 'actor' | 'reason'
+  | 'state'
+  | 'timeMs'
+  | 'aheadOfWallMs'
+  | 'behindMs'
+  | 'index'
+  | 'actor'
+  | 'reason'
+  | 'clusterVersion'
 >;
 
 export function wallMsOf({ timeMs, aheadOfWallMs = 0 }: ScheduleContext): number {
@@ -223,9 +250,31 @@ export function templateOf(state: ReadableState, id: string): Template {
   return readDocument(state, scheduleTemplateKey(id)) as Template;
 }
 
+/** A violation undoes the command. Each compares two versions, so no stored data can cause one. */
+function assertValidChange(before: Schedule, after: Schedule): void {
+  const isRestarted = after.revision !== before.revision || before.nextMs === null;
+  assertThat(isRestarted || after.cursorMs >= before.cursorMs, 'OQ1: the cursor went back');
+  assertThat(after.highestMs >= before.highestMs, 'OQ1: a decided time was forgotten');
+  assertThat(
+    after.nextMs === before.nextMs || after.nextMs === null || after.nextMs > after.cursorMs,
+    'OQ1: the next occurrence is a decided one',
+  );
+  const total = ({ counts }: Schedule): number =>
+    Object.values(counts).reduce((sum, count) => sum + count);
+  assertThat(
+    isRestarted || after.highestMs === before.highestMs || total(after) > total(before),
+    'OQ2: an occurrence has neither a run nor a record',
+  );
+  assertThat(
+    after.queue.length <= Math.max(before.queue.length, QUEUE_LENGTH_MAX),
+    'P8: the queue of a schedule is too long',
+  );
+}
+
 /** Stores the schedule, or deletes it, and keeps its due key and the totals in step. */
 export function saveSchedule(state: MutableState, id: string, after: Schedule | undefined): void {
   const before = scheduleOf(state, id);
+  if (before !== undefined && after !== undefined) assertValidChange(before, after);
   if (before?.dueMs !== after?.dueMs) {
     if (before !== undefined) state.delete(scheduleDueKey(before.dueMs, id));
     if (after !== undefined) writeDocument(state, scheduleDueKey(after.dueMs, id), null);
@@ -267,6 +316,36 @@ export function withEvent(schedule: Schedule, added: ScheduleEvent): Schedule {
 
 export function gidOfOccurrence(id: string, scheduledMs: number): string {
   return `${id}@${new Date(scheduledMs).toISOString().replace(/\.\d+/, '')}`;
+}
+
+export function gidOfQueued(id: string, { gid, scheduledMs }: QueuedRun): string {
+  return gid ?? gidOfOccurrence(id, scheduledMs);
+}
+
+/** Leaves out the children of a run, whose gids only begin like this. */
+const RUN_GID = /^([\w.:/-]{1,80})@(?:[\dT:-]+Z(?:-t\d+)?|trigger-[\da-f-]+)$/;
+
+export function scheduleOfRun(state: ReadableState, gid: string): Schedule | undefined {
+  const id = gid.includes('@') ? RUN_GID.exec(gid)?.[1] : undefined;
+  return id === undefined ? undefined : scheduleOf(state, id);
+}
+
+/** Compares as stored, where an undefined field is absent. */
+export function isSame(one: unknown, other: unknown): boolean {
+  const text = (value: unknown): string => canonicalJson(JSON.parse(JSON.stringify(value)));
+  return text(one) === text(other);
+}
+
+/** The occurrence has its run. */
+export function withRun(schedule: Schedule, period: Period): Schedule {
+  const { scheduledMs, untilMs } = period;
+  const { gaps, highestMs, last } = schedule;
+  return {
+    ...schedule,
+    gaps: withSpan(gaps, scheduledMs, untilMs, 'ran'),
+    highestMs: Math.max(highestMs, scheduledMs),
+    last: last !== null && last.scheduledMs > scheduledMs ? last : period,
+  };
 }
 
 export function isQuarantined(state: ReadableState): boolean {

@@ -12,7 +12,7 @@ import {
 } from '../../engine/state/index.ts';
 import type { TransactionDefaults } from '../../engine/transaction/index.ts';
 import { advanceSchedules, omissionOf, type Present, type Step } from './advance.ts';
-import { countOccurrences, occurrenceAfter } from './calendar.ts';
+import { countOccurrences } from './calendar.ts';
 import {
   restoreIndexOf,
   SCHEDULE_TOTALS,
@@ -23,6 +23,7 @@ import {
 } from './schedule.ts';
 import { tombstoneOf } from './tombstone.ts';
 import { transitionOf } from './transition.ts';
+import { nextAfter, shiftOf } from './zone-rules.ts';
 
 /** Bounds the steps of a batch, and about the occurrences of cron expressions that it computes. */
 const BATCH_SIZE_MAX = 100;
@@ -161,9 +162,15 @@ export function stepOf(schedule: Schedule, present: Present): Step {
   try {
     if (headMs === null) return { ...empty, transition: transitionOf(schedule, restoredMs) };
     if (headMs > nowMs) return empty;
-    const { throughMs = headMs } = omissionOf(schedule, headMs, present) ?? {};
-    const count = countOccurrences(spec, headMs, throughMs);
-    return { id, revision, fromMs, throughMs, count, nextMs: occurrenceAfter(spec, throughMs) };
+    const { throughMs = headMs, outcome } = omissionOf(schedule, headMs, present) ?? {};
+    const shiftMs = shiftOf(schedule);
+    const ownMs = headMs + shiftMs;
+    // The cluster that a backup came from has run its last occurrence by the stored rules too.
+    const marginMs = outcome === 'in_doubt' ? Math.max(0, shiftMs) : 0;
+    const lastMs = throughMs === headMs ? ownMs : Math.max(ownMs, throughMs + marginMs);
+    const count = countOccurrences(spec, ownMs, lastMs);
+    const next = nextAfter(spec, lastMs, throughMs);
+    return { id, revision, fromMs, throughMs, count, ...next, hasOtherRules: shiftMs !== 0 };
   } catch (error) {
     // Such as a time zone that this node does not know.
     return { ...empty, fault: `the leader cannot compute its times: ${messageOf(error)}` };

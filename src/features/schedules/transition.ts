@@ -4,15 +4,13 @@
 // Invariant
 //   OQ8. A change of the times gives no period a second run, and leaves none without a run or a record.
 
-import { isSameDate, occurrenceAfter } from './calendar.ts';
+import { occurrenceAfter, wallMsAt } from './calendar.ts';
+import { isSameDate, relationOf } from './periods.ts';
 import type { Period, Schedule, Spec, TooSoon } from './schedule.ts';
+import { type Next, nextAfter } from './zone-rules.ts';
 
-/** On a later date, an occurrence may come this much sooner than a full period after the last run. */
-const EARLY_MS_MAX = 12 * 3_600_000;
-
-export interface Transition {
+export interface Transition extends Next {
   readonly cursorMs: number;
-  readonly nextMs: number;
   readonly tooSoon: TooSoon | null;
 }
 
@@ -22,7 +20,7 @@ export function transitionOf(schedule: Schedule, restoredMs: number): Transition
   const cursorMs = firstCursorOf(schedule);
   const last = changedMs === 0 ? null : lastPeriodOf(schedule, restoredMs);
   const tooSoon = last && tooSoonAfter(spec, last);
-  return { cursorMs, nextMs: occurrenceAfter(spec, cursorMs), tooSoon };
+  return { cursorMs, ...nextAfter(spec, cursorMs), tooSoon };
 }
 
 /** If the new times begin after the replaced occurrence, they count from the start of its period. */
@@ -51,9 +49,10 @@ function tooSoonAfter(spec: Spec, { scheduledMs: lastMs, untilMs }: Period): Too
   const scheduledMs = occurrenceAfter(spec, lastMs - 1);
   if (scheduledMs === lastMs) return null;
   const periodMs = Math.min(untilMs - lastMs, occurrenceAfter(spec, scheduledMs) - scheduledMs);
-  const earlyMs = lastMs + periodMs - scheduledMs;
-  if (earlyMs <= 0) return null;
-  if (isSameDate(spec, lastMs, scheduledMs)) return { scheduledMs, outcome: 'skipped' };
-  const isNextPeriod = earlyMs < Math.min(periodMs / 2, EARLY_MS_MAX);
-  return isNextPeriod ? null : { scheduledMs, outcome: 'in_doubt' };
+  const [lastWallMs, wallMs] = [wallMsAt(spec, lastMs), wallMsAt(spec, scheduledMs)];
+  const relation =
+    scheduledMs >= untilMs ? 'next' : relationOf(lastWallMs, wallMs, periodMs, 'everyMs' in spec);
+  if (relation === 'next') return null;
+  const isCovered = relation === 'same' && isSameDate(lastWallMs, wallMs);
+  return { scheduledMs, outcome: isCovered ? 'skipped' : 'in_doubt' };
 }

@@ -1,11 +1,10 @@
-// The idempotency keys of triggers. They outlive their schedule, because a request can be retried
-// after it was deleted and declared again.
+// The idempotency keys of the triggers whose gids have their time; trigger-ids.ts has the others.
+// They outlive their schedule, because a request can be retried after it was deleted and declared again.
 //
 // Invariants
-//   OQ11. A repeat of a trigger within `RETENTION_MS` queues no second run.
+//   OQ11. A repeat of a trigger within `REPEAT_MS` queues no second run.
 //   OQ12. If its run was dropped, and certainly has not started, a repeat queues it again.
 
-import { retentionTimeMs, timeJumpsOf } from '../../engine/execution/index.ts';
 import {
   Journal,
   type MutableState,
@@ -15,11 +14,8 @@ import {
   writeDocument,
 } from '../../engine/state/index.ts';
 import { type QueuedRun, restoreIndexOf, type Schedule, type ScheduleContext } from './schedule.ts';
+import { EXPIRED_PER_TRIGGER_MAX, hasElapsed, REPEAT_MS, recordDrop } from './trigger-ids.ts';
 
-/** As long as the gids that a handler starts are remembered. */
-const RETENTION_MS = 90 * 86_400_000;
-/** More than one, so that the keys of a past burst are deleted faster than new ones come. */
-const EXPIRED_PER_TRIGGER_MAX = 4;
 /** Releases before 1.0.0-rc.2 know only the triggers in the schedule, and may lead again. */
 const IN_SCHEDULE_MAX = 8;
 
@@ -43,12 +39,17 @@ function deleteKey(state: MutableState, { id, requestId, gid }: Omit<Trigger, 't
 
 /** The gid of the run that an earlier request with this key has queued. */
 export function triggeredGidOf(
-  state: ReadableState,
+  context: ScheduleContext,
   { id, triggers }: Schedule,
   requestId: string,
 ): string | undefined {
-  const gid = storedGidOf(state, id, requestId);
-  return gid ?? triggers.find((trigger) => trigger.requestId === requestId)?.gid;
+  const { state, aheadOfWallMs = 0 } = context;
+  const gid =
+    storedGidOf(state, id, requestId) ??
+    triggers.find((trigger) => trigger.requestId === requestId)?.gid;
+  // Only later triggers delete a key, so its gid tells its age, rounded down to seconds.
+  const timeMs = Date.parse(/@(.*Z)/.exec(gid ?? '')?.[1] ?? '') + 1_000 + aheadOfWallMs;
+  return Number.isNaN(timeMs) || !hasElapsed(context, timeMs, REPEAT_MS) ? gid : undefined;
 }
 
 /** Stores the key, and returns the schedule's new `triggers`. */
@@ -59,11 +60,14 @@ export function rememberTrigger(
   gid: string,
 ): Schedule['triggers'] {
   const { state, timeMs } = context;
-  deleteExpired(context);
-  const all = [...triggers, { requestId, gid }];
+  const all = [
+    ...triggers.filter((trigger) => trigger.requestId !== requestId),
+    { requestId, gid },
+  ];
   // Those that an older leader has queued have no key yet.
   for (const trigger of all) {
-    if (storedGidOf(state, id, trigger.requestId) !== undefined) continue;
+    if (trigger.requestId !== requestId && storedGidOf(state, id, trigger.requestId) !== undefined)
+      continue;
     writeDocument(state, scheduleTriggerKey(id, trigger.requestId), trigger.gid);
     TRIGGERS.append(state, () => ({ id, ...trigger, timeMs }));
   }
@@ -76,7 +80,10 @@ export function forgetTriggers(
   { id, triggers }: Schedule,
   dropped: readonly QueuedRun[],
 ): Schedule['triggers'] {
-  // The cluster that a backup came from may have started the others.
+  for (const { gid, hash } of dropped) {
+    if (gid !== undefined && hash !== undefined) recordDrop(state, { id, hash }, gid);
+  }
+  // The cluster that a backup came from may have started the others, whose repeats would get new gids.
   const restoreIndex = restoreIndexOf(state);
   const runs = dropped.filter(({ index }) => index > restoreIndex);
   for (const { gid, requestId } of runs) {
@@ -85,13 +92,12 @@ export function forgetTriggers(
   return triggers.filter(({ requestId }) => !runs.some((run) => run.requestId === requestId));
 }
 
-function deleteExpired(context: ScheduleContext): void {
+export function deleteExpiredKeys(context: ScheduleContext): void {
   const { state } = context;
-  const jumps = timeJumpsOf(state);
   for (let count = 0; count < EXPIRED_PER_TRIGGER_MAX; count += 1) {
     const oldest = TRIGGERS.get(state, TRIGGERS.bounds(state).first);
     if (oldest === undefined) return;
-    if (retentionTimeMs(jumps, oldest.timeMs, context) < oldest.timeMs + RETENTION_MS) return;
+    if (!hasElapsed(context, oldest.timeMs, REPEAT_MS)) return;
     TRIGGERS.shift(state);
     deleteKey(state, oldest);
   }

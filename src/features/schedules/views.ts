@@ -5,7 +5,7 @@ import { messageOf } from '../../base/errors.ts';
 import type { ResponseOf } from '../../contract/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
 import { redactedUrl } from '../../engine/transaction/index.ts';
-import { occurrenceAfter, occurrencesFrom } from './calendar.ts';
+import { occurrencesFrom } from './calendar.ts';
 import { revocationOf } from './owner.ts';
 import {
   isPausedByRestore,
@@ -17,10 +17,12 @@ import {
   unnoticedRestoreOf,
 } from './schedule.ts';
 import { transitionOf } from './transition.ts';
+import { nextAfter, shiftOf } from './zone-rules.ts';
 
 type Summary = ResponseOf<'GET /v1/schedules'>['schedules'][number];
 
 const UPCOMING_COUNT = 5;
+const AHEAD_MS_MAX = 60_000;
 const URLS_MAX = 20;
 
 const RESTORE_PAUSE = {
@@ -41,11 +43,16 @@ function restoredMsAt(state: ReadableState, nowMs: number): number {
   return totalsOf(state).restore?.releasedMs ?? 0;
 }
 
+/** Clocks that were ahead have taken the cursor with them. */
+function isAhead({ cursorMs }: Schedule, nowMs: number): boolean {
+  return cursorMs > nowMs + AHEAD_MS_MAX;
+}
+
 export function stateOf(state: ReadableState, schedule: Schedule, nowMs: number): Summary['state'] {
   const { owner, problem, isWaiting } = schedule;
   if (pauseOf(state, schedule, nowMs) !== null) return 'paused';
   if (revocationOf(state, owner, nowMs) !== undefined) return 'revoked';
-  if (problem !== null) return 'blocked';
+  if (problem !== null || isAhead(schedule, nowMs)) return 'blocked';
   if (isStalled(schedule)) return 'stalled';
   return isWaiting ? 'waiting' : 'active';
 }
@@ -66,15 +73,20 @@ function upcomingOf(
       storedMs === null
         ? transitionOf(schedule, totalsOf(state).restore?.releasedMs ?? 0)
         : { nextMs: storedMs, tooSoon: schedule.tooSoon };
-    const firstMs = nextMs === tooSoon?.scheduledMs ? occurrenceAfter(spec, nextMs) : nextMs;
-    return { times: occurrencesFrom(spec, firstMs, Number.POSITIVE_INFINITY, count - 1) };
+    const isLeftOut = nextMs === tooSoon?.scheduledMs;
+    if (count === 1 && !isLeftOut) return { times: [nextMs] };
+    const secondMs = nextAfter(spec, nextMs + shiftOf(schedule), nextMs).nextMs;
+    const later = occurrencesFrom(spec, secondMs, Number.POSITIVE_INFINITY, count - 1);
+    return { times: isLeftOut ? later : [nextMs, ...later.slice(0, -1)] };
   } catch (error) {
     return { times: [], problem: unreadableText(error) };
   }
 }
 
-function problemOf(schedule: Schedule): string | undefined {
-  const { problem, run } = schedule;
+function problemOf(schedule: Schedule, nowMs: number): string | undefined {
+  const { problem, run, cursorMs } = schedule;
+  if (isAhead(schedule, nowMs))
+    return `the clocks were ahead, so nothing starts before ${new Date(cursorMs).toISOString()}; "assent schedule resume" brings the schedule back to the present`;
   const isHeldUp = run !== null && isStalled(schedule);
   return (
     problem?.message ?? (isHeldUp ? `${run.gid} has not ended, and holds up later runs` : undefined)
@@ -105,7 +117,7 @@ export function summaryOf(state: ReadableState, schedule: Schedule, nowMs: numbe
     name,
     owner: owner.actor.name,
     state: stateOf(state, schedule, nowMs),
-    problem: revocation ?? problemOf(schedule) ?? upcoming.problem ?? null,
+    problem: revocation ?? problemOf(schedule, nowMs) ?? upcoming.problem ?? null,
     paused,
     nextMs: upcoming.times[0] ?? schedule.nextMs ?? schedule.cursorMs,
     runningGid: schedule.run?.gid ?? null,

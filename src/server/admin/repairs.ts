@@ -187,7 +187,9 @@ async function discard(
 
 async function find(gid: string, call: Call): Promise<Transaction> {
   const stored = await call.read(() =>
-    readTransaction(call.replica.store.reader, gid, 'withoutPayloads'),
+    call.replica.coordinator.storedOrPlanned(gid, () =>
+      readTransaction(call.replica.store.reader, gid, 'withoutPayloads'),
+    ),
   );
   if (stored === undefined)
     throw new ApiError('NO_SUCH_THING', `there is no transaction ${shownValue(gid)}`);

@@ -160,10 +160,8 @@ async function queryContextOf(transaction: Transaction, call: Call): Promise<Que
 }
 
 async function load({ replica }: Call, gid: string, withPayloads: boolean): Promise<Transaction> {
-  const found = await readTransaction(
-    replica.store.reader,
-    gid,
-    withPayloads ? 'withPayloads' : 'withoutPayloads',
+  const found = await replica.coordinator.storedOrPlanned(gid, () =>
+    readTransaction(replica.store.reader, gid, withPayloads ? 'withPayloads' : 'withoutPayloads'),
   );
   if (found !== undefined) return found;
   const remembered = await readRemembered(replica.store.reader, gid);

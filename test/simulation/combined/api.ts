@@ -4,6 +4,7 @@ import { CLUSTER_URL } from '../../../src/testing/messages.ts';
 import type { Send } from './node.ts';
 import type { Observations, Report } from './observations.ts';
 import type { Plan } from './plans.ts';
+import type { World } from './world.ts';
 
 export interface Response<Body> {
   /** Undefined unless the request has succeeded. */
@@ -46,6 +47,15 @@ export class Api {
   constructor(send: Send, observations: Observations) {
     this.#send = send;
     this.#observations = observations;
+  }
+
+  /** Repeats the request until it has an answer. Undefined: it was refused. */
+  async demand<Body>(world: World, path: string, input?: object): Promise<Body | undefined> {
+    for (;;) {
+      const { body, refusal } = await this.request<Body>(path, input);
+      if (body !== undefined || refusal !== undefined) return body;
+      await world.sleep(500);
+    }
   }
 
   /** A POST if it has an input. */

@@ -20,6 +20,8 @@ interface Schedule {
   readonly gaps: readonly { readonly fromMs: number; readonly untilMs: number }[];
 }
 
+const periodOf = (atMs: number): number => Math.floor((EPOCH_MS + atMs) / PERIOD_MS);
+
 const gidOf = (atMs: number): string =>
   `payroll@${new Date(EPOCH_MS + atMs).toISOString().replace('.000', '')}`;
 
@@ -83,12 +85,12 @@ export class Payroll {
       if (EPOCH_MS + earlierMs < createdMs) continue;
       world.count('checked.period');
       const pair = `${gidOf(earlierMs)} and ${gidOf(laterMs)}`;
-      if (laterMs - earlierMs < PERIOD_MS)
-        throw new InvariantViolated('PERIOD', `${pair} are less than a period apart`);
+      const periods = periodOf(laterMs) - periodOf(earlierMs);
+      if (periods === 0) throw new InvariantViolated('PERIOD', `${pair} are in one period`);
       const hasGap = gaps.some(
         ({ fromMs, untilMs }) => fromMs < EPOCH_MS + laterMs && untilMs > EPOCH_MS + earlierMs + 1,
       );
-      if (laterMs - earlierMs > PERIOD_MS && !hasGap)
+      if (periods > 1 && !hasGap)
         throw new InvariantViolated('PERIOD', `no gap is recorded between ${pair}`);
     }
     await this.#demand(`${PATH}/delete`, {});
@@ -110,12 +112,7 @@ export class Payroll {
     return times;
   }
 
-  /** Undefined: it was refused. */
-  async #demand<Body>(path: string, input?: object): Promise<Body | undefined> {
-    for (;;) {
-      const { body, refusal } = await this.#deps.api.request<Body>(path, input);
-      if (body !== undefined || refusal !== undefined) return body;
-      await this.#deps.world.sleep(500);
-    }
+  #demand<Body>(path: string, input?: object): Promise<Body | undefined> {
+    return this.#deps.api.demand<Body>(this.#deps.world, path, input);
   }
 }

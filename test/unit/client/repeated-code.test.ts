@@ -334,7 +334,9 @@ it("a trigger's own id holds across calls, and cannot be empty", async () => {
   const schedule = await cluster.run(saga.schedule({ id: 's', every: '1h', paused: true }));
   const gid = await cluster.run(schedule.trigger({ id: 'a' }));
   expect(await deliver(() => schedule.trigger({ id: 'a' }))).toContain(gid);
-  expect(await deliver(() => schedule.trigger({ id: 'b' }))).toContain('-t2');
+  const other = await deliver(() => schedule.trigger({ id: 'b' }));
+  expect(other).toContain('s@trigger-');
+  expect(other).not.toContain(gid);
   await expect(schedule.trigger({ id: '' })).rejects.toThrow(
     'id must be text of 1 to 64 characters',
   );
@@ -356,7 +358,7 @@ describe('a trigger', () => {
   it("keeps its default id if the repeat skips another schedule's trigger", async () => {
     const { deliver, schedule, other } = await withSchedules();
     const first = await deliver(() => other.trigger().then(() => schedule.trigger()));
-    expect(first).toContain('-t1');
+    expect(first).toContain('s@trigger-');
     expect(await deliver(() => schedule.trigger())).toBe(first);
   });
 

@@ -123,7 +123,7 @@ it('with requireIds, a handler can trigger a schedule', async () => {
   const { cluster, deliver } = await started();
   const saga = cluster.newClient({ requireIds: true }).saga().add(step);
   const schedule = await cluster.run(saga.schedule({ id: 's', every: '1h', paused: true }));
-  expect(await deliver(() => schedule.trigger())).toContain('-t1');
+  expect(await deliver(() => schedule.trigger())).toContain('s@trigger-');
 });
 
 it('work that outlives its call needs no gid, and its gids are not remembered', async () => {

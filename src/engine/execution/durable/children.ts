@@ -13,6 +13,7 @@ import {
   CALLBACK_ROW,
   dueJoins,
   rollingBack,
+  scheduleExtensionsOf,
   withReplayPlanned,
 } from '../../patterns/index.ts';
 import {
@@ -105,8 +106,11 @@ function newChild(
     );
   const { timeMs, aheadOfWallMs = 0 } = context;
   const { gid, branches, options, baseIntervalMs, trace, ...limits } = parent.definition;
-  const { gidRetentionMs } = options.extensions ?? {};
-  const inherited = gidRetentionMs === undefined ? undefined : { gidRetentionMs };
+  const { gidRetentionMs, scheduledMs } = scheduleExtensionsOf(parent);
+  const inherited = {
+    ...(gidRetentionMs !== undefined && { gidRetentionMs }),
+    ...(scheduledMs !== undefined && { scheduledMs }),
+  };
   const extensions = { ...inherited, ...start.options.extensions, keySeed: keyTextOf(parent, row) };
   const input = {
     ...start,

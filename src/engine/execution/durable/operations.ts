@@ -50,6 +50,14 @@ import { checkpointAsOf } from './versions.ts';
 
 export const NOT_DURABLE = 'this transaction is not a durable workflow';
 
+/** Clients retry this, so a signal reaches a run that starts within their timeout. */
+const NOT_STARTED: OperationResult = {
+  kind: 'error',
+  code: 'OVERLOADED',
+  message:
+    'this run is queued in its schedule, and takes no signal until it starts; nothing was changed',
+};
+
 /**
  * Creates the workflow, with the run's first checkpoint. If the workflow exists, the events are
  * ignored: the run produced them without seeing the recorded steps, and the cluster resumes the
@@ -90,7 +98,7 @@ function startQueued(context: OperationContext, created: Transaction): Operation
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
   const { gid, change, rowsMax = REGISTERED_ROWS_MAX } = request;
   const stored = load(context, gid);
-  if (stored === undefined) return refusalIfRemembered(context.state, gid) ?? unknownGid(gid);
+  if (stored === undefined) return refusalOfAbsent(context, gid);
   if (!isDurable(stored)) return failure(NOT_DURABLE);
   if (isHeld(stored)) return HELD_ERROR;
   const at = logTimeOf(context, rowsMax);
@@ -120,6 +128,11 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   )
     outcome = { ...outcome, after: stored };
   return applyWithChildrenAndContinuation(context, stored, outcome, { run, events });
+}
+
+function refusalOfAbsent({ state, findPlanned }: OperationContext, gid: string): OperationResult {
+  if (findPlanned?.(state, gid) !== undefined) return NOT_STARTED;
+  return refusalIfRemembered(state, gid) ?? unknownGid(gid);
 }
 
 function checkpointOutcome(

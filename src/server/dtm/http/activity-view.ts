@@ -10,6 +10,7 @@ import {
   isTimer,
   nextCompensation,
   pendingSignals,
+  plannerOf,
   standaloneCompensations,
   timerEndMs,
 } from '../../../engine/patterns/index.ts';
@@ -52,6 +53,7 @@ export function activityView(transaction: Transaction): {
   readonly pending: readonly Pending[];
 } {
   const { status, lineage, updateTimeMs } = transaction.state;
+  if (plannerOf(transaction) !== undefined) return { activity: 'queued', pending: [] };
   if (status === 'prepared' && isQueued(transaction)) {
     const key = { kind: 'concurrency_key', name: concurrencyKeyOf(transaction) ?? '' };
     return { activity: 'queued', pending: [key] };

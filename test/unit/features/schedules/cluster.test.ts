@@ -250,3 +250,91 @@ describe('a declaration is refused with the cause', () => {
     await expect(msg.schedule({ id: 's', ...options })).rejects.toThrow(message);
   });
 });
+
+async function payouts(options: Partial<ScheduleOptions>) {
+  const cluster = await started();
+  const gids = bankOf(cluster);
+  const payout = defineWorkflow({
+    name: 'payout',
+    async run(flow) {
+      await flow.call('pay', { url: 'http://bank/pay', pivot: true, barrier: true });
+      await flow.sleep('settlement', '70s');
+      return 'booked';
+    },
+  });
+  const schedule = await workerOf(cluster, payout).schedule(payout, undefined, {
+    id: 'pay',
+    every: '1m',
+    ...options,
+  });
+  return { cluster, gids, schedule, runOf: (gid: string) => cluster.client.workflow(payout, gid) };
+}
+
+it('cancel_other lets a run go on after its pivot', async () => {
+  const { cluster, schedule } = await payouts({ overlap: 'cancel_other' });
+  await cluster.skip('5m');
+  const { counts } = (await schedule.describe())!;
+  expect([counts.started > 2, counts.failed]).toEqual([true, 0]);
+});
+
+describe('OQ13: a queued run', () => {
+  it('is read and awaited', async () => {
+    const { cluster, schedule, runOf } = await payouts({ paused: true });
+    await schedule.trigger();
+    const run = runOf(await schedule.trigger({ id: 'now' }));
+    expect(await run.status()).toMatchObject({ activity: 'queued' });
+    expect(await cluster.run(run.result())).toBe('booked');
+  });
+
+  it.each(['cancel', 'tryCancel'] as const)(
+    'never starts after %s, even if it is asked for again',
+    async (cancel) => {
+      const { cluster, gids, schedule, runOf } = await payouts({ paused: true });
+      const first = await schedule.trigger();
+      const period = { from: new Date(0), to: new Date(0), includeInDoubt: true };
+      const request = async () => [
+        await schedule.trigger({ id: 'now' }),
+        (await schedule.backfill(period))[0]!.gid,
+      ];
+      for (const gid of await request()) {
+        expect(await runOf(gid)[cancel]()).toMatchObject({ state: 'accepted' });
+        await expect(runOf(gid).result()).rejects.toMatchObject({ outcome: 'none' });
+      }
+      await request();
+      await cluster.skip('5m');
+      expect(gids).toEqual([first]);
+      expect(await schedule.describe()).toMatchObject({
+        queued: 0,
+        counts: { skipped: 2, inDoubt: 0 },
+      });
+    },
+  );
+});
+
+it('a backfill repeats an occurrence that was rolled back, until one run stands', async () => {
+  const cluster = await started();
+  const gids: string[] = [];
+  cluster.serve('http://bank', ({ url }) => {
+    const { pathname, searchParams } = new URL(url);
+    const isRefused = pathname === '/pay' && gids.push(searchParams.get('gid') ?? '') < 3;
+    return Response.json({}, { status: isRefused ? 409 : 200 });
+  });
+  const schedule = await cluster.client
+    .saga()
+    .add({ action: 'http://bank/pay', compensate: 'http://bank/undo', payload: {} })
+    .schedule({ id: 'pay', every: '1h', paused: true });
+  const time = new Date(HOUR_MS);
+  const states = [];
+  for (const includeRolledBack of [false, false, true, true, true]) {
+    const [occurrence] = await schedule.backfill({
+      from: time,
+      to: time,
+      includeInDoubt: true,
+      includeRolledBack,
+    });
+    states.push(occurrence?.state);
+    await cluster.skip('1m');
+  }
+  expect(states).toEqual(['queued', 'ran', 'queued', 'queued', 'ran']);
+  expect([...new Set(gids)].map(scheduledTimeOf)).toEqual([time, time, time]);
+});

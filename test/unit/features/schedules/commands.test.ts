@@ -267,6 +267,15 @@ describe('the owner (advance.ts OQ5)', () => {
     expect(node.hours).toEqual([1, 4]);
   });
 
+  it('starts no queued run after its token is revoked', () => {
+    const node = declared();
+    const gid = node.propose(triggerSchedule, { id: ID, requestId: 'r' });
+    node.propose(changeToken, { name: 'shop', basedOn: null, token: null }, OPERATOR);
+    node.settle();
+    expect(node.find(gid)).toBeUndefined();
+    expect(node.schedule).toMatchObject({ queue: [], counts: { missed: 1 } });
+  });
+
   it('cannot leave its gid prefix, nor operate the schedules of others', () => {
     const node = declared();
     expect(() => node.declare({ id: 'bank-pay' })).toThrow('FORBIDDEN');

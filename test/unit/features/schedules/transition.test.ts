@@ -1,11 +1,13 @@
 // Changes of a schedule's times (transition.ts OQ8). Hour 0 is 08:00 UTC on Friday 15 January 2027.
 
 import { expect, it } from 'vitest';
+import { affectedBy } from '../../../../src/features/schedules/affected.ts';
 import {
   declareSchedule,
   deleteSchedule,
   resumeSchedule,
 } from '../../../../src/features/schedules/commands.ts';
+import { presentOf } from '../../../../src/features/schedules/task.ts';
 import { detailsOf } from '../../../../src/features/schedules/views.ts';
 import { Prng } from '../../../simulation/prng.ts';
 import { DAY_MS, START_MS } from '../../engine/machine/fixtures.ts';
@@ -167,4 +169,64 @@ it('a worker with a lower version changes nothing', () => {
   expect(node.declare(daily(2))).toBe('outdated');
   expect(node.schedule).toEqual(before);
   expect(node.declare({ ...daily(2), version: 2 })).toBe('updated');
+});
+
+it('OQ1: a step for earlier times is ignored, although it begins at the cursor', () => {
+  const node = new ScheduledReplica();
+  node.propose(declareSchedule, declarationOf());
+  const stale = node.plan();
+  node.propose(declareSchedule, { ...declarationOf(), ...daily(2) });
+  node.take(stale);
+  runUntil(node, hourOf(1, 12));
+  expect(runsOf(node)).toEqual(['1:2']);
+});
+
+it.each([
+  ['0 9 28 * *', '0 9 27 * *', '03-01T12:00', '03-27T09:00', ''],
+  ['0 9 28 * *', '0 9 10 * *', '03-01T12:00', '03-10T09:00', ''],
+  ['0 9 28 * *', '0 9 15 * *', '03-20T12:00', '03-15T09:00', 'started 03-15T09:00'],
+  ['0 9 28 * *', '0 9 2 * *', '03-01T12:00', '04-02T09:00', 'in_doubt 03-02T09:00'],
+  ['0 9 1 * *', '0 9 L * *', '03-02T12:00', '04-30T09:00', 'in_doubt 03-31T09:00'],
+  ['0 9 20 1,4,7,10 *', '0 9 5 1,4,7,10 *', '02-01T12:00', '04-05T09:00', ''],
+  ['0 9 * * FRI', '0 9 * * THU', '01-16T12:00', '01-21T09:00', ''],
+  ['0 9 * * MON', '0 9 * * SUN', '01-19T12:00', '01-24T09:00', ''],
+  ['0 9 * * MON', '0 9 * * FRI', '01-19T12:00', '01-29T09:00', 'in_doubt 01-22T09:00'],
+  ['0 18 * * *', '0 8 * * *', '01-16T14:00', '01-16T08:00', 'started 01-16T08:00'],
+  ['33 * * * *', '25 * * * *', '01-15T09:40', '01-15T10:25', ''],
+  ['5 * * * *', '55 * * * *', '01-15T09:40', '01-15T10:55', 'skipped 01-15T09:55'],
+])('%s, changed to %s on %s, next runs for %s', (from, to, changed, first, named) => {
+  const msOf = (time: string): number => Date.parse(`2027-${time}Z`);
+  const node = new ScheduledReplica();
+  node.declare({ spec: { cron: from, timeZone: 'UTC' } });
+  runUntil(node, (msOf(changed) - START_MS) / HOUR_MS);
+  const before = node.schedule;
+  node.propose(declareSchedule, { ...declarationOf(), spec: { cron: to, timeZone: 'UTC' } });
+  const affected = affectedBy(before, node.schedule, presentOf(node.state, node.nowMs));
+  expect(
+    affected
+      .map((one) => `${one.outcome} ${new Date(one.scheduledMs).toISOString().slice(5, 16)}`)
+      .join(),
+  ).toBe(named);
+  runUntil(node, (Math.max(msOf(first), node.nowMs) - START_MS) / HOUR_MS);
+  expect(node.schedule).toMatchObject({
+    last: { scheduledMs: msOf(first) },
+    counts: { started: before.counts.started + 1 },
+  });
+});
+
+it('a schedule that clocks have taken into the future is shown as blocked until it is resumed', () => {
+  const node = new ScheduledReplica();
+  node.declare();
+  node.goTo(8);
+  node.clocks = { aheadOfWallMs: node.nowMs - START_MS };
+  expect(detailsOf(node.state, node.schedule, START_MS).state).toBe('blocked');
+  node.propose(resumeSchedule, { id: ID });
+  expect(detailsOf(node.state, node.schedule, START_MS).state).toBe('active');
+});
+
+it('the occurrences that are skipped after an outage name it', () => {
+  const node = new ScheduledReplica();
+  node.declare({ overlap: 'skip' });
+  node.goTo(5);
+  expect(node.schedule.events[0]?.reason).toContain('outage');
 });

@@ -1,0 +1,45 @@
+// Shows a queued run as a transaction. It is created only at its turn, so that its timeout and its
+// concurrency key count from there, and a run that is dropped leaves its gid free for a repeat.
+//
+// Invariant
+//   OQ13. From the command that queues a run, its gid can be read, awaited and cancelled.
+
+import { asDurable, createPatterns, type FindPlanned } from '../../engine/patterns/index.ts';
+import { tombstoneIn } from '../../engine/state/index.ts';
+import { inputOfRun } from './runs.ts';
+import { gidOfQueued, restoreIndexOf, scheduleOfRun } from './schedule.ts';
+
+const PATTERNS = createPatterns();
+const RETENTION_MS_MIN = 86_400_000;
+/** A placeholder makes no call, and does not expire. */
+const DEFAULTS = {
+  timeoutToFailMs: 0,
+  retryIntervalMs: 0,
+  requestTimeoutMs: 0,
+  preparedExpiryMs: 0,
+  strictResubmit: false,
+};
+
+export const placeholderOf: FindPlanned = (state, gid) => {
+  const schedule = scheduleOfRun(state, gid);
+  const queued = schedule?.queue.find((one) => gidOfQueued(schedule.id, one) === gid);
+  if (schedule === undefined || queued === undefined) return undefined;
+  // These never start, and a cancellation could not say that they have done nothing.
+  if (queued.index <= restoreIndexOf(state) || tombstoneIn(state, gid) !== undefined)
+    return undefined;
+  const input = inputOfRun(state, schedule, gid, { plannedBy: schedule.id });
+  const extensions = { ...input.options.extensions };
+  delete extensions.concurrencyKey;
+  const isWorkflow = input.type === 'workflow';
+  const created = PATTERNS[input.type]?.create(
+    { ...input, options: { ...input.options, extensions } },
+    { ...DEFAULTS, retentionMs: queued.retentionMs ?? RETENTION_MS_MIN },
+    { timeMs: queued.scheduledMs, term: 0, submitted: !isWorkflow, subscribersOf: () => [''] },
+  );
+  if (created === undefined) return undefined;
+  const { definition, state: progress } = isWorkflow ? asDurable(created) : created;
+  return {
+    definition: { ...definition, timeoutMs: undefined },
+    state: { ...progress, lineage: { isQueued: true } },
+  };
+};

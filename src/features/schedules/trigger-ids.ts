@@ -1,0 +1,96 @@
+// Derives the gid of a trigger from its id, and counts the uses of each id. Pure.
+//
+// Invariants
+//   OQ14. A trigger that a restore has lost gets the same gid again, so barriers recognize its run.
+//   OQ15. An id that is reused after `REPEAT_MS` gets another gid, because barriers would skip its
+//         steps under the first, and the run would succeed without its work.
+
+import { retentionTimeMs, timeJumpsOf } from '../../engine/execution/index.ts';
+import {
+  Journal,
+  type MutableState,
+  type ReadableState,
+  readDocument,
+  scheduleTriggerUseKey,
+  writeDocument,
+} from '../../engine/state/index.ts';
+import type { ScheduleContext } from './schedule.ts';
+
+export const DERIVED_GIDS_VERSION = 17;
+/** As long as the gids that a handler starts are remembered. */
+export const REPEAT_MS = 90 * 86_400_000;
+/** More than one, so that the keys of a past burst are deleted faster than new ones come. */
+export const EXPIRED_PER_TRIGGER_MAX = 4;
+/** The longest gid retention. */
+const USE_RETENTION_MS = 3_650 * 86_400_000;
+
+interface TriggerId {
+  /** The schedule's. */
+  readonly id: string;
+  readonly hash: string;
+}
+
+interface Use {
+  readonly count: number;
+  readonly timeMs: number;
+  readonly isDropped?: true;
+}
+
+const USES = new Journal<TriggerId & Pick<Use, 'timeMs'>>(
+  'schedule-trigger-uses',
+  Number.POSITIVE_INFINITY,
+);
+
+/** Jumps of the clocks do not count. */
+export function hasElapsed(context: ScheduleContext, sinceMs: number, durationMs: number): boolean {
+  return retentionTimeMs(timeJumpsOf(context.state), sinceMs, context) >= sinceMs + durationMs;
+}
+
+function lastUseOf(state: ReadableState, { id, hash }: TriggerId): Use | undefined {
+  return readDocument(state, scheduleTriggerUseKey(id, hash)) as Use | undefined;
+}
+
+function gidOf({ id, hash }: TriggerId, count: number): string {
+  return `${id}@trigger-${hash}${count === 1 ? '' : `-${count}`}`;
+}
+
+/** The gid of the run that an earlier request with this id has queued. */
+export function derivedGidOf(context: ScheduleContext, trigger: TriggerId): string | undefined {
+  const use = lastUseOf(context.state, trigger);
+  if (use === undefined || use.isDropped || hasElapsed(context, use.timeMs, REPEAT_MS))
+    return undefined;
+  return gidOf(trigger, use.count);
+}
+
+/** Records that the id queues a run, and returns its gid. */
+export function recordUse(context: ScheduleContext, trigger: TriggerId): string {
+  const { state, timeMs } = context;
+  const last = lastUseOf(state, trigger);
+  const count =
+    last === undefined ? 1 : last.count + Number(hasElapsed(context, last.timeMs, REPEAT_MS));
+  deleteExpired(context);
+  writeDocument(state, scheduleTriggerUseKey(trigger.id, trigger.hash), { count, timeMs });
+  USES.append(state, () => ({ ...trigger, timeMs }));
+  return gidOf(trigger, count);
+}
+
+/** A repeat then queues the run again, under the same gid. */
+export function recordDrop(state: MutableState, trigger: TriggerId, gid: string): void {
+  const use = lastUseOf(state, trigger);
+  if (use !== undefined && gidOf(trigger, use.count) === gid)
+    writeDocument(state, scheduleTriggerUseKey(trigger.id, trigger.hash), {
+      ...use,
+      isDropped: true,
+    });
+}
+
+function deleteExpired(context: ScheduleContext): void {
+  const { state } = context;
+  for (let count = 0; count < EXPIRED_PER_TRIGGER_MAX; count += 1) {
+    const oldest = USES.get(state, USES.bounds(state).first);
+    if (oldest === undefined || !hasElapsed(context, oldest.timeMs, USE_RETENTION_MS)) return;
+    USES.shift(state);
+    if (lastUseOf(state, oldest)?.timeMs === oldest.timeMs)
+      state.delete(scheduleTriggerUseKey(oldest.id, oldest.hash));
+  }
+}

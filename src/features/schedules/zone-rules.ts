@@ -1,0 +1,54 @@
+// Keeps the identity of an occurrence when the rules of its time zone change, as they do with an
+// update of Node.js, or between the nodes of a cluster.
+//
+// Invariant
+//   OQ16. A local time has one run. The stored next occurrence keeps its instant, and so its gid, and
+//         the one after it is that with the next local time.
+
+import { isOccurrence, occurrenceAfter, offsetsOfSpec, wallMsAt } from './calendar.ts';
+import { endOfGap } from './clock-gap.ts';
+import type { LocalTime, Schedule, Spec } from './schedule.ts';
+
+const HOUR_MS = 3_600_000;
+/** By how much the rules of zones change, the most likely first. */
+const SHIFTS_MS = [0, 1, -1, 0.5, -0.5, 2, -2, 3, -3].map((hours) => hours * HOUR_MS);
+const EVERY_HOUR = /^@hourly|^\s*\S+\s+[*?](?:\/1)?\s/;
+
+export interface Next {
+  readonly nextMs: number;
+  readonly nextLocal: LocalTime | undefined;
+}
+
+/** The first occurrence after `afterMs`. One that new rules have moved behind the cursor follows it. */
+export function nextAfter(spec: Spec, afterMs: number, cursorMs = afterMs): Next {
+  const timeMs = occurrenceAfter(spec, afterMs);
+  const nextMs = timeMs > cursorMs ? timeMs : cursorMs + 1_000;
+  const nextLocal = offsetsOfSpec(spec) && { scheduledMs: nextMs, wallMs: wallMsAt(spec, timeMs) };
+  return { nextMs, nextLocal };
+}
+
+/** How much later the next occurrence is by this node's rules than it is stored. */
+export function shiftOf({ spec, nextMs, nextLocal }: Schedule): number {
+  const offsetAt = offsetsOfSpec(spec);
+  if (!('cron' in spec) || offsetAt === undefined || nextMs === null) return 0;
+  if (nextLocal?.scheduledMs !== nextMs)
+    return SHIFTS_MS.find((shiftMs) => isOccurrence(spec, nextMs + shiftMs)) ?? 0;
+  const { wallMs } = nextLocal;
+  const nearMs = wallMs - offsetAt(nextMs);
+  if (nearMs === nextMs) return 0;
+  const shiftMs = (endOfGap(offsetAt, wallMs) ?? wallMs - offsetAt(nearMs)) - nextMs;
+  // As in daylight saving, such a schedule runs in every hour that passes.
+  return EVERY_HOUR.test(spec.cron) ? shiftMs % HOUR_MS : shiftMs;
+}
+
+/**
+ * The end of the last gap that does not end at an occurrence by this node's rules, or 0. By them, it
+ * may hold the occurrence that has ended it with a run.
+ */
+export function otherRulesMsOf({ spec, gaps }: Schedule): number {
+  if (offsetsOfSpec(spec) === undefined) return 0;
+  return (
+    gaps.findLast(({ state, untilMs }) => state === 'not_run' && !isOccurrence(spec, untilMs))
+      ?.untilMs ?? 0
+  );
+}
