@@ -2,12 +2,12 @@
 //
 // A file is JSON Lines. The first line declares the range of records, so truncation is detected.
 
-import { open } from 'node:fs/promises';
 import type { OutputOf } from '../contract/command.ts';
 import { writeFileAtomically } from './atomic-file.ts';
 import { type Anchor, type Bounds, Chain } from './audit-chain.ts';
 import { type Cluster, problemAt } from './cluster.ts';
-import { Failure, fileFailure } from './failure.ts';
+import { Failure } from './failure.ts';
+import { readLines } from './input-files.ts';
 import type { Progress } from './progress.ts';
 import { jsonLine, numberText, parsedOrUndefined } from './text.ts';
 
@@ -103,7 +103,7 @@ export async function checkFile(
   signal: AbortSignal,
 ): Promise<Copy> {
   let chain: Chain | undefined;
-  for await (const line of linesIn(path)) {
+  for await (const line of readLines(path)) {
     signal.throwIfAborted();
     // An editor may have added blank lines.
     if (line.trim() === '') continue;
@@ -126,17 +126,4 @@ export async function checkFile(
     ...UNKNOWN,
     problem: 'its first line is not the header of an audit log export',
   };
-}
-
-async function* linesIn(path: string): AsyncGenerator<string> {
-  try {
-    const file = await open(path);
-    try {
-      yield* file.readLines();
-    } finally {
-      await file.close();
-    }
-  } catch (error) {
-    throw fileFailure(path, error);
-  }
 }

@@ -2,9 +2,9 @@
 // certificates and tokens that `assent init` writes (docs/deployment.md).
 
 import { Failure, messageOf, usageFailure } from './failure.ts';
+import { readTextFile } from './input-files.ts';
 import { GLOBAL_OPTIONS, type Globals } from './parameters.ts';
 import type { Terminal } from './terminal.ts';
-import { contentOf } from './wire.ts';
 
 export const FILES = {
   endpoints: 'endpoints',
@@ -13,13 +13,6 @@ export const FILES = {
   token: 'admin-token',
   signingKeys: 'signing-keys.json',
 } as const;
-
-/** Reads a hand-edited file, which may have CRLF or a BOM, or be in UTF-16. @throws Failure */
-export function readTextFile(path: string): string {
-  const bytes = contentOf(path);
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)];
-  return new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, '\n');
-}
 
 /** @throws Failure */
 export function endpointsIn(folder: string): string[] {

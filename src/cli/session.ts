@@ -115,11 +115,17 @@ export class Session {
     return exit;
   }
 
+  /** Whether a confirmation would prompt the user. */
+  get canAsk(): boolean {
+    const { stdin, stderr } = this.terminal;
+    return this.#input.yes !== true && stderr.isTTY === true && stdin().isTTY === true;
+  }
+
   /** Shows the preview, and returns if the user confirms. @throws Failure */
   async confirm<T>(preview: T, show: Show<T>): Promise<void> {
-    const { stdin, stderr } = this.terminal;
+    const { stderr } = this.terminal;
     const isConfirmed = this.#input.yes === true;
-    const canAsk = !isConfirmed && stderr.isTTY === true && stdin().isTTY === true;
+    const { canAsk } = this;
     if (canAsk || !this.globals.json) stderr.write(`${this.#text(stderr, preview, show)}\n`);
     if (isConfirmed) return;
     if (!canAsk) {

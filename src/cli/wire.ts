@@ -4,7 +4,8 @@
 // reused connection could not prove that, so only reads may set `keepAlive`.
 
 import type { IncomingMessage } from 'node:http';
-import { Failure, fileFailure, messageOf, usageFailure } from './failure.ts';
+import { Failure, messageOf, usageFailure } from './failure.ts';
+import { readPemFile, readTextFile } from './input-files.ts';
 import type { Globals } from './parameters.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -49,22 +50,16 @@ export class NoResponse extends Failure {
 }
 
 /** @throws Failure */
-export function contentOf(path: string): Buffer {
-  try {
-    return process.getBuiltinModule('node:fs').readFileSync(path);
-  } catch (error) {
-    throw fileFailure(path, error);
-  }
-}
-
-/** @throws Failure */
 export function credentialsOf(
   { tokenFile, ca, cert, key }: Globals,
   { environment }: Terminal,
 ): Credentials {
-  const read = (path: string | undefined) => (path === undefined ? undefined : contentOf(path));
+  const read = (path: string | undefined) =>
+    path === undefined ? undefined : Buffer.from(readPemFile(path));
   const { ASSENT_TOKEN = '' } = environment;
-  const token = (read(tokenFile)?.toString() ?? (ASSENT_TOKEN || undefined))?.trim();
+  const token = (
+    tokenFile === undefined ? ASSENT_TOKEN || undefined : readTextFile(tokenFile)
+  )?.trim();
   if (token !== undefined && !/^[!-~]+$/.test(token))
     throw usageFailure(`${tokenFile ?? 'ASSENT_TOKEN'} must hold one token, and nothing else`);
   if ((cert === undefined) !== (key === undefined))

@@ -305,7 +305,21 @@ it.each(['people', 'scripts'])(
     await step(`${backfill} --include-in-doubt --yes`, /1 run queued/);
     await bank.called('sync', 2);
     await step('schedule show sync', /by local .*audit.*sync@2020-02-28T15:00:00Z/s);
-    await step('schedule resume sync', /sync is resumed/);
+    await step('schedule list --state active', /No schedule matches/);
+    await step('schedule resume --state paused --prefix sy --yes', /sync is resumed/);
+    await step('schedule resume', /either the id/, 2);
+
+    // A topic without subscribers keeps the run in the queue.
+    const unheard = { ...template, steps: [{ action: 'topic://unheard' }] };
+    writeFileSync(`${folder}/sync.json`, JSON.stringify(unheard));
+    await step(`${set} --cron "0 0 29 2 *" --time-zone Asia/Tokyo`, /is updated/);
+    await step(
+      'schedule backfill sync --from 2024-01-01T00:00:00Z --to 2025-01-01T00:00:00Z --include-in-doubt --yes',
+      /1 run queued/,
+    );
+    await step('txn show sync@2024-02-28T15:00:00Z', /submitted/);
+    await step('txn abort sync@2024-02-28T15:00:00Z --reason mistake --yes', /leaves the queue/);
+    await step('schedule show sync', /cancelled before its start/);
 
     for (const gid of ['t-1', 't-2']) {
       const body = JSON.stringify({ gid, trans_type: 'tcc', timeout_to_fail: 3_600 });

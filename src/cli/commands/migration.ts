@@ -4,6 +4,7 @@ import type { OutputOf } from '../../contract/command.ts';
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { Failure, usageFailure } from '../failure.ts';
+import { readTextFile } from '../input-files.ts';
 import { setPhase } from '../migration/phases.ts';
 import {
   boundedDuration,
@@ -22,7 +23,7 @@ import {
 import type { Session } from '../session.ts';
 import { durationText, numberText, pluralize, sentenceOf } from '../text.ts';
 import type { Lines, View } from '../view.ts';
-import { contentOf, credentialsOf } from '../wire.ts';
+import { credentialsOf } from '../wire.ts';
 
 type Migration = ResponseOf<'GET /v1/migration'>;
 type Report = OutputOf<'import'>;
@@ -208,7 +209,7 @@ const serve = command({
       assent: { http: cluster.endpoints, grpc: grpcEndpoints ?? cluster.endpoints.map(nextPort) },
       ca: credentialsOf(globals, terminal).tls.ca,
       serviceToken:
-        serviceTokenFile === undefined ? undefined : contentOf(serviceTokenFile).toString().trim(),
+        serviceTokenFile === undefined ? undefined : readTextFile(serviceTokenFile).trim(),
     };
     const { Router } = await import('../migration/router.ts');
     const { config, store, fail } = await openDtm(storeOptions, session);

@@ -3,6 +3,7 @@
 import type { InputOf, ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { type Exit, Failure, usageFailure } from '../failure.ts';
+import { readPayloadFile, readTextFile } from '../input-files.ts';
 import {
   CHANGE_OPTIONS,
   choice,
@@ -19,7 +20,6 @@ import {
 import type { Session } from '../session.ts';
 import { numberText, operand, timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
-import { contentOf } from '../wire.ts';
 import { FILTER_OPTIONS, filterOf, GID, hasFilter } from './filter.ts';
 import { exitOfJob, showOutcome, watch } from './jobs.ts';
 
@@ -246,7 +246,7 @@ function payloadOf({ payload, payloadFile }: Values<typeof PAYLOAD_OPTIONS>): st
     throw usageFailure('give --payload or --payload-file, but not both');
   return payloadFile === undefined
     ? payload && Buffer.from(payload).toString('base64')
-    : contentOf(payloadFile).toString('base64');
+    : readPayloadFile(payloadFile).toString('base64');
 }
 
 const edit = command({
@@ -320,7 +320,7 @@ const editHeaders = command({
     const { gid, branch: branchId, header = '', headersFile, remove = [], reason } = input;
     const changes: [string, string | null][] = [
       ...headersIn(header),
-      ...headersIn(headersFile === undefined ? '' : contentOf(headersFile).toString()),
+      ...headersIn(headersFile === undefined ? '' : readTextFile(headersFile)),
       ...remove.map((name): [string, null] => [name, null]),
     ];
     if (changes.length === 0)

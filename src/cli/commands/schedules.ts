@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto';
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { usageFailure } from '../failure.ts';
+import { readJsonObject } from '../input-files.ts';
 import {
   CHANGE_OPTIONS,
   choice,
@@ -15,17 +16,25 @@ import {
   orElse,
   text,
   timestamp,
+  type Values,
 } from '../parameters.ts';
-import { durationText, parsedOrUndefined, pluralize, shellQuote, timeText } from '../text.ts';
+import type { Session } from '../session.ts';
+import { durationText, pluralize, shellQuote, timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
-import { contentOf } from '../wire.ts';
 
-type Summary = ResponseOf<'GET /v1/schedules'>['schedules'][number];
+type Page = ResponseOf<'GET /v1/schedules'>;
+type Summary = Page['schedules'][number];
 type Schedule = ResponseOf<'GET /v1/schedules/{id}'>;
 type Backfill = ResponseOf<'POST /v1/schedules/{id}/backfill'>;
 
 const args = { id: text('id', 'Schedule id.') };
 const OVERLAPS = ['skip', 'buffer_one', 'buffer_all', 'cancel_other', 'allow_all'] as const;
+const STATES = ['active', 'waiting', 'stalled', 'paused', 'blocked', 'revoked'] as const;
+const FILTER = {
+  prefix: optional(text('prefix', 'Only ids with this prefix.')),
+  state: optional(choice('state', 'Only schedules in this state.', STATES)),
+};
+const PAGE_SIZE_MAX = 1_000;
 
 function timesText({ cron, timeZone, everyMs, offsetMs }: Summary): string {
   if (cron !== null) return `${cron} in ${timeZone ?? ''}`;
@@ -94,34 +103,86 @@ function showDeleted({ schedule, index }: ResponseOf<'POST /v1/schedules/{id}/de
   return `The schedule ${schedule.id} (${timesText(schedule)}) ${index === null ? 'would be' : 'is'} deleted, with the record of its occurrences.`;
 }
 
+/** Reads pages until it has `limit` schedules, because a filtered page can be short. */
+async function listed(
+  { cluster }: Session,
+  filter: Values<typeof FILTER>,
+  limit: number,
+  after?: string,
+): Promise<Page> {
+  const schedules: Summary[] = [];
+  for (let cursor = after; ; ) {
+    const size = Math.min(limit - schedules.length, PAGE_SIZE_MAX);
+    const page = await cluster.call('GET /v1/schedules', { ...filter, cursor, limit: size });
+    schedules.push(...page.schedules);
+    if (page.next === null || schedules.length >= limit) return { schedules, next: page.next };
+    cursor = page.next;
+  }
+}
+
+function showList(schedules: readonly Summary[], view: View): Lines {
+  return view.table(schedules, {
+    id: ({ id }) => id,
+    state: ({ state }) => view.state(state),
+    next: ({ state, nextMs }) => (state === 'paused' ? null : view.when(nextMs)),
+    started: ({ counts }) => counts.started,
+    failed: ({ counts }) => counts.failed,
+    skipped: ({ counts }) => counts.skipped,
+    missed: ({ counts }) => counts.missed + counts.inDoubt,
+    times: timesText,
+    note: ({ paused, problem }) =>
+      paused === null ? problem : `by ${paused.by} ${paused.reason}`.trim(),
+  });
+}
+
 function toggleCommand(action: 'pause' | 'resume', summary: string) {
   const endpoint = `POST /v1/schedules/{id}/${action}` as const;
   return command({
     name: `schedule ${action}`,
     summary,
+    details:
+      'With --prefix or --state instead of an id, it lists the matching schedules, and asks first.',
     example: 'payouts',
-    args,
-    options: CHANGE_OPTIONS,
+    args: { id: optional(args.id) },
+    options: { ...FILTER, ...CHANGE_OPTIONS },
     prints: [endpoint],
-    run: ({ id, reason, dryRun }, { cluster }) =>
-      cluster.call(endpoint, { id, reason, dryRun }, { effect: 'idempotent' }),
+    async *run({ id: named, prefix, state, reason, dryRun }, session) {
+      const send = (id: string) =>
+        session.cluster.call(endpoint, { id, reason, dryRun }, { effect: 'idempotent' });
+      if ((named === undefined) === ((prefix ?? state) === undefined))
+        throw usageFailure('give either the id of a schedule, or --prefix or --state');
+      if (named !== undefined) {
+        yield await send(named);
+        return;
+      }
+      const { schedules } = await listed(session, { prefix, state }, Number.POSITIVE_INFINITY);
+      if (schedules.length === 0) throw usageFailure('no schedule matches, so nothing was changed');
+      const question = `${pluralize(schedules.length, 'schedule')} will be ${action}d.`;
+      if (!dryRun) await session.confirm(schedules, (all, view) => [showList(all, view), question]);
+      for (const { id } of schedules) yield await send(id);
+    },
     show: ({ schedule, index }) =>
       `The schedule ${schedule.id} ${index === null ? 'would be' : 'is'} ${action}d.`,
   });
 }
 
-function objectIn(path: string): Record<string, unknown> {
-  const value = parsedOrUndefined(contentOf(path).toString());
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw usageFailure(`${path} must contain a JSON object`);
-  return value as Record<string, unknown>;
+function showDeclared({
+  schedule,
+  change,
+  warnings = [],
+  index,
+}: ResponseOf<'POST /v1/schedules/{id}'>): Lines {
+  return [
+    `The schedule ${schedule.id} ${index === null ? 'would be' : 'is'} ${change}. Its next occurrences: ${schedule.upcoming.map(timeText).join(', ')}.`,
+    ...warnings.map((warning) => `Warning: ${warning}`),
+  ];
 }
 
 const set = command({
   name: 'schedule set',
   summary: 'Create or update a schedule.',
   details:
-    'The runs of a new one start in your name. Options that you leave out get their defaults.',
+    'The runs of a new one start in your name. Options that you leave out get their defaults. In a terminal, it asks before new times start a run at once or leave one out.',
   example: 'sync --cron "30 2 * * *" --time-zone Europe/Berlin --transaction-file sync.json',
   args,
   options: {
@@ -139,22 +200,27 @@ const set = command({
     ...CHANGE_OPTIONS,
   },
   prints: ['POST /v1/schedules/{id}'],
-  async run(
-    { id, cron, timeZone, overlap, transactionFile, reason, dryRun, ...more },
-    { cluster },
-  ) {
-    const transaction = objectIn(transactionFile);
+  async run({ id, cron, timeZone, overlap, transactionFile, reason, dryRun, ...more }, session) {
+    const { cluster } = session;
+    const transaction = readJsonObject(transactionFile);
     const { every: everyMs, offset: offsetMs, catchupWindow: catchupWindowMs } = more;
     const times = { cron, timeZone, everyMs, offsetMs, version: more.scheduleVersion };
     const input = { id, ...times, overlap, catchupWindowMs, transaction, reason, dryRun };
+    if (!dryRun && session.canAsk) {
+      const preview = await cluster.call(
+        'POST /v1/schedules/{id}',
+        { ...input, dryRun: true },
+        { effect: 'idempotent' },
+      );
+      if (preview.affected?.length) await session.confirm(preview, showDeclared);
+    }
     const response = await cluster.call('POST /v1/schedules/{id}', input, { effect: 'idempotent' });
     if (response.change !== 'outdated') return response;
     throw usageFailure(
       `nothing was changed: --schedule-version must be at least ${response.schedule.version}`,
     );
   },
-  show: ({ schedule, change, index }) =>
-    `The schedule ${schedule.id} ${index === null ? 'would be' : 'is'} ${change}. Its next occurrences: ${schedule.upcoming.map(timeText).join(', ')}.`,
+  show: showDeclared,
 });
 
 export const SCHEDULE_COMMANDS = [
@@ -162,29 +228,23 @@ export const SCHEDULE_COMMANDS = [
     name: 'schedule list',
     summary: 'List schedules by id.',
     options: {
-      prefix: optional(text('prefix', 'Only ids with this prefix.')),
+      ...FILTER,
       cursor: optional(text('id', 'Start after this id.')),
-      limit: orElse('50', integer('Maximum number of results.', 1, 1_000)),
+      limit: orElse('50', integer('Maximum number of results.', 1, PAGE_SIZE_MAX)),
     },
     prints: ['GET /v1/schedules'],
-    run: ({ prefix, cursor, limit }, { cluster }) =>
-      cluster.call('GET /v1/schedules', { prefix, cursor, limit }),
-    show: ({ schedules, next }, view, { prefix }) => [
-      schedules.length === 0 && 'There are no schedules.',
-      view.table(schedules, {
-        id: ({ id }) => id,
-        state: ({ state }) => view.state(state),
-        next: ({ state, nextMs }) => (state === 'paused' ? null : view.when(nextMs)),
-        started: ({ counts }) => counts.started,
-        failed: ({ counts }) => counts.failed,
-        skipped: ({ counts }) => counts.skipped,
-        missed: ({ counts }) => counts.missed + counts.inDoubt,
-        times: timesText,
-      }),
+    run: ({ prefix, state, cursor, limit }, session) =>
+      listed(session, { prefix, state }, limit, cursor),
+    show: ({ schedules, next }, view, { prefix, state, cursor }) => [
+      schedules.length === 0 &&
+        ((prefix ?? state ?? cursor) === undefined
+          ? 'There are no schedules.'
+          : 'No schedule matches.'),
+      showList(schedules, view),
       view.next({
         'See more':
           next !== null &&
-          `schedule list --cursor ${next}${prefix === undefined ? '' : ` --prefix ${shellQuote(prefix)}`}`,
+          `schedule list --cursor ${next}${prefix === undefined ? '' : ` --prefix ${shellQuote(prefix)}`}${state === undefined ? '' : ` --state ${state}`}`,
       }),
     ],
   }),
@@ -210,7 +270,7 @@ export const SCHEDULE_COMMANDS = [
     plan: ({ id }) => `The schedule ${id} gets one extra run, in addition to its occurrences.`,
     needsConfirmation: true,
     run({ id, reason }, { cluster }) {
-      const input = { id, requestId: randomUUID(), reason };
+      const input = { id, requestId: `assent-random:${randomUUID()}`, reason };
       return cluster.call('POST /v1/schedules/{id}/trigger', input, { effect: 'idempotent' });
     },
     show: ({ gid }) => `The run ${gid} is queued.`,
@@ -224,12 +284,22 @@ export const SCHEDULE_COMMANDS = [
       from: timestamp('Start of the period.'),
       to: timestamp('End of the period, which is included.'),
       includeInDoubt: flag('Also start those that may have run, such as before a restore.'),
+      includeRolledBack: flag('Also repeat those whose runs were rolled back whole.'),
       ...CHANGE_OPTIONS,
     },
     prints: ['POST /v1/schedules/{id}/backfill'],
-    run: ({ id, from: fromMs, to: toMs, includeInDoubt, reason }, session) =>
+    run: ({ id, from: fromMs, to: toMs, includeInDoubt, includeRolledBack, reason }, session) =>
       session.previewed((dryRun) => {
-        const input = { id, fromMs, toMs, includeInDoubt, reason, dryRun };
+        // Older nodes do not know `includeRolledBack`.
+        const input = {
+          id,
+          fromMs,
+          toMs,
+          includeInDoubt,
+          includeRolledBack: includeRolledBack || undefined,
+          reason,
+          dryRun,
+        };
         return session.cluster.call('POST /v1/schedules/{id}/backfill', input, {
           effect: 'idempotent',
         });

@@ -10,8 +10,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { OutputOf } from '../../contract/command.ts';
 import { writeFileAtomically } from '../atomic-file.ts';
-import { endpointsIn, FILES, readTextFile } from '../cluster-folder.ts';
+import { endpointsIn, FILES } from '../cluster-folder.ts';
 import { Failure, fileFailure } from '../failure.ts';
+import { readPemFile, readTextFile, readYamlText } from '../input-files.ts';
 import {
   Ca,
   type CertificateUsage,
@@ -44,10 +45,10 @@ async function withFileErrors<T>(path: string, work: () => T | Promise<T>): Prom
 function caIn(folder: string): Promise<Ca> {
   const key = join(folder, FILES.authorityKey);
   const file = join(folder, FILES.authority);
-  const certificates = readTextFile(file);
+  const certificates = readPemFile(file);
   if (!certificates.includes('-----END CERTIFICATE-----'))
     throw fileFailure(file, 'it has no certificate in PEM format');
-  return withFileErrors(key, () => Ca.from(certificates, readTextFile(key)));
+  return withFileErrors(key, () => Ca.from(certificates, readPemFile(key)));
 }
 
 function keyPairFiles(name: string, { certificate, key }: IssuedCertificate): Files {
@@ -141,7 +142,7 @@ async function hostsIn(folder: string): Promise<readonly [string, ...string[]]> 
 function namesOfHost(folder: string, host: string): Promise<readonly string[]> {
   const file = join(folder, 'hosts', host, 'api.pem');
   return withFileErrors(file, () =>
-    namesIn(readTextFile(file)).filter((name) => hostOf(name) !== host),
+    namesIn(readPemFile(file)).filter((name) => hostOf(name) !== host),
   );
 }
 
@@ -170,7 +171,7 @@ export async function prepareAddition(
       const isKnown = known.includes(host);
       const templatePath = join(folder, 'hosts', isKnown ? host : known[0], 'node.yaml');
       const settings = await withFileErrors(templatePath, () =>
-        joiningSettings(host, readTextFile(templatePath)),
+        joiningSettings(host, readYamlText(templatePath)),
       );
       const issued = await withFileErrors(folder, () => certificatesOf(ca, host, names, validity));
       return { host, isKnown, path: join(folder, 'hosts', host), ...settings, ...issued };
@@ -214,7 +215,7 @@ export async function renew(
     const issued = await withFileErrors(folder, () => certificatesOf(ca, host, allNames, validity));
     const hostFiles = {
       ...issued.files,
-      [FILES.authority]: readTextFile(join(folder, FILES.authority)),
+      [FILES.authority]: readPemFile(join(folder, FILES.authority)),
     };
     for (const [name, text] of Object.entries(hostFiles)) all[join('hosts', host, name)] = text;
     renewed.push({ host, folder: join(folder, 'hosts', host), notAfterMs: issued.notAfterMs });

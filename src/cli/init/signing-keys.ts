@@ -9,8 +9,8 @@ import {
   type Jwks,
   parseKeys,
 } from '../../shared/signature/keys.ts';
-import { readTextFile } from '../cluster-folder.ts';
 import { fileFailure } from '../failure.ts';
+import { readTextFile } from '../input-files.ts';
 
 export function initialKeys(algorithm: Algorithm, worker?: string): Jwks {
   return { keys: [generateKey(algorithm, worker), generateKey(algorithm, worker)] };

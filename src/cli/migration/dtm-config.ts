@@ -3,8 +3,8 @@
 import { parseDocument } from 'yaml';
 import type { InputOf } from '../../contract/index.ts';
 import { fileFailure, usageFailure } from '../failure.ts';
+import { readYamlText } from '../input-files.ts';
 import type { Terminal } from '../terminal.ts';
-import { contentOf } from '../wire.ts';
 
 const DRIVERS = ['boltdb', 'mysql', 'postgres', 'redis'] as const;
 const PORTS = { boltdb: 0, mysql: 3_306, postgres: 5_432, redis: 6_379 };
@@ -98,10 +98,7 @@ export function readDtmConfig(
  */
 function fileOf(path: string | undefined): (key: string) => string {
   if (path === undefined) return () => '';
-  const bytes = contentOf(path);
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)] ?? 'utf-8';
-  const source = new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, '\n');
-  const document = parseDocument(source, {
+  const document = parseDocument(readYamlText(path), {
     schema: 'failsafe',
     merge: true,
     prettyErrors: false,

@@ -4,6 +4,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../../base/errors.ts';
+import { decodeTextFile } from '../../../base/text-file.ts';
 import { IDENTITY_NAME } from '../../../engine/log/index.ts';
 import { ConfigError } from '../../config/index.ts';
 
@@ -19,11 +20,9 @@ export async function readSecretKeys(path: string): Promise<readonly string[]> {
   const bytes = await readFile(path).catch((error: unknown) => {
     throw new ConfigError([`--identity ${path} cannot be read: ${messageOf(error)}`]);
   });
-  // PowerShell redirects output as UTF-16.
-  const text = new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8').decode(bytes);
   const { Decrypter } = await import('age-encryption');
   const keys: string[] = [];
-  for (const [at, line] of text.split(/\r\n?|\n/).entries()) {
+  for (const [at, line] of decodeTextFile(bytes).split('\n').entries()) {
     const key = line.trim();
     if (key === '' || key.startsWith('#')) continue;
     try {
