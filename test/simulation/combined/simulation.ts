@@ -16,8 +16,9 @@ import { Operator, type OperatorDeps } from './operator.ts';
 import { checkInvariants, checkReuse } from './oracle.ts';
 import { PAYROLL_URL, Payroll } from './payroll.ts';
 import { describePlan, Plans, rootOf } from './plans.ts';
-import { PROGRAM_URL } from './program.ts';
+import { CALLBACK_URL, PROGRAM_URL } from './program.ts';
 import { DELIVERY_MS_MAX, Services } from './services.ts';
+import { SETTLEMENTS_URL, Settlements } from './settlements.ts';
 import type { Story } from './story.ts';
 import { World } from './world.ts';
 
@@ -75,6 +76,7 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   const send: Send = async (request) => {
     const { origin } = request.url;
     if (origin === PAYROLL_URL) return payroll.serve(request);
+    if (origin === SETTLEMENTS_URL) return settlements.serve(request);
     if (origin !== CLUSTER_URL && origin !== PROGRAM_URL) return services.send(request);
     await world.sleep(random.between(1, 20));
     const response = await (origin === CLUSTER_URL ? cluster : application.worker).serve(request);
@@ -90,6 +92,7 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   const deps = { world, plans, ledger, observations, api: new Api(send, observations) };
   const operator = new Operator(deps);
   const payroll: Payroll = new Payroll(deps);
+  const settlements: Settlements = new Settlements(deps);
   const check = (): void => checkInvariants({ ...deps, count: () => undefined });
   services.onFirstCall = (step) => {
     if (!step.isPivot || !world.isFaulty || random.chance(0.5)) return;
@@ -102,6 +105,7 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   operator.start();
   application.start();
   payroll.start();
+  settlements.start(CALLBACK_URL);
   const eraser = new Eraser({ ...deps, operator, application });
   eraser.start();
   for (const { gid, isSaga } of plans.haveProgress ? plans.roots : [])
@@ -118,6 +122,7 @@ async function simulate(world: World, plans: Plans, nodeCount: number): Promise<
   world.isFaulty = false;
   world.note('healed');
   await payroll.finish();
+  await settlements.finish();
   if (world.has('retention')) {
     application.worker.kill();
     await operator.unfinished();

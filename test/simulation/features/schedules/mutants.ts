@@ -43,6 +43,28 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'scheduleCancelsAfterPivot',
+    level: 'combined',
+    what: 'cancel_other ends a run that has paid',
+    knownSeed: 11,
+    edits: [
+      { file: 'features/schedules/runs.ts', replace: 'isAllOrNothing: true', by: 'strict: false' },
+    ],
+  },
+  {
+    name: 'triggerGetsNewGid',
+    level: 'combined',
+    what: 'a trigger that a restore has lost runs again under another gid (OQ14)',
+    knownSeed: 31,
+    edits: [
+      {
+        file: 'features/schedules/commands.ts',
+        replace: 'clusterVersion >= DERIVED_GIDS_VERSION',
+        by: 'false',
+      },
+    ],
+  },
+  {
     name: 'scheduleForgetsBackfill',
     level: 'schedule',
     what: 'a backfilled occurrence still counts as not run',
