@@ -75,7 +75,8 @@ it('neighbours that fail raise alerts, and more of them when hours have passed',
       });
     }),
     site.raises(['AssentConcurrencyKeyKept'], async () => {
-      const gid = await site.saga(service.on('held', ONGOING), '', { concurrency_key: 'account' });
+      const gid = 'holder';
+      await site.saga(service.on('held', ONGOING), '', { gid, concurrency_key: 'account' });
       await v1('POST /v1/transactions/{gid}/force-stop', { gid, reason: 'a drill' });
     }),
     site.raises(['AssentNeedsOperator'], async () => {
