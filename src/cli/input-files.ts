@@ -1,7 +1,7 @@
 // Reads the files that a user names. Each may have CRLF or a BOM, or be in UTF-16, and no error
 // quotes its content, which may be a secret. All of these throw a Failure.
 
-import { decodeTextChunks, decodeTextFile, garbledLinesOf } from '../base/text-file.ts';
+import { decodeTextChunks, decodeTextFile, garbledLinesOf } from '../shared/text-file.ts';
 import { fileFailure, messageOf, usageFailure } from './failure.ts';
 
 function bytesOf(path: string): Buffer {

@@ -1,7 +1,7 @@
 // The entry point of a node: runs the command, and maps errors to exit codes.
 
 import { readFileSync } from 'node:fs';
-import { decodeTextFile } from '../base/text-file.ts';
+import { decodeTextFile } from '../shared/text-file.ts';
 import { readCredentials } from './config/credentials.ts';
 import { ConfigError, type ConfigSources, type LoadedConfig, loadConfig } from './config/index.ts';
 import { printConfig } from './config/text.ts';

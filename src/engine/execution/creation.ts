@@ -3,12 +3,17 @@
 import type { Actor, OperationId } from '../commands/index.ts';
 import {
   createPatterns,
-  type FindPlanned,
   type Pattern,
   type Patterns,
   type RequestOutcome,
 } from '../patterns/index.ts';
-import { gidProblem, type MutableState, rememberedIn, tombstoneIn } from '../state/index.ts';
+import {
+  gidProblem,
+  type MutableState,
+  type ReadableState,
+  rememberedIn,
+  tombstoneIn,
+} from '../state/index.ts';
 import type { OwnCallsOf } from '../transaction/index.ts';
 import {
   calledTargetOf,
@@ -57,7 +62,7 @@ export interface OperationContext {
   readonly ownCallsOf?: OwnCallsOf | undefined;
   /** Who requests the operation, for those of dtm's protocol. Absent: not known. */
   readonly actor?: Actor | undefined;
-  readonly findPlanned?: FindPlanned;
+  readonly findPlanned?: (state: ReadableState, gid: string) => Transaction | undefined;
   readonly sessions?: Pick<Sessions, 'close'> | undefined;
 }
 

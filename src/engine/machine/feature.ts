@@ -3,7 +3,11 @@
 
 import type { AdminCommand } from '../admin/index.ts';
 import type { StatusListener } from '../commands/index.ts';
-import type { FindPlanned } from '../patterns/index.ts';
+import type { ReadableState } from '../state/index.ts';
+import type { Transaction } from '../transaction/index.ts';
+
+/** Returns a placeholder (patterns/planned.ts). It is called for every read. */
+export type FindPlanned = (state: ReadableState, gid: string) => Transaction | undefined;
 
 export interface MachineFeature {
   readonly commands?: readonly AdminCommand[];

@@ -48,7 +48,7 @@ import {
   TransactionTable,
   timeJumpsOf,
 } from '../execution/index.ts';
-import { createPatterns, type FindPlanned, type Patterns } from '../patterns/index.ts';
+import { createPatterns, type Patterns } from '../patterns/index.ts';
 import {
   DamagedRecordError,
   IncompleteTransactionError,
@@ -59,7 +59,7 @@ import {
 import { ACCEPTED_BEFORE, error, type OperationResult } from '../transaction/index.ts';
 import { sizeOfCommand } from '../wire/index.ts';
 import { commandsByName } from './admin-commands.ts';
-import { findPlannedOf, type MachineFeature } from './feature.ts';
+import { type FindPlanned, findPlannedOf, type MachineFeature } from './feature.ts';
 
 export interface MachineOptions {
   readonly features?: readonly MachineFeature[];

@@ -72,7 +72,6 @@ export {
 } from './pivots.ts';
 export {
   cancelledBeforeStart,
-  type FindPlanned,
   plannerOf,
   type ScheduleExtensions,
   scheduleExtensionsOf,

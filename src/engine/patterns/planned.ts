@@ -1,7 +1,6 @@
 // A planned transaction is one whose gid a feature has handed out, and which it creates later. Until
 // then, reads get a placeholder, because "not found" would tell a client that nothing will happen.
 
-import type { ReadableState } from '../state/index.ts';
 import {
   type Extensions,
   isFinal,
@@ -21,9 +20,6 @@ export interface ScheduleExtensions extends Extensions {
 export function scheduleExtensionsOf({ definition }: Transaction): ScheduleExtensions {
   return definition.options.extensions ?? {};
 }
-
-/** Returns the placeholder, which is queued and has `plannedBy`. It is called for every read. */
-export type FindPlanned = (state: ReadableState, gid: string) => Transaction | undefined;
 
 /** The id of the schedule that has yet to create it, if it is a placeholder. */
 export function plannerOf(transaction: Transaction): string | undefined {

@@ -4,7 +4,8 @@
 // Invariant
 //   OQ13. From the command that queues a run, its gid can be read, awaited and cancelled.
 
-import { asDurable, createPatterns, type FindPlanned } from '../../engine/patterns/index.ts';
+import type { FindPlanned } from '../../engine/machine/index.ts';
+import { asDurable, createPatterns } from '../../engine/patterns/index.ts';
 import { tombstoneIn } from '../../engine/state/index.ts';
 import { inputOfRun } from './runs.ts';
 import { gidOfQueued, restoreIndexOf, scheduleOfRun } from './schedule.ts';

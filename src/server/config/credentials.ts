@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { decodeTextFile } from '../../base/text-file.ts';
+import { decodeTextFile } from '../../shared/text-file.ts';
 import { DEPRECATED_KEYS } from './deprecated-keys.ts';
 import { ConfigError } from './index.ts';
 import { SETTINGS } from './schema.ts';

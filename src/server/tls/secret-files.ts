@@ -4,7 +4,7 @@
 // because a half-written secret looks like a complete one.
 
 import type { X509Certificate } from 'node:crypto';
-import { decodeTextFile } from '../../base/text-file.ts';
+import { decodeTextFile } from '../../shared/text-file.ts';
 import { type NamedFile, readBounded } from './material.ts';
 
 /** `whenSettled` adopts a changed file only after two equal reads, as it may be half written. */

@@ -1,9 +1,9 @@
 // Configuration files as people write and save them, for dtm and for earlier releases.
 
 import { describe, expect, it } from 'vitest';
-import { decodeTextFile } from '../../../src/base/text-file.ts';
 import { printConfig } from '../../../src/server/config/text.ts';
 import { parseCommandLine } from '../../../src/server/node/command-line.ts';
+import { decodeTextFile } from '../../../src/shared/text-file.ts';
 import { load, problems } from '../../helpers/load-config.ts';
 
 describe('a file that dtm starts with', () => {

@@ -4,8 +4,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../../base/errors.ts';
-import { decodeTextFile } from '../../../base/text-file.ts';
 import { IDENTITY_NAME } from '../../../engine/log/index.ts';
+import { decodeTextFile } from '../../../shared/text-file.ts';
 import { ConfigError } from '../../config/index.ts';
 
 const BACKUP_NAME = /\.backup(\.gz)?(\.age)?$/;
