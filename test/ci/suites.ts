@@ -167,7 +167,11 @@ export const SUITES: readonly Suite[] = [
     needs: ['build', 'debian', 'python-packages'],
     env: LONG_TIMEOUTS,
     network: 'host',
-    coveredBy: 'conformance-python',
+    smoke: {
+      command: `npm run --silent test:python-sdk -- -q -k 'not MARIADB and not readme'`,
+      prints: /\d+ passed/,
+      env: { ...LONG_TIMEOUTS, ASSENT_HOST_ROUNDS: '1' },
+    },
   },
   {
     name: 'java-sdk',

@@ -84,11 +84,11 @@ class Bank:
     def amounts(self):
         return amounts(self.observer, self.gid)
 
-    async def send(self, path, op="action", content="{}"):
+    async def send(self, path, op="action", content="{}", headers=None):
         self.app.include_router(self.router)
         async with httpx.AsyncClient(transport=httpx.ASGITransport(self.app)) as http:
             url = f"http://127.0.0.1{path}"
-            return await http.post(url, params=ids(self.gid, op), content=content)
+            return await http.post(url, params=ids(self.gid, op), content=content, headers=headers)
 
     async def call(self, handler, op="action", content="{}", **options):
         self._paths += 1

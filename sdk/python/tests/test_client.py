@@ -1,7 +1,6 @@
 """What the conformance suite does not reach: Python's own idioms, against a node."""
 
 import asyncio
-import contextvars
 import json
 import pickle
 import threading
@@ -14,7 +13,7 @@ import httpx
 import pytest
 from bank import Entry, amounts
 from pydantic import BaseModel
-from sqlalchemy import event, select
+from sqlalchemy import event
 from sqlalchemy.orm import Session
 
 import assent
@@ -179,7 +178,7 @@ def test_a_blocking_tcc_returns_typed_responses(client, service, gid):
 
 @pytest.mark.anyio
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
-@pytest.mark.parametrize("how", ["try", "function", "cancellation"])
+@pytest.mark.parametrize("how", ["try", "cancellation"])
 async def test_an_unfinished_tcc_is_cancelled(assent_node, service, gid, how):
     async def reserve(tcc):
         await tcc.call(f"{service.url}/try", {}, **service.branch)
@@ -189,8 +188,6 @@ async def test_an_unfinished_tcc_is_cancelled(assent_node, service, gid, how):
             await reserve(tcc)
             if how == "try":
                 _kept = tcc.call(f"{service.url}/try", {}, **service.branch)
-            elif how == "function":
-                reserve(tcc)
             else:
                 asyncio.current_task().cancel()
                 await asyncio.Event().wait()
@@ -235,14 +232,6 @@ def test_a_message_is_rolled_back_with_its_block(shop):
         shop.place(lambda session: (session.add(Entry()), session.rollback()))
     with pytest.raises(assent.RejectedError):
         shop.place()
-    assert shop.effects() == ([], [])
-
-
-def test_a_message_does_not_leave_the_changes_of_an_outer_session_behind(shop):
-    with Session(shop.engine) as outer:
-        outer.add(Entry(gid=shop.gid, amount=2))
-        with pytest.raises(UsageError, match="a second session has changes"):
-            shop.place()
     assert shop.effects() == ([], [])
 
 
@@ -355,29 +344,6 @@ def test_a_tcc_confirms_no_branch_of_an_earlier_run(client, service, assent_node
         book(client, service, gid)
     assert client.query(gid).state in (State.ROLLING_BACK, State.FAILED)
     assert "/confirm" not in service.paths
-
-
-@pytest.mark.parametrize("change", ["set", "delete", "set before", "detached"])
-def test_a_message_is_not_sent_without_a_change_in_a_dependencys_session(shop, change):
-    def load():
-        other.add(Entry(gid=shop.gid, amount=100))
-        other.commit()
-        return other.scalar(select(Entry).where(Entry.gid == shop.gid))
-
-    def debit(_):
-        other.delete(entry) if change == "delete" else setattr(entry, "amount", 70)
-
-    with Session(shop.engine) as other:
-        entry = contextvars.copy_context().run(load)
-        if change == "detached":
-            other.close()
-        if change == "set before":
-            debit(None)
-        with pytest.raises(UsageError, match="session"):
-            shop.place() if change == "set before" else shop.place(debit)
-        if change != "set before":
-            other.commit()
-    assert shop.effects() == ([100], [])
 
 
 @pytest.mark.parametrize("adopt", [Session.add, Session.merge])

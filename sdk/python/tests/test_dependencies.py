@@ -4,14 +4,13 @@ from contextlib import nullcontext, suppress
 from typing import Annotated, Any
 
 import pytest
-from bank import Bank, Entry
 from fastapi import BackgroundTasks, Depends, HTTPException
 from fastapi.responses import JSONResponse
-from sqlalchemy import event, select, text
+from sqlalchemy import event, text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from assent import RefusalError, UsageError, outside_barrier
+from assent import RefusalError, outside_barrier
 
 pytestmark = pytest.mark.anyio
 
@@ -52,114 +51,12 @@ def refuse(_):
     raise RefusalError("no funds")
 
 
-@pytest.mark.parametrize("refuses", [True, False])
-@pytest.mark.parametrize("change", ["set", "delete"])
-async def test_a_change_to_an_object_of_a_dependency_never_commits(bank, refuses, change):
-    with Session(bank.observer) as session, session.begin():
-        bank.book(session, 100)
-
-    def load(other):
-        other.info["entry"] = other.scalar(select(Entry).where(Entry.gid == bank.gid))
-
-    def work(other):
-        with suppress(UsageError):
-            if change == "set":
-                other.info["entry"].amount -= 30
-            else:
-                other.delete(other.info["entry"])
-        if refuses:
-            refuse(other)
-
-    response = await bank.call(handler_of(bank, work, get_db(bank, load, commits_always=True)))
-    assert (response.status_code, bank.amounts()) == (500, [100])
-    assert "a second session" in response.text
-
-
-@pytest.mark.parametrize("outcome", ["return", "refusal", "repeat"])
-@pytest.mark.parametrize("write", ["added", "flushed", "in a CTE", "at the end"])
-async def test_a_dependency_writes_only_after_the_commit(bank, outcome, write):
-    cte = f"WITH e AS (INSERT INTO entry (gid, amount) VALUES ('{bank.gid}', 1)) SELECT 1"
-    hooks = {
-        "added": {"before": lambda other: other.add(bank.entry())},
-        "flushed": {"before": bank.book},
-        "in a CTE": {"before": lambda other: other.execute(text(cte))},
-        "at the end": {"after": bank.book},
-    }[write]
-    if outcome == "repeat":
-        await bank.run(lambda _: None)
-    work = refuse if outcome == "refusal" else lambda _: None
-    response = await bank.call(handler_of(bank, work, get_db(bank, **hooks, commits_always=True)))
-    assert bank.amounts() == ([1] if (outcome, write) == ("return", "at the end") else [])
-    if outcome == "return":
-        assert response.status_code == (200 if write == "at the end" else 500)
-
-
 def pay(bank, session):
     session.execute(text("SELECT pay(:gid)"), {"gid": bank.gid})
 
 
 def read(session):
     assert session.scalar(text("SELECT 1")) == 1
-
-
-@pytest.mark.parametrize("is_async", [False, True])
-@pytest.mark.parametrize("level", ["READ COMMITTED", "AUTOCOMMIT"])
-async def test_a_function_that_writes_is_stopped_and_the_pool_stays_writable(
-    database, gid, is_async, level
-):
-    options = {"isolation_level": level, "pool_size": 1, "max_overflow": 0}
-    async with (
-        Bank(database, gid, is_async=is_async) as bank,
-        Bank(database, gid, is_async=is_async, **options) as second,
-    ):
-        dependency = get_db(second, lambda other: pay(bank, other), commits_always=True)
-        response = await bank.call(handler_of(bank, lambda _: None, dependency))
-        await bank.check_retried(response, "writes in a dependency")
-        response = await bank.call(handler_of(bank, lambda _: None, get_db(second, read)))
-        assert response.status_code == 200
-        plain = handler_of(bank, lambda other: pay(bank, other), get_db(second))
-        assert (await bank.call(plain, barrier=False)).status_code == 200
-        assert bank.amounts() == [1, 1]
-
-
-@pytest.mark.parametrize("after", ["commit", "rollback", "release", "undo", "outside", "swallowed"])
-async def test_a_dependency_stays_read_only(bank, after):
-    def before(other):
-        read(other)
-        if after in ("commit", "rollback"):
-            getattr(other, after)()
-        elif after in ("release", "undo"):
-            nested = other.begin_nested()
-            read(other)
-            nested.commit() if after == "release" else nested.rollback()
-        elif after == "outside":
-            with outside_barrier():
-                read(other)
-        with suppress(UsageError) if after == "swallowed" else nullcontext():
-            pay(bank, other)
-        other.commit()
-
-    response = await bank.call(handler_of(bank, lambda _: None, get_db(bank, before)))
-    await bank.check_retried(response, "writes in a dependency")
-
-
-async def test_no_refusal_rests_on_a_write_that_was_stopped(bank):
-    def before(other):
-        with suppress(UsageError):
-            other.execute(text("DELETE FROM entry WHERE id < 0"))
-
-    response = await bank.call(handler_of(bank, refuse, get_db(bank, before)))
-    await bank.check_retried(response, "writes in a dependency")
-
-
-async def test_a_read_does_not_commit_an_open_write(bank):
-    def before(other):
-        with outside_barrier():
-            bank.book(other, 2)
-        pay(bank, other)
-
-    response = await bank.call(handler_of(bank, lambda _: None, get_db(bank, before)))
-    await bank.check_retried(response, "a dependency")
 
 
 async def test_a_handler_may_write_on_purpose_where_a_dependency_has_read(bank):

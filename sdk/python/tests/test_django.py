@@ -1,13 +1,10 @@
 """Handlers and messages in Django's atomic block."""
 
-import asyncio
 import os
 import threading
-import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from decimal import Decimal
-from typing import Annotated
 from urllib.parse import urlencode
 from wsgiref.simple_server import make_server
 
@@ -18,26 +15,24 @@ import pytest
 from bank import amounts, ids, without_scans
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
-from django.db import IntegrityError, OperationalError, connections, models, transaction
+from django.db import IntegrityError, connections, models, transaction
 from django.http import Http404
 from django.test import Client as Browser
 from django.test import TestCase
 from django.urls import clear_url_caches, path
-from fastapi import Depends, FastAPI
 from sqlalchemy import make_url
 
 from assent import (
     UNVERIFIED,
+    Call,
     Client,
     RefusalError,
     RolledBackError,
     State,
     Step,
     UsageError,
-    _watch,
 )
 from assent.django import Barrier, Handlers
-from assent.fastapi import BranchRouter
 
 
 def settings_of(name, engine):
@@ -156,20 +151,10 @@ def swallow_error(site):
         site.book(None)
 
 
-def swallow_refusal(_):
-    with suppress(RefusalError):
-        raise RefusalError("no funds")
-
-
 def not_found(_):
     raise Http404
 
 
-def use_other_database(site):
-    Entry.objects.using("other" if site.alias == "default" else "default").count()
-
-
-@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 @pytest.mark.parametrize(
     ("mistake", "message"),
     [
@@ -178,11 +163,8 @@ def use_other_database(site):
         (lambda site: transaction.set_autocommit(True, site.alias), "TransactionManagementError"),
         (lambda site: transaction.set_rollback(True, site.alias), "was rolled back"),
         (lambda site: site.execute("COMMIT"), "would end"),
-        (lambda site: Entry.objects.acreate(), "without await"),
         (swallow_error, "was rolled back"),
-        (swallow_refusal, "a refusal was swallowed"),
         (not_found, "Http404"),
-        (use_other_database, "a second session"),
     ],
 )
 def test_a_mistake_is_rolled_back_and_retried(site, mistake, message):
@@ -194,83 +176,6 @@ def test_a_mistake_is_rolled_back_and_retried(site, mistake, message):
     assert (response.status_code, site.amounts()) == (500, [])
     assert message in response.json()["message"]
     assert (site.call(site.book).status_code, site.amounts()) == (200, [1])
-
-
-@pytest.mark.parametrize("how", ["select", "callproc", "thread"])
-def test_a_function_on_another_connection_writes_nothing(site, how):
-    other = site.alias if how == "thread" else "other" if site.alias == "default" else "default"
-
-    def pay():
-        with connections[other].cursor() as cursor:
-            if how == "callproc":
-                cursor.callproc("pay", [site.gid])
-            else:
-                cursor.execute("SELECT pay(%s)", [site.gid])
-
-    def work():
-        with ThreadPoolExecutor() as pool:
-            pool.submit(pay) if how == "thread" else pay()
-
-    response = site.call(work)
-    assert (response.status_code, site.amounts()) == (500, [])
-    assert "a second session" in response.json()["message"]
-
-
-@pytest.mark.parametrize("fails", [True, False])
-def test_a_thread_that_outlives_the_call_writes_only_after_a_commit(site, fails):
-    has_ended = threading.Event()
-
-    def work():
-        pool.submit(lambda: (has_ended.wait(), site.book(), connections.close_all()))
-        if fails:
-            raise KeyError("broken")
-
-    with ThreadPoolExecutor() as pool:
-        site.call(work)
-        has_ended.set()
-    assert site.amounts() == ([] if fails else [1])
-
-
-@pytest.mark.parametrize("commits", [True, False])
-def test_a_thread_waits_for_the_outcome_of_the_commit(site, monkeypatch, commits):
-    is_committing, is_waiting = threading.Event(), threading.Event()
-    deadline, commit = _watch.Deadline, connections[site.alias].commit
-    monkeypatch.setattr(_watch, "Deadline", lambda wait: (is_waiting.set(), deadline(wait))[1])
-
-    def slow_commit():
-        is_committing.set()
-        assert is_waiting.wait(30)
-        if not commits:
-            raise OperationalError
-        commit()
-
-    def job():
-        is_committing.wait(30)
-        try:
-            site.book()
-        finally:
-            is_waiting.set()
-            connections.close_all()
-
-    def work() -> None:
-        pool.submit(job)
-
-    monkeypatch.setattr(connections[site.alias], "commit", slow_commit)
-    with ThreadPoolExecutor() as pool:
-        assert site.call(work).status_code == (200 if commits else 500)
-    assert site.amounts() == ([1] if commits else [])
-
-
-def test_a_random_gid_is_safe_only_after_the_commit(site, assent_node):
-    gid = str(uuid.uuid4())
-    with Client(assent_node.url) as client:
-
-        def send():
-            client.send_message(gid, [Step(assent_node.url, {})], delay=86_400 * 30)
-
-        assert (site.call(send).status_code, client.query(gid)) == (500, None)
-        assert site.call(lambda: transaction.on_commit(send, site.alias)).status_code == 200
-        assert client.query(gid)
 
 
 def test_a_thread_may_use_any_gid_after_a_success_without_a_barrier(site):
@@ -287,31 +192,6 @@ def test_a_thread_may_use_any_gid_after_a_success_without_a_barrier(site):
         response = site.send(view)
         has_ended.set()
     assert (response.status_code, jobs[0].exception()) == (200, None)
-
-
-@pytest.mark.parametrize("writes", ["execute", "executemany", None])
-def test_a_dependency_of_fastapi_only_reads(site, writes):
-    app, router = FastAPI(), BranchRouter(verifier=UNVERIFIED, barrier=site.barrier)
-
-    def dependency():
-        if writes == "executemany":
-            with connections[site.alias].cursor() as cursor:
-                cursor.executemany("INSERT INTO entry (gid, amount) VALUES (%s, 2)", [[site.gid]])
-        else:
-            site.book(2) if writes else Entry.objects.using(site.alias).count()
-
-    @router.handler("/step")
-    def step(_: Annotated[None, Depends(dependency)]) -> None:
-        site.book()
-
-    async def call():
-        async with httpx.AsyncClient(transport=httpx.ASGITransport(app)) as http:
-            return await http.post("http://127.0.0.1/step", params=ids(site.gid))
-
-    app.include_router(router)
-    response = asyncio.run(call())
-    assert (response.status_code, site.amounts()) == ((500, []) if writes else (200, [1]))
-    assert ("writes in a dependency" in response.text) == bool(writes)
 
 
 def test_a_try_without_a_barrier_is_confirmed_once(site):
@@ -383,3 +263,15 @@ def test_a_message_follows_the_outermost_transaction(site, origin, assent_node):
         assert client.query(site.gid).state is State.SUCCEEDED
     assert site.amounts() == [1, 2]
     assert site.send(site.handlers.check_back(), "msg").status_code == 200
+
+
+def test_a_handler_may_use_another_database_and_its_path(site):
+    def work(call: Call) -> None:
+        with connections["other" if site.alias == "default" else "default"].cursor() as cursor:
+            cursor.execute("SELECT 1")
+        site.book(call.path_params["amount"])
+
+    view = site.handlers.handler(work)
+    route(**{"<int:amount>": view})
+    assert Browser().get("/7", ids(site.gid)).status_code == 200
+    assert (site.amounts(), view.__wrapped__) == ([7], work)

@@ -85,9 +85,6 @@ async def test_a_dependency_cannot_refuse(async_bank, error):
 
 
 async def test_dependencies_work_and_the_session_is_the_barriers(async_bank):
-    def own_session():
-        pytest.fail("it has opened a second session")
-
     async def length(request: Request):
         return len(await request.body())
 
@@ -97,7 +94,7 @@ async def test_dependencies_work_and_the_session_is_the_barriers(async_bank):
         move: Move,
         call: Call,
         request: Request,
-        session: Annotated[AsyncSession, Depends(own_session)],
+        session: Annotated[AsyncSession, Depends(async_bank.barrier.session)],
         size: Annotated[int, Depends(length)],
     ):
         session.add(async_bank.entry(move.amount))

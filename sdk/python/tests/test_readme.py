@@ -66,7 +66,7 @@ def test_it_leads_to_a_working_saga(tmp_path):
                     assert line, log
                     log += line
                 assert run(BLOCKS["run"]) == BLOCKS["prints"]
-                assert "2 passed" in run("pytest")
+                assert "3 passed" in run("pytest")
             finally:
                 service.kill()
     engine = create_engine(database.set(drivername="postgresql+psycopg"))

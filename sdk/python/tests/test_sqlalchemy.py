@@ -14,6 +14,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from assent import GidTakenError, OutcomeUnknownError, RefusalError, UsageError, outside_barrier
+from assent._attempt import warn_once
 
 pytestmark = pytest.mark.anyio
 
@@ -203,21 +204,6 @@ async def test_autocommit_is_rejected(database, gid, is_async):
         await repaired.check_retried(response, "autocommit")
 
 
-@pytest.mark.parametrize("how", ["add", "execute", "refuse"])
-async def test_a_second_session_writes_nothing(bank, how):
-    def work(session):
-        with Session(session.get_bind().engine) as other, suppress(UsageError):
-            if how == "add":
-                other.add(bank.entry())
-            else:
-                other.execute(insert(Entry).values(gid=bank.gid, amount=1))
-                other.commit()
-        if how == "refuse":
-            raise RefusalError("it has failed")
-
-    await bank.check_retried(await bank.run(work), "a second session")
-
-
 async def test_work_outside_the_barrier_outlasts_a_refusal(bank):
     def work(session):
         bank.book(session, 1)
@@ -234,22 +220,6 @@ async def test_the_session_is_useless_after_the_call(bank):
     assert (await bank.run(kept.append)).status_code == 200
     with pytest.raises(UsageError, match="has ended"):
         kept[0].add(bank.entry())
-
-
-async def test_a_swallowed_refusal_commits_only_if_it_is_dismissed(bank):
-    def work(session, dismisses):
-        bank.book(session)
-        try:
-            raise RefusalError("no funds")
-        except RefusalError as refusal:
-            if dismisses:
-                refusal.dismiss()
-
-    response = await bank.run(lambda session: work(session, False))
-    assert (response.status_code, bank.amounts()) == (500, [])
-    assert "a refusal was swallowed" in response.text
-    assert (await bank.run(lambda session: work(session, True))).status_code == 200
-    assert bank.amounts() == [1]
 
 
 @pytest.mark.parametrize(
@@ -295,7 +265,7 @@ async def test_a_refusal_in_an_exception_group_is_none(async_bank):
 
 
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
-@pytest.mark.parametrize("how", ["statement", "kept", "returned", "task"])
+@pytest.mark.parametrize("how", ["returned", "task"])
 async def test_a_forgotten_await_is_no_success(async_bank, how):
     statement = insert(Entry).values(gid=async_bank.gid, amount=1)
     tasks = []
@@ -305,11 +275,7 @@ async def test_a_forgotten_await_is_no_success(async_bank, how):
         await session.execute(statement)
 
     async def handler(session: AsyncSession):
-        if how == "statement":
-            session.execute(statement)
-        elif how == "kept":
-            _kept = debit(session)
-        elif how == "task":
+        if how == "task":
             tasks.append(asyncio.create_task(debit(session)))
         else:
             return debit(session)
@@ -317,7 +283,7 @@ async def test_a_forgotten_await_is_no_success(async_bank, how):
 
     response = await async_bank.call(handler)
     await asyncio.gather(*tasks, return_exceptions=True)
-    await async_bank.check_retried(response, "await")
+    await async_bank.check_retried(response, "await" if how == "returned" else "has ended")
 
 
 @pytest.mark.parametrize("where", ["between statements", "in a statement", "again and again"])
@@ -370,3 +336,18 @@ async def test_a_try_without_a_barrier_is_confirmed_once(bank):
     for _ in range(2):
         assert (await bank.run(bank.book, "confirm", try_has_barrier=False)).status_code == 200
     assert bank.amounts() == [1]
+
+
+async def test_a_caught_refusal_and_an_inner_commit_only_warn(bank, caplog):
+    def work(session):
+        bank.book(session)
+        session.commit()
+        with suppress(RefusalError):
+            raise RefusalError("no funds")
+
+    warn_once.cache_clear()
+    await bank.run(lambda _: RefusalError("no").dismiss(), "try")
+    assert caplog.text == ""
+    assert ((await bank.run(work)).status_code, bank.amounts()) == (200, [1])
+    assert "dismiss()" in caplog.text
+    assert "on_commit()" in caplog.text

@@ -1,5 +1,6 @@
-"""Assent's SDK. Handlers and barriers are in `assent.fastapi`, `.sqlalchemy` and `.django`."""
+"""Assent's SDK. Handlers and barriers are in `.fastapi`, `.flask`, `.sqlalchemy`, `.django`."""
 
+from ._attempt import outside_barrier
 from ._client import AsyncClient, Client
 from ._errors import (
     AssentError,
@@ -20,11 +21,12 @@ from ._errors import (
 from ._handle import AsyncWorkflowHandle, WorkflowHandle
 from ._handler import ActionResult, Call
 from ._keys import Keys
+from ._prune import PruneResult
 from ._records import Effect, Failure, State, Transaction
 from ._signatures import UNVERIFIED, Verifier
 from ._steps import NO_COMPENSATION, Idempotency, Match, OutcomeRule, Step
+from ._table import barrier_schema
 from ._tcc import AsyncTcc, Tcc
-from ._watch import outside_barrier
 from ._workflows import Cancellation, Pending, Signal, UntakenSignal, Workflow, WorkflowStatus
 
 __all__ = [
@@ -52,6 +54,7 @@ __all__ = [
     "OutcomeRule",
     "OutcomeUnknownError",
     "Pending",
+    "PruneResult",
     "Reason",
     "RefusalError",
     "RejectedError",
@@ -68,5 +71,6 @@ __all__ = [
     "Workflow",
     "WorkflowHandle",
     "WorkflowStatus",
+    "barrier_schema",
     "outside_barrier",
 ]

@@ -8,7 +8,7 @@ A call's row is incomplete until its work has returned. If that work commits a p
 then fails, every repeat therefore fails too, instead of taking the part for the whole.
 """
 
-import re
+import inspect
 import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
@@ -16,13 +16,12 @@ from enum import Enum, auto
 from typing import Generic, Protocol, TypeVar
 
 from . import _json
+from ._attempt import Attempt
 from ._branch import MESSAGE, ORIGINS, Branch
-from ._checks import require
 from ._errors import BarrierError, DuplicateMessageError, RefusalError, UsageError
-from ._handoff import follow_threads
 from ._io import run_sync
-from ._table import INCOMPLETE, DeadlockError, Rows, Sql, schema
-from ._watch import Attempt, Watch, notice_dropped_coroutines
+from ._table import INCOMPLETE, DeadlockError, Rows, Sql, check_name, qualified, schema
+from ._watch import Watch
 
 S = TypeVar("S")
 S_co = TypeVar("S_co", covariant=True)
@@ -55,6 +54,9 @@ class Database(Protocol[S_co]):
     def begin(self) -> AbstractAsyncContextManager[Local[S_co]]:
         """Commit if the block ends well, and roll back after any exception."""
 
+    def in_session(self, session: object) -> "Database[S_co]":
+        """Return a database whose transactions are those of the application's session."""
+
     def is_in_transaction(self) -> bool: ...
 
     def is_session(self, annotation: object) -> bool:
@@ -70,21 +72,23 @@ class Results(Enum):
 
 
 class Core(Generic[S]):
-    def __init__(self, database: Database[S], table: str) -> None:
-        pattern = r"[A-Za-z_]\w*(\.[A-Za-z_]\w*)?"
-        require(re.fullmatch(pattern, table, re.ASCII), "a table's name is like bank.barrier")
-        notice_dropped_coroutines()
-        follow_threads()
+    def __init__(self, database: Database[S], table: str, *, is_in_session: bool = False) -> None:
         self.database = database
-        self._table = table
+        self.table = table
+        self._is_in_session = is_in_session
+
+    def of(self, attempt: Attempt) -> "Core[S]":
+        if attempt.session is None:
+            return self
+        return Core(self.database.in_session(attempt.session), self.table, is_in_session=True)
 
     async def create_table(self) -> None:
         async with self.database.begin() as local:
-            for statement in schema(self._table, is_mysql=local.is_mysql):
+            for statement in schema(self.table, is_mysql=local.is_mysql):
                 await local.execute(statement, {})
 
     def check_outside_transaction(self) -> None:
-        if Watch.current() or self.database.is_in_transaction():
+        if Watch.is_nested() or self.database.is_in_transaction():
             raise UsageError(
                 "a barrier begins its own transaction, but one is active, whose rollback would not"
                 " undo it. Leave that block, or with ATOMIC_REQUESTS use non_atomic_requests"
@@ -110,7 +114,19 @@ class Core(Generic[S]):
             with local.watch.running(attempt):
                 result = await work(local, rows)
             await _complete(rows, reason, result)
+            attempt.before_commit()
         return result
+
+    async def once(self, key: str, work: Callable[[S], Awaitable[object]]) -> bool:
+        async def in_barrier(local: Local[S], _: Rows) -> None:
+            await work(local.session)
+            await local.flush()
+
+        # Like the receiver of a message, a job may be tried again after a refusal.
+        branch, attempt = Branch(key, MESSAGE, "job", "action"), Attempt()
+        with attempt.running():
+            await self.run(branch, attempt, Results.NEVER, in_barrier, try_has_barrier=True)
+        return attempt.has_committed
 
     @asynccontextmanager
     async def message(self, gid: str) -> AsyncIterator[S]:
@@ -150,13 +166,17 @@ class Core(Generic[S]):
             try:
                 async with AsyncExitStack() as attempt:
                     local = await attempt.enter_async_context(self.database.begin())
-                    rows = Rows(local, self._table, branch)
+                    if self._is_in_session and "." not in self.table:
+                        # A refusal is stored after a rollback, which ends a tenant's search path.
+                        self.table = await qualified(local, self.table)
+                    rows = Rows(local, self.table, branch)
                     await rows.check_transaction()
                     value = await first(rows)
                     transaction = attempt.pop_all()
                 break
             except DeadlockError:
-                if tries == _DEADLOCK_TRIES_MAX:
+                # The rollback has undone what the application had set up in its session.
+                if tries == _DEADLOCK_TRIES_MAX or self._is_in_session:
                     raise
         async with transaction:
             yield local, rows, value
@@ -164,7 +184,7 @@ class Core(Generic[S]):
 
 class BaseBarrier(Generic[S]):
     def __init__(self, database: Database[S], table: str) -> None:
-        self._core = Core(database, table)
+        self._core = Core(database, check_name(table))
 
 
 class SyncBaseBarrier(BaseBarrier[S]):
@@ -172,11 +192,27 @@ class SyncBaseBarrier(BaseBarrier[S]):
         """Create the table and its schema, if they are missing."""
         run_sync(self._core.create_table())
 
+    def once(self, key: str, work: Callable[[S], object]) -> bool:
+        """Run a job in a transaction, or return False if one with this key has committed.
+
+        `work` gets the session, which is None in Django.
+        """
+
+        async def blocking(session: S) -> None:
+            if inspect.isawaitable(work(session)):
+                raise UsageError("this barrier cannot await its work. Use an AsyncBarrier")
+
+        return run_sync(self._core.once(key, blocking))
+
 
 class AsyncBaseBarrier(BaseBarrier[S]):
     async def create_table(self) -> None:
         """Create the table and its schema, if they are missing."""
         await self._core.create_table()
+
+    async def once(self, key: str, work: Callable[[S], Awaitable[object]]) -> bool:
+        """Run a job in a transaction, or return False if one with this key has committed."""
+        return await self._core.once(key, work)
 
 
 def _new_open_reason() -> str:

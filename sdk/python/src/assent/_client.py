@@ -18,6 +18,7 @@ from ._handle import AsyncWorkflowHandle, WorkflowHandle
 from ._io import LIMITS, AsyncIo, BlockingIo, Io, SyncContext, run_sync
 from ._keys import Keys, Reloading
 from ._options import MessageOptions, SagaOptions, TccOptions, WorkflowOptions
+from ._prune import PruneOptions, PruneResult, prune
 from ._records import Transaction
 from ._signatures import Signer
 from ._steps import Step
@@ -213,6 +214,12 @@ class Client(_BaseClient):
         """Return the record of a gid, unless that was never used, or its retention is over."""
         return run_sync(self._query(gid))
 
+    def prune_barrier(
+        self, barrier: SyncBaseBarrier[S], **options: Unpack[PruneOptions]
+    ) -> PruneResult:
+        """Delete the barrier's old rows, except those of gids that the cluster still needs."""
+        return run_sync(prune(self._cluster, barrier._core, options))
+
     def close(self) -> None:
         if self._owns_http:
             self._http.close()
@@ -305,6 +312,12 @@ class AsyncClient(_BaseClient):
     async def query(self, gid: str) -> Transaction | None:
         """See `Client.query`."""
         return await self._query(gid)
+
+    async def prune_barrier(
+        self, barrier: AsyncBaseBarrier[S], **options: Unpack[PruneOptions]
+    ) -> PruneResult:
+        """See `Client.prune_barrier`."""
+        return await prune(self._cluster, barrier._core, options)
 
     async def aclose(self) -> None:
         if self._owns_http:

@@ -18,7 +18,7 @@ from ._json import Object
 
 if TYPE_CHECKING:
     from ._records import State
-from ._watch import is_repeatable
+from ._attempt import is_repeatable
 
 _RESPONSE_BYTES_MAX = 256 << 20
 _SHOWN_MAX = 300
@@ -56,6 +56,8 @@ class ClusterError(Exception):
     """The gid belongs to another transaction."""
     state: State | None = None
     """The state of that one."""
+    outcome: object = None
+    """What the cluster has stated of the transaction."""
 
     @classmethod
     def malformed(cls, why: str) -> ClusterError:
@@ -81,7 +83,7 @@ class ClusterError(Exception):
             is_unknown = status == 425 or not 300 <= status < 500
         is_taken = status == 409 and code in ("GID_TAKEN", "OTHER_WORKFLOW")
         reason = _reason_of(status, code, header_code)
-        return cls(message, reason, is_unknown, status, code, is_taken)
+        return cls(message, reason, is_unknown, status, code, is_taken, None, fields.get("outcome"))
 
     def with_unknown(self, is_unknown: bool) -> ClusterError:
         return replace(self, is_unknown=is_unknown)
@@ -247,4 +249,6 @@ class Cluster:
             raise ClusterError.of(reply)
         if not (response := _json.object_in(reply.text)):
             raise ClusterError.malformed(reply.text)
+        if outcome := reply.headers.get("Assent-Outcome"):
+            response["outcome"] = outcome
         return response

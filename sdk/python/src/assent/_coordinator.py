@@ -9,21 +9,18 @@ import re
 from urllib.parse import quote
 
 from . import _json
+from ._attempt import is_repeatable, note_sent
 from ._cluster import Cluster, ClusterError
 from ._errors import OutcomeUnknownError, TccRolledBackError, error_of
 from ._json import Object
 from ._options import remembered
 from ._records import BACKWARD, FORWARD, Failure, Record, State
-from ._watch import check_key, is_repeatable
 
 _log = logging.getLogger("assent")
 
 _REASON_MAX = 250
-# They match only at the start, where a participant's text cannot be.
+# dtm and older nodes send no code. It matches only at the start, which no participant writes.
 _was_there = re.compile(r"current status '(succeed|submitted)', cannot ").match
-_has_effects = re.compile(
-    r"current status '\w+', cannot \w+\. (force stopped by |effects remain\.)"
-).match
 # From a cluster before version 14, and from a node before 0.23.
 _has_no_retention = re.compile(
     r"(a gid retention|options of steps), and this needs cluster version"
@@ -41,9 +38,9 @@ async def query(cluster: Cluster, gid: str) -> Record | None:
         raise error.with_unknown(True) from None
 
 
-async def _send(cluster: Cluster, route: str, body: Object) -> None:
+async def _send(cluster: Cluster, route: str, body: Object) -> Object:
     if route in ("prepare", "submit"):
-        await check_key(body["gid"], "the gid", cluster.io.sleep)
+        note_sent(body["gid"])
         # A call can be retried for longer than the cluster keeps a finished transaction.
         if is_repeatable():
             try:
@@ -54,10 +51,11 @@ async def _send(cluster: Cluster, route: str, body: Object) -> None:
     return await _post(cluster, route, body)
 
 
-async def _post(cluster: Cluster, route: str, body: Object) -> None:
+async def _post(cluster: Cluster, route: str, body: Object) -> Object:
     # Any server can respond with 200.
-    if (await cluster.post(route, body)).get("dtm_result") != "SUCCESS":
+    if (response := await cluster.post(route, body)).get("dtm_result") != "SUCCESS":
         raise ClusterError.malformed("its dtm_result is not SUCCESS")
+    return response
 
 
 async def send_tcc(cluster: Cluster, route: str, body: Object) -> bool:
@@ -100,7 +98,7 @@ async def send(cluster: Cluster, route: str, body: Object) -> bool:
                 raise error.as_taken(found.gid, _INCOMPARABLE, found.state) from None
         elif _is_done(body, found) and (not is_prepare or found.fields.get("query_prepared")):
             return False
-        raise _by_state(error, body, found) from None
+        raise _by_state(error, found) from None
     return True
 
 
@@ -108,13 +106,15 @@ async def abort(cluster: Cluster, body: Object, cause: BaseException) -> None:
     """If it fails, the cluster's timeout decides."""
     gid = body["gid"]
     try:
-        await _send(cluster, "abort", {**body, "rollback_reason": repr(cause)[:_REASON_MAX]})
+        reply = await _send(
+            cluster, "abort", {**body, "rollback_reason": repr(cause)[:_REASON_MAX]}
+        )
     except ClusterError as error:
         found = await _find(cluster, gid) if error.status == 409 else None
         if (found and found.state in FORWARD) or _was_there(error.message):
             message = f"another call has submitted {gid}, although this one got {cause!r}"
             raise OutcomeUnknownError(message) from cause
-        if found and found.has_effects:
+        if found and found.state in BACKWARD and found.has_effects:
             raise error_of(found.failure(), is_undone=False) from cause
         if not found or found.state not in BACKWARD:
             # A message's check-back has already ruled out its commit.
@@ -124,6 +124,20 @@ async def abort(cluster: Cluster, body: Object, cause: BaseException) -> None:
             _log.warning(
                 "the abort of %s has failed, so its timeout decides: %s", gid, error.message
             )
+    else:
+        # A message's barrier has proved that nothing was committed, unless the cluster knows more.
+        if reply.get("outcome", "none" if body["trans_type"] == "msg" else None) != "none":
+            await _check_undone(cluster, gid, cause)
+
+
+async def _check_undone(cluster: Cluster, gid: str, cause: BaseException) -> None:
+    found = await _find(cluster, gid)
+    if found is None:
+        raise OutcomeUnknownError(
+            f"{gid} is aborted after {cause!r}, but may leave effects"
+        ) from cause
+    if found.has_effects:
+        raise error_of(found.failure(), is_undone=False) from cause
 
 
 async def _find(cluster: Cluster, gid: str) -> Record | None:
@@ -142,21 +156,14 @@ async def _record_after(cluster: Cluster, error: ClusterError, body: Object) -> 
     if error.is_taken:
         raise error.as_taken(gid, error.message, found.state if found else None)
     if found is None:
-        raise error.with_unknown(_is_in_doubt(error, body))
+        raise error.with_unknown(error.outcome != "none")
     if _differs(body, found):
         raise error.as_taken(gid, f"it belongs to a {found.type} with other content", found.state)
     return found
 
 
-def _is_in_doubt(error: ClusterError, body: Object) -> bool:
-    says_so = _was_there(error.message) or _has_effects(error.message)
-    return error.is_unknown or "wait_result" in body or bool(says_so)
-
-
-def _by_state(error: ClusterError, body: Object, found: Record) -> ClusterError:
-    if found.state in BACKWARD:
-        return error.with_unknown(found.has_effects)
-    return error.with_unknown(found.state in FORWARD or _is_in_doubt(error, body))
+def _by_state(error: ClusterError, found: Record) -> ClusterError:
+    return error.with_unknown(found.state not in BACKWARD or found.has_effects)
 
 
 def _is_done(body: Object, found: Record) -> bool:

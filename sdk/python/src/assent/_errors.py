@@ -79,7 +79,7 @@ class RefusalError(AssentError):
     def dismiss(self) -> None:
         """Go on after this refusal on purpose. What was written before it commits too.
 
-        Otherwise a handler that catches it and returns is rolled back, and fails.
+        Otherwise a handler that catches it and returns gets a warning.
         """
         refusals = open_refusals.get()
         if refusals is not None:

@@ -9,6 +9,7 @@ from typing import Any, Generic, cast
 from urllib.parse import quote
 
 from . import _checks, _json
+from ._attempt import is_outside, is_repeatable, note_sent
 from ._checks import Duration
 from ._cluster import Cluster, ClusterError, public_errors
 from ._errors import AssentError, OutcomeUnknownError, Reason, UsageError, error_of
@@ -16,7 +17,6 @@ from ._io import Deadline, SyncContext, pause, run_sync
 from ._json import Object
 from ._options import WorkflowOptions, body_of
 from ._records import Failure, State, effects_in, state_in
-from ._watch import check_key
 from ._workflows import (
     Cancellation,
     Data,
@@ -48,7 +48,7 @@ async def start(
             {"data": base64.b64encode(text.encode()).decode(), "name": workflow.name}
         ),
     }
-    await check_key(gid, "the gid", cluster.io.sleep)
+    note_sent(gid)
     try:
         state_in(await cluster.post("startWorkflow", body))
     except ClusterError as error:
@@ -136,11 +136,16 @@ class AsyncWorkflowHandle(Generic[Result, Progress]):
             signal.repeatable or signal_id is None, "only a repeatable signal has an id"
         )
         if signal.repeatable:
+            if signal_id is None and is_repeatable() and not is_outside.get():
+                raise UsageError(
+                    "in a handler, a repeatable signal needs a signal_id, or each retry would send"
+                    " it again. Use call.derive_gid(name)"
+                )
             # The client's own retries must not send it twice.
             chosen = (
                 str(uuid.uuid4()) if signal_id is None else _checks.text(signal_id, "signal_id")
             )
-            await check_key(chosen, "the signal_id", self._cluster.io.sleep)
+            note_sent(chosen)
             body |= {"name": f"{signal.name}#", "id": chosen}
         with public_errors():
             state_in(await self._cluster.post("signalWorkflow", body))

@@ -1,6 +1,7 @@
 """Runs a function for a call, and turns what it returns or raises into a response."""
 
 import asyncio
+import hashlib
 import inspect
 import logging
 from collections.abc import Callable, Iterator, Mapping
@@ -10,8 +11,9 @@ from typing import Annotated, Any, TypeVar, get_args, get_origin, get_type_hints
 
 import httpx
 
-from . import _json
-from ._barrier import AsyncBaseBarrier, BaseBarrier, Local, Results, action_result
+from . import _checks, _json
+from ._attempt import Attempt
+from ._barrier import AsyncBaseBarrier, BaseBarrier, Core, Local, Results, action_result
 from ._branch import MESSAGE, Branch
 from ._errors import (
     DuplicateTccError,
@@ -22,17 +24,18 @@ from ._errors import (
     RolledBackError,
     UsageError,
 )
-from ._handoff import follow_threads
 from ._http import Incoming, Response
 from ._io import NEVER_SENT
 from ._table import Rows
-from ._watch import Attempt, nothing_swallowed, notice_dropped_coroutines
+from ._trace import in_trace_of, trace_headers_in
+from ._watch import reporting_swallowed_refusals
 
 T = TypeVar("T")
 
 _log = logging.getLogger("assent")
 
 _CAUSES_MAX = 256
+_GID_PREFIX_BYTES_MAX = 64
 _ACTION_RESULT = object()
 
 ActionResult = Annotated[T, _ACTION_RESULT]
@@ -53,6 +56,37 @@ class Call:
     """The signed names of those who have had the call made, with the creator first."""
     headers: Mapping[str, str] = field(repr=False)
     """They are not signed."""
+    _attempt: Attempt = field(default_factory=Attempt, repr=False, compare=False)
+
+    def __getstate__(self) -> dict[str, object]:
+        # A task queue may pickle it, without the request's session.
+        return {**vars(self), "_attempt": Attempt(path_params=self.path_params, is_open=False)}
+
+    @property
+    def path_params(self) -> Mapping[str, object]:
+        """The values in the route's path."""
+        return self._attempt.path_params
+
+    @property
+    def trace_headers(self) -> dict[str, str]:
+        """The W3C trace context, for your own requests. The SDK's requests carry it anyway."""
+        return trace_headers_in(self.headers)
+
+    def derive_gid(self, name: str) -> str:
+        """Return a gid that is the same in each retry of this call, and differs for each name."""
+        parts = (self.gid, self.branch_id, self.op, _checks.text(name, "name"))
+        prefix = self.gid.encode()[:_GID_PREFIX_BYTES_MAX].decode(errors="ignore")
+        digest = hashlib.sha256("\0".join(parts).encode()).hexdigest()
+        return f"{prefix}-{digest[:32]}"
+
+    def on_commit(self, callback: Callable[[], object]) -> None:
+        """Run it after this call's commit, and not after a failure or a repeat.
+
+        An `async def` handler awaits its result. An exception is only logged, and a crash loses it.
+        """
+        if not self._attempt.is_open:
+            raise UsageError("on_commit came after the end of its call")
+        self._attempt.on_commit.append(callback)
 
 
 class _InvalidPayloadError(Exception):
@@ -70,8 +104,6 @@ class Handler:
         *,
         try_has_barrier: bool = True,
     ) -> None:
-        notice_dropped_coroutines()
-        follow_threads()
         self._try_has_barrier = try_has_barrier
         self._function = function
         self._barrier = barrier
@@ -99,9 +131,10 @@ class Handler:
             if given.kind not in (given.POSITIONAL_OR_KEYWORD, given.KEYWORD_ONLY):
                 raise TypeError(f"the parameter {given} of {name} cannot be passed by its name")
             role = self._role_of(parameter.annotation)
-            if role == "payload" and is_injected(parameter):
+            if role in ("payload", "session") and is_injected(parameter):
                 self.injected.append(parameter.replace(kind=given.KEYWORD_ONLY))
-                continue
+                if role == "payload":
+                    continue
             self._roles[role] = self._check_role(role, parameter)
 
     def _role_of(self, annotation: Any) -> str:
@@ -127,44 +160,70 @@ class Handler:
     ) -> Response:
         """It suspends only if the function is async."""
         branch = incoming.branch
+        with in_trace_of(incoming.headers):
+            core = None
+            try:
+                core = self._core_for(attempt, injected)
+                result = await self._run(core, incoming, attempt, injected)
+            except Exception as error:
+                return await _after(core, error, branch)
+            for callback in attempt.on_commit:
+                try:
+                    if inspect.isawaitable(pending := callback()) and self.is_async:
+                        await pending
+                except Exception:
+                    _log.exception("an on_commit callback has failed after %s", branch)
+        # Also without a barrier, so that one in the compensation fails instead of skipping it.
+        return Response.success(result).with_receipt(True)
+
+    def _core_for(self, attempt: Attempt, injected: Mapping[str, object]) -> Core[Any] | None:
+        name, _ = self._roles.get("session", ("", None))
+        if name in injected:
+            if attempt.session not in (None, injected[name]):
+                raise UsageError(f"the dependency of {name} and barrier.session give two sessions")
+            attempt.session = injected[name]
+        return self._barrier._core.of(attempt) if self._barrier else None
+
+    async def _run(
+        self,
+        core: Core[Any] | None,
+        incoming: Incoming,
+        attempt: Attempt,
+        injected: Mapping[str, object],
+    ) -> str | None:
+        branch = incoming.branch
 
         async def in_barrier(local: Local[Any], rows: Rows) -> str | None:
             values = {"session": local.session}
             if "action result" in self._roles:
-                attempt.data.append(stored := await action_result(rows))
+                stored = await action_result(rows)
                 values["action result"] = _json.decode(stored, self._roles["action result"][1])
-            result = await self._call(incoming, injected, values)
+            result = await self._call(incoming, attempt, injected, values)
             # An ORM's object may get its id only now.
             await local.flush()
-            attempt.check()
             return self._encode(result)
 
-        try:
-            attempt.check()
-            if branch.op == MESSAGE:
-                raise UsageError("this URL serves no check-backs")
-            if not self._try_has_barrier and branch.op != "confirm":
-                # A barrier would skip the cancel of such a try.
-                raise UsageError("try_has_barrier is only for a confirm. Give a cancel no barrier")
-            if self._barrier:
-                result = await self._barrier._core.run(
-                    branch,
-                    attempt,
-                    self._results,
-                    in_barrier,
-                    try_has_barrier=self._try_has_barrier,
-                )
-            else:
-                with nothing_swallowed():
-                    result = self._encode(await self._call(incoming, injected, {}))
-                attempt.succeed_without_barrier()
-        except Exception as error:
-            return await self._after(error, branch)
-        # Also without a barrier, so that one in the compensation fails instead of skipping it.
-        return Response.success(result).with_receipt(True)
+        if branch.op == MESSAGE:
+            raise UsageError("this URL serves no check-backs")
+        if not self._try_has_barrier and branch.op != "confirm":
+            # A barrier would skip the cancel of such a try.
+            raise UsageError("try_has_barrier is only for a confirm. Give a cancel no barrier")
+        if core:
+            return await core.run(
+                branch, attempt, self._results, in_barrier, try_has_barrier=self._try_has_barrier
+            )
+        with reporting_swallowed_refusals():
+            result = self._encode(await self._call(incoming, attempt, injected, {}))
+        attempt.before_commit()
+        attempt.has_committed = True
+        return result
 
     async def _call(
-        self, incoming: Incoming, injected: Mapping[str, object], values: dict[str, Any]
+        self,
+        incoming: Incoming,
+        attempt: Attempt,
+        injected: Mapping[str, object],
+        values: dict[str, Any],
     ) -> object:
         branch = incoming.branch
         values["call"] = Call(
@@ -174,6 +233,7 @@ class Handler:
             op=branch.op,
             callers=incoming.callers,
             headers=incoming.headers,
+            _attempt=attempt,
         )
         if "payload" in self._roles:
             try:
@@ -181,9 +241,8 @@ class Handler:
                 values["payload"] = _json.decode(text, self._roles["payload"][1])
             except (ValueError, RecursionError) as error:
                 raise _InvalidPayloadError(f"invalid payload: {error}") from None
-        result: Any = self._function(
-            **injected, **{name: values[role] for role, (name, _) in self._roles.items()}
-        )
+        own = {name: values[role] for role, (name, _) in self._roles.items()}
+        result: Any = self._function(**{**injected, **own})
         return await result if self.is_async else result
 
     def _encode(self, result: object) -> str | None:
@@ -207,16 +266,15 @@ class Handler:
             return None
         return _json.encode(_json.conformed(result, self._returns))
 
-    async def _after(self, error: Exception, branch: Branch) -> Response:
-        if not _is_refusal(error):
-            return failed(error, branch)
-        try:
-            is_stored = self._barrier is not None and await self._barrier._core.settle_refusal(
-                branch
-            )
-        except Exception as unsettled:
-            return failed(unsettled, branch)
-        return Response.error(409, str(error)).with_receipt(is_stored)
+
+async def _after(core: Core[Any] | None, error: Exception, branch: Branch) -> Response:
+    if not _is_refusal(error):
+        return failed(error, branch)
+    try:
+        is_stored = core is not None and await core.settle_refusal(branch)
+    except Exception as unsettled:
+        return failed(unsettled, branch)
+    return Response.error(409, str(error)).with_receipt(is_stored)
 
 
 async def check_back(barrier: BaseBarrier[Any], incoming: Incoming) -> Response:

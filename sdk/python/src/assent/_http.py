@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from urllib.parse import parse_qs, unquote
+from urllib.parse import parse_qs
 
 from ._barrier import ID
 from ._branch import Branch
@@ -19,7 +19,6 @@ from ._signatures import (
     Verifier,
     digest_of,
 )
-from ._watch import Attempt
 
 METHODS = ("GET", "POST", "PUT", "PATCH", "DELETE")
 BODY_BYTES_MAX = 4 << 20
@@ -75,13 +74,6 @@ class Incoming:
     callers: tuple[str, ...]
     headers: Mapping[str, str]
     body: bytes
-    path: str
-
-    def attempt(self, *, guards_dependencies: bool = False) -> Attempt:
-        branch, body = self.branch, self.body.decode("utf-8", "replace")
-        return Attempt(
-            branch.gid, [branch.gid, branch.branch_id, self.path, body], guards_dependencies
-        )
 
 
 @dataclass(frozen=True)
@@ -95,7 +87,7 @@ class Head:
     def with_body(self, body: bytes) -> Incoming:
         if len(body) > BODY_BYTES_MAX:
             raise NotAcceptedError(413, f"the body has more than {BODY_BYTES_MAX} bytes")
-        path, _, raw_query = self.target.partition("?")
+        raw_query = self.target.partition("?")[2]
         query = parse_qs(raw_query, keep_blank_values=True)
 
         def first(name: str) -> str:
@@ -122,7 +114,7 @@ class Head:
             is_reused=first("barrier_reused") == "1",
         )
         callers = self.signed.callers if self.signed else ()
-        return Incoming(branch, callers, self.headers, body, unquote(path))
+        return Incoming(branch, callers, self.headers, body)
 
 
 class Gate:

@@ -13,6 +13,8 @@ from typing import Any, Generic, Protocol, TypeVar, cast
 
 import httpx
 
+from ._trace import outgoing_headers
+
 T = TypeVar("T")
 
 LIMITS = httpx.Limits(max_connections=1_000, max_keepalive_connections=100, keepalive_expiry=4)
@@ -99,6 +101,7 @@ class Exchange:
         self.request.headers["Accept"] = "application/json"
         if body is not None:
             self.request.headers["Content-Type"] = "application/json"
+        self.request.headers.update(outgoing_headers())
         self.request.headers.update(headers)
         self.request.headers["Accept-Encoding"] = "identity"
         self._deadline = Deadline(timeout)

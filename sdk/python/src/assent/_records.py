@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
+from ._branch import ORIGINS
 from ._cluster import ClusterError
 from ._json import Object
 
@@ -92,15 +93,35 @@ class Record:
         self.state = state_in(self.fields)
         self.gid: str = self.fields["gid"]
         self.type: str = self.fields["trans_type"]
-        self._branches: list[Object] = response.get("branches", [])
+        self._branches: list[Object] = response.get("branches") or []
 
     @property
     def has_effects(self) -> bool:
-        return (
-            self.fields.get("outcome") == "unknown"
-            or bool(self.fields.get("not_undone"))
-            or "not_undone" in self.fields.get("omitted", ())
-        )
+        """Whether anything may remain after the rollback. dtm and older nodes do not say."""
+        if self.fields.get("not_undone") or "not_undone" in self.fields.get("omitted", ()):
+            return True
+        if "outcome" in self.fields:
+            return bool(self.fields["outcome"] != "none")
+        return bool(self.fields.get("omitted")) or self._has_uncompensated_branch()
+
+    def _has_uncompensated_branch(self) -> bool:
+        undos = {row["branch_id"]: row for row in self._branches if row.get("op") in ORIGINS}
+        is_sequential = self.type == "saga" and not self.fields.get("custom_data")
+        for row in self._branches:
+            if row.get("op") not in ("action", "confirm", "commit"):
+                continue
+            undo, status = undos.get(row["branch_id"], {}), row.get("status")
+            if self.type == "msg":
+                may_have_run = status == "succeed"
+            else:
+                may_have_run = status != "failed" and (self.type != "saga" or bool(row.get("url")))
+            # A forced stop ends a transaction without its compensations.
+            is_undone = self.state is not State.FAILED or undo.get("status") == "succeed"
+            if may_have_run and not (undo.get("url") and is_undone):
+                return True
+            if is_sequential and status == "failed":
+                break
+        return False
 
     def failure(self) -> Failure:
         reason = self.fields.get("rollback_reason", "")

@@ -1,13 +1,16 @@
 """The barrier's table, which all SDKs share (docs/protocol.md §10.1)."""
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Protocol
 
 from ._branch import Branch
+from ._checks import require
 from ._errors import BarrierError, UsageError
 
 DEFAULT_NAME = "dtm_barrier.barrier"
+DIALECTS = ("postgresql", "mysql", "mariadb")
 INCOMPLETE = "incomplete"
 """Begins the reason of a row whose call has not ended. Every SDK fails if it finds one."""
 
@@ -26,11 +29,35 @@ class Sql(Protocol):
     async def execute(self, statement: str, values: Mapping[str, str]) -> int:
         """Return the number of rows that it has changed."""
 
-    async def fetch(self, statement: str, values: Mapping[str, str]) -> Sequence[Any] | None: ...
+    async def fetch(self, statement: str, values: Mapping[str, str]) -> Sequence[Sequence[Any]]: ...
 
 
 class DeadlockError(BarrierError):
     """The database has ended a statement of the barrier to resolve a conflict."""
+
+
+def check_name(table: str) -> str:
+    pattern = r"[A-Za-z_]\w*(\.[A-Za-z_]\w*)?"
+    require(re.fullmatch(pattern, table, re.ASCII), "a table's name is like bank.barrier")
+    return table
+
+
+def barrier_schema(dialect: str, table: str = DEFAULT_NAME) -> list[str]:
+    """Return the statements that create the barrier's table, for a migration."""
+    require(dialect in DIALECTS, f"the dialect must be one of {DIALECTS}, not {dialect!r}")
+    return schema(check_name(table), is_mysql=dialect != "postgresql")
+
+
+async def qualified(sql: Sql, name: str) -> str:
+    """Add the schema in which this transaction finds the table."""
+    if sql.is_mysql:
+        statement, values = "SELECT CONCAT('`', REPLACE(DATABASE(), '`', '``'), '`')", {}
+    else:
+        schema_name = "CAST(CAST(relnamespace AS regnamespace) AS text)"
+        statement = f"SELECT {schema_name} FROM pg_class WHERE oid = to_regclass(:name)"
+        values = {"name": name}
+    found = await sql.fetch(statement, values)
+    return f"{found[0][0]}.{name}" if found and found[0][0] else name
 
 
 def schema(name: str, *, is_mysql: bool) -> list[str]:
@@ -83,8 +110,8 @@ class Rows:
                 # It takes the lock of an insert, and fails outside a transaction.
                 await self._sql.execute(f"LOCK TABLE {self._name} IN ROW EXCLUSIVE MODE", {})
                 return
-            row = await self._sql.fetch("SELECT @@autocommit", {})
-        if row is None or row[0]:
+            [(is_autocommit,)] = await self._sql.fetch("SELECT @@autocommit", {})
+        if is_autocommit:
             raise UsageError(_AUTOCOMMIT)
 
     async def insert(self, op: str, barrier_id: str, reason: str) -> str | None:
@@ -126,9 +153,10 @@ class Rows:
         lock = " LOCK IN SHARE MODE" if self._sql.is_mysql else ""
         statement = f"SELECT gid, branch_id, {column} FROM {self._name} {_WHERE}{lock}"
         with self._explained():
-            row = await self._sql.fetch(statement, self._key(op, barrier_id))
-        if row is None:
+            found = await self._sql.fetch(statement, self._key(op, barrier_id))
+        if not found:
             return None
+        row = found[0]
         # dtm's script makes a table that ignores case, where the step Pay would skip pay.
         if (row[0], row[1]) != (self.branch.gid, self.branch.branch_id):
             raise BarrierError(

@@ -17,7 +17,6 @@ from ._errors import DuplicateTccError, OutcomeUnknownError, RefusalError, Usage
 from ._io import Exchange, Io, LostError, Reply, run_sync
 from ._options import TccOptions, body_of
 from ._signatures import HEADER, Signer
-from ._watch import all_awaited
 
 T = TypeVar("T", default=None)
 
@@ -174,11 +173,10 @@ async def transaction(
             raise DuplicateTccError(f"TCC {gid} was submitted before, so it is confirmed")
     tries = AsyncTcc(cluster, participants, gid, dict(options.get("headers", {})))
     try:
-        with all_awaited():
-            try:
-                yield tries
-            finally:
-                is_complete = tries._close()
+        try:
+            yield tries
+        finally:
+            is_complete = tries._close()
         if not is_complete:
             raise UsageError(f"TCC {gid} is cancelled, because a try has failed or was not awaited")
     except Exception as error:

@@ -15,12 +15,12 @@ from starlette import background
 from starlette.types import Message, Receive, Scope, Send
 
 from . import _handler, _http
+from ._attempt import Attempt
 from ._barrier import AsyncBaseBarrier, BaseBarrier
 from ._errors import UsageError
 from ._http import BODY_BYTES_MAX, METHODS, Gate, Incoming, NotAcceptedError
 from ._io import run_sync
 from ._signatures import Unverified, Verifier
-from ._watch import Attempt
 
 __all__ = ["BranchRouter"]
 
@@ -121,7 +121,7 @@ class BranchRouter(APIRouter):
 
         async def endpoint(assent_request: Request, assent_tasks: Any, **values: Any) -> Response:
             served: _Served = assent_request.scope[_SERVED]
-            served.tasks, served.attempt.background = assent_tasks, assent_tasks.tasks
+            served.tasks = assent_tasks
             for one in injected:
                 if _is_shared(one.annotation):
                     values[one.name] = assent_request if one.annotation is Request else assent_tasks
@@ -139,7 +139,7 @@ class BranchRouter(APIRouter):
             name=name,
             methods=list(METHODS),
             include_in_schema=False,
-            route_class_override=_route_class(self._gate, has_barrier=has_barrier),
+            route_class_override=_route_class(self._gate, self._barrier if has_barrier else None),
         )
 
 
@@ -187,8 +187,7 @@ class _Served:
             await self.send(_sent(self.response))
         if self.tasks and self.has_tasks_due:
             try:
-                with self.attempt.running():
-                    await self.tasks()
+                await self.tasks()
             finally:
                 # A dependency may add more at its end.
                 self.tasks.tasks.clear()
@@ -198,7 +197,9 @@ class _UnsuccessfulError(Exception):
     """Tells the dependencies with `yield` that the call has failed, so that they roll back."""
 
 
-def _route_class(gate: Gate, *, has_barrier: bool) -> type[APIRoute]:
+def _route_class(gate: Gate, barrier: object) -> type[APIRoute]:
+    has_barrier = barrier is not None
+
     class BranchRoute(APIRoute):
         def get_route_handler(self) -> Callable[[Request], Coroutine[Any, Any, Response]]:
             with_dependencies = super().get_route_handler()
@@ -225,7 +226,7 @@ def _route_class(gate: Gate, *, has_barrier: bool) -> type[APIRoute]:
             except NotAcceptedError as error:
                 await _sent(error.response)(scope, receive, send)
                 return
-            attempt = incoming.attempt(guards_dependencies=has_barrier)
+            attempt = Attempt(incoming.headers, scope.get("path_params", {}), barrier=barrier)
             served = _Served(incoming, attempt, lambda response: response(scope, receive, send))
             scope[_SERVED] = served
             unread: list[Message] = [{"type": "http.request", "body": incoming.body}]
@@ -245,8 +246,6 @@ def _route_class(gate: Gate, *, has_barrier: bool) -> type[APIRoute]:
                 pass
             except Exception as error:
                 _note_failure(served, error, has_barrier=has_barrier)
-            finally:
-                attempt.close()
             await served.respond()
 
     return BranchRoute

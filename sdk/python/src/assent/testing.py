@@ -1,8 +1,9 @@
-"""A node for tests. With the SDK installed, pytest has it as the fixture `assent_node`."""
+"""The test kit: checks of handlers, and a node, which pytest has as the fixture `assent_node`."""
 
 import json
 import os
 import re
+import shutil
 import subprocess
 import tempfile
 import threading
@@ -19,10 +20,11 @@ from typing_extensions import Self
 
 from . import _checks
 from ._checks import Duration
+from ._handler_check import check_async_handler, check_handler
 from ._keys import Keys
 from ._signatures import Verifier
 
-__all__ = ["Node", "assent_node"]
+__all__ = ["Node", "assent_node", "check_async_handler", "check_handler"]
 
 _TIMEOUT = 60
 _LOG_LINES_MAX = 1_000
@@ -104,8 +106,20 @@ class Node:
             ready.set_exception(RuntimeError(f"the node has not started:\n{self.log}"))
 
 
+def _program() -> str:
+    name = os.environ.get("ASSENT_NODE", "assent-node")
+    found = Path(shutil.which(name) or name)
+    if found.suffix.lower() == ".cmd":
+        # npm's launcher on Windows. Ending it would leave the node running.
+        for modules in (found.parent / "node_modules", found.parent.parent):
+            if (script := modules / "assent/dist/server/assent-node.cjs").exists():
+                return str(script)
+        return str(found)
+    return name
+
+
 def _command(folder: Path, flags: tuple[str, ...]) -> list[str]:
-    program = os.environ.get("ASSENT_NODE", "assent-node")
+    program = _program()
     command = ["node", program] if re.search(r"\.[cm]?js$", program) else [program]
     command += ["--dev", "--time-skipping", f"--node.dataDir={folder / 'data'}"]
     command += [f"--listen.{port}Port=0" for port in ("http", "grpc", "peer")]

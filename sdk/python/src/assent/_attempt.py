@@ -1,0 +1,84 @@
+"""One request of a call, which the code that serves it finds in its context."""
+
+import logging
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from functools import lru_cache
+from typing import TypeVar
+
+from typing_extensions import deprecated
+
+T = TypeVar("T")
+
+current_attempt: ContextVar["Attempt | None"] = ContextVar("attempt", default=None)
+is_outside: ContextVar[bool] = ContextVar("is_outside", default=False)
+
+
+@dataclass
+class Attempt:
+    headers: Mapping[str, str] = field(default_factory=dict)
+    path_params: Mapping[str, object] = field(default_factory=dict)
+    session: object = None
+    """The application's session, if the barrier is to run in its transaction."""
+    barrier: object = None
+    is_open: bool = True
+    has_committed: bool = False
+    """Its function has committed with the barrier, or has succeeded without one."""
+    on_commit: list[Callable[[], object]] = field(default_factory=list)
+
+    def before_commit(self) -> None:
+        """The test kit overrides it, to fail a call."""
+
+    def on_send(self, idempotency_key: str) -> None:
+        """The test kit overrides it, to compare the gids of two attempts."""
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        try:
+            with setting(current_attempt, self):
+                yield
+        finally:
+            # A task that it has started keeps the context, and may then serve other requests.
+            self.is_open = False
+
+
+@contextmanager
+def setting(variable: ContextVar[T], value: T) -> Iterator[None]:
+    # Not by a token, because a framework may end a block in a copy of its context.
+    before = variable.get()
+    variable.set(value)
+    try:
+        yield
+    finally:
+        variable.set(before)
+
+
+def open_attempt() -> Attempt | None:
+    attempt = current_attempt.get()
+    return attempt if attempt and attempt.is_open else None
+
+
+def is_repeatable() -> bool:
+    """Whether a retry of a handler may run this code again."""
+    attempt = open_attempt()
+    return attempt is not None and not attempt.has_committed
+
+
+def note_sent(idempotency_key: str) -> None:
+    if (attempt := open_attempt()) and not attempt.has_committed:
+        attempt.on_send(idempotency_key)
+
+
+@lru_cache(maxsize=256)
+def warn_once(message: str) -> None:
+    logging.getLogger("assent").warning(message, stack_info=True)
+
+
+@deprecated("A handler may use other connections, threads and gids without it.", category=None)
+@contextmanager
+def outside_barrier() -> Iterator[None]:
+    """Allow a repeatable signal without an id in a handler. It has no other effect."""
+    with setting(is_outside, True):
+        yield

@@ -1,0 +1,228 @@
+"""The barrier's transaction in SQLAlchemy, which its session can neither commit nor leave."""
+
+import logging
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import ExitStack
+from typing import Any, Generic, TypeVar
+
+from sqlalchemy import Connection, event, text
+from sqlalchemy.orm import Session, SessionTransaction
+from typing_extensions import Self
+
+from ._attempt import warn_once
+from ._errors import BarrierError
+from ._table import DIALECTS
+from ._watch import Watch
+
+S = TypeVar("S")
+
+Run = Callable[[Callable[[], Any]], Awaitable[Any]]
+
+_log = logging.getLogger("assent")
+
+_INNER_COMMIT = (
+    "commit() under a barrier only flushes, so a job that is enqueued next may not see the rows."
+    " Enqueue it with call.on_commit()"
+)
+
+
+class Transaction(ABC, Generic[S]):
+    def __init__(self, connection: Connection, session: S, sync_session: Session, run: Run) -> None:
+        dialect = connection.dialect.name
+        if dialect not in DIALECTS:
+            raise BarrierError(f"the barrier needs PostgreSQL, MySQL or MariaDB, not {dialect}")
+        self.is_mysql = dialect != "postgresql"
+        self.session = session
+        self.watch = Watch(is_mysql=self.is_mysql)
+        self._connection = connection
+        self._sync_session = sync_session
+        self._run = run
+        self._hooks = ExitStack()
+        self._is_rolled_back = self._is_closed = self._has_work = False
+
+    def begin(self) -> None:
+        self._listen(self._connection, "before_cursor_execute", self._before_statement)
+        self._listen(self._connection, "commit", self._before_commit)
+        self._listen(self._connection, "rollback", self._before_rollback)
+        self._listen(self._sync_session, "transient_to_pending", self._check_open)
+        self._listen(self._sync_session, "after_soft_rollback", self._after_session_rollback)
+        # It would drop the changes that are not flushed yet, and keep the others.
+        self._override("close", lambda: None)
+
+    def commit(self) -> None:
+        self._check_open()
+        self.watch.check()
+        self._commit()
+
+    def close(self) -> None:
+        self._is_closed = True
+        try:
+            if self.watch.misuse and not self._connection.closed:
+                # After a commit that was stopped, SQLAlchemy would pool it without a rollback.
+                self._connection.invalidate()
+            self._release()
+        except Exception:
+            _log.warning("a connection has failed at the end of its transaction", exc_info=True)
+            if not self._connection.closed:
+                self._connection.invalidate()
+
+    async def execute(self, statement: str, values: Mapping[str, str]) -> int:
+        return int(
+            await self._run(lambda: self._connection.execute(text(statement), values).rowcount)
+        )
+
+    async def fetch(self, statement: str, values: Mapping[str, str]) -> Sequence[Sequence[Any]]:
+        return list(
+            await self._run(lambda: self._connection.execute(text(statement), values).all())
+        )
+
+    async def flush(self) -> None:
+        self._check_open()
+        await self._run(self._flush)
+        self._has_work = True
+
+    def _flush(self) -> None:
+        self._sync_session.flush()
+
+    @abstractmethod
+    def _commit(self) -> None: ...
+
+    @abstractmethod
+    def _release(self) -> None: ...
+
+    def _listen(self, target: object, name: str, listener: Callable[..., None]) -> None:
+        event.listen(target, name, listener)
+        self._hooks.callback(event.remove, target, name, listener)
+
+    def _override(self, name: str, method: Callable[..., object]) -> None:
+        """Change only the one session that the handler gets."""
+        vars(self._sync_session)[name] = method
+        self._hooks.callback(vars(self._sync_session).pop, name)
+
+    def _check_open(self, *_: object) -> None:
+        if self._is_closed or self.watch.is_outlived():
+            self.watch.fail("the barrier's transaction has ended, and its session with it")
+        if self._is_rolled_back:
+            self.watch.fail(
+                "the session was rolled back, by rollback() or a failed flush, and the code went"
+                " on. Raise an exception instead, or use session.begin_nested()"
+            )
+
+    def _before_statement(
+        self, _connection: object, _cursor: object, statement: str, *_: object
+    ) -> None:
+        self._check_open()
+        self.watch.before_statement(statement)
+
+    def _before_commit(self, _connection: object) -> None:
+        if self.watch.is_active:
+            self.watch.fail(
+                "the connection must not commit: the barrier does when the code returns"
+            )
+
+    def _before_rollback(self, _connection: object) -> None:
+        self._is_rolled_back = True
+
+    def _after_session_rollback(self, _session: Session, ended: SessionTransaction) -> None:
+        # A session that has sent nothing yet drops its new objects without telling the connection.
+        if ended.parent is None:
+            self._is_rolled_back = True
+
+
+class OwnTransaction(Transaction[S]):
+    """Has a connection of the barrier, and a session that ends with it."""
+
+    def begin(self) -> None:
+        self._connection.begin()
+        super().begin()
+        # An inner commit() only flushes, so its listeners wait for the real one.
+        self._after_commit = _Held(self._sync_session).listeners
+
+    def _flush(self) -> None:
+        # The connection commits instead of the session, whose hooks may write an outbox.
+        self._sync_session.dispatch.before_commit(self._sync_session)
+        super()._flush()
+
+    def _commit(self) -> None:
+        self._connection.commit()
+        self.watch.committed()
+        if self._has_work:
+            self._after_commit(self._sync_session)
+
+    def _release(self) -> None:
+        if not self.watch.misuse:
+            self._connection.rollback()
+        Session.close(self._sync_session)
+
+
+class HostTransaction(Transaction[S]):
+    """Continues the transaction of the application's session, which may have chosen a tenant."""
+
+    def begin(self) -> None:
+        session, inner = self._sync_session, _InnerTransaction(self._sync_session)
+        session.flush()
+        if self.is_mysql:
+            # Its snapshot may precede the commit of a call that this one is about to wait for.
+            self._connection.exec_driver_sql("COMMIT")
+        super().begin()
+        begin = session.begin
+        self._override("commit", inner.commit)
+        self._override("begin", lambda nested=False: begin(nested=True) if nested else inner)
+        self._listen(session, "after_begin", self._after_begin)
+
+    def _after_begin(self, _session: object, _transaction: object, connection: Connection) -> None:
+        self._check_open()
+        if connection is not self._connection:
+            warn_once("the session uses a second database, which does not commit with the barrier")
+
+    def _commit(self) -> None:
+        self._hooks.close()
+        if self._has_work:
+            self._sync_session.commit()
+            self.watch.committed()
+        else:
+            # The session's hooks are for the handler's work, which has not run.
+            self._connection.exec_driver_sql("COMMIT")
+
+    def _release(self) -> None:
+        self._hooks.close()
+        self._sync_session.rollback()
+
+
+class _InnerTransaction:
+    """What the application's session begins or commits while the barrier's transaction is open."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self.rollback = session.rollback
+
+    def commit(self) -> None:
+        warn_once(_INNER_COMMIT)
+        self._session.flush()
+        if self._session.expire_on_commit:
+            self._session.expire_all()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, failure: object, *_: object) -> None:
+        if failure is None:
+            self.commit()
+        else:
+            self.rollback()
+
+
+class _Held:
+    """Stands in for our session's `after_commit` listeners: it takes new ones, and calls none."""
+
+    def __init__(self, session: Any) -> None:
+        self.listeners = session.dispatch.after_commit.for_modify(session.dispatch)
+        session.dispatch.after_commit = self
+
+    def __call__(self, session: Session) -> None:
+        if not session.in_nested_transaction():
+            warn_once(_INNER_COMMIT)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.listeners, name)

@@ -1,0 +1,3 @@
+"""A Django app with the barrier's table. Use it with `Barrier(table=TABLE)`."""
+
+TABLE = "assent_barrier"
