@@ -95,6 +95,7 @@ const explanation = z.object({
     'client',
     'delay',
     'concurrency_key',
+    'schedule',
     'failing',
     'not_called',
     'parked',

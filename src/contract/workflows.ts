@@ -293,6 +293,7 @@ const runView = named(
     lease_ms: count,
     input: json.optional(),
     start_ms: dateMs.optional(),
+    scheduled_ms: z.int().optional(),
     now_ms: dateMs.optional().describe('The time of a node on which a test has skipped some.'),
     cleanups: names.optional(),
     // The journal cursor after the rows of this response.
@@ -369,7 +370,12 @@ export const WORKFLOW_VIEW = named(
     waiting_for: z.string().optional(),
     error: z.string().optional(),
     run: runView.optional(),
-    history: object({ input: json, start_ms: dateMs, journal }).optional(),
+    history: object({
+      input: json,
+      start_ms: dateMs,
+      scheduled_ms: z.int().optional(),
+      journal,
+    }).optional(),
   }),
 );
 

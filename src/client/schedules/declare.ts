@@ -66,7 +66,8 @@ export async function declareSchedule(
     catchupWindowMs: msOf('catchupWindow'),
     paused,
     version,
-    transaction: { ...transactionBody({ ...request, gid: '' }), gid: undefined },
+    // `stable_gids` is in here because older nodes refuse unknown fields elsewhere.
+    transaction: { ...transactionBody({ ...request, gid: '' }), gid: undefined, stable_gids: true },
   };
   const response = await sendToSchedule(context, id, '', body, { signal });
   const { warnings = [] } = response as { readonly warnings?: readonly string[] };

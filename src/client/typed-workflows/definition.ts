@@ -241,7 +241,7 @@ export interface CommitOptions {
  */
 export interface Flow<Declared extends Signals = Signals, Input = unknown, Progress = unknown> {
   readonly gid: string;
-  /** The time of the occurrence, if a schedule has started this workflow. It is read from the gid. */
+  /** The time of the occurrence or the trigger, if a schedule has started this workflow or its root. */
   readonly scheduledTime: Date | undefined;
   /**
    * Calls an HTTP service. A 2xx is a success, except for an HTML page, a doubtful redirect (see

@@ -206,6 +206,7 @@ export interface RunView {
   readonly lease_ms: number;
   readonly input?: string;
   readonly start_ms?: number;
+  readonly scheduled_ms?: number;
   /** The node's time, only after a test has advanced its clock. */
   readonly now_ms?: number;
   /** The names of the recorded cleanups. */
@@ -276,6 +277,7 @@ export interface SignalOnWire {
 export interface History {
   readonly input: string;
   readonly start_ms?: number;
+  readonly scheduled_ms?: number;
   readonly journal: readonly JournalRow[];
 }
 

@@ -27,6 +27,7 @@ import {
   isHeldBack,
   isRunning,
   openTimers,
+  plannerOf,
   sagaPivotOf,
 } from '../patterns/index.ts';
 import type { KeyLock, RestorePoint } from '../state/index.ts';
@@ -81,6 +82,7 @@ interface Explanation {
     | 'client'
     | 'delay'
     | 'concurrency_key'
+    | 'schedule'
     | 'failing'
     | 'not_called'
     | 'parked';
@@ -180,6 +182,13 @@ function waitOf(transaction: Transaction, queryContext: QueryContext): Wait {
 }
 
 function keyWait(transaction: Transaction, { lock }: QueryContext): Wait {
+  const planner = plannerOf(transaction);
+  if (planner !== undefined)
+    return {
+      cause: 'schedule',
+      waitsFor: `its turn in the schedule ${planner}`,
+      unblock: 'the earlier runs have ended, and the schedule is not blocked',
+    };
   const key = `the concurrency key${quoted(concurrencyKeyOf(transaction))}`;
   const isKept = lock?.isKept === true;
   return {

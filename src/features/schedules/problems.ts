@@ -12,7 +12,7 @@ import {
 import { requestSlice } from '../../server/http/pacing.ts';
 import { revocationOf } from './owner.ts';
 import { type Schedule, totalsOf } from './schedule.ts';
-import { stateOf } from './views.ts';
+import { stateOf, summaryOf } from './views.ts';
 
 const PAGE = { limit: 250, bytesMax: 512 * 1_024 };
 /** No index has the states. So beyond this many schedules, a scan is reused for a time that grows with them. */
@@ -60,7 +60,7 @@ async function scan({ store, admin, raft }: LocalReplica): Promise<Report> {
 }
 
 function problemOf(state: ReadableState, schedule: Schedule, nowMs: number): Problem | undefined {
-  const { id, paused, owner, problem, run } = schedule;
+  const { id, paused, owner, run } = schedule;
   const entry = (kind: string, text: string, gids?: readonly string[]): Problem => ({
     kind,
     severity: 'problem',
@@ -74,7 +74,8 @@ function problemOf(state: ReadableState, schedule: Schedule, nowMs: number): Pro
     return entry('schedule_restored', 'is paused by a restore until an operator resumes it');
   if (status === 'revoked')
     return entry('schedule_revoked', `starts no run, because ${revocationOf(state, owner, nowMs)}`);
-  if (status === 'blocked') return entry('schedule_blocked', `is blocked: ${problem?.message}`);
+  if (status === 'blocked')
+    return entry('schedule_blocked', `is blocked: ${summaryOf(state, schedule, nowMs).problem}`);
   if (status === 'stalled' && run !== null)
     return entry('schedule_stalled', `is stalled behind ${run.gid}, which has not ended`, [
       run.gid,

@@ -53,7 +53,9 @@ export function ScheduleButtons({
 export function ScheduleDialog({ choice, onClose }: { choice: Choice; onClose: () => void }) {
   const words = useWords();
   // It makes resending a trigger idempotent.
-  const [requestId] = useState(() => crypto.getRandomValues(new Uint32Array(3)).join('-'));
+  const [requestId] = useState(
+    () => `assent-random:${crypto.getRandomValues(new Uint32Array(3)).join('-')}`,
+  );
   const { schedule, action } = choice;
   const { id } = schedule;
   const props = {

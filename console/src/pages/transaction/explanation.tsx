@@ -26,6 +26,7 @@ const CAUSES: Readonly<Record<Detail['explanation']['cause'], string>> = {
   running: '正常执行中，无需处理。',
   client: '正在等待客户端的下一步操作。',
   delay: '正在等待预定的时间，无需处理。',
+  schedule: '正在定时任务的队列中等待，之前的运行结束后即可开始。',
   concurrency_key: '正在等待并发键，之前使用该键的事务结束后即可继续。',
   failing: '因调用未成功而受阻。',
   not_called: '的调用已到期，但尚未发出。',

@@ -35,7 +35,8 @@ export function flowOf(host: FlowHost): Flow {
   const waitCounts = new Map<string, number>();
   return {
     gid,
-    scheduledTime: scheduledTimeOf(gid),
+    scheduledTime:
+      host.scheduledMs === undefined ? scheduledTimeOf(gid) : new Date(host.scheduledMs),
     call: (name: string, step: Parameters<typeof callStep>[2]) =>
       requestStep(name, () => callStep(workflow, name, step)),
     step: (name, execute, options) =>

@@ -11,6 +11,7 @@ import type { ReplayClock } from './replay-clock.ts';
 /** What the flow needs of its replayer. */
 export interface FlowHost extends Parent {
   readonly clock: ReplayClock;
+  readonly scheduledMs: number | undefined;
   /** What the function got as its input. */
   readonly input: unknown;
   /** False in a replay that only looks for steps. */

@@ -9,7 +9,7 @@ export type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
 export type JournalView = Pick<WorkflowView, 'status' | 'generation'> & {
   readonly run?: Pick<
     RunView,
-    'journal' | 'late_signals' | 'start_ms' | 'now_ms' | 'cleanups' | 'stalled'
+    'journal' | 'late_signals' | 'start_ms' | 'scheduled_ms' | 'now_ms' | 'cleanups' | 'stalled'
   >;
 };
 
@@ -34,6 +34,7 @@ export class Journal {
   /** Each continue-as-new starts the next generation, with an empty journal. */
   generation = 1;
   startMs: number | undefined;
+  scheduledMs: number | undefined;
   latestMs = 0;
 
   /** Adds what the cluster has recorded since the last call. */
@@ -41,7 +42,9 @@ export class Journal {
     this.isCreated = true;
     this.isRollingBack = status !== 'prepared';
     this.generation = generation;
-    this.startMs ??= run?.start_ms;
+    const { start_ms: startMs, scheduled_ms: scheduledMs } = run ?? {};
+    this.startMs ??= startMs;
+    this.scheduledMs ??= scheduledMs;
     this.latestMs = Math.max(this.latestMs, run?.now_ms ?? 0);
     this.lateSignals = new Set(run?.late_signals);
     this.stalled = run?.stalled ?? [];
@@ -80,6 +83,7 @@ export class Journal {
     const copy = new Journal();
     copy.merge({ status: 'prepared', generation: this.generation, run: { journal } });
     copy.startMs = this.startMs;
+    copy.scheduledMs = this.scheduledMs;
     return copy;
   }
 }

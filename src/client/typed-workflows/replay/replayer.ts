@@ -190,6 +190,7 @@ export class Replayer {
       gid: this.gid,
       generation: this.journal.generation,
       clock: this.clock,
+      scheduledMs: this.journal.scheduledMs,
       input,
       isLive: () => this.#isLive,
       requestStep: (name, make, isContinuation) => this.#requestStep(name, make, isContinuation),

@@ -24,6 +24,7 @@ import {
   providerRequestOf,
   refusalsOf,
   rowToCall,
+  scheduleExtensionsOf,
   standaloneCompensations,
   untakenSignals,
   workerKeyOf,
@@ -129,7 +130,12 @@ export function historyView(transaction: Transaction): View {
   const journal = journalView(transaction, 0);
   return {
     ...view,
-    history: { input: inputOf(transaction), start_ms: startMsOf(transaction), journal },
+    history: {
+      input: inputOf(transaction),
+      start_ms: startMsOf(transaction),
+      scheduled_ms: scheduleExtensionsOf(transaction).scheduledMs,
+      journal,
+    },
   };
 }
 
@@ -277,6 +283,7 @@ export function runView(
     lease_ms: leaseMsOf(definition),
     input: known === 0 ? inputOf(transaction) : undefined,
     start_ms: known <= 1 ? startMsOf(transaction) : undefined,
+    scheduled_ms: scheduleExtensionsOf(transaction).scheduledMs,
     trace: known <= 1 ? traceView(transaction) : undefined,
     now_ms: includesTime ? state.updateTimeMs : undefined,
     cleanups: cleanupsOf(transaction, known),

@@ -338,3 +338,32 @@ it('a backfill repeats an occurrence that was rolled back, until one run stands'
   expect(states).toEqual(['queued', 'ran', 'queued', 'queued', 'ran']);
   expect([...new Set(gids)].map(scheduledTimeOf)).toEqual([time, time, time]);
 });
+
+it('a run whose gid has no time, and its child, read the time of their trigger', async () => {
+  const cluster = await started();
+  const child = defineWorkflow({
+    name: 'child',
+    run: (flow) => Promise.resolve(flow.scheduledTime?.getTime()),
+  });
+  const parent = defineWorkflow({
+    name: 'parent',
+    run: async (flow) => [
+      flow.scheduledTime?.getTime(),
+      await flow.executeChild('child', child, undefined),
+    ],
+  });
+  const worker = cluster.client.worker({
+    callback: 'http://app/resume',
+    workflows: [parent, child],
+  });
+  cluster.serve('http://app', fetchHandler({ '/resume': worker }));
+  const schedule = await worker.schedule(parent, undefined, { id: 'pay', cron: '0 0 29 2 *' });
+  const gid = await schedule.trigger({ id: 'b' });
+  const times = await cluster.run(cluster.client.workflow(parent, gid).result());
+  const { scheduledMs } = (await schedule.describe())!.events[0]!;
+  expect([gid, ...times]).toEqual([
+    'pay@trigger-3e23e8160039594a33894f65',
+    scheduledMs,
+    scheduledMs,
+  ]);
+});
