@@ -1,8 +1,10 @@
 // What needs an operator shows in every place that reports health.
 
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { assent } from '../helpers/command.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
@@ -111,6 +113,10 @@ it('erasure finds what a list finds, whatever ends the lines', async () => {
   });
   expect(await erase('order-3,order-4')).toMatch(/^6 .*count as part of a gid/);
   expect(await erase('"order-3\r"')).toMatch(/^0 .*Erased 1 transaction/);
+  const folder = mkdtempSync(`${tmpdir()}/assent-gids-`);
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(`${folder}/gids`, '\ufefforder-4\r\n\r\norder-5\r\n', 'utf16le');
+  expect(await erase(`--gids-file ${folder}/gids`)).toMatch(/^0 .*Erased 2 transactions/);
 });
 
 it.each([16, 17])(

@@ -3,6 +3,7 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { usageFailure } from '../failure.ts';
+import { readTextFile } from '../input-files.ts';
 import { CHANGE_OPTIONS, flag, list, many, optional, text } from '../parameters.ts';
 import type { Session } from '../session.ts';
 import { durationText, pluralize } from '../text.ts';
@@ -27,6 +28,7 @@ export const ERASE_COMMAND = command({
   example: '--label customer=c-17 --reason "request 4711"',
   args: { gids: { ...many(text('gid', 'Transaction ids.')), isOptional: true } },
   options: {
+    gidsFile: optional(text('file', 'A file with one gid on each line.')),
     label: optional(
       list(text('key=value', 'Instead of gids: all transactions with all these labels.')),
     ),
@@ -34,8 +36,10 @@ export const ERASE_COMMAND = command({
     ...CHANGE_OPTIONS,
   },
   prints: [ENDPOINT],
-  async run({ label, force, reason, dryRun, yes, ...input }, session) {
-    const gids = gidsIn(input.gids);
+  async run({ gidsFile, label, force, reason, dryRun, yes, ...input }, session) {
+    const listed = gidsFile === undefined ? [] : gidsIn([readTextFile(gidsFile)]);
+    if (gidsFile !== undefined && listed.length === 0) throw usageFailure(`${gidsFile} has no gid`);
+    const gids = gidsIn([...input.gids, ...listed]);
     if ((gids.length === 0) === (label === undefined))
       throw usageFailure('give either gids or --label');
     const selection = label === undefined ? { gids } : { label: label.join() };
