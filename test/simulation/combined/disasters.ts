@@ -5,6 +5,7 @@ import type { Prng } from '../prng.ts';
 import type { Application } from './application.ts';
 import type { Cluster } from './cluster.ts';
 import type { Operator, OperatorDeps } from './operator.ts';
+import { checkSchedulesListed } from './problems.ts';
 import { DELIVERY_MS_MAX, KEY_LIFETIME_MS } from './services.ts';
 
 interface Deps extends OperatorDeps {
@@ -152,5 +153,6 @@ export class Disasters {
     while ((await api.request('/v1/quarantine/release', {})).body === undefined)
       await world.sleep(1_000);
     world.note('cluster.release');
+    await checkSchedulesListed(this.#deps);
   }
 }

@@ -8,6 +8,8 @@ import { LocalReplica, type ReplicaDeps } from '../../../src/engine/replica/inde
 import type { Handlers } from '../../../src/server/admin/call.ts';
 import { concurrencyKeyHandlers } from '../../../src/server/admin/concurrency-keys.ts';
 import { type V1Deps, v1Route } from '../../../src/server/admin/index.ts';
+import { KEY_PROBLEMS } from '../../../src/server/admin/problems/keys.ts';
+import { problemHandlers } from '../../../src/server/admin/problems/routes.ts';
 import { recoveryHandlers } from '../../../src/server/admin/recovery.ts';
 import { repairHandlers } from '../../../src/server/admin/repairs.ts';
 import { targetHandlers } from '../../../src/server/admin/targets.ts';
@@ -76,6 +78,7 @@ export class Node {
     ...repairHandlers(),
     ...targetHandlers,
     ...concurrencyKeyHandlers,
+    ...problemHandlers([KEY_PROBLEMS, ...this.#features.flatMap(({ problems = [] }) => problems)]),
   };
   readonly #resets = new Set<(error: Error) => void>();
 
