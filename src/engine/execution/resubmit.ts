@@ -32,6 +32,7 @@ import {
   type TransactionOptions,
   transportOf,
 } from '../transaction/index.ts';
+import { isSamePresetPayload } from './preset-payloads.ts';
 
 const NO_BYTES = new Uint8Array();
 
@@ -62,7 +63,10 @@ export function differingWork(
   if (payloads === undefined || payloads.length === 0) return undefined;
   // Payloads that an operator has edited are appended after the originals, and are not compared.
   const sent = definition.payloads.slice(0, definition.steps.length);
-  const same = sent.every((stored, at) => samePayload(stored, payloads[at]));
+  const same = sent.every(
+    (stored, at) =>
+      samePayload(stored, payloads[at]) || isSamePresetPayload(definition, at, payloads[at]),
+  );
   return same ? undefined : 'payloads';
 }
 
