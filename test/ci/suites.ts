@@ -455,6 +455,11 @@ export const SUITES: readonly Suite[] = [
     env: { ASSENT_UPGRADE_FROM: '0.8.0' },
     coveredBy: 'rolling-upgrade',
   },
+  integration('upgrade-from-rc.2', 150, 'upgrade-with-workflows', {
+    node: 24,
+    env: { ASSENT_UPGRADE_FROM: '1.0.0-rc.2' },
+    coveredBy: 'rolling-upgrade',
+  }),
   integration('upgrade-from-0.20', 150, 'upgrade-with-workflows', {
     node: 24,
     coveredBy: 'rolling-upgrade',

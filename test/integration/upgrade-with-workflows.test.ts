@@ -1,5 +1,5 @@
-// Under load, a cluster of 0.20.4 is upgraded, rolled back, upgraded again and finalized, while that release's
-// SDK runs workflows. Then a worker with today's SDK takes over those that still wait.
+// Under load, a cluster of an earlier release is upgraded, rolled back, upgraded again and finalized, while that release's
+// SDK runs workflows, and if it can, key queues and a schedule. Then a worker with today's SDK takes over.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -16,7 +16,8 @@ import { HANGS_AFTER_MS, ScriptCluster } from './lib/script-cluster.ts';
 
 type Sdk = typeof currentSdk;
 
-const RELEASE = '0.20.4';
+const RELEASE = process.env['ASSENT_UPGRADE_FROM'] ?? '0.20.4';
+const HAS_SCHEDULES = RELEASE !== '0.20.4';
 const ORDER_INTERVAL_MS = 250;
 
 function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
@@ -43,10 +44,24 @@ function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
       await flow.executeChild('shipment', ship, gid);
     },
   });
+  const tick = sdk.defineWorkflow({
+    name: 'tick',
+    ...common,
+    async run(flow) {
+      await flow.call('tick', { url: `${origin}/tick/${flow.scheduledTime?.getTime()}` });
+    },
+  });
   const client = new sdk.DtmClient({ endpoints });
-  const worker = client.worker({ callback: `${origin}/callback`, workflows: [order, ship] });
+  const worker = client.worker({ callback: `${origin}/callback`, workflows: [order, ship, tick] });
   onTestFinished(() => client.close());
-  return { order, worker };
+  const schedule = () =>
+    worker.schedule(tick, '', {
+      id: 'ticks',
+      every: '5s',
+      overlap: 'buffer_all',
+      catchupWindow: '1h',
+    });
+  return { order, worker, schedule };
 }
 
 it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_MS }, async () => {
@@ -57,6 +72,7 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
 
   // A barrier would take a repeat with the same gid and branch id for a duplicate.
   const effects = new Map<string, string>();
+  const ticks = new Map<string, string>();
   const server = createServer(({ url = '' }, response) => {
     const { pathname, searchParams } = new URL(url, 'http://app');
     if (pathname === '/callback') {
@@ -65,7 +81,10 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
         .then(({ status, headers, body }) => response.writeHead(status, headers).end(body));
       return;
     }
-    effects.set(['gid', 'branch_id', 'op'].map((name) => searchParams.get(name)).join(), pathname);
+    (pathname.startsWith('/tick/') ? ticks : effects).set(
+      ['gid', 'branch_id', 'op'].map((name) => searchParams.get(name)).join(),
+      pathname,
+    );
     response.end('{}');
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -73,6 +92,7 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const endpoints = [0, 10, 20].map((offset) => `http://127.0.0.1:${cluster.basePort + offset}`);
   let app = appOf(oldSdk, endpoints, origin);
+  if (HAS_SCHEDULES) await app.schedule();
 
   const approve = async (gid: string): Promise<void> => {
     const handle = app.worker.handle(app.order, gid);
@@ -87,7 +107,9 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
     while (!upgraded.signal.aborted) {
       const gid = `order-${gids.length}`;
       const waits = gids.push(gid) % 4 === 1;
-      const started = app.worker.start(app.order, gid, { gid });
+      // The waiting orders form queues that last through the whole upgrade.
+      const key = HAS_SCHEDULES && waits && { concurrencyKey: `account-${gids.length % 25}` };
+      const started = app.worker.start(app.order, gid, { gid, ...key });
       if (waits) waiting.push(gid);
       const request = waits ? started : started.then(() => approve(gid));
       requests.push(request.catch((error: unknown) => errors.push(error)));
@@ -112,7 +134,18 @@ it(`no transaction or workflow of ${RELEASE} fails`, { timeout: 3 * HANGS_AFTER_
   app = appOf(currentSdk, endpoints, origin);
   await Promise.all(waiting.map(approve));
   expect(waiting).toContain('order-0');
+  if (HAS_SCHEDULES) {
+    await app.schedule();
+    await expect
+      .poll(() => ticks.size, { timeout: HANGS_AFTER_MS })
+      .toBeGreaterThan(ticks.size + 1);
+    const times = [...ticks.values()].map((path) => Number(path.split('/')[2]));
+    expect(times[0]).toBeGreaterThan(0);
+    expect(times).toEqual(times.map((_, at) => times[0]! + 5_000 * at));
+  }
   const expected = gids.flatMap((gid) => [`/bank/${gid}/charge`, `/bank/${gid}/ship`]);
   expect([...effects.values()].sort()).toEqual(expected.sort());
-  process.stdout.write(`${gids.length} workflows; ${/in all: .*/.exec(output)?.[0] ?? ''}\n`);
+  process.stdout.write(
+    `${gids.length} workflows, ${ticks.size} scheduled runs; ${/in all: .*/.exec(output)?.[0] ?? ''}\n`,
+  );
 });
