@@ -18,22 +18,23 @@ fi
 
 build_release() {
   local commit
-  commit="$(sed --quiet "/^## $build /,/^## /s/.*Its commit: \([0-9a-f]*\).*/\1/p" CHANGELOG.md)"
+  commit="$(sed -n "/^## $build /,/^## /s/.*Its commit: \([0-9a-f]*\).*/\1/p" CHANGELOG.md)"
   [ -n "$commit" ] || die "CHANGELOG.md names no commit for the release $build"
   if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
     echo "build.sh: this checkout lacks the commit $commit of the release $build; get the whole history with git" >&2
     exit 3
   fi
   echo "building $build from the commit $commit…"
-  mkdir --parents .releases
+  mkdir -p .releases
   # An interrupted build must not be mistaken for a complete one.
-  work="$(mktemp --directory .releases/unfinished-XXXXXX)"
-  trap 'rm --recursive --force "$work"' EXIT
-  git archive "$commit" src proto package.json tsconfig.json tsconfig.build.json | tar --extract --directory "$work"
+  work="$(mktemp -d .releases/unfinished-XXXXXX)"
+  trap 'rm -rf "$work"' EXIT
+  git archive "$commit" src proto package.json tsconfig.json tsconfig.build.json | tar -xf - -C "$work"
   node_modules/.bin/tsc --project "$work/tsconfig.build.json" --noCheck --declaration false ||
     die "the build of $build failed: see above"
-  rm --recursive "$work/src" "$work"/tsconfig*.json
-  mv --no-target-directory "$work" "$(build_dir "$build")"
+  rm -r "$work/src" "$work"/tsconfig*.json
+  # Unlike mv, it fails if another build has got there first.
+  node -e 'fs.renameSync(process.argv[1], process.argv[2])' "$work" "$(build_dir "$build")"
 }
 
 if [ "$build" != checkout ]; then

@@ -10,7 +10,7 @@ seconds="${SECONDS_OF_LOAD:-15}"
   die "SECONDS_OF_LOAD must be a number of seconds from 1 to 3600, got '$seconds'"
 "$CLUSTER_DIR/build.sh" # prints its own errors
 "$CLUSTER_DIR/up.sh" || die "the demo needs all nodes of the cluster: see above"
-nodes="$(for id in $(member_ids); do echo "$id:$(http_port "$id"):$(basename "$(node_dir "$id")")"; done | paste --serial --delimiters=,)"
+nodes="$(for id in $(member_ids); do echo "$id:$(http_port "$id"):$(basename "$(node_dir "$id")")"; done | paste -s -d , -)"
 cd "$ROOT_DIR"
 echo
 echo "sending transfers between two banks through all nodes, and killing the leader meanwhile"

@@ -10,15 +10,18 @@ places() {
   local dir
   for dir in "$DATA_DIR"/node-*; do
     if [ -f "$dir/node.yaml" ]; then echo "${dir##*-}"; fi
-  done | sort --numeric-sort
+  done | sort -n
 }
 
 # Sets `name` to the id of the node in a folder. It is stored outside the data directory, to survive its loss.
 read_name() {
   if [ "$1/data/identity" -nt "$1/node.id" ]; then
-    name="$(tr --delete --complement '[:print:]' <"$1/data/identity" |
-      sed --quiet 's/"voters":\[[^]]*\]//g; s/.*"nodeId":\([0-9]*\).*/\1/p')"
-    if [ -n "$name" ]; then echo "$name" >"$1/node.id.$BASHPID" && mv "$1/node.id.$BASHPID" "$1/node.id"; fi
+    name="$(LC_ALL=C tr -cd '[:print:]' <"$1/data/identity" |
+      sed -n 's/"voters":\[[^]]*\]//g; s/.*"nodeId":\([0-9]*\).*/\1/p')"
+    if [ -n "$name" ]; then
+      local next
+      next="$(mktemp "$1/node.id.XXXXXX")" && echo "$name" >"$next" && mv "$next" "$1/node.id"
+    fi
   fi
   name="new-${1##*-}"
   if [ -f "$1/node.id" ]; then read -r name <"$1/node.id"; fi
@@ -52,7 +55,7 @@ node_ids() {
   local dir
   for dir in "$DATA_DIR"/node-*; do
     if [ -f "$dir/node.yaml" ] && ! holds_removed "$dir"; then name_in "$dir"; fi
-  done | sort --version-sort
+  done | sort -V
 }
 
 # Those that have joined a cluster.
@@ -72,21 +75,21 @@ peer_port() { port_of "$1" peerPort; }
 holds_tls() {
   local section
   [[ "$(<"$1/node.yaml")" = *certificatesFile* ]] || return 1
-  section="$(awk '{ sub(/(^| )#.*/, "") } /^[^ }]/ { inside = /^tls[:.]/ } inside' "$1/node.yaml" | tr --delete "\"' ")"
+  section="$(awk '{ sub(/(^| )#.*/, "") } /^[^ }]/ { inside = /^tls[:.]/ } inside' "$1/node.yaml" | tr -d "\"' ")"
   [[ "$section" =~ certificatesFile:[^,}[:space:]] && "$section" != *apis:grpc* ]]
 }
 
 # The ASSENT_BASE_PORT with which the cluster was made.
 first_port() {
   local place
-  place="$(places | sed --quiet 1p)"
+  place="$(places | sed -n 1p)"
   echo $(($(http_port "new-$place") - 10 * (place - 1)))
 }
 
 # Makes the folder node-P. The caller appends the keys of "cluster": make_folder P HTTP_PORT BUILD [ID]
 make_folder() {
   local dir="$DATA_DIR/node-$1"
-  mkdir --parents "$dir"
+  mkdir -p "$dir"
   echo "$3" >"$dir/build"
   # It gets the secret of the cluster.
   (umask 077 && touch "$dir/node.yaml")
@@ -105,7 +108,7 @@ is_release() { [[ "$1" =~ ^[0-9]+\.[0-9]+\.[0-9]+(-rc\.[0-9]+)?$ ]]; }
 
 # The name of a build that means the same from every directory.
 build_name() {
-  if [ "$1" = checkout ] || is_release "$1"; then echo "$1"; else realpath --canonicalize-missing -- "$1"; fi
+  if [ "$1" = checkout ] || is_release "$1"; then echo "$1"; elif [ -d "$1" ]; then (cd -- "$1" && pwd -P); else absolute_path "$1"; fi
 }
 
 build_dir() {

@@ -15,7 +15,7 @@ secret="$(node -e 'console.log(require("node:crypto").randomBytes(32).toString("
 # A partly formatted cluster has never run, so it is safe to delete.
 give_up() {
   local made
-  for made in $(seq "$size"); do rm --recursive --force "$DATA_DIR/node-$made"; done
+  for made in $(seq "$size"); do rm -rf "$DATA_DIR/node-$made"; done
   die "$*"
 }
 size="$1"

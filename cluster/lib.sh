@@ -1,12 +1,23 @@
 # shellcheck shell=bash
 # Shared by the cluster scripts: paths, arguments and process ids.
-# Sourced, never run.
+# Sourced, never run. All scripts keep to what macOS has: bash 3.2 and BSD tools.
 # shellcheck disable=SC2034 # the scripts that source this use them
+
+# Before 4.4, bash takes an empty array for an unset variable.
+[ $((100 * BASH_VERSINFO[0] + BASH_VERSINFO[1])) -ge 404 ] || set +u
+
+# The path need not exist, and its symlinks stay.
+absolute_path() {
+  case "$1/" in
+    [!/]* | *//* | */./* | */../*) node -p 'path.resolve(process.argv[1])' -- "$1" ;;
+    *) echo "$1" ;;
+  esac
+}
 
 CLUSTER_DIR="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 ROOT_DIR="$(dirname "$CLUSTER_DIR")"
 # Absolute and exported, because a nested script may run in another directory.
-DATA_DIR="$(realpath --canonicalize-missing --no-symlinks "${ASSENT_CLUSTER_DATA:-$CLUSTER_DIR/data}")"
+DATA_DIR="$(absolute_path "${ASSENT_CLUSTER_DATA:-$CLUSTER_DIR/data}")"
 export ASSENT_CLUSTER_DATA="$DATA_DIR"
 BASE_PORT="${ASSENT_BASE_PORT:-36789}"
 # The flushes and LevelDB share libuv's pool with dns and fs; Node reads this only at its start.
@@ -21,7 +32,7 @@ die() {
 show_help() {
   echo "usage: $1"
   echo
-  sed --quiet '2,/^[^#]/{/^# shellcheck/d;s/^# //p}' "$0"
+  sed -n '2,/^[^#]/{/^# shellcheck/d;s/^# //p;}' "$0"
 }
 
 # Handles --help, and rejects extra arguments: usage MAX TEXT "$@"
@@ -55,7 +66,7 @@ require_node() {
   [[ "${1:-}" =~ ^(new-)?[1-9][0-9]*$ ]] || die "expected a node number, got '${1:-}'"
   if node_dir "$1" >/dev/null; then return; fi
   require_cluster
-  die "there is no node $1 in $DATA_DIR, only: $(node_ids | paste --serial --delimiters=' ')"
+  die "there is no node $1 in $DATA_DIR, only: $(node_ids | paste -s -d ' ' -)"
 }
 
 # The number of nodes that a new cluster may have.
@@ -68,13 +79,21 @@ require_base_port() {
     die "ASSENT_BASE_PORT must be a port from 1024 to 65399, got '$BASE_PORT'"
 }
 
+# A minimal Linux has no ps, and macOS has no /proc.
+command_line() {
+  if [[ "$OSTYPE" = linux* ]]; then tr '\0' ' ' <"/proc/$1/cmdline"; else ps -ww -o command= -p "$1"; fi
+}
+process_state() {
+  if [[ "$OSTYPE" = linux* ]]; then sed -n 's/^State:[[:space:]]*//p' "/proc/$1/status"; else ps -o state= -p "$1"; fi
+}
+
 # Prints the pid in a pid file if that process is alive and has the expected command line.
 live_pid() {
   local pid words
   # The file can vanish at any time, and a failed $(<file) ends a script even inside a condition.
   pid="$(cat "$1" 2>/dev/null)" || return 1
   [ -n "$pid" ] && kill -0 "$pid" 2>/dev/null || return 1
-  mapfile -d '' -t words 2>/dev/null <"/proc/$pid/cmdline" && [[ "${words[*]} " = *"$2 "* ]] || return 1
+  words="$(command_line "$pid" 2>/dev/null)" && [[ "$words " = *"$2 "* ]] || return 1
   echo "$pid"
 }
 
@@ -93,7 +112,7 @@ has_ended() { ! supervisor_pid "$1" >/dev/null; }
 # Whether node N is stopped by pause.sh.
 is_paused() {
   local pid
-  pid="$(node_pid "$1")" && grep --quiet '^State:[[:space:]]*T' "/proc/$pid/status"
+  pid="$(node_pid "$1")" && [[ "$(process_state "$pid")" = T* ]]
 }
 
 # shellcheck source=cluster/folders.sh

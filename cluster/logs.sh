@@ -12,8 +12,8 @@ for argument in "$@"; do
     *) require_node "$argument"; nodes+=("$argument") ;;
   esac
 done
-[ ${#nodes[@]} -gt 0 ] || mapfile -t nodes < <(node_ids)
+[ ${#nodes[@]} -gt 0 ] || read -r -a nodes <<<"$(node_ids | xargs)"
 [ ${#nodes[@]} -gt 0 ] || die "no nodes here; run cluster/up.sh first"
 files=()
 for id in "${nodes[@]}"; do files+=("$(node_dir "$id")/node.log"); done
-exec tail --lines=100 "${follow[@]}" "${files[@]}"
+exec tail -n 100 "${follow[@]}" "${files[@]}"

@@ -12,7 +12,7 @@ resolve_member() {
 # Ctrl-C ends only the script, so it prints how to resume: resume_with ARGUMENT…
 resume_with() {
   RESUME="cluster/${0##*/}${*:+ $*}"
-  [ "$DATA_DIR" = "$CLUSTER_DIR/data" ] || RESUME="ASSENT_CLUSTER_DATA=${DATA_DIR@Q} $RESUME"
+  [ "$DATA_DIR" = "$CLUSTER_DIR/data" ] || RESUME="ASSENT_CLUSTER_DATA=$(printf %q "$DATA_DIR") $RESUME"
   # The signal may come while the output of a command is hidden.
   exec 3>&2
   trap 'echo "${0##*/}: interrupted, but the change may continue in the cluster; to finish it, run: $RESUME" >&3; exit 130' INT
@@ -30,17 +30,17 @@ folder_for() {
   return 1
 }
 
-cluster_build() { node_build "$(leader_id || member_ids | sed --quiet 1p)"; }
+cluster_build() { node_build "$(leader_id || member_ids | sed -n 1p)"; }
 
 # Prints the folder of a node that waits to be admitted. Makes one on the next ports if there is none.
 spare_folder() {
   local place http taken secret
-  if node_dir "$(node_ids | sed --quiet '/^new-/{p;q}')"; then return; fi
-  place=$(($(places | tail --lines=1) + 1))
+  if node_dir "$(node_ids | sed -n '/^new-/{p;q;}')"; then return; fi
+  place=$(($(places | tail -n 1) + 1))
   http=$(($(first_port) + 10 * (place - 1)))
   taken="$(node "$CLUSTER_DIR/free-ports.mjs" "new-$place,"{"$http,HTTP","$((http + 1)),gRPC","$((http + 2)),peers"})" ||
     die "$taken"
-  secret="$(sed --quiet '/^  secret: /{p;q}' "$DATA_DIR"/node-*/node.yaml)"
+  secret="$(sed -n '/^  secret: /{p;q;}' "$DATA_DIR"/node-*/node.yaml)"
   make_folder "$place" "$http" "$(cluster_build)"
   printf '%s\n' ${secret:+"$secret"} "  join: true" >>"$DATA_DIR/node-$place/node.yaml"
   echo "$DATA_DIR/node-$place"

@@ -13,10 +13,13 @@ id="$(resolve_member "${1:-}")"
 resume_with "$id"
 if ! dir="$(folder_for "replace $id")"; then
   change check "$id" '' || exit 1
-  if dir="$(node_dir "$id")" && [ -z "$(ls --almost-all --ignore=birth --ignore=node.lock "$dir/data" 2>/dev/null)" ]; then
+  if dir="$(node_dir "$id")" && [ -z "$(find "$dir/data" -mindepth 1 -maxdepth 1 ! -name birth ! -name node.lock 2>/dev/null)" ]; then
     # A process that still runs on deleted files must not write new ones.
     if node_pid "$id" >/dev/null; then "$CLUSTER_DIR/kill.sh" "$id" >/dev/null; fi
-    grep --quiet '^  join: true$' "$dir/node.yaml" || sed --in-place '/^cluster:$/a\  join: true' "$dir/node.yaml"
+    grep -q '^  join: true$' "$dir/node.yaml" || {
+      settings="$(awk '1; /^cluster:$/ { print "  join: true" }' "$dir/node.yaml")"
+      echo "$settings" >"$dir/node.yaml"
+    }
   else
     dir="$(spare_folder)"
   fi

@@ -9,7 +9,7 @@ source "$CLUSTER_DIR/rolling.sh"
 usage 0 "[READY_SECONDS=60] cluster/restart.sh" "$@"
 require_cluster
 warn_if_few_voters
-mapfile -t left < <(member_ids)
+read -r -a left <<<"$(member_ids | xargs)"
 while [ ${#left[@]} -gt 0 ]; do
   take_next
   wait_until_healthy "$id" || die "node $id was not stopped, because the cluster needs it"

@@ -41,6 +41,6 @@ restart_on() {
 }
 
 warn_if_few_voters() {
-  [ "$(ask voters | wc --lines)" -ge 3 ] ||
+  [ "$(ask voters | wc -l)" -ge 3 ] ||
     echo "with fewer than three voters, the cluster is unavailable while one of them restarts"
 }

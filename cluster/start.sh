@@ -19,25 +19,26 @@ fi
 dir="$(node_dir "$id")"
 log="$dir/node.log"
 touch "$log"
-log_before="$(stat --format=%s "$log")"
+log_before="$(wc -c <"$log")"
 
 # Runs in its own session, so that terminal signals do not reach the node. Inherited descriptors are
 # closed, or the node would keep the caller's locks and pipes open. The data directory is passed only
 # to appear in the command line, against which pid files are verified.
 launch() {
   local fd
-  for fd in /proc/self/fd/*; do
+  for fd in /dev/fd/*; do
     fd="${fd##*/}"
     if [ "$fd" -gt 2 ]; then eval "exec $fd>&-"; fi
   done
-  exec setsid --fork bash "$CLUSTER_DIR/supervise.sh" "${dir##*-}" "$DATA_DIR"
+  exec node -e 'child_process.spawn(process.argv[1], process.argv.slice(2), { detached: true, stdio: "ignore" }).unref()' \
+    "$BASH" "$CLUSTER_DIR/supervise.sh" "${dir##*-}" "$DATA_DIR"
 }
 
 # Reports a failed start, with the node's error message and a hint.
 failed() {
   local words hint=''
   refuse_if_removed
-  words="$(tail --bytes="+$((log_before + 1))" "$log" | node "$CLUSTER_DIR/exit-reason.mjs")"
+  words="$(tail -c "+$((log_before + 1))" "$log" | node "$CLUSTER_DIR/exit-reason.mjs")"
   case "$words" in
     *EADDRINUSE*) hint="
 another process is using that port: stop it; the ports of this node are set in $dir/node.yaml" ;;
@@ -52,7 +53,7 @@ see $log$hint"
 
 # A running supervisor is about to restart the node, so just wait.
 if ! supervisor_pid "$id" >/dev/null; then
-  rm --force "$dir/node.exit"
+  rm -f "$dir/node.exit"
   (launch) </dev/null >/dev/null 2>&1
 fi
 begun() { supervisor_pid "$id" || [ -f "$dir/node.exit" ]; }

@@ -8,18 +8,18 @@ usage 2 "cluster/supervise.sh P DATA_DIR" "$@"
 require_node "new-${1:-}"
 dir="$DATA_DIR/node-$1"
 program="$(program_of "$(node_build "new-$1")")"
-rm --force "$dir/node.exit"
+rm -f "$dir/node.exit"
 echo $$ >"$dir/supervisor.pid"
 
 backoff=1
 while true; do
   started=$SECONDS
-  log_before="$(stat --format=%s "$dir/node.log")"
+  log_before="$(wc -c <"$dir/node.log")"
   node --enable-source-maps "$program" --config "$dir/node.yaml" >>"$dir/node.log" 2>&1 &
   echo $! >"$dir/node.pid"
   wait $!
   code=$?
-  rm --force "$dir/node.pid"
+  rm -f "$dir/node.pid"
   [ "$code" -eq 75 ] || break
   [ $((SECONDS - started)) -gt 60 ] && backoff=1
   echo "{\"level\":\"warn\",\"msg\":\"exit 75, restarting\",\"delaySeconds\":$backoff}" >>"$dir/node.log"
@@ -28,10 +28,10 @@ while true; do
 done
 # A node that learns of its removal only from a peer writes no marker. Here all peers are trusted.
 if [ "$code" -eq 65 ] &&
-  grep --quiet 'this node was removed from the cluster' <(tail --bytes="+$((log_before + 1))" "$dir/node.log"); then
+  grep -q 'this node was removed from the cluster' <(tail -c "+$((log_before + 1))" "$dir/node.log"); then
   touch "$dir/removed"
 fi
 # For start.sh, which may check only after the exit.
 echo "$code" >"$dir/node.exit"
-rm --force "$dir/supervisor.pid"
+rm -f "$dir/supervisor.pid"
 exit "$code"

@@ -10,19 +10,19 @@ usage 0 "[NODES=1|3|5] [ASSENT_BASE_PORT=36789] [ASSENT_BUILD=checkout] cluster/
 require_plain_http
 require_base_port
 build="$(build_name "${ASSENT_BUILD:-checkout}")"
-mapfile -t ids < <(member_ids)
+read -r -a ids <<<"$(member_ids | xargs)"
 size=${#ids[@]}
 fresh=0
 if [ "$size" -eq 0 ]; then
   fresh=1
   size="${NODES:-3}"
   require_size "$size"
-  mapfile -t ids < <(seq "$size")
+  read -r -a ids <<<"$(seq "$size" | xargs)"
   builds="$build"
 else
   [ "${NODES:-$size}" = "$size" ] ||
     die "$DATA_DIR holds a cluster of $size nodes; NODES=$NODES needs cluster/add.sh, cluster/remove.sh or cluster/wipe.sh first"
-  builds="$(for id in "${ids[@]}"; do node_build "$id"; done | sort --unique)"
+  builds="$(for id in "${ids[@]}"; do node_build "$id"; done | sort -u)"
   [ -z "${ASSENT_BUILD:-}" ] || [ "$build" = "$builds" ] ||
     die "$DATA_DIR holds a cluster on another build, which ASSENT_BUILD cannot change: use cluster/upgrade.sh $build"
   first="$(first_port)"
@@ -85,7 +85,7 @@ leads_or_hopeless() { leader_id || ! majority_runs; }
 wait_for 30 leads_or_hopeless || die "no leader after 30 s; see cluster/logs.sh"
 majority_runs || give_up "the nodes exited; see cluster/logs.sh"
 # A voter may have lost its folder, or only its data.
-for id in $({ member_ids; ask voters; } | sort --numeric-sort --unique); do
+for id in $({ member_ids; ask voters; } | sort -n -u); do
   case " ${failing[*]} " in *" $id "*) continue ;; esac
   [ -f "$(node_dir "$id")/data/identity" ] || { failing+=("$id"); continue; }
   ready_or_ended() { node_ready "$id" || ! supervisor_pid "$id"; }
@@ -94,13 +94,13 @@ for id in $({ member_ids; ask voters; } | sort --numeric-sort --unique); do
 done
 "$CLUSTER_DIR/status.sh"
 [ ${#failing[@]} -eq 0 ] || die "node ${failing[*]} is down; the other nodes are up, and form a quorum"
-mapfile -t ids < <(member_ids)
+read -r -a ids <<<"$(member_ids | xargs)"
 cat <<EOM
 
 You can send a request to any node. Try a saga (its URLs are empty, so it calls no service):
   curl -d '{"gid":"first-'\$RANDOM'","trans_type":"saga","steps":[{"action":"","compensate":""}],"payloads":["{}"],"wait_result":true}' \\
     http://127.0.0.1:$(http_port "${ids[0]}")/api/dtmsvr/submit
-  curl http://127.0.0.1:$(http_port "${ids[-1]}")/api/dtmsvr/all
+  curl http://127.0.0.1:$(http_port "${ids[${#ids[@]} - 1]}")/api/dtmsvr/all
 The web console is on every node: http://127.0.0.1:$(http_port "${ids[0]}")/
 Inspect it: cluster/assent txn list · cluster/assent top · cluster/assent --help
 Then: cluster/kill.sh leader · cluster/status.sh · cluster/start.sh N · cluster/down.sh

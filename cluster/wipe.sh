@@ -8,6 +8,6 @@ usage 1 "cluster/wipe.sh" "$@"
 [ $# -eq 0 ] || die "takes no argument: the data of all nodes is deleted together, or not at all"
 "$CLUSTER_DIR/down.sh"
 # Only what the scripts made: ASSENT_CLUSTER_DATA may name a folder with other things in it.
-for place in $(places); do rm --recursive --force "$DATA_DIR/node-$place"; done
-[ ! -d "$DATA_DIR" ] || rmdir --ignore-fail-on-non-empty "$DATA_DIR"
+for place in $(places); do rm -rf "$DATA_DIR/node-$place"; done
+[ ! -d "$DATA_DIR" ] || [ -n "$(ls -A "$DATA_DIR")" ] || rmdir "$DATA_DIR"
 echo "wiped $DATA_DIR"

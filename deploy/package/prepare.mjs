@@ -8,6 +8,7 @@ import { sep } from 'node:path';
 const here = realpathSync('.') + sep;
 const {
   INIT_CWD = '.',
+  npm_execpath: npmPath = '',
   npm_config_global: isGlobal,
   npm_config_install_links: installsLinks,
 } = process.env;
@@ -23,7 +24,10 @@ if (isCalledHere && isGlobal === 'true' && isGitClone && installsLinks !== 'true
 }
 if (!isCalledHere || isGlobal === 'true') {
   const local = ['--global=false', '--install-links=false', `--prefix=${here}`];
-  const npm = (...words) => execFileSync('npm', [...words, ...local], { stdio: ['ignore', 2, 2] });
+  // On Windows, `npm` is a batch file, which needs a shell. Its script does not.
+  const [program, ...script] = /npm-cli\.js$/.test(npmPath) ? [process.execPath, npmPath] : ['npm'];
+  const npm = (...words) =>
+    execFileSync(program, [...script, ...words, ...local], { stdio: ['ignore', 2, 2] });
   // With --global, npm has not installed the build tools.
   if (!existsSync('node_modules/esbuild')) npm('ci', '--include=dev', '--ignore-scripts');
   // npm may run this twice in one clone.

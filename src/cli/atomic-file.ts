@@ -1,7 +1,8 @@
 // Writes a file atomically and durably, readable only by its owner, and never overwrites one.
 
 import { randomBytes } from 'node:crypto';
-import { link, lstat, open, rename, rm, writeFile } from 'node:fs/promises';
+import { closeSync, fsyncSync, openSync } from 'node:fs';
+import { link, lstat, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { Failure, fileFailure } from './failure.ts';
 
@@ -20,12 +21,22 @@ export async function writeFileAtomically(
       await refuseToReplace(path);
       await rename(temporaryPath, path);
     });
-    const folder = await open(dirname(path));
-    await folder.sync().finally(() => folder.close());
+    syncFolder(dirname(path));
   } catch (error) {
     throw fileFailure(path, error);
   } finally {
     await rm(temporaryPath).catch(() => undefined);
+  }
+}
+
+/** Windows rejects the fsync of a directory. */
+export function syncFolder(path: string): void {
+  if (process.platform === 'win32') return;
+  const folder = openSync(path, 'r');
+  try {
+    fsyncSync(folder);
+  } finally {
+    closeSync(folder);
   }
 }
 

@@ -7,7 +7,6 @@ import {
   chown,
   lstat,
   mkdir,
-  open,
   readdir,
   realpath,
   rename,
@@ -16,6 +15,7 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { syncFolder } from '../atomic-file.ts';
 import { Failure, fileFailure } from '../failure.ts';
 
 /** File contents by relative path. */
@@ -29,11 +29,6 @@ function temporaryPath(path: string): string {
   return `${resolve(path)}.part-${randomBytes(4).toString('hex')}`;
 }
 
-async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path);
-  await folder.sync().finally(() => folder.close());
-}
-
 /** Writes the files durably into a new folder. */
 async function writeTree(root: string, files: Files): Promise<void> {
   const folders = new Set([root]);
@@ -44,7 +39,7 @@ async function writeTree(root: string, files: Files): Promise<void> {
     await writeFile(file, text, { flag: 'wx', mode, flush: true });
     folders.add(dirname(file)).add(dirname(dirname(file)));
   }
-  for (const folder of folders) await syncFolder(folder);
+  for (const folder of folders) syncFolder(folder);
 }
 
 /** The folder appears with all its files, or not at all. */
@@ -55,7 +50,7 @@ async function createAbsent(path: string, files: Files): Promise<void> {
     await writeTree(part, files);
     // The rename fails if a non-empty folder has appeared meanwhile.
     await rename(part, path);
-    await syncFolder(dirname(part));
+    syncFolder(dirname(part));
   } finally {
     await rm(part, { recursive: true, force: true }).catch(() => undefined);
   }
@@ -75,7 +70,7 @@ async function fillEmpty(path: string, files: Files, notEmpty: Failure): Promise
     await chmod(path, 0o700).catch(() => undefined);
     await writeTree(part, files);
     for (const name of await readdir(part)) await rename(join(part, name), join(path, name));
-    await syncFolder(path);
+    syncFolder(path);
   } finally {
     await rm(part, { recursive: true, force: true }).catch(() => undefined);
   }
@@ -113,7 +108,7 @@ export async function replaceInPlace(path: string, text: string): Promise<void> 
     await chown(part, uid, gid);
     await chmod(part, mode);
     await rename(part, real);
-    await syncFolder(dirname(real));
+    syncFolder(dirname(real));
   } catch (error) {
     throw fileFailure(path, error);
   } finally {

@@ -7,7 +7,6 @@ import { spawnSync } from 'node:child_process';
 import {
   closeSync,
   existsSync,
-  fsyncSync,
   linkSync,
   openSync,
   readFileSync,
@@ -16,6 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
+import { syncFolder } from '../atomic-file.ts';
 import { Failure, fileFailure } from '../failure.ts';
 import { BoltFile, type BoltView, type Pair } from './bolt-file.ts';
 import { recordOf, summaryOf, topicOfJson } from './json-records.ts';
@@ -80,19 +80,13 @@ export class BoltStore implements DtmStore {
       writeFileSync(temporaryPath, JSON.stringify(marker), { flush: true });
       // Unlike a rename, a link fails if another import was faster.
       (how === 'replace' ? renameSync : linkSync)(temporaryPath, path);
-      this.#syncFolder();
+      syncFolder(dirname(this.#path));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw fileFailure(path, error);
     } finally {
       rmSync(temporaryPath, { force: true });
     }
     return Promise.resolve();
-  }
-
-  #syncFolder(): void {
-    const folder = openSync(dirname(this.#path), 'r');
-    fsyncSync(folder);
-    closeSync(folder);
   }
 
   #view<T>(read: (view: BoltView) => T): T {
@@ -196,7 +190,7 @@ export class BoltStore implements DtmStore {
     try {
       renameSync(this.#name, this.#path + SUFFIXES[stage]);
       this.#stage = stage;
-      this.#syncFolder();
+      syncFolder(dirname(this.#path));
     } catch (error) {
       throw fileFailure(this.#name, error);
     }

@@ -143,6 +143,8 @@ export class NodeFiles implements Files {
   }
 
   async syncDirectory(path: string): Promise<void> {
+    // Windows rejects it, which is one reason why it is only for development.
+    if (process.platform === 'win32') return;
     const descriptor = await call<number>((done) => fs.open(path, 'r', done));
     try {
       await call<undefined>((done) => fs.fsync(descriptor, done));

@@ -156,7 +156,7 @@ export async function runDevNode(loaded: LoadedConfig, options: DevOptions): Pro
   const leave = (): never => process.exit(EXIT.ok);
   for (const signal of STOP_SIGNALS) process.on(signal, leave);
   // Unlike a server, this node must not outlive its terminal.
-  process.on('SIGHUP', () => process.kill(process.pid, 'SIGTERM'));
+  process.on('SIGHUP', () => process.emit('SIGTERM', 'SIGTERM'));
   const isTemporary = !loaded.origins.has('node.dataDir');
   if (isTemporary) makeTemporary(loaded.config.node.dataDir);
   await prepareDevData(loaded.config, options);

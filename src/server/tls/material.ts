@@ -108,7 +108,8 @@ export function readBounded(file: NamedFile, mustBePrivate: boolean): Buffer {
   if (!found.isFile() || found.size > FILE_BYTES_MAX) {
     throw unusable(file, `must be an ordinary file of at most ${FILE_BYTES_MAX} bytes`);
   }
-  if (mustBePrivate && (found.mode & READABLE_BY_ALL) !== 0) {
+  // Windows has ACLs instead, and reports every file as readable by all.
+  if (mustBePrivate && process.platform !== 'win32' && (found.mode & READABLE_BY_ALL) !== 0) {
     throw unusable(file, 'can be read by every user, and security.profile is strict: chmod o-r');
   }
   return orUnusable(file, 'cannot be read', () => readFileSync(path));
