@@ -93,7 +93,7 @@ it('the commands print what the page shows, the orders survive a kill, and a for
     }
     if (comment === 'run') expect(await shell(text)).toBe(blocks[at + 1]?.text);
   }
-  expect.assertions(5);
+  expect.assertions(6);
 }, 120_000);
 
 it('its tests pass', async () => {

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ROOT } from '../../helpers/pattern-pages.ts';
+import { followFirstFiveMinutes } from './first-five-minutes.ts';
 import { freePortFlags, manifest, packedArchive, run, start } from './installation.ts';
 
 const INSTALL_MS_MAX = 600_000;
@@ -115,4 +116,13 @@ it('the archive needs no Node and no registry, and has checksums and licences', 
   const tools = join(project, 'tools');
   cpSync('/usr/bin/readlink', join(tools, 'readlink'));
   await expectSaga(join(unpacked, 'bin'), project, 'assent-client', tools);
+});
+
+it('the first five minutes work from a git URL', {
+  tags: ['release'],
+  timeout: INSTALL_MS_MAX,
+}, async () => {
+  const project = newProject();
+  await install('npm install git+URL', project);
+  await followFirstFiveMinutes(project);
 });
