@@ -37,6 +37,8 @@ export async function runCommand(
       code = EXIT[await new Session(terminal, effectiveGlobals, input).perform(definition)];
     });
   }
+  for (const command of program.commands)
+    if (!EVERYDAY.has(command.name())) command.helpGroup('Setup, tuning and recovery:');
   try {
     await program.parseAsync(args, { from: 'user' });
     return code;
@@ -46,6 +48,11 @@ export async function runCommand(
     return report(failureOf(error, terminal), terminal, program.opts()['json'] === true);
   }
 }
+
+/** The help lists these first. */
+const EVERYDAY: ReadonlySet<string> = new Set(
+  'check stuck top txn job schedule target alert concurrency-key member backup'.split(' '),
+);
 
 function programOf({ stdout, stderr }: Terminal, version: string): Command {
   const program = new Command('assent')

@@ -47,11 +47,12 @@ function allowedText(setting: Setting): string {
   }
 }
 
-export function settingsTable(): string {
+export function settingsTable(includes: (path: string) => boolean): string {
   const lines = ['| key | environment | default | allowed | meaning |', '|---|---|---|---|---|'];
   for (const [section, settings] of Object.entries(SCHEMA)) {
     for (const [key, setting] of Object.entries(settings) as [string, Setting][]) {
       const path = `${section}.${key}`;
+      if (!includes(path)) continue;
       const value = valueText(setting.default);
       const live = setting.isLive === true ? ' [Live](#live-settings).' : '';
       lines.push(

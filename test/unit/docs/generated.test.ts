@@ -108,10 +108,21 @@ function metricTables(): Tables {
   return Object.fromEntries([...rows].map(([key, own]) => [key, table(head, own)]));
 }
 
+const USUAL_SETTINGS =
+  `node.id node.dataDir node.zone cluster.peers cluster.join cluster.expect cluster.seeds
+  cluster.manage cluster.secret listen.host listen.httpPort listen.grpcPort listen.monitoringPort
+  listen.peerHost listen.peerPort listen.advertisedAddress transactions.timeoutToFailMs
+  transactions.retryIntervalMs transactions.requestTimeoutMs participants.credentialsFile
+  participants.signingKeysFile alerts.webHook egress.allow retention.finishedMs logging.level
+  tls.certificatesFile tls.privateKeyFile peerTls.certificatesFile peerTls.privateKeyFile
+  peerTls.authoritiesFile security.profile security.adminToken archive.destination
+  backup.destination backup.schedule backup.keep backup.recipients tracing.endpoint`.split(/\s+/);
+
 const PAGES: Readonly<Record<string, () => Tables>> = {
   'access.md': () => ({ roles: rolesTable() }),
   'configuration.md': () => ({
-    settings: settingsTable(),
+    settings: settingsTable((path) => USUAL_SETTINGS.includes(path)),
+    tuning: settingsTable((path) => !USUAL_SETTINGS.includes(path)),
     deprecated: table(
       ['name', 'advice'],
       [...DEPRECATED_KEYS].map(([name, { advice }]) => [code(name), advice]),
