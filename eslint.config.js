@@ -70,6 +70,7 @@ export default tseslint.config(
       // Their packages are installed on demand.
       'bench/workflows/peers',
       'examples/nestjs',
+      'test/host/app',
       'test/orms/generated',
     ],
   },

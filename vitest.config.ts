@@ -293,6 +293,10 @@ export default defineConfig({
         },
       },
       {
+        // Needs a build, PostgreSQL, and test/host/install.sh and link.sh.
+        test: { name: 'host', include: ['test/host/*.test.ts'], ...STEADY },
+      },
+      {
         // Needs a build, PostgreSQL, Go, and test/orms/install.sh and link.sh.
         test: {
           name: 'marketplace',

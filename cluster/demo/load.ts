@@ -9,7 +9,7 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createInterface } from 'node:readline';
-import { DtmClient, RefusedError } from '../../src/client/index.ts';
+import { createClient, type DtmClient, RefusedError } from '../../src/client/index.ts';
 import { audit, type Transfer } from './audit.ts';
 import { Bank, bankServer } from './bank.ts';
 
@@ -68,7 +68,7 @@ async function send(
 }
 
 async function runClient(number: number, end: AbortSignal): Promise<void> {
-  const client = new DtmClient({
+  const client = createClient({
     endpoints: number % 2 === 0 ? endpoints : endpoints.toReversed(),
   });
   const anyAccount = () => `a${1 + randomInt(ACCOUNTS)}`;

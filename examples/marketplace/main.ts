@@ -1,60 +1,115 @@
-import * as assent from 'assent/client';
+import {
+  AlreadyEndedError,
+  createClient,
+  createRouter,
+  DtmError,
+  GidTakenError,
+  RefusedError,
+  type Workflow,
+  WorkflowNotFoundError,
+  type WorkflowStartOptions,
+} from 'assent/client';
 import fastify from 'fastify';
 import { ZodError, type ZodType } from 'zod';
 import { Amount, Batch, Order, PORT, SELF, STRIPE } from './model.ts';
 import { db, wallet } from './wallet.ts';
 import { batch, checkout, payout } from './workflows.ts';
 
-const Authorization = { prefix: 'Bearer', env: 'STRIPE_KEY' };
-const client = assent.createClient({
+const client = createClient({
   endpoints: (process.env['ASSENT_URLS'] ?? 'http://127.0.0.1:36789').split(','),
   signingKeys: { file: 'shop-keys.json' },
-  targets: [{ target: STRIPE, headers: { Authorization } }],
+  targets: [
+    {
+      target: STRIPE,
+      headers: { Authorization: { prefix: 'Bearer', env: 'STRIPE_KEY' } },
+    },
+  ],
 });
-const workflows = [checkout, payout, batch];
-const worker = client.worker({ callback: `${SELF}/internal/callback`, workflows });
-const [keys, shop] = [{ file: 'service-keys.json' }, { file: 'shop-public.json' }];
-const signature = { keys, workerKeys: { shop }, audience: SELF, callers: 'any' } as const;
-const router = assent.createRouter({ ...wallet, '/callback': worker }, { signature });
+
+const worker = client.worker({
+  callback: `${SELF}/internal/callback`,
+  workflows: [checkout, payout, batch],
+});
+
+// Only the cluster and this program's workflows may call these routes.
+const internalRoutes = { ...wallet, '/callback': worker };
+const router = createRouter(internalRoutes, {
+  signature: {
+    keys: { file: 'service-keys.json' },
+    workerKeys: { shop: { file: 'shop-public.json' } },
+    audience: SELF,
+    callers: 'any',
+  },
+});
+
 const app = fastify({ logger: { level: 'error' } });
 app.register(router.fastify, { prefix: '/internal' });
 
-function serve<T>(workflow: assent.Workflow<T>, schema: ZodType<T>, extra?: (input: T) => object) {
+interface WithId {
+  Params: { id: string };
+}
+
+/** At /NAME/ID, PUT starts the workflow, GET shows it, and DELETE cancels it. */
+function expose<Input>(
+  workflow: Workflow<Input>,
+  schema: ZodType<Input>,
+  optionsFor: (input: Input) => WorkflowStartOptions = () => ({}),
+): void {
   const path = `/${workflow.name}/:id(^[\\w-]{1,64}$)`;
-  const gidOf = ({ id }: { id: string }) => `${workflow.name}-${id}`;
-  type Route = { Params: { id: string } };
-  app.put<Route>(path, async ({ params, body }, reply) => {
-    const [input, gid] = [schema.parse(body), gidOf(params)];
-    await worker.start(workflow, input, { gid, ...extra?.(input) });
+  const gidOf = (id: string) => `${workflow.name}-${id}`;
+
+  app.put<WithId>(path, async (request, reply) => {
+    const input = schema.parse(request.body);
+    const gid = gidOf(request.params.id);
+    await worker.start(workflow, input, { ...optionsFor(input), gid });
     return reply.code(202).send({ gid });
   });
-  app.get<Route>(path, async ({ params }) => {
-    const handle = worker.handle(workflow, gidOf(params));
+
+  app.get<WithId>(path, async (request) => {
+    const handle = worker.handle(workflow, gidOf(request.params.id));
     const { status, effects } = await handle.status();
     const result = status === 'succeed' ? await handle.result() : undefined;
-    return { status, effects, result, progress: await handle.progress() };
+    const progress = await handle.progress();
+    return { status, effects, result, progress };
   });
-  app.delete<Route>(path, ({ params }) => worker.handle(workflow, gidOf(params)).tryCancel());
+
+  app.delete<WithId>(path, (request) => {
+    const handle = worker.handle(workflow, gidOf(request.params.id));
+    return handle.tryCancel();
+  });
 }
-serve(checkout, Order, ({ seller }) => ({ labels: { seller } }));
-serve(payout, Amount, ({ seller }) => ({ labels: { seller }, concurrencyKey: `payout:${seller}` }));
-serve(batch, Batch);
+
+expose(checkout, Order, ({ seller }) => ({ labels: { seller } }));
+expose(payout, Amount, ({ seller }) => ({
+  labels: { seller },
+  concurrencyKey: `payout:${seller}`,
+}));
+expose(batch, Batch);
+
+function httpStatusOf(error: unknown): number | undefined {
+  if (error instanceof ZodError) return 400;
+  if (error instanceof WorkflowNotFoundError) return 404;
+  if (error instanceof AlreadyEndedError) return 410;
+  if (error instanceof GidTakenError || error instanceof RefusedError) return 409;
+  // Money may have moved, so the caller must retry with the same id.
+  if (error instanceof DtmError) return 503;
+  return undefined;
+}
 
 app.setErrorHandler((error, _request, reply) => {
-  if (error instanceof ZodError) reply.code(400);
-  else if (error instanceof assent.WorkflowNotFoundError) reply.code(404);
-  else if (error instanceof assent.AlreadyEndedError) reply.code(410);
-  else if (error instanceof assent.GidTakenError) reply.code(409);
-  else if (error instanceof assent.RefusedError) reply.code(409);
-  else if (error instanceof assent.DtmError)
-    reply.code(503); // Money may have moved.
-  else throw error;
-  return reply.send({ error: String(error) });
+  const status = httpStatusOf(error);
+  if (status === undefined) throw error;
+  return reply.code(status).send({ error: String(error) });
 });
 
-app.addHook('onClose', () => db.$client.end());
+async function shutDown(): Promise<void> {
+  // The worker closes first, because its running steps need the server.
+  await worker.close();
+  await app.close();
+  await db.$client.end();
+}
+
 await app.listen({ host: '127.0.0.1', port: PORT });
-// The worker closes first, because its running steps need the server.
-process.once('SIGTERM', () => void worker.close().then(() => app.close()));
+process.once('SIGTERM', () => void shutDown());
 await worker.verify();
 console.log(`ready at ${SELF}`);

@@ -18,7 +18,7 @@ import {
   type Token,
 } from './coordinator/identity.ts';
 import { checkClientOptions, type FieldsOf, flagOf } from './core/arguments.ts';
-import { rethrowCancelError, UsageError, warn } from './core/errors.ts';
+import { extendInstanceOf, rethrowCancelError, UsageError, warn } from './core/errors.ts';
 import type { InputOf } from './core/schema.ts';
 import type { SecretSource } from './credentials/secret.ts';
 import { Targets } from './credentials/targets.ts';
@@ -90,10 +90,10 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    */
   readonly onHiddenError?: (error: unknown, operation: string) => void;
   /**
-   * In handlers, steps and other repeated code, a transaction without a `gid` and a repeatable
+   * In handlers, steps and workflow functions, a transaction without a `gid` and a repeatable
    * signal without an `id` throw a UsageError, and the cluster remembers the gids for 90 days.
    * With false, they get an id from their position, which is deprecated.
-   * Default: true in `createClient`, and false in `new AssentClient`.
+   * Default: true in `createClient`, and false in `new AssentClient`. `new DtmClient` uses random ids.
    */
   readonly requireIds?: boolean;
 }
@@ -121,9 +121,9 @@ const BRANCH_TIMEOUT_MS = 10_000;
 const FOREIGN_MAX = 16;
 
 /** Creates a client with the safe defaults. Use one for each process. */
-export function createClient(options: ClientOptions): DtmClient {
+export function createClient(options: ClientOptions): AssentClient {
   checkClientOptions(options, CLIENT_OPTIONS);
-  return new DtmClient({ ...options, requireIds: options.requireIds ?? true });
+  return new AssentClient({ ...options, requireIds: options.requireIds ?? true });
 }
 
 export class DtmClient {
@@ -134,7 +134,10 @@ export class DtmClient {
   readonly #context: Context;
   readonly #foreign = new Map<string, Context>();
 
-  /** Prefer `createClient`, which has `requireIds` on. `deps` is for `assent/testing`. */
+  /**
+   * `deps` is for `assent/testing`.
+   * @deprecated Use `createClient`. Here, a repeated handler starts a transaction without a gid again.
+   */
   constructor(options: ClientOptions, deps: ClientDeps = SYSTEM_DEPS) {
     checkClientOptions(options, CLIENT_OPTIONS);
     this.#options = options;
@@ -152,8 +155,13 @@ export class DtmClient {
     const coordinator = this.#ownCoordinator();
     const onHiddenError = options.onHiddenError ?? warn;
     const { clock, newRunId } = deps;
-    const requiresIds = flagOf(options.requireIds, 'requireIds') ?? false;
-    this.#context = { coordinator, caller, clock, newRunId, requiresIds, onHiddenError };
+    const isRequired = flagOf(options.requireIds, 'requireIds');
+    const missingIds = isRequired
+      ? 'required'
+      : options.requireIds === false
+        ? 'position'
+        : 'random';
+    this.#context = { coordinator, caller, clock, newRunId, missingIds, onHiddenError };
   }
 
   saga(options: SagaOptions = {}): Saga {
@@ -376,6 +384,17 @@ export class DtmClient {
     return context;
   }
 }
+
+/** The type of every client, also as a token for dependency injection. */
+export class AssentClient extends DtmClient {
+  /** @deprecated Use `createClient`. Here, a missing gid in a handler follows from its position. */
+  constructor(options: ClientOptions, deps?: ClientDeps) {
+    checkClientOptions(options, CLIENT_OPTIONS);
+    super({ ...options, requireIds: options.requireIds ?? false }, deps);
+  }
+}
+
+extendInstanceOf(AssentClient, (value) => value instanceof DtmClient);
 
 function parentTransaction(branch: Branch, transactionType: TransactionType): TransactionSpec {
   if (branch.transactionType === transactionType) {

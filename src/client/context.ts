@@ -3,12 +3,15 @@
 import type { BranchCaller } from './branches/branch-caller.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
 import { checkStartOptions, type FieldsOf } from './core/arguments.ts';
+import type { Claim } from './core/attempt.ts';
 import type { CallTracker } from './core/calls.ts';
 import type { Clock } from './core/clock.ts';
-import { type RequestId, requestId } from './core/default-ids.ts';
-import { RefusedError } from './core/errors.ts';
+import { type MissingIds, requestId } from './core/default-ids.ts';
+import { type Outcome, RefusedError } from './core/errors.ts';
 import type { BranchIds } from './core/gid.ts';
-import { claimOn } from './transactions/claim.ts';
+import type { RequestId } from './core/request-id.ts';
+import { claimOn } from './legacy/claim.ts';
+import { isStored } from './legacy/stored-gids.ts';
 import {
   checkGid,
   concurrencyOptionsOf,
@@ -30,8 +33,7 @@ export interface Context {
   readonly clock: Clock;
   /** Returns a unique id for one execution of a workflow. */
   readonly newRunId: () => string;
-  /** Repeated code gets no default ids. */
-  readonly requiresIds: boolean;
+  readonly missingIds: MissingIds;
   /** Receives an error that no caller gets, such as a failed abort after a failure. */
   readonly onHiddenError: (error: unknown, operation: string) => void;
 }
@@ -83,7 +85,19 @@ export interface BranchContext {
   readonly parent?: string;
   readonly ids?: BranchIds;
   readonly calls: CallTracker;
+  /** Collects the ids of the TCC branches that no rollback undoes. */
+  readonly withoutCancel?: Set<string>;
   readonly signal?: AbortSignal | undefined;
+}
+
+/** The application's gid, or else a default one. */
+export function gidOf(
+  { coordinator, missingIds }: Context,
+  given: string | undefined,
+  claim?: Claim,
+): RequestId {
+  if (given !== undefined && (given as unknown) !== null) checkGid(given);
+  return requestId(given, { claim, missingIds, exists: (gid) => isStored(coordinator, gid) });
 }
 
 /** A default gid is settled only when the transaction is sent, or the application reads it. */
@@ -94,20 +108,18 @@ export function newTransaction(
 ): readonly [Omit<TransactionSpec, 'gid'>, RequestId] {
   checkStartOptions(options, START_OPTIONS);
   concurrencyOptionsOf(options);
-  const claim = claimOn(context.coordinator);
-  const id = requestId(options.gid, { claim, isRequired: context.requiresIds });
-  if (id.attempt === undefined) checkGid(id.value);
+  const id = gidOf(context, options.gid, claimOn(context.coordinator));
   return [{ transactionType, options: withOptionHeaders(options) }, id];
 }
 
 /** Submits a transaction that was not prepared. */
-export function submitNew(
+export async function submitNew(
   { coordinator }: Context,
   id: RequestId,
   request: NewTransaction,
   options: CallOptions,
 ): Promise<void> {
-  return id.send((isRemembered, gid) =>
+  await id.send((isRemembered, gid) =>
     coordinator.submit(remembered({ ...request, gid }, isRemembered), options),
   );
 }
@@ -133,15 +145,17 @@ export async function abortAfter(
   context: Context,
   transaction: TransactionSpec,
   rollbackReason: string,
-): Promise<'aborted' | 'submitted' | 'unknown'> {
+): Promise<{
+  readonly end: 'aborted' | 'submitted' | 'unknown';
+  readonly stated?: Outcome | undefined;
+}> {
   try {
     const reason = rollbackReason.slice(0, REASON_CHARS_MAX);
-    await context.coordinator.abort({ ...transaction, rollbackReason: reason });
-    return 'aborted';
+    const stated = await context.coordinator.abort({ ...transaction, rollbackReason: reason });
+    return { end: 'aborted', stated };
   } catch (error) {
     context.onHiddenError(error, `abort of ${transaction.gid}`);
-    return error instanceof RefusedError && IS_SUBMITTED.test(error.message)
-      ? 'submitted'
-      : 'unknown';
+    const isSubmitted = error instanceof RefusedError && IS_SUBMITTED.test(error.message);
+    return { end: isSubmitted ? 'submitted' : 'unknown' };
   }
 }

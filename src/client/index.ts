@@ -35,10 +35,10 @@ export {
   serveBranch,
 } from './branches/branch-response.ts';
 export {
+  AssentClient,
   type ClientOptions,
   createClient,
   DtmClient,
-  DtmClient as AssentClient,
 } from './client.ts';
 export type { StartOptions } from './context.ts';
 export type { CallOptions, Subscription } from './coordinator/coordinator.ts';

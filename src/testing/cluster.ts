@@ -1,7 +1,13 @@
 // A test cluster: composes the node, the network, the clock and the clients.
 
 import { type Duration, durationMs } from '../client/core/duration.ts';
-import { BranchError, DtmClient, FailureError, type TransactionRecord } from '../client/index.ts';
+import {
+  AssentClient,
+  BranchError,
+  DtmClient,
+  FailureError,
+  type TransactionRecord,
+} from '../client/index.ts';
 import { MemoryApi } from './api.ts';
 import { memoryFeatures } from './features.ts';
 import { CLUSTER_URL } from './messages.ts';
@@ -37,7 +43,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
   readonly node: MemoryNode;
   readonly records: Records;
   interceptStep: ProcessDeps['interceptStep'];
-  client: DtmClient;
+  client: AssentClient;
   readonly library: ClientLibrary;
   readonly #clientDefaults: TestClientOptions;
   #isClosed = false;
@@ -54,7 +60,7 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
       return this.node.serve((coordinator) => api.serve(sent, coordinator));
     });
     for (const [url, service] of Object.entries(options.services ?? {})) this.serve(url, service);
-    this.library = options.library ?? { DtmClient, FailureError, BranchError };
+    this.library = options.library ?? { AssentClient, DtmClient, FailureError, BranchError };
     const { requireIds } = options;
     this.#clientDefaults = requireIds === undefined ? {} : { requireIds };
     this.client = this.newClient();
@@ -81,9 +87,10 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
     });
   }
 
-  newClient(options: TestClientOptions = {}, deps = new VirtualProcess(this)): DtmClient {
+  newClient(options: TestClientOptions = {}, deps = new VirtualProcess(this)): AssentClient {
     const all = { ...this.#clientDefaults, ...options, endpoints: [CLUSTER_URL] };
-    return new this.library.DtmClient(all, deps as never);
+    const Client = this.library.AssentClient ?? this.library.DtmClient;
+    return new Client(all, deps as never);
   }
 
   serve(url: string, service: Service): () => void {

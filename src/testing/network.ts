@@ -4,7 +4,7 @@
 // Invariant: a request to a URL at which the test serves nothing fails as a refused connection.
 
 import { asError } from '../base/errors.ts';
-import { outsideAttempt } from '../client/core/default-ids.ts';
+import { outsideAttempt } from '../client/core/attempt.ts';
 import {
   branchRefOf,
   CLUSTER_URL,

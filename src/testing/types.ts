@@ -1,7 +1,12 @@
 // The public types of `assent/testing`. They refer to no type of the server.
 
 import type { Duration } from '../client/core/duration.ts';
-import type { ClientOptions, DtmClient, TransactionRecord } from '../client/index.ts';
+import type {
+  AssentClient,
+  BranchHandler,
+  ClientOptions,
+  TransactionRecord,
+} from '../client/index.ts';
 
 export type FetchHandler = (request: Request) => Response | Promise<Response>;
 
@@ -25,13 +30,18 @@ export type Service =
   | URL;
 
 /** What `import * as library from 'assent-client'` gives. */
-export interface ClientLibrary<Client = DtmClient> {
+export interface ClientLibrary<Client = AssentClient> {
   readonly DtmClient: new (options: ClientOptions, deps: never) => Client;
+  /** Without it, the test's clients are made by `DtmClient`. */
+  readonly AssentClient?: new (
+    options: ClientOptions,
+    deps: never,
+  ) => NoInfer<Client>;
   readonly FailureError: new (reason: string) => Error;
   readonly BranchError: new (message: string) => Error;
 }
 
-export interface ClusterOptions<Client = DtmClient> {
+export interface ClusterOptions<Client = AssentClient> {
   /** The services by origin or URL prefix, as for `serve`. */
   readonly services?: Readonly<Record<string, Service>>;
   /** A node's settings by path, such as `{ 'transactions.timeoutToFailMs': 60_000 }`. */
@@ -128,7 +138,7 @@ export interface Provider {
   lookup(key: string): Response;
 }
 
-export interface TestCluster<Client = DtmClient> {
+export interface TestCluster<Client = AssentClient> {
   readonly client: Client;
   /** The last 10,000 calls of services, in the order of their arrival. */
   readonly calls: readonly ServiceCall[];
@@ -226,7 +236,7 @@ export interface Outcome<Value = unknown> {
   readonly failures: readonly Failure[];
 }
 
-export interface Scenario<State, Value = unknown, Client = DtmClient>
+export interface Scenario<State, Value = unknown, Client = AssentClient>
   extends Omit<ClusterOptions<Client>, 'services'> {
   /** Makes fresh state for each run, and registers the services with `cluster.serve`. */
   readonly setup: (cluster: TestCluster<Client>) => State | PromiseLike<State>;
@@ -292,4 +302,24 @@ export interface Finding {
   /** The timeline of the run, one line for each event. */
   readonly story: readonly string[];
   readonly seed: string;
+}
+
+/** A handler with its state, as `checkHandler` gets it from the test's `setup`. */
+export interface HandlerFixture {
+  readonly action: Pick<BranchHandler, 'serve'>;
+  readonly compensate?: Pick<BranchHandler, 'serve'>;
+  /** Returns what must not depend on repeats, such as balances. It may await background work. */
+  readonly state: () => unknown;
+  /** For a handler with a fallback: removes the cause of the refusal, as by topping up a wallet. */
+  readonly liftRefusal?: () => unknown;
+  readonly teardown?: () => unknown;
+}
+
+export interface HandlerCheck<Client = AssentClient>
+  extends Omit<ClusterOptions<Client>, 'services'> {
+  /** Makes the same fresh state for each run. Each run has a new gid, so the barrier's rows may stay. */
+  readonly setup: (cluster: TestCluster<Client>) => HandlerFixture | PromiseLike<HandlerFixture>;
+  readonly payload?: unknown;
+  /** Decides the ops of the calls. A message has no compensation. Default: `saga`. */
+  readonly pattern?: 'saga' | 'tcc' | 'workflow' | 'msg';
 }

@@ -83,7 +83,14 @@ export class VirtualProcess implements ClientDeps {
         if (hasCrashed()) return;
         const raw =
           rawBytesMax === undefined ? undefined : rawPartsOf(headers, bytes.length > rawBytesMax);
-        resolve({ status, assentCode: headers['assent-code'], bytes, text: bytes.toString(), raw });
+        resolve({
+          status,
+          assentCode: headers['assent-code'],
+          outcome: headers['assent-outcome'],
+          bytes,
+          text: bytes.toString(),
+          raw,
+        });
       }, failed);
     });
   };

@@ -234,24 +234,25 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
   it.each([
     ['succeeds', () => 'card', 200],
     ['times out', () => Promise.reject(new Error('timeout')), 500],
-  ])(
-    'BS2: stores the refusal in a saga whose fallback to a provider %s',
-    async (_, charge, status) => {
-      expect((await serve('action&barrier_retried=1', payByCard(true, charge))).status).toBe(
-        status,
-      );
-      expect(
-        (
-          await serve(
-            'action',
-            payByCard(false, () => 'card'),
-          )
-        ).body,
-      ).toContain('card');
-      expect((await serve('compensate', (branch) => bank.call(branch, -1))).status).toBe(200);
-      expect(await moved()).toBe(0);
-    },
-  );
+  ])('BS2: stores the refusal in a saga whose declared fallback %s', async (_, charge, status) => {
+    expect(
+      (
+        await serve('action&barrier_retried=1', (branch) =>
+          payByCard(true, () => branch.declareFallback().then(charge))(branch),
+        )
+      ).status,
+    ).toBe(status);
+    expect(
+      (
+        await serve(
+          'action',
+          payByCard(false, () => 'card'),
+        )
+      ).body,
+    ).toContain('card');
+    expect((await serve('compensate', (branch) => bank.call(branch, -1))).status).toBe(200);
+    expect(await moved()).toBe(0);
+  });
 
   it('BS2: runs a refused call again if the cluster retries it', async () => {
     const retried = 'action&barrier_retried=1';

@@ -119,7 +119,7 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
   it.each(['saga', 'msg'])('BM4: refuses no %s while a duplicate may be paying', async (type) => {
     const keyInUse = (branch: Branch) =>
       payOnce(branch).catch(async (error: unknown) => {
-        await setImmediate();
+        await branch.declareFallback();
         throw error;
       });
     await crashAfter(type, 'action', refuseWith(REFUSAL));
@@ -136,7 +136,7 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
   it("BM4: a duplicate's refusal does not block the call that books the fallback", async () => {
     const keyInUse = (branch: Branch) =>
       payOnce(branch).catch(async () => {
-        await setImmediate();
+        await branch.declareFallback();
         throw new FailureError('key in use');
       });
     const paying = (branch: Branch) =>
@@ -152,7 +152,7 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     const overtaken = (branch: Branch) =>
       bank.fail(branch, REFUSAL).catch(async () => {
         await crashAfter('msg', 'action', payOnce);
-        await setImmediate();
+        await branch.declareFallback();
         throw new FailureError('key in use');
       });
     expect(await statuses('msg', 'action', overtaken, orCard(FailureError))).toEqual([425, 200]);
@@ -165,35 +165,37 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     expect(await moved()).toBe(1);
   });
 
-  it('stores the refusal if the fallback has failed with effects', async () => {
-    const partly = Object.assign(new FailureError('partly paid'), { outcome: 'unknown' });
-    await serveAs(
-      'msg',
-      'action',
-      payByCard(true, () => Promise.reject(partly)),
+  it.each(['saga', 'msg'])('BM3: refuses no %s that misses a declared fallback', async (type) => {
+    const declare: Handler = (branch) =>
+      refuseWith(new NoFunds())(branch).finally(() => branch.declareFallback());
+    const wrapping: Handler = (branch) =>
+      payOnce(branch).catch(() => Promise.reject(new FailureError('not paid')));
+    await crashAfter(type, 'action', declare);
+    expect(await statuses(type, 'action', orCard(NoFunds), wrapping, orCard(FailureError))).toEqual(
+      [500, 500, 200],
     );
-    expect(await statuses('msg', 'action', payOnce, payOnce)).toEqual([500, 500]);
     expect(await moved()).toBe(0);
+  });
+
+  it('lets no fallback begin once another request has refused the step', async () => {
+    const slow: Handler = (branch) =>
+      bank.fail(branch, REFUSAL).catch(async () => {
+        expect(await statuses('saga', 'action', payOnce)).toEqual([409]);
+        await branch.declareFallback();
+      });
+    expect(await statuses('saga', 'action', slow)).toEqual([409]);
+  });
+
+  it('does not take an error after a refusal for a fallback', async () => {
+    const audited = payByCard(true, () => Promise.reject(new Error('the audit log is down')));
+    expect(await statuses('saga', 'action', audited, payOnce)).toEqual([500, 409]);
+    gids += 1;
+    expect(await statuses('msg', 'action', audited, audited, payOnce)).toEqual([500, 500, 200]);
+    expect(await moved()).toBe(1);
   });
 
   // On Redis, the barrier itself makes the error.
   if (!name.startsWith('Redis')) {
-    const byName: Handler = (branch) =>
-      payOnce(branch).catch((error: unknown) => {
-        if ((error as Error).name !== 'NoFunds') throw new FailureError('not paid');
-      });
-
-    it.each(['saga', 'msg'])('BM3: refuses no %s whose repeat misses a subclass', async (type) => {
-      await crashAfter(type, 'action', refuseWith(new NoFunds()));
-      for (const handler of [orCard(NoFunds), byName, orCard(NoFunds)])
-        expect(await serveAs(type, 'action', handler)).toMatchObject({
-          status: 500,
-          body: expect.stringMatching(/catch FailureError itself.*01-pending/) as string,
-        });
-      expect((await serveAs(type, 'action', orCard(FailureError))).body).toContain('card');
-      expect(await moved()).toBe(0);
-    });
-
     const orCardIf = (test: (error: Error) => boolean) => (branch: Branch) =>
       payOnce(branch).catch((error: unknown) => {
         if (!test(error as Error)) throw error;
@@ -207,27 +209,14 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
         expect(await moved()).toBe(0);
       });
 
-      it('refuses if the repeat has only logged the message of a subclass', async () => {
+      it('refuses if the repeat has only logged a subclass', async () => {
         await crashAfter(type, 'action', refuseWith(new NoFunds('no funds')));
-        const logging = orCardIf(({ message }) => message === '');
+        const logging = orCardIf((error) => JSON.stringify(error) === '');
         expect(await statuses(type, 'action', logging)).toEqual([409]);
-      });
-
-      it('BM3: fails a repeat that misses the end of a long message', async () => {
-        await crashAfter(type, 'action', refuseWith(new FailureError(`${'x'.repeat(264)} funds`)));
-        const byText = orCardIf(({ message }) => message.endsWith('funds'));
-        expect(await statuses(type, 'action', byText, byText)).toEqual([500, 500]);
-      });
-
-      it('repeats a constant as the same object', async () => {
-        await crashAfter(type, 'action', refuseWith(REFUSAL));
-        const byIdentity = orCardIf((error) => error === REFUSAL);
-        expect(await statuses(type, 'action', byIdentity)).toEqual([200]);
-        expect(await moved()).toBe(0);
       });
     });
 
-    it('BM3: refuses a step whose subclass nobody has caught', async () => {
+    it('refuses a step whose subclass nobody has caught', async () => {
       await crashAfter('saga', 'action', refuseWith(new NoFunds()));
       expect(await statuses('saga', 'action', payOnce, payOnce)).toEqual([409, 409]);
       gids += 1;

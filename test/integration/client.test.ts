@@ -4,6 +4,8 @@
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import {
+  AssentClient,
+  Branch,
   DtmClient,
   FailureError,
   newGid,
@@ -48,16 +50,19 @@ afterEach(async () => {
 describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
   let client: DtmClient;
   let reader: DtmClient;
+  let byPosition: DtmClient;
 
   beforeAll(() => {
     const urls = on.cluster.nodes.map(({ url }) => url);
     const grpc = on.cluster.nodes.map(({ grpcAddress }) => grpcAddress);
     reader = new DtmClient({ endpoints: urls });
     client = new DtmClient({ endpoints: protocol === 'http' ? urls : grpc, protocol });
+    byPosition = new AssentClient({ endpoints: protocol === 'http' ? urls : grpc, protocol });
   });
   afterAll(() => {
     client.close();
     reader.close();
+    byPosition.close();
   });
   const fresh = (...refuses: string[]) => {
     executed = [];
@@ -80,6 +85,39 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
   const tccBranch = (name: string) => {
     return { try: url(name), confirm: url(name), cancel: url(name), payload: 1 };
   };
+
+  it.each([false, true])(
+    'repeats a saga without a gid, unless it is stored by position: %s',
+    async (isStored) => {
+      const query = `gid=${fresh()}&trans_type=msg&branch_id=01&op=action`;
+      for (const sender of [isStored ? byPosition : client, client]) {
+        const pay = () =>
+          sender
+            .saga({ waitResult })
+            .add({ action: url('in'), compensate: '' })
+            .submit();
+        expect(await serveBranch(query, pay)).toMatchObject({ status: 200 });
+      }
+      expect(executed).toHaveLength(isStored ? 1 : 2);
+    },
+  );
+
+  it("takes the outcome of an aborted TCC from the cluster, which knows a participant's branches", async () => {
+    for (const [cancel, outcome] of [
+      [url('in'), 'none'],
+      ['', 'unknown'],
+    ] as const) {
+      const gid = fresh();
+      const participant = new Branch({ gid, transactionType: 'tcc', branchId: '01', op: 'try' });
+      const refuse = async (): Promise<never> => {
+        await reader.tccWithin(participant).callBranch({ try: url('in'), confirm: '', cancel });
+        throw new FailureError('sold out');
+      };
+      await expect(client.tcc(refuse, { gid })).rejects.toMatchObject({ code: 'FAILURE', outcome });
+      await expect(client.tcc(refuse, { gid })).rejects.toMatchObject({ code: 'REFUSED', outcome });
+      await ended(gid, 'failed');
+    }
+  });
 
   it('runs a saga to its end', { tags: 'smoke' }, async () => {
     const gid = fresh();
@@ -116,8 +154,8 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
 
   it("starts a handler's tcc anew after a rollback, until its fallback has paid", async () => {
     const query = `gid=${fresh('in try')}&trans_type=saga&branch_id=01&op=action`;
-    const tcc = () => client.tcc((on) => on.callBranch(tccBranch('in')), { waitResult });
-    const fallback = client.saga.bind(client, { waitResult });
+    const tcc = () => byPosition.tcc((on) => on.callBranch(tccBranch('in')), { waitResult });
+    const fallback = byPosition.saga.bind(byPosition, { waitResult });
     const handler = () =>
       tcc().catch(() =>
         fallback()

@@ -13,7 +13,7 @@ import {
   serveBranch,
   UsageError,
 } from '../../src/client/index.ts';
-import { startCluster, type TestCluster } from '../../src/testing/index.ts';
+import { checkHandler, startCluster, type TestCluster } from '../../src/testing/index.ts';
 import {
   type SqlServer,
   startMariaDb,
@@ -382,15 +382,6 @@ describe.each(SERVERS)('on %s', (database, start) => {
       expect(await balances()).toEqual([70, 130, 100]);
     });
 
-    it('rolls back after an error of a helper that was not awaited', async () => {
-      const helper = async (tx: unknown) => {
-        await take(tx);
-        throw new Error('insufficient funds');
-      };
-      await expect(run(async (tx) => void helper(tx))).rejects.toThrow('insufficient funds');
-      await expectNothingHappened();
-    });
-
     it('rejects the handle after its call, also within the next (OG1)', async () => {
       let kept: unknown;
       await run(async (tx) => {
@@ -401,23 +392,32 @@ describe.each(SERVERS)('on %s', (database, start) => {
       expect(await balances()).toEqual(UNTOUCHED);
     });
 
-    it('rejects the outer instance within a handler, and only there (OG3)', async () => {
-      for (const mistake of [() => take(orm.outer), () => orm.outerTransaction(take)]) {
-        const swallow: Handler = (tx) => attempt(mistake).catch(() => take(tx));
-        await expect(run(swallow)).rejects.toThrow('use the transaction that the function gets');
-        await expectNothingHappened();
-      }
-      const [entered, released] = [latch(), latch()];
-      const call = run(() => {
-        entered.open();
-        return released.opened;
+    it('leaves the outer instance alone, whose work outlasts a rollback', async () => {
+      const failing = run(async (tx) => {
+        await orm.add(tx, 2, 30);
+        await orm.outerTransaction(take);
+        throw new Error('lost');
       });
-      await entered.opened;
-      await take(orm.outer);
-      released.open();
-      await call;
+      await expect(failing).rejects.toThrow('lost');
       expect(await balances()).toEqual(DEBITED);
     });
+
+    if (name === 'Drizzle') {
+      it('has checkHandler find a write on the outer instance', async () => {
+        const check = (handler: Handler) =>
+          checkHandler({
+            async setup() {
+              const [before = 0] = await balances();
+              return {
+                action: branchHandler(async (call) => void (await barrier.call(call, handler))),
+                state: async () => before - ((await balances())[0] ?? 0),
+              };
+            },
+          });
+        await check((tx) => orm.add(tx, 1, -1));
+        await expect(check(() => orm.add(orm.outer, 1, -1))).rejects.toThrow('before a commit');
+      });
+    }
 
     it('does not take a query that never ran for work', async () => {
       const build = (tx: unknown) => orm.unexecuted?.(tx) ?? { execute() {}, compile() {} };

@@ -2,8 +2,7 @@
 // for databases with asynchronous transactions.
 
 import type { Branch } from '../branches/branch.ts';
-import { Attempt, noteBarrierError } from '../core/default-ids.ts';
-import { PromiseScope, unscoped } from '../core/promise-scope.ts';
+import { Attempt, noteBarrierError } from '../core/attempt.ts';
 import { announceCommit } from './commit-channel.ts';
 import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
 import {
@@ -63,37 +62,23 @@ export interface OpenCall<Connection> extends BarrierRows {
   readonly rows: ResultRows<Connection>;
 }
 
-/** Fails with an error that the handler has not awaited, such as the refusal of a helper function. */
 async function runHandler<Connection, T>(
   { own, rows }: OpenCall<Connection>,
   handler: (connection: Connection) => Promise<T>,
 ): Promise<T> {
-  const promises = new PromiseScope(reportUnhandled);
   // No rollback undoes a transaction that the handler starts, so a retry must find the same one.
   const attempt = new Attempt(attemptKeyOf(own), { isBarrier: true });
   const watched = (connection: Connection): Promise<T> =>
-    attempt.run(() => promises.run(async () => await handler(connection)));
+    attempt.run(async () => await handler(connection));
   try {
     const value = await (rows.runGuarded?.(watched) ?? watched(rows.connection));
-    for (const error of promises.unhandled()) throw error;
     announceCommit();
     attempt.end(false);
     return value;
   } catch (error) {
     await attempt.fail(error);
     throw error;
-  } finally {
-    promises.close();
   }
-}
-
-function reportUnhandled(error: unknown): void {
-  unscoped(
-    () =>
-      void Promise.resolve().then(() => {
-        throw error;
-      }),
-  );
 }
 
 export abstract class TransactionalBarrier<Connection> implements Barrier<Connection> {
@@ -122,7 +107,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     branch: Branch,
     business: (connection: Connection) => Promise<T>,
   ): Promise<BarrierResult<T>> {
-    return this.#start(branch, business, async (call) =>
+    return this.#start(branch, async (call) =>
       call.why === undefined
         ? { kind: 'done', value: await runHandler(call, business) }
         : { kind: 'skipped', why: call.why },
@@ -130,7 +115,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
   }
 
   remember<T>(branch: Branch, business: (connection: Connection) => Promise<T>): Promise<T> {
-    return this.#start(branch, business, async (call) => {
+    return this.#start(branch, async (call) => {
       const { own, why, rows } = call;
       if (why !== undefined) return storedResult(own, await rows.readStored(own)) as T;
       const text = resultText(await runHandler(call, business));
@@ -144,7 +129,7 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     branch: Branch,
     business: (connection: Connection, result: Result) => Promise<unknown>,
   ): Promise<BarrierResult<unknown>> {
-    return this.#start(branch, business, async (call) => {
+    return this.#start(branch, async (call) => {
       const { origin, why, rows } = call;
       const action = rowToUndo(branch, origin);
       if (why !== undefined) return { kind: 'skipped', why };
@@ -156,22 +141,12 @@ export abstract class TransactionalBarrier<Connection> implements Barrier<Connec
     });
   }
 
-  /** Throws if the handler must not run. */
-  protected checkHandler?(handler: (...args: never[]) => unknown): void;
-
-  #start<T>(
-    branch: Branch,
-    handler: (...args: never[]) => unknown,
-    work: (call: OpenCall<Connection>) => Promise<T>,
-  ): Promise<T> {
+  #start<T>(branch: Branch, work: (call: OpenCall<Connection>) => Promise<T>): Promise<T> {
     return branch.calls.start(
       BARRIER_CALL,
       async () =>
         await runInSequence(branch, {
-          transact: async (rows) => {
-            this.checkHandler?.(handler);
-            return await this.transact(branch, rows, work);
-          },
+          transact: (rows) => this.transact(branch, rows, work),
           storeRefusal: (own) => this.storeRefusal(own),
           read: (row) => this.readRow(row),
           remove: (row) => this.removeRow(row),

@@ -10,10 +10,13 @@ export interface PendingCommit {
 
 export const commits = channel('assent:barrier:commit');
 
-/** Call it after a handler has returned. If it throws, the transaction is rolled back. */
-export function announceCommit(): void {
-  if (!commits.hasSubscribers) return;
+/** Announces each barrier call whose transaction has committed. */
+export const completedCommits = channel('assent:barrier:committed');
+
+/** Before the commit, an error rolls the transaction back. After it, it stands for a lost reply. */
+export function announceCommit(on = commits): void {
+  if (!on.hasSubscribers) return;
   const commit: PendingCommit = { fails: false };
-  commits.publish(commit);
+  on.publish(commit);
   if (commit.fails) throw new CommitUnknownError('the commit was made to fail by the test');
 }

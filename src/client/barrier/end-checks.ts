@@ -1,9 +1,8 @@
 // What a barrier call records and checks when its handler ends, so that the repeats of a request
 // end as it did (sequence.ts BS1, BS2).
 
-import { clearImmediate, setImmediate } from 'node:timers';
 import type { Branch } from '../branches/branch.ts';
-import { UsageError } from '../core/errors.ts';
+import { OngoingError, UsageError } from '../core/errors.ts';
 import type { RowStore } from './markers.ts';
 import { checkNoDuplicate, type Refusal, releaseMarker } from './pending.ts';
 import {
@@ -17,7 +16,6 @@ import {
   REFUSED,
   WENT_ON,
 } from './rules.ts';
-import { isConstant } from './stand-in.ts';
 
 /** Each repeat stores one more refusal, and reads the earlier ones. This bounds what it costs. */
 const NEXT_CALLS_MAX = 3;
@@ -40,65 +38,53 @@ export function watchPivot(branch: Branch, call: RowStore, own: BarrierRow): voi
   });
 }
 
-/** Of each request's last refusal. */
-const waits = new WeakMap<Branch, { hasWaited: boolean; readonly turn: NodeJS.Immediate }>();
-
-/**
- * Returns a function for the end checks: whether the event loop has turned since the request's last
- * refusal. If not, the handler has asked no provider.
- */
-function watchWaiting(branch: Branch): () => boolean {
-  const last = {
-    hasWaited: false,
-    turn: setImmediate(() => {
-      last.hasWaited = true;
-    }),
-  };
-  waits.set(branch, last);
-  return () => {
-    const { turn, hasWaited } = waits.get(branch) ?? last;
-    clearImmediate(turn);
-    return hasWaited;
-  };
+/** A fallback to a provider leaves no row of its own. The first request to decide this one wins. */
+async function decideSequel(call: RowStore, own: BarrierRow, reason: string): Promise<unknown> {
+  const outcome = await call.storeRefusal(noteOf(own, 'on', reason));
+  return outcome === 'stored' ? reason : outcome.found;
 }
 
-/**
- * A repeat must go on after a refusal if an earlier request did. Otherwise a handler that catches
- * only its own FailureError subclass would refuse a request whose fallback has taken effect.
- */
+/** Records how a handler goes on after a refusal, and holds its repeats to that. */
 export function watchFallback(branch: Branch, call: RowStore, refused: RefusedCall): void {
   const { own, refusal, isRepeat, store } = refused;
+  const isFinal = isFinalRefusal(branch);
   const isLast = (): boolean => branch.barrierCount <= Number(own.barrierId);
-  // A fallback to a provider leaves no row of its own. The first request to end decides this one.
-  const sequel = (reason: string) => call.storeRefusal(noteOf(own, 'on', reason));
-  const wentOn = async (): Promise<void> => {
-    if (!isLast()) return;
-    await store();
-    await sequel(WENT_ON);
-  };
+  const declaration = noteOf(own, 'fallback', 'declared');
   const problem = `${nameOf(own)} was refused in an earlier request, which went on. Its repeat must too: catch FailureError itself`;
-  const hasWaited = watchWaiting(branch);
+  let isDeclared = false;
   let closed: BarrierRow | undefined;
+  branch.recordFallback = async () => {
+    await store();
+    await call.storeRefusal(declaration);
+    // The cluster may already have another request's refusal.
+    if ((await decideSequel(call, own, WENT_ON)) === REFUSED && isFinal) throw refusal.error;
+    isDeclared = true;
+  };
   // First, because the other checks store refusals that would block a duplicate's next call.
   branch.calls.checkAtEnd(async (failure) => {
-    if (hasWaited() && isRefusal(failure)) closed = await checkNoDuplicate(call, own, refusal);
+    if (failure === undefined && isLast()) {
+      await store();
+      await decideSequel(call, own, WENT_ON);
+    } else if (isDeclared && isRefusal(failure))
+      closed = await checkNoDuplicate(call, own, refusal);
   });
-  branch.calls.unlessFailure(wentOn);
   if (isRepeat) requireNextCall(branch, call, own, problem);
   branch.calls.checkAtEnd(async (failure) => {
-    if (failure === undefined) return;
-    // Such a failure has left effects.
-    if (!isRefusal(failure)) {
-      await wentOn();
-      return;
+    if (!isRefusal(failure)) return;
+    const mayMissFallback = isRepeat && !isDeclared && isLast();
+    if (mayMissFallback && (await decideSequel(call, own, REFUSED)) === WENT_ON) {
+      // Any other refusal may be that of an undeclared fallback.
+      if (failure === refusal.error || (await call.read(declaration)) !== undefined)
+        throw new UsageError(problem);
     }
-    // A handler may also throw a constant because its fallback has refused.
-    const isOwn = hasWaited() && isConstant(refusal.marker?.kind ?? '');
-    if (isRepeat && failure === refusal.error && !isOwn && isLast() && !refusal.isInDoubt()) {
-      const outcome = await sequel(REFUSED);
-      if (outcome !== 'stored' && outcome.found === WENT_ON) throw new UsageError(problem);
-    }
-    await releaseMarker(call, own, refusal, { isFinal: isFinalRefusal(branch), closed });
+    await releaseMarker(call, own, refusal, { isFinal, closed });
+  });
+  // Like a crash, an error leaves the marker for the next request. If it stayed for longer, a
+  // handler that turns refusals into errors would never run its call again.
+  branch.calls.afterError(async (error) => {
+    const isPending = !isFinal && !isRepeat && !isDeclared && isLast();
+    if (isPending && (refusal.isJoined || error instanceof OngoingError))
+      await releaseMarker(call, own, refusal, { isFinal, closed });
   });
 }
 

@@ -4,11 +4,6 @@
 /** The response header that lists the barrier calls which are on record. */
 export const RECEIPT_HEADER = 'assent-barrier';
 export const EMPTY_RECEIPT = 'none';
-/**
- * For the success of code that cannot have used a barrier. A compensation's barrier then misses the
- * record, and fails instead of skipping the compensation.
- */
-export const UNGUARDED_RECEIPT = '01';
 const RECEIPT_IDS_MAX = 16;
 
 export interface BarrierHints {

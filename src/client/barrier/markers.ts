@@ -17,12 +17,11 @@ export interface RowStore {
 }
 
 export interface Marker {
-  /** Its reason is `pending:TOKEN.PARTS:KIND`, and its `parts` hold the message. */
+  /** Its reason is `pending:TOKEN.PARTS:`, and its `parts` hold the message. */
   readonly row: BarrierRow;
   readonly generation: number;
   /** Keeps a slow request from releasing a later marker. */
   readonly token: string;
-  readonly kind: string;
   /** Undefined in the markers of SDK 0.25 and earlier. */
   readonly message: string | undefined;
 }
@@ -32,7 +31,7 @@ const ENDED = 'ended';
 /** In base64, this fills the 45 characters of a reason. */
 const PART_BYTES = 33;
 const PARTS_MAX = 8;
-export const MESSAGE_BYTES_MAX = PART_BYTES * PARTS_MAX;
+const MESSAGE_BYTES_MAX = PART_BYTES * PARTS_MAX;
 
 export function isMarker({ barrierId }: BarrierRow): boolean {
   return /-pending(\.\d+)?$/.test(barrierId);
@@ -62,21 +61,16 @@ export function joinOf(own: BarrierRow, { token }: Marker, seconds: number): Bar
 const partOf = (own: BarrierRow, token: string, index: number, text: string): BarrierRow =>
   noteOf(own, `text-${token}-${index}`, text);
 
-export function newMarker(
-  own: BarrierRow,
-  generation: number,
-  kind: string,
-  message: string,
-): Marker {
+export function newMarker(own: BarrierRow, generation: number, message: string): Marker {
   const token = randomBytes(4).toString('hex');
   const bytes = Buffer.from(message).subarray(0, MESSAGE_BYTES_MAX);
   const parts = Array.from({ length: Math.ceil(bytes.length / PART_BYTES) }, (_, index) => {
     const part = bytes.subarray(index * PART_BYTES, (index + 1) * PART_BYTES);
     return partOf(own, token, index + 1, part.toString('base64'));
   });
-  const reason = `${PENDING}:${token}.${parts.length}:${kind}`;
+  const reason = `${PENDING}:${token}.${parts.length}:`;
   const row = { ...claimOf(own, generation), reason, parts };
-  return { row, generation, token, kind, message: bytes.toString() };
+  return { row, generation, token, message: bytes.toString() };
 }
 
 /** The marker with this reason. `claimed` if a call has taken its row, `gone` if it was deleted. */
@@ -87,7 +81,7 @@ export function* markerIn(
   reason: unknown,
 ): Steps<Marker | 'claimed' | 'gone'> {
   if (typeof reason !== 'string') return 'gone';
-  const [word, tokenAndCount = '', kind = ''] = reason.split(':');
+  const [word, tokenAndCount = ''] = reason.split(':');
   if (word !== PENDING) return 'claimed';
   const [token = '', count] = tokenAndCount.split('.');
   const claim = claimOf(own, generation);
@@ -99,7 +93,7 @@ export function* markerIn(
   }
   const bytes = Buffer.concat(parts.map((part) => Buffer.from(part.reason, 'base64')));
   const message = count === undefined ? undefined : bytes.toString();
-  return { row: { ...claim, reason, parts }, generation, token, kind, message };
+  return { row: { ...claim, reason, parts }, generation, token, message };
 }
 
 export function* isReleased(store: RowStore, own: BarrierRow, generation: number): Steps<boolean> {

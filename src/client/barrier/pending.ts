@@ -8,12 +8,12 @@
 // Invariants
 //   BM1. A call does not take effect while its refusal is pending. It is refused again.
 //   BM2. A marker does not make a refusal final: a request that ends with a refusal releases it.
-//   BM3. That request fails instead if its handler could tell its error from the marker's.
-//   BM4. So does one that has tried a fallback, while another request may still be in it.
+//   BM3. Once a request has declared a fallback, a repeat that misses it cannot refuse.
+//   BM4. Nor can one that has declared it too, while another request may still be in it.
 //
 // Source: docs/protocol.md §10.1.
 
-import { FailureError, messageOf, OngoingError, UsageError } from '../core/errors.ts';
+import { FailureError, messageOf, OngoingError } from '../core/errors.ts';
 import {
   claimOf,
   isReleased,
@@ -26,7 +26,6 @@ import {
   releaseOf,
 } from './markers.ts';
 import { type BarrierRow, type BarrierRows, checkStored, nameOf } from './rules.ts';
-import { kindOf, standInFor } from './stand-in.ts';
 import { type Awaitable, type Steps, wait } from './steps.ts';
 
 /** A refusal on its way to the handler. */
@@ -34,8 +33,8 @@ export interface Refusal {
   readonly error: FailureError;
   /** Undefined if there is none to release. */
   readonly marker: Marker | undefined;
-  /** Whether the handler may have acted otherwise on the error that the marker was written for. */
-  readonly isInDoubt: () => boolean;
+  /** Whether another request has written the marker. */
+  readonly isJoined: boolean;
 }
 
 /** What a store throws, to roll back, if a call would run but finds its `claim` taken. */
@@ -51,7 +50,12 @@ const FALLBACK_SECONDS = 90;
 const warned = new Set<string>();
 
 export function unmarked(error: FailureError): Refusal {
-  return { error, marker: undefined, isInDoubt: () => false };
+  return { error, marker: undefined, isJoined: false };
+}
+
+/** Only the message of the first request's error is stored. */
+function refusalBy(marker: Marker, defaultMessage: string): Refusal {
+  return { error: new FailureError(marker.message ?? defaultMessage), marker, isJoined: true };
 }
 
 const nowSeconds = (): number => Math.ceil(Date.now() / 1000);
@@ -87,7 +91,7 @@ export function* runUnlessPending<T>(
     if (marker === 'claimed') return { value: yield* wait(transact(rows)) };
     if (!(yield* join(store, own, marker))) continue;
     const message = `${nameOf(own)} was refused in an earlier request, which has not ended`;
-    return { marker, ...standInFor(marker, new FailureError(message)) };
+    return refusalBy(marker, message);
   }
   throw new Error(`other requests keep refusing ${nameOf(own)}`);
 }
@@ -103,9 +107,9 @@ export function* storedRefusal(
     const reason = yield* wait(store.read(claimOf(own, generation)));
     const marker = yield* markerIn(store, own, generation, reason);
     if (typeof marker === 'string') continue;
-    if (generation !== open) return unmarked(standInFor(marker, error).error);
+    if (generation !== open) return unmarked(refusalBy(marker, error.message).error);
     yield* join(store, own, marker);
-    return { marker, ...standInFor(marker, error) };
+    return refusalBy(marker, error.message);
   }
   return unmarked(error);
 }
@@ -122,7 +126,7 @@ export function* markPending(
 ): Steps<Refusal> {
   let generation = 1;
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
-    const mine = newMarker(own, generation, kindOf(error), error.message);
+    const mine = newMarker(own, generation, error.message);
     const outcome = yield* wait(store.storeRefusal(mine.row));
     const marker =
       outcome === 'stored' ? mine : yield* markerIn(store, own, generation, outcome.found);
@@ -130,8 +134,7 @@ export function* markPending(
     if (marker === 'claimed') return unmarked(error);
     if ((isFinal && marker === mine) || !(yield* isReleased(store, own, generation))) {
       if (marker !== mine && !(yield* join(store, own, marker))) continue;
-      const isSame = marker.kind === mine.kind && marker.message === mine.message;
-      return { error, marker, isInDoubt: () => !isSame };
+      return { error, marker, isJoined: marker !== mine };
     }
     if (isFinal) return unmarked(error);
     generation = yield* openGeneration(store, own);
@@ -164,20 +167,15 @@ export async function checkNoDuplicate(
   );
 }
 
-/** For a request that ends with a refusal (BM2, BM3). It needs no DELETE if that is `isFinal`. */
+/** BM2. It needs no DELETE if the refusal `isFinal`. */
 export async function releaseMarker(
   store: RowStore,
   own: BarrierRow,
-  { marker, isInDoubt }: Refusal,
+  { marker }: Refusal,
   { isFinal, closed }: { readonly isFinal: boolean; readonly closed: BarrierRow | undefined },
 ): Promise<void> {
   if (marker === undefined) return;
-  const { row, kind, generation } = marker;
-  if (isInDoubt()) {
-    throw new UsageError(
-      `${nameOf(own)} was refused with another error (${kind || 'FailureError'}) in an earlier request, which may have gone on to a fallback. Its repeat must too: catch FailureError itself. If that request did nothing, delete the barrier's row with the barrier_id ${row.barrierId}`,
-    );
-  }
+  const { row, generation } = marker;
   try {
     if (isFinal || !(await deleteMarker(store, row)))
       await store.storeRefusal(releaseOf(own, generation));

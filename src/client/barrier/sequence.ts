@@ -10,15 +10,15 @@
 //        redelivered as a whole.
 //   BS2. The refusal of a step or of a try is stored before the handler sees it, so no other
 //        attempt takes effect. One that the cluster retries, as in a compensation or a message, is
-//        stored only if the handler goes on: before its next call, or before it responds. Until
-//        then it is pending (pending.ts).
+//        stored only if the handler goes on: before its next call, its success or a declared
+//        fallback. Until then it is pending (pending.ts).
 //   BS3. A call that misses a record which it was told to expect fails, and records nothing.
 //   BS4. So does a compensation that would undo something under a reused gid.
 
 import type { Branch } from '../branches/branch.ts';
-import { endStartup } from '../core/constant-failures.ts';
 import { FailureError, messageOf, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
+import { announceCommit, completedCommits } from './commit-channel.ts';
 import { requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
 import type { RowStore } from './markers.ts';
 import {
@@ -80,7 +80,6 @@ function sequenceOf(branch: Branch): Sequence {
 
 /** Every barrier call of a handler runs through this. */
 export function runInSequence<T>(branch: Branch, call: BarrierCall<T>): T {
-  endStartup();
   // A two-phase message's local transaction needs no such checks: it is never redelivered, and its
   // retry gets the same barrier number.
   if (branch.local !== undefined) {
@@ -103,6 +102,7 @@ function* run(branch: Branch, call: BarrierCall<unknown>, rows: BarrierRows): St
     if (storing !== undefined && call.isSynchronous) throw failRequest(branch, cannotWaitError());
     yield* wait(storing);
     outcome = yield* transactOrRefuse(branch, call, rows);
+    if ('value' in outcome) announceCommit(completedCommits);
   } catch (error) {
     sequence.error ??= { cause: error };
     throw error;

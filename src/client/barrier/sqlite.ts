@@ -3,7 +3,7 @@
 // other statements would join its transaction.
 
 import type { Branch } from '../branches/branch.ts';
-import { asAttempt } from '../core/default-ids.ts';
+import { asAttempt } from '../core/attempt.ts';
 import { UsageError } from '../core/errors.ts';
 import { announceCommit } from './commit-channel.ts';
 import { ClaimTakenError } from './pending.ts';

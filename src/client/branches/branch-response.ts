@@ -1,4 +1,4 @@
-// Builds a participant's HTTP or gRPC response. Pure.
+// Builds a participant's HTTP or gRPC response.
 //
 // Invariant: only the HTTP body of a failure or of an ongoing response contains FAILURE or ONGOING.
 // As in dtm, the coordinator treats these keywords in a body as the call's outcome
@@ -6,7 +6,14 @@
 
 import { RECEIPT_HEADER, receiptOf } from '../barrier/evidence.ts';
 import { GrpcStatus } from '../coordinator/grpc-status.ts';
-import { failureText, messageOf, OngoingError, refusalIn, SignatureError } from '../core/errors.ts';
+import {
+  failureText,
+  messageOf,
+  OngoingError,
+  refusalIn,
+  SignatureError,
+  warn,
+} from '../core/errors.ts';
 import type { MetadataSource, QuerySource } from './branch.ts';
 import { type Branch, branchFromMetadata, branchFromQuery } from './branch.ts';
 
@@ -78,9 +85,31 @@ export function grpcStatusOf(error: unknown): BranchGrpcStatus {
 }
 
 /** Runs a branch handler and maps its result to a response. Its return value is sent as JSON. */
-export async function serveBranch(
+export function serveBranch(
   query: QuerySource,
   execute: (branch: Branch) => Promise<unknown>,
+): Promise<BranchHttpAnswer> {
+  return serveAndReport(query, execute, undefined);
+}
+
+/** The default of an adapter whose framework has no logger. @internal */
+export function logError(error: unknown): void {
+  console.error('assent: a handler has failed, and its call will be retried:', error);
+}
+
+function report(error: unknown, onError: ((error: unknown) => void) | undefined): void {
+  try {
+    if (refusalIn(error) === undefined && !(error instanceof OngoingError)) onError?.(error);
+  } catch (problem) {
+    warn(problem, 'onError');
+  }
+}
+
+/** @internal */
+export async function serveAndReport(
+  query: QuerySource,
+  execute: (branch: Branch) => Promise<unknown>,
+  onError: ((error: unknown) => void) | undefined,
 ): Promise<BranchHttpAnswer> {
   let branch: Branch | undefined;
   let answer: BranchHttpAnswer;
@@ -88,6 +117,7 @@ export async function serveBranch(
     branch = branchFromQuery(query);
     answer = await successOf(branch, execute);
   } catch (error) {
+    if (branch !== undefined) report(error, onError);
     answer = httpAnswerOf(error ?? new Error('rejected without a reason'));
   }
   const receipt = receiptOf(branch?.recorded ?? []);
@@ -124,6 +154,7 @@ function sendReceipt(call: GrpcServerCall, { recorded }: Branch): void {
 /** Wraps `execute` as a unary grpc-js handler. Its return value is the reply. */
 export function grpcBranchHandler<Request, Reply>(
   execute: (branch: Branch, request: Request) => Promise<Reply>,
+  { onError = logError }: { readonly onError?: (error: unknown) => void } = {},
 ) {
   return (
     call: { readonly metadata: MetadataSource; readonly request: Request },
@@ -133,6 +164,9 @@ export function grpcBranchHandler<Request, Reply>(
       const branch = branchFromMetadata(call.metadata);
       try {
         return await runHandler(branch, () => execute(branch, call.request));
+      } catch (error) {
+        report(error, onError);
+        throw error;
       } finally {
         sendReceipt(call, branch);
       }

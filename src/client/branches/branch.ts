@@ -3,9 +3,11 @@
 // Source: docs/protocol.md §4.2 and §10.4 (query parameters), §3.4 (metadata).
 
 import { type BarrierHints, hintsFrom, NO_HINTS } from '../barrier/evidence.ts';
+import { checkString } from '../core/arguments.ts';
+import { asAttempt } from '../core/attempt.ts';
 import { CallTracker } from '../core/calls.ts';
-import { asAttempt } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
+import { derivedGid } from '../core/gid.ts';
 import type { LocalTransaction } from '../transactions/local-transaction.ts';
 
 export interface BranchInfo {
@@ -43,6 +45,8 @@ export class Branch {
   hints: BarrierHints = NO_HINTS;
   /** The ids of the barrier calls that have committed, or have found their record. @internal */
   readonly recorded: string[] = [];
+  /** Set by the last barrier call that was refused. @internal */
+  recordFallback: (() => Promise<void>) | undefined;
   #barriers = 0;
 
   constructor(info: BranchInfo) {
@@ -61,6 +65,30 @@ export class Branch {
     }
   }
 
+  /**
+   * A gid for a transaction that this call starts, which is the same in every repeat of the call.
+   * Give each transaction its own name, such as `fee` or the id of an item.
+   */
+  deriveGid(name: string): string {
+    checkString(name, 'the name of a derived gid');
+    if (this.ambiguous !== undefined)
+      throw new UsageError(`the query has ${this.ambiguous} twice, so no gid follows from it`);
+    return derivedGid(this.gid, this.branchId, this.op, name);
+  }
+
+  /**
+   * Await it after a barrier call was refused, and before paying in another way. The refusal is then
+   * final, so every repeat of this call takes the fallback too, however this request ends.
+   */
+  declareFallback(): Promise<void> {
+    const record = async (): Promise<void> => {
+      if (this.recordFallback === undefined)
+        throw new UsageError('declareFallback must follow a barrier call that was refused');
+      await this.recordFallback();
+    };
+    return this.calls.start('declareFallback', record, { mustSucceed: true });
+  }
+
   /** How many barrier calls have started. @internal */
   get barrierCount(): number {
     return this.#barriers;
@@ -69,7 +97,7 @@ export class Branch {
   /** Runs the code that serves this call, so that its default ids are those of every repeat. @internal */
   attempt<T>(kind: string, code: () => T): T {
     const problem = this.ambiguous && `the URL of its call has ${this.ambiguous} twice`;
-    return asAttempt([this.gid, this.branchId, this.op, kind], code, problem);
+    return asAttempt([this.gid, this.branchId, this.op, kind], code, { problem });
   }
 
   nextBarrierId(): string {

@@ -1,5 +1,6 @@
 // The transport-independent interface of a coordinator: the transaction manager, Assent or dtm.
 
+import type { Outcome } from '../core/errors.ts';
 import type { BranchRegistration, TransactionRequest } from '../transactions/transaction.ts';
 
 export interface CallOptions {
@@ -17,6 +18,8 @@ export interface WorkflowRecord {
   readonly status: string;
   readonly rollbackReason: string;
   readonly result: Uint8Array;
+  /** Stated by the cluster once a rollback has begun. */
+  readonly outcome?: Outcome | undefined;
   /** The type of the transaction with this gid. Empty if not reported, as by dtm over gRPC. */
   readonly transactionType: string;
   readonly customData: string;
@@ -47,8 +50,9 @@ export interface Coordinator {
   readonly address: string;
   newGid(options?: CallOptions): Promise<string>;
   prepare(request: TransactionRequest, options?: CallOptions): Promise<void>;
-  submit(request: TransactionRequest, options?: CallOptions): Promise<void>;
-  abort(request: TransactionRequest, options?: CallOptions): Promise<void>;
+  /** This and `abort` return the outcome of a rollback, if the cluster has stated one. */
+  submit(request: TransactionRequest, options?: CallOptions): Promise<Outcome | undefined>;
+  abort(request: TransactionRequest, options?: CallOptions): Promise<Outcome | undefined>;
   registerBranch(registration: BranchRegistration, options?: AttemptOptions): Promise<void>;
   prepareWorkflow(request: TransactionRequest, options?: CallOptions): Promise<WorkflowRecord>;
   subscribe(subscription: Subscription, options?: CallOptions): Promise<void>;

@@ -26,13 +26,15 @@ export interface GrpcCall {
 }
 
 export type GrpcResponse =
-  | { readonly kind: 'ok'; readonly message: Uint8Array }
+  | { readonly kind: 'ok'; readonly message: Uint8Array; readonly outcome?: string | undefined }
   | {
       readonly kind: 'status';
       readonly code: number;
       readonly details: string;
       /** Assent's error code. dtm sends none. */
       readonly assentCode?: string | undefined;
+      readonly subcode?: string | undefined;
+      readonly outcome?: string | undefined;
     };
 
 type GrpcLibrary = typeof import('@grpc/grpc-js');
@@ -167,9 +169,18 @@ async function loadLibrary(): Promise<GrpcLibrary> {
 }
 
 function statusOf({ code, details, metadata }: ServiceError): GrpcResponse {
-  const [assentCode] = metadata.get('assent-code');
-  const known = typeof assentCode === 'string' ? assentCode : undefined;
-  return { kind: 'status', code, details, assentCode: known };
+  return {
+    kind: 'status',
+    code,
+    details,
+    assentCode: trailerOf(metadata, 'assent-code'),
+    subcode: trailerOf(metadata, 'assent-subcode'),
+    outcome: trailerOf(metadata, 'assent-outcome'),
+  };
+}
+
+function trailerOf(trailers: Metadata, name: string): string | undefined {
+  return trailers.get(name)[0]?.toString();
 }
 
 function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<GrpcResponse> {
@@ -178,7 +189,13 @@ function unary(client: Client, call: GrpcCall, metadata: Metadata): Promise<Grpc
     const done = (error: ServiceError | null, reply?: Uint8Array) => {
       signal?.removeEventListener('abort', cancel);
       if (error !== null) resolve(statusOf(error));
-      else resolve({ kind: 'ok', message: reply ?? new Uint8Array() });
+      else {
+        // The trailers follow the reply at once.
+        running.once('status', ({ metadata: trailers }: { readonly metadata: Metadata }) => {
+          const outcome = trailerOf(trailers, 'assent-outcome');
+          resolve({ kind: 'ok', message: reply ?? new Uint8Array(), outcome });
+        });
+      }
     };
     const running = client.makeUnaryRequest(
       method,

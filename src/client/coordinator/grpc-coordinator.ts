@@ -10,6 +10,7 @@ import {
   OngoingError,
   type Outcome,
   RefusedError,
+  statedOutcome,
   UsageError,
 } from '../core/errors.ts';
 import { KeyHeldError } from '../core/key-held.ts';
@@ -105,11 +106,11 @@ interface ErrorMapping {
   /** Whether the request waits for the transaction's result (`wait_result`). */
   readonly waitsForResult?: boolean;
   /** Builds the error for ABORTED. */
-  readonly refused?: (details: string, earlier: Outcome) => DtmError;
+  readonly refused?: (refusal: Refusal, earlier: Outcome) => DtmError;
 }
 
-function refusedCall(details: string, earlier: Outcome): RefusedError {
-  return new RefusedError(details, combineOutcomes(earlier, refusedOutcome(details, false)));
+function refusedCall({ details, outcome }: Refusal): RefusedError {
+  return new RefusedError(details, refusedOutcome(outcome));
 }
 
 /** Checks an endpoint of the form `host:36790`. */
@@ -149,19 +150,25 @@ export class GrpcCoordinator implements Coordinator {
   }
 
   async newGid(options: CallOptions = {}): Promise<string> {
-    return parseGid(await this.#call('NewGid', EMPTY, options));
+    return parseGid((await this.#call('NewGid', EMPTY, options)).message);
   }
 
   async prepare(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
     await this.#mutate('prepare', request, options);
   }
 
-  async submit(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#mutate('submit', request, options);
+  async submit(
+    request: TransactionRequest,
+    options: CallOptions = {},
+  ): Promise<Outcome | undefined> {
+    return await this.#mutate('submit', request, options);
   }
 
-  async abort(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#mutate('abort', request, options);
+  async abort(
+    request: TransactionRequest,
+    options: CallOptions = {},
+  ): Promise<Outcome | undefined> {
+    return await this.#mutate('abort', request, options);
   }
 
   async registerBranch(
@@ -176,7 +183,8 @@ export class GrpcCoordinator implements Coordinator {
     options: CallOptions = {},
   ): Promise<WorkflowRecord> {
     const message = transactionMessage(request);
-    return parseWorkflowReply(await this.#call('PrepareWorkflow', message, options));
+    const reply = await this.#call('PrepareWorkflow', message, options);
+    return { ...parseWorkflowReply(reply.message), outcome: statedOutcome(reply.outcome) };
   }
 
   async subscribe(subscription: Subscription, options: CallOptions = {}): Promise<void> {
@@ -199,19 +207,20 @@ export class GrpcCoordinator implements Coordinator {
     mutation: Mutation,
     request: TransactionRequest,
     options: CallOptions,
-  ): Promise<void> {
+  ): Promise<Outcome | undefined> {
     const { gid, transactionType } = request;
     const waitsForResult = mutation === 'submit' && request.options.waitResult === true;
-    const refused = (details: string, earlier: Outcome) =>
-      gidTakenIn(gid, details) ??
-      (provesGidReuse(mutation, transactionType, details, earlier)
-        ? gidUsedBefore(gid, details)
-        : new RefusedError(
-            details,
-            combineOutcomes(earlier, refusedOutcome(details, waitsForResult)),
-          ));
-    const method = METHODS[mutation];
-    await this.#call(method, transactionMessage(request), options, { waitsForResult, refused });
+    const refused = (refusal: Refusal, earlier: Outcome) =>
+      gidTakenIn(gid, refusal.details, refusal.subcode) ??
+      (provesGidReuse(mutation, transactionType, refusal.details, earlier)
+        ? gidUsedBefore(gid, refusal.details)
+        : refusedCall(refusal));
+    const message = transactionMessage(request);
+    const reply = await this.#call(METHODS[mutation], message, options, {
+      waitsForResult,
+      refused,
+    });
+    return statedOutcome(reply.outcome);
   }
 
   #call(
@@ -219,17 +228,17 @@ export class GrpcCoordinator implements Coordinator {
     message: Uint8Array,
     options: AttemptOptions,
     { waitsForResult = false, refused = refusedCall }: ErrorMapping = {},
-  ): Promise<Uint8Array> {
+  ): Promise<Exclude<GrpcResponse, Refusal>> {
     const metadata = withToken(this.#metadata, this.#token);
     return this.#failover.run(
       async ({ endpoint, signal, earlierOutcome }) => {
         const method = `/dtmgimp.Dtm/${name}`;
         const call = { target: endpoint, method, message, metadata, signal };
         const result = await this.#channels.call(call);
-        if (result.kind === 'ok') return result.message;
+        if (result.kind === 'ok') return result;
         const { code, details } = result;
         if (code === GrpcStatus.failedPrecondition) throw new OngoingError(details);
-        if (code === GrpcStatus.aborted) throw refused(details, earlierOutcome);
+        if (code === GrpcStatus.aborted) throw refused(result, earlierOutcome);
         if (result.assentCode === 'KEY_HELD') throw new KeyHeldError(details, code, earlierOutcome);
         const outcome = outcomeOf(result, waitsForResult);
         if (FAILOVER_STATUSES.has(code) || result.assentCode === 'RATE_LIMITED') {

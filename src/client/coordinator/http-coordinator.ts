@@ -7,8 +7,9 @@ import type { SecureContext } from 'node:tls';
 import {
   CancelledError,
   CoordinatorError,
-  combineOutcomes,
+  type Outcome,
   RefusedError,
+  statedOutcome,
   UsageError,
 } from '../core/errors.ts';
 import type { ClientDeps } from '../deps.ts';
@@ -28,9 +29,9 @@ import type {
 import { Failover, type FailoverOptions } from './failover.ts';
 import { registrationBody, transactionBody } from './http-body.ts';
 import { sendHttp, type Transport } from './http-request.ts';
-import { jsonOf, successText } from './http-response.ts';
+import { type HttpResponse, jsonOf, successText } from './http-response.ts';
 import { type HeaderSource, type Token, withToken } from './identity.ts';
-import { errorOfRefusal, type Mutation, refusedOutcome } from './refusal.ts';
+import { errorOfRefusal, gidTakenIn, type Mutation, refusedOutcome } from './refusal.ts';
 import { compareTransaction } from './same-transaction.ts';
 import { parseWorkflowRecord } from './workflow-record.ts';
 
@@ -57,6 +58,8 @@ interface RouteCall extends SendOptions {
   readonly hasStoredData?: boolean;
   /** Sends with node:http, which is several times cheaper than fetch. */
   readonly avoidsFetch?: true;
+  /** Sees each attempt's response, also one that becomes an error. */
+  readonly onResponse?: (response: HttpResponse) => void;
 }
 
 /** Accepts a URL such as `http://host:36789`, and appends dtm's API prefix if it is missing. */
@@ -107,12 +110,18 @@ export class HttpCoordinator implements Coordinator {
     await this.#mutate('prepare', request, options);
   }
 
-  async submit(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#mutate('submit', request, options);
+  async submit(
+    request: TransactionRequest,
+    options: CallOptions = {},
+  ): Promise<Outcome | undefined> {
+    return await this.#mutate('submit', request, options);
   }
 
-  async abort(request: TransactionRequest, options: CallOptions = {}): Promise<void> {
-    await this.#mutate('abort', request, options);
+  async abort(
+    request: TransactionRequest,
+    options: CallOptions = {},
+  ): Promise<Outcome | undefined> {
+    return await this.#mutate('abort', request, options);
   }
 
   async registerBranch(
@@ -188,14 +197,20 @@ export class HttpCoordinator implements Coordinator {
     mutation: Mutation,
     request: TransactionRequest,
     options: CallOptions,
-  ): Promise<void> {
+  ): Promise<Outcome | undefined> {
     const waitsForResult = mutation === 'submit' && request.options.waitResult === true;
     const body = transactionBody(request);
+    let last: HttpResponse | undefined;
+    const onResponse = (response: HttpResponse): void => {
+      last = response;
+    };
     try {
-      await this.#expectSuccess({ method: 'POST', route: mutation, body, ...options });
+      await this.#expectSuccess({ method: 'POST', route: mutation, body, ...options, onResponse });
+      return statedOutcome(last?.outcome);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      const outcome = combineOutcomes(error.outcome, refusedOutcome(error.message, waitsForResult));
+      const stated = jsonOf(last?.text ?? '');
+      const outcome = refusedOutcome(stated?.['outcome']);
       const refusal = new RefusedError(error.message, outcome, { cause: error });
       const found = await this.#recordOf(request.gid, options).catch((failed: unknown) => {
         // The query had no effect, but the change may have.
@@ -204,7 +219,8 @@ export class HttpCoordinator implements Coordinator {
         }
         return undefined;
       });
-      if (found === undefined) throw refusal;
+      if (found === undefined)
+        throw gidTakenIn(request.gid, error.message, stated?.['code']) ?? refusal;
       const { record, stored } = found;
       const comparison = compareTransaction(body, stored);
       const refusalError = errorOfRefusal(
@@ -214,6 +230,7 @@ export class HttpCoordinator implements Coordinator {
         { record, comparison },
       );
       if (refusalError !== undefined) throw refusalError;
+      return record.outcome;
     }
   }
 
@@ -269,6 +286,7 @@ export class HttpCoordinator implements Coordinator {
           },
           this.#transport,
         );
+        call.onResponse?.(response);
         if (hasStoredData && response.status === 200) return response.text;
         return successText(response, `${method} ${url}`, earlierOutcome);
       },

@@ -188,7 +188,14 @@ function sendWithNodeHttp({
         if (isCompressed(coding))
           fail(new Error(`answered in a form that cannot be read: ${coding}`));
         const assentCode = response.headers['assent-code']?.toString();
-        resolve({ status: response.statusCode ?? 0, assentCode, bytes, text: bytes.toString() });
+        const outcome = response.headers['assent-outcome']?.toString();
+        resolve({
+          status: response.statusCode ?? 0,
+          assentCode,
+          outcome,
+          bytes,
+          text: bytes.toString(),
+        });
       });
     });
     try {
@@ -235,7 +242,8 @@ export async function sendOverNetwork(request: HttpRequest): Promise<HttpRespons
     throw new Error(`answered 200 in a form that cannot be read: Transfer-Encoding: ${coding}`);
   }
   const assentCode = response.headers.get('assent-code') ?? undefined;
-  return { status: response.status, assentCode, bytes, text: bytes.toString() };
+  const outcome = response.headers.get('assent-outcome') ?? undefined;
+  return { status: response.status, assentCode, outcome, bytes, text: bytes.toString() };
 }
 
 /** Throws an AttemptError unless a complete response arrives. */

@@ -20,6 +20,8 @@ export interface HttpResponse {
   readonly status: number;
   /** The header assent-code. dtm sends none. */
   readonly assentCode: string | undefined;
+  /** The header assent-outcome. */
+  readonly outcome?: string | undefined;
   readonly bytes: Uint8Array;
   readonly text: string;
   /** Set for a request with `rawBytesMax`. `text` is then empty. */

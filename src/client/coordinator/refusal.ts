@@ -7,7 +7,7 @@
 // Invariant: a rejection counts as a success only if the coordinator's record shows the same
 // transaction in the requested state, because the gid may belong to another transaction.
 
-import { combineOutcomes, GidTakenError, type Outcome, RefusedError } from '../core/errors.ts';
+import { GidTakenError, type Outcome, RefusedError, statedOutcome } from '../core/errors.ts';
 import {
   describeTransaction,
   outcomeOfRollback,
@@ -27,20 +27,9 @@ export interface RecordComparison {
   readonly comparison: Comparison;
 }
 
-/**
- * Rejections after which the transaction may have effects. That includes a force-stopped one, which
- * is `failed` but was not compensated. Anchored, so that a participant's text cannot match.
- */
-const OUTCOME_UNKNOWN =
-  /^current status '(succeed|submitted)', cannot |^current status '\w+', cannot \w+\. (force stopped by |effects remain\.)/;
-
-/**
- * The outcome when the coordinator's record is not available: `none` if nothing was done, `unknown`
- * if an earlier request with the same gid may have taken effect. With `wait_result` it is always
- * `unknown`.
- */
-export function refusedOutcome(message: string, waitsForResult: boolean): Outcome {
-  return waitsForResult || OUTCOME_UNKNOWN.test(message) ? 'unknown' : 'none';
+/** The outcome of a rejection without the coordinator's record. No message proves that nothing remains. */
+export function refusedOutcome(stated: unknown): Outcome {
+  return statedOutcome(stated) ?? 'unknown';
 }
 
 /** The gid already exists, and is not rolled back. */
@@ -66,8 +55,9 @@ const OTHER_CONTENT =
   /^current status '\w+', cannot .* \(this gid belongs to another transaction: (its \w+ differs?)\. Nothing was done for this request\)$/s;
 
 /** The error for a rejection that says by itself that the gid has other content. */
-export function gidTakenIn(gid: string, message: string): GidTakenError | undefined {
-  const difference = OTHER_CONTENT.exec(message)?.[1];
+export function gidTakenIn(gid: string, message: string, code: unknown): GidTakenError | undefined {
+  const difference =
+    OTHER_CONTENT.exec(message)?.[1] ?? (code === 'GID_TAKEN' ? 'its content differs' : undefined);
   if (difference === undefined) return undefined;
   return new GidTakenError(
     `gid ${gid} belongs to another transaction: ${difference} from this request, so this call did nothing`,
@@ -135,7 +125,6 @@ export function errorOfRefusal(
       if (mutation === 'abort' && isSame && record.transactionType !== 'saga') return undefined;
       return refused(outcomeOfRollback(record));
     case 'prepared':
-      // An earlier attempt without a response may still arrive.
-      return refused(combineOutcomes(refusal.outcome, 'none'));
+      return refused(refusal.outcome);
   }
 }

@@ -2,6 +2,7 @@
 //
 // Source: docs/protocol.md §1.4 (the Go client reads these fields alone, and ignores all others).
 
+import { statedOutcome } from '../core/errors.ts';
 import type { WorkflowProgress, WorkflowRecord } from './coordinator.ts';
 
 function textOf(object: object, key: string): string {
@@ -39,6 +40,7 @@ export function parseWorkflowRecord(
   return {
     status: textOf(transaction, 'status'),
     rollbackReason: textOf(transaction, 'rollback_reason'),
+    outcome: statedOutcome(textOf(transaction, 'outcome')),
     result: bytesOf(transaction, 'result'),
     transactionType: textOf(transaction, 'trans_type'),
     customData: textOf(transaction, 'custom_data'),

@@ -46,7 +46,7 @@ export class CallTracker {
   readonly #failed: FailedCall[] = [];
   #fatal: Error | undefined;
   readonly #checks: ((failure?: Error) => unknown)[] = [];
-  readonly #unlessFailure: (() => unknown)[] = [];
+  readonly #afterError: ((error: unknown) => Promise<void>)[] = [];
 
   /** Whether a function is running in `within`, so that its end will be seen. */
   get isRunning(): boolean {
@@ -97,9 +97,9 @@ export class CallTracker {
     this.#checks.push(check);
   }
 
-  /** Registers a task for every end but a business failure. Its error replaces only a success. */
-  unlessFailure(task: () => unknown): void {
-    this.#unlessFailure.push(task);
+  /** Registers a task that runs if the function throws anything but a refusal. It must not throw. */
+  afterError(task: (error: unknown) => Promise<void>): void {
+    this.#afterError.push(task);
   }
 
   /** Runs the function and waits for its calls. Throws if it left one pending or unobserved. */
@@ -112,9 +112,7 @@ export class CallTracker {
       // After the first failure of a Promise.all, the other calls must settle before a rollback.
       await this.#end();
       if (this.#fatal !== undefined) throw this.#fatal;
-      const failure = failureIn(error);
-      if (failure === undefined) await this.#runTasks().catch(() => undefined);
-      else for (const check of this.#checks) await check(failure);
+      await this.#checkError(error);
       throw error;
     }
     const [open] = this.#open.keys();
@@ -132,7 +130,6 @@ export class CallTracker {
       const message = `the function returned although ${what} had failed: ${messageOf(error)}`;
       throw new UsageError(`an \`await\` is missing: ${message}`, error);
     }
-    if (this.#unlessFailure.length > 0) await this.#runTasks();
     for (const check of this.#checks) await check();
     const caught = this.#failed.find(({ mustSucceed }) => mustSucceed);
     if (caught === undefined) return value;
@@ -142,8 +139,10 @@ export class CallTracker {
     );
   }
 
-  async #runTasks(): Promise<void> {
-    for (const task of this.#unlessFailure) await task();
+  async #checkError(error: unknown): Promise<void> {
+    const failure = failureIn(error);
+    if (failure !== undefined) for (const check of this.#checks) await check(failure);
+    if (failure?.outcome !== 'none') for (const task of this.#afterError) await task(error);
   }
 
   async #end(): Promise<void> {

@@ -1,120 +1,85 @@
-// The gids and signal ids that the application has not chosen. In code that is repeated, such as a
-// handler or a step, they follow from the call and their position in it (id-sequence.ts), so a
-// repeat finds what an earlier attempt has started. Elsewhere they are random.
-//
-// Invariants
-//   DI2. Code that outlives a failed attempt sends nothing, because the repeat does that work.
-//   DI3. A start that follows a rollback may be its fallback. It is sent only once the cluster has
-//        recorded that no repeat starts the rolled-back transaction anew.
+// The gids and signal ids that the application has not chosen. Outside handlers, steps and
+// workflow functions they are random.
 
-import { AsyncLocalStorage } from 'node:async_hooks';
-import { SYSTEM_CLOCK } from './clock.ts';
-import { markOutcomeUnknown, messageOf, OngoingError, refusalIn, UsageError } from './errors.ts';
-import { gidFrom, newGid } from './gid.ts';
-import { ADVICE, notSent, type Position, Sequence, withDoubt } from './id-sequence.ts';
-import { followsFrom } from './passed-on.ts';
-import { isPromise } from './realms.ts';
+import { ADVICE } from '../legacy/id-sequence.ts';
+import { randomUnlessStored } from '../legacy/stored-gids.ts';
+import {
+  type Attempt,
+  type Claim,
+  currentAttempt,
+  type DerivedId,
+  rememberedIfPossible,
+  withheld,
+} from './attempt.ts';
+import { withDoubt } from './doubt.ts';
+import { onceWarner } from './errors.ts';
+import { newGid } from './gid.ts';
+import type { Request, RequestId } from './request-id.ts';
 
-/** What runs even later is taken for independent work, such as a consumer that was started lazily. */
-const LATE_MS_MAX = 60_000;
-/** From a cluster before version 14, and from a node before 0.23. */
-const NO_RETENTION =
-  /(a gid retention|options of steps), and this needs cluster version|no field \W*gid_retention_ms_min/;
-const POLL_WARNING = `a call that polls has started a transaction or sent a signal without an id, so all its polls count as one. ${ADVICE}`;
+const RANDOM = `a handler or a step has started a transaction or sent a signal without an id, so a repeat of the call does that again. ${ADVICE}`;
 const DEPRECATED = `a handler or a step has started a transaction or sent a signal without an id. If a repeat skips it, as in a loop over unpaid items, the next can be taken for it, so the client of createClient rejects this. ${ADVICE}`;
 const REUSE_WARNING = `a handler or a step has sent two transactions or signals with the same id, so the second has done nothing. ${ADVICE}`;
 /** How many ids of one attempt are checked for reuse. */
 const OWN_IDS_MAX = 1_000;
 const IS_REQUIRED = 'it is in a handler, a step or other code that can be repeated';
-const CALL_FAILED = 'the call that it belongs to has failed';
-/** The target of the gids that the application reads before their request is sent. */
-const READ_GIDS = 'read';
 
-/**
- * Copies of the client in one process share it, as when a library brings its own. They may be of
- * other releases, so the public members of Attempt can only gain optional parts.
- */
-const SHARED = Symbol.for('assent.attempts.1');
-const shared = globalThis as { [SHARED]?: AsyncLocalStorage<Attempt | undefined> };
-const attempts = shared[SHARED] ?? new AsyncLocalStorage<Attempt | undefined>();
-shared[SHARED] = attempts;
-const warnings = new Set<string>();
+const warnOnce = onceWarner();
 const startsById = new WeakMap<Attempt, Map<string, object>>();
 
-/** `isRemembered`: the request must ask for a long retention. */
-type Request<T> = (isRemembered: boolean, id: string) => Promise<T>;
-
-/**
- * Stores at `position` that its request has the gid `gid`, or with an empty one that it has no
- * request. Throws a GidTakenError if the position holds something else.
- */
-export type Claim = (position: string, gid: string, isRemembered: boolean) => Promise<void>;
-
-export interface RequestId {
-  /** Reading it fixes it. A request gets its id as an argument instead. */
-  readonly value: string;
-  /** Set if the id is derived. */
-  readonly attempt?: Attempt;
-  /** Wraps the request that first stores the id. */
-  send<T>(request: Request<T>): Promise<T>;
-}
-
-/** Has only `send` if that rejects. An Attempt of 0.29 passes no id to the request. */
-interface DerivedId extends Partial<Omit<RequestId, 'send'>> {
-  send<T>(request: (isRemembered: boolean, id?: string) => Promise<T>): Promise<T>;
-}
-
-interface Rollback {
-  /** False for a prepared message that may still be submitted. */
-  readonly isCertain: boolean;
-  /** Resolves to false if another attempt has started the transaction anew. */
-  makeFinal(): Promise<boolean>;
-  /** Whether this error of the attempt shows that no fallback has run. */
-  isPassedOnBy?: (error: unknown) => boolean;
-  /** Lets a repeat start it anew. It never rejects. */
-  release?(): Promise<void>;
-  /** The key of the barrier's function that has passed it on to this attempt. */
-  readonly barrier?: string;
-}
-
-interface AttemptOptions {
-  /** Why the key does not identify the call. */
-  readonly problem?: string | undefined;
-  /** The code is a barrier's function, so the attempt around it can catch its error. */
-  readonly isBarrier?: boolean;
-}
+/** What a missing id means in a handler or a step. A workflow's function never gets a random one. */
+export type MissingIds = 'required' | 'position' | 'random';
 
 interface IdOptions {
   /** Ids are counted for each target. It is empty for gids. */
   readonly target?: string;
   readonly random?: () => string;
   /** Needed if the application can read the id before its request is sent. */
-  readonly claim?: Claim;
-  /** Whether repeated code must give the id. Undefined for a schedule's trigger, where it is optional. */
-  readonly isRequired?: boolean;
+  readonly claim?: Claim | undefined;
+  /** Undefined for a schedule's trigger, whose id is optional. */
+  readonly missingIds?: MissingIds;
+  /** Asks the cluster about a gid. */
+  readonly exists?: (gid: string) => Promise<boolean>;
 }
 
 /** `given`, or else a default id. */
 export function requestId(given: string | undefined, options: IdOptions = {}): RequestId {
-  const attempt = attempts.getStore();
-  const id = (given ?? undefined) === undefined ? defaultId(attempt, options) : undefined;
-  if (id?.attempt !== undefined)
-    return {
-      attempt: id.attempt,
-      get value(): string {
-        return id.value ?? '';
-      },
-      send: (request) =>
-        id.send((isRemembered, own = id.value ?? '') => request(isRemembered, own)),
-    };
-  const value = given ?? (options.random ?? newGid)();
+  const { missingIds, target = '', random = newGid, claim, exists } = options;
+  const attempt = currentAttempt();
+  const fixed = fixedId(given ?? random(), attempt, options);
+  if (typeof given === 'string' || attempt === undefined || attempt.isOver) return fixed;
+  const { call } = attempt;
+  // A job queue hands the async context of a call on to the jobs of other requests.
+  if (missingIds !== 'position' && call?.hasEnded() === true) return fixed;
+  if (missingIds === 'required') return idOf(withheld(IS_REQUIRED), fixed);
+  const byPosition = (): RequestId => idOf(attempt.nextId(target, claim), fixed);
+  if (missingIds !== 'random' || call === undefined) {
+    if (missingIds !== undefined) warnOnce(DEPRECATED);
+    return byPosition();
+  }
+  warnOnce(RANDOM);
+  if (exists === undefined) return fixed;
+  return randomUnlessStored(attempt, () => exists(call.firstGid()), fixed, byPosition());
+}
+
+function idOf(id: DerivedId | undefined, random: RequestId): RequestId {
+  if (id === undefined) return random;
+  return {
+    attempt: id.attempt,
+    get value(): string {
+      return id.value ?? random.value;
+    },
+    send: (request) => id.send((isRemembered, own = id.value ?? '') => request(isRemembered, own)),
+  };
+}
+
+function fixedId(value: string, attempt: Attempt | undefined, options: IdOptions): RequestId {
   const send = <T>(request: Request<T>): Promise<T> => {
     const sendAs = (isRemembered: boolean): Promise<T> => request(isRemembered, value);
     if (attempt === undefined) return sendAs(false);
     // Programs without requireIds may reuse their own gids after the retention.
-    const isRemembered = options.isRequired === true && !attempt.isOver;
+    const isRemembered = options.missingIds === 'required' && !attempt.isOver;
     const sendNow = (): Promise<T> => (isRemembered ? rememberedIfPossible(sendAs) : sendAs(false));
-    const sent = (id ?? attempt).send(sendNow).catch((error: unknown) => {
+    const sent = attempt.send(sendNow).catch((error: unknown) => {
       throw attempt.isOver ? error : withDoubt(error);
     });
     if (!isRemembered) return sent;
@@ -131,245 +96,4 @@ function noteOwnId(attempt: Attempt, id: string, start: object): void {
   const starts = startsById.get(attempt) ?? new Map<string, object>();
   if ((starts.get(id) ?? start) !== start) warnOnce(REUSE_WARNING);
   if (starts.size < OWN_IDS_MAX) startsById.set(attempt, starts.set(id, start));
-}
-
-function defaultId(attempt: Attempt | undefined, options: IdOptions): DerivedId | undefined {
-  if (attempt?.isOver === false && options.isRequired === true) return withheld(IS_REQUIRED);
-  if (attempt?.isOver === false && options.isRequired === false) warnOnce(DEPRECATED);
-  return attempt?.nextId(options.target ?? '', options.claim);
-}
-
-function withheld(problem: string): DerivedId {
-  return { send: () => Promise.reject(notSent(problem)) };
-}
-
-/** Runs one attempt of the call with this key. */
-export function asAttempt<T>(key: readonly string[], code: () => T, problem?: string): T {
-  const attempt = new Attempt(key, { problem });
-  try {
-    const value = attempt.run(code);
-    if (isPromise(value)) return attempt.endWith(value) as T;
-    attempt.end(false);
-    return value;
-  } catch (error) {
-    void attempt.fail(error);
-    throw error;
-  }
-}
-
-export function isInAttempt(): boolean {
-  return attempts.getStore()?.isOver === false;
-}
-
-/** For a start or a signal that needs no RequestId. */
-export function doubtIfRepeated(error: unknown): never {
-  throw isInAttempt() ? withDoubt(error) : error;
-}
-
-export function outsideAttempt<T>(code: () => T): T {
-  return attempts.run(undefined, code);
-}
-
-/** Call it with the error of a barrier's call, just before the application gets that. */
-export function noteBarrierError(error: unknown): void {
-  for (const rollback of attempts.getStore()?.rollbacks.values() ?? [])
-    if (rollback.barrier !== undefined && rollback.isPassedOnBy?.(error) === true)
-      rollback.isPassedOnBy = followsFrom(error);
-}
-
-export function warnOnce(warning: string): void {
-  if (!warnings.has(warning)) process.emitWarning(warning, 'DtmWarning');
-  warnings.add(warning);
-}
-
-/** One execution of code that may be repeated. */
-export class Attempt {
-  /** The first gids of the messages that were started anew, by their present ones. */
-  readonly firstGids = new Map<string, string>();
-  /** By the first gids of their transactions. */
-  readonly rollbacks = new Map<string, Rollback>();
-  /** An Attempt of 0.29 lacks it. */
-  readonly canRelease?: boolean = true;
-  /** The rollbacks of the handler around a barrier's function. */
-  readonly #outerRollbacks: ReadonlyMap<string, Rollback> | undefined;
-  /** The attempt that gets the rollbacks which this one passes on. */
-  readonly #catcher: Attempt | undefined;
-  readonly #key: readonly string[];
-  readonly #problem: string | undefined;
-  readonly #sequences = new Map<string, Sequence>();
-  /** The rollbacks at its failure, for the requests that were waiting then. */
-  #lastRollbacks: readonly (readonly [string, Rollback])[] = [];
-  /** No request may overtake them, because it would make their rollbacks final. */
-  readonly #releases: Promise<void>[] = [];
-  #hasPassedOn = false;
-  #createdGids = 0;
-  #lastClaim: Claim | undefined;
-  #lateUntilMs: number | undefined;
-
-  /** `key` begins with a gid. */
-  constructor([gid = '', ...rest]: readonly string[], { problem, isBarrier }: AttemptOptions = {}) {
-    const outer = attempts.getStore();
-    this.#outerRollbacks = outer?.rollbacks;
-    this.#key = [outer?.firstGids.get(gid) ?? gid, ...rest];
-    this.#problem = problem;
-    if (isBarrier !== true || outer?.canRelease !== true || outer.isOver) return;
-    this.#catcher = outer;
-    // The barrier runs its function again, so the handler has not got the earlier error.
-    for (const [first, rollback] of outer.rollbacks) {
-      if (rollback.barrier !== gidFrom(this.#key)) continue;
-      outer.rollbacks.delete(first);
-      this.#release(rollback);
-    }
-  }
-
-  /** Whether code in its context is independent work by now. */
-  get isOver(): boolean {
-    return this.#lateUntilMs !== undefined && SYSTEM_CLOCK.nowMs() >= this.#lateUntilMs;
-  }
-
-  run<T>(code: () => T): T {
-    return attempts.run(this, code);
-  }
-
-  async endWith<T>(result: PromiseLike<T>): Promise<T> {
-    try {
-      const value = await result;
-      this.end(false);
-      return value;
-    } catch (error) {
-      await this.fail(error);
-      throw error;
-    }
-  }
-
-  end(isRepeated: boolean): void {
-    this.#lateUntilMs ??= isRepeated ? SYSTEM_CLOCK.nowMs() + LATE_MS_MAX : 0;
-    // The code may have paid without this client, and its response may get lost.
-    for (const rollback of this.rollbacks.values())
-      if (!isRepeated && rollback.isCertain) rollback.makeFinal().catch(() => undefined);
-    this.rollbacks.clear();
-  }
-
-  /** Await it before the call is repeated. It never rejects. */
-  async fail(error: unknown): Promise<void> {
-    this.#lastRollbacks = [...this.rollbacks];
-    for (const [gid, rollback] of this.#lastRollbacks) {
-      if (rollback.isPassedOnBy?.(error) !== true) continue;
-      this.#hasPassedOn = true;
-      const passedOn = { isPassedOnBy: followsFrom(error), barrier: gidFrom(this.#key) };
-      if (this.#catcher === undefined) this.#release(rollback);
-      else this.#catcher.rollbacks.set(gid, { ...rollback, ...passedOn });
-    }
-    this.rollbacks.clear();
-    const isRepeated = refusalIn(error) === undefined;
-    this.end(isRepeated);
-    if (this.#sequences.size > 0 && isRepeated && error instanceof OngoingError)
-      warnOnce(POLL_WARNING);
-    await Promise.all(this.#releases);
-  }
-
-  #release(rollback: Rollback): void {
-    if (rollback.release !== undefined) this.#releases.push(rollback.release());
-  }
-
-  nextId(target: string, claim?: Claim): DerivedId | undefined {
-    if (this.isOver) return undefined;
-    const problem = this.#lateUntilMs === undefined ? this.#problem : CALL_FAILED;
-    if (problem !== undefined) return withheld(problem);
-    return this.#derive(target, claim);
-  }
-
-  /**
-   * The position is taken when the request is sent, so that none stays empty (DI1). A gid that is
-   * read before cannot be that of a position, so the position stores a claim for it.
-   */
-  #derive(target: string, claim: Claim | undefined): DerivedId {
-    let position: Position | undefined;
-    let readGid: string | undefined;
-    let isClaimed = false;
-    if (target === '') this.#createdGids += 1;
-    const created = target === '' ? this.#createdGids : 0;
-    this.#lastClaim = claim ?? this.#lastClaim;
-    const nextPosition = (of = target): Position => this.#sequenceOf(of).nextPosition();
-    const send: DerivedId['send'] = (request) => {
-      if (position === undefined) this.#fillBefore(created);
-      else position.isFixed = true;
-      position ??= nextPosition();
-      const own = position;
-      const sendNow = async (isRemembered: boolean) => {
-        if (readGid !== undefined && !isClaimed) await claim?.(own.id, readGid, isRemembered);
-        isClaimed = true;
-        return await request(isRemembered, readGid ?? own.id);
-      };
-      return this.#sequenceOf(target).send(own, () =>
-        this.send(() => rememberedIfPossible(sendNow), readGid ?? own.id),
-      );
-    };
-    return {
-      attempt: this,
-      send,
-      get value(): string {
-        if (position === undefined && claim !== undefined) readGid ??= nextPosition(READ_GIDS).id;
-        if (readGid !== undefined) return readGid;
-        position ??= nextPosition();
-        position.isFixed = true;
-        return position.id;
-      },
-    };
-  }
-
-  /**
-   * 0.29 takes the position when a start is created, and may have stored the start there. So it
-   * must not be sent at an earlier one, and empty claims fill the gap.
-   */
-  #fillBefore(created: number): void {
-    const claim = this.#lastClaim;
-    if (claim === undefined || created === 0) return;
-    const sequence = this.#sequenceOf('');
-    while (sequence.count + 1 < created) {
-      const position = sequence.nextPosition();
-      const fill = (): Promise<void> =>
-        rememberedIfPossible((isRemembered) => claim(position.id, '', isRemembered));
-      // The start that follows reports a failure (DI1).
-      sequence.send(position, () => this.send(fill, position.id)).catch(() => undefined);
-    }
-  }
-
-  #sequenceOf(target: string): Sequence {
-    // Transactions in flight have these gids, so the derivation must never change.
-    const idAt = (count: number): string =>
-      gidFrom([...this.#key, count, ...(target === '' ? [] : [target])]);
-    const sequence = this.#sequences.get(target) ?? new Sequence(idAt);
-    this.#sequences.set(target, sequence);
-    return sequence;
-  }
-
-  /** Keeps DI3. What the request starts in this process, such as a workflow, is not part of the call. */
-  async send<T>(request: () => Promise<T>, id?: string): Promise<T> {
-    // It would pass for a fallback.
-    if (this.#hasPassedOn && id !== undefined) throw notSent(CALL_FAILED);
-    if (this.#releases.length > 0) await Promise.all(this.#releases);
-    const outer = this.#outerRollbacks ?? [];
-    const late = id === undefined ? [] : [...this.#lastRollbacks, ...this.rollbacks];
-    const rollbacks = this.#lateUntilMs === undefined ? [...outer, ...this.rollbacks] : late;
-    for (const [gid, rollback] of rollbacks) {
-      if (gid === id) continue;
-      const isFinal = await rollback.makeFinal().catch((error: unknown) => {
-        throw markOutcomeUnknown(error);
-      });
-      if (!isFinal) throw markOutcomeUnknown(new UsageError(`another attempt has retried ${gid}`));
-      this.rollbacks.delete(gid);
-    }
-    return await outsideAttempt(request);
-  }
-}
-
-/** A call can be retried for longer than the cluster keeps a finished transaction. */
-async function rememberedIfPossible<T>(request: (isRemembered: boolean) => Promise<T>): Promise<T> {
-  try {
-    return await request(true);
-  } catch (error) {
-    if (!NO_RETENTION.test(messageOf(error))) throw error;
-    return await request(false);
-  }
 }

@@ -5,11 +5,15 @@
 
 import { refusalOf, type StepRefusal } from '../transactions/step-refusal.ts';
 import type { TransactionRecord } from '../transactions/transaction-record.ts';
-import { noteFailure } from './constant-failures.ts';
 import { isAggregateError, isError, isUint8Array } from './realms.ts';
 
 /** `none`: nothing was done. `unknown`: it may have taken effect, so retry with the same gid. */
 export type Outcome = 'none' | 'unknown';
+
+/** Reads the outcome that the cluster has stated. dtm and older nodes state none. */
+export function statedOutcome(value: unknown): Outcome | undefined {
+  return value === 'none' || value === 'unknown' ? value : undefined;
+}
 
 /** Combines the outcomes of two attempts. `unknown` is sticky. */
 export function combineOutcomes(earlier: Outcome, latest: Outcome): Outcome {
@@ -47,9 +51,6 @@ export abstract class DtmError extends Error {
   }
 }
 
-/** A value's method with this key is called when `instanceof` tests it for an error's subclass. */
-export const ON_SUBCLASS_TEST = Symbol.for('assent.onSubclassTest');
-
 /**
  * Makes `instanceof` for this class, but not for its subclasses, also accept what `alsoMatches`
  * accepts.
@@ -57,9 +58,6 @@ export const ON_SUBCLASS_TEST = Symbol.for('assent.onSubclassTest');
 export function extendInstanceOf(type: object, alsoMatches: (value: unknown) => boolean): void {
   Object.defineProperty(type, Symbol.hasInstance, {
     value(this: object, value: unknown): boolean {
-      const onTest: unknown =
-        this !== type && isError(value) && Reflect.get(value, ON_SUBCLASS_TEST);
-      if (typeof onTest === 'function') Reflect.apply(onTest, value, []);
       const isOwn = Function.prototype[Symbol.hasInstance].call(this, value);
       return isOwn || (this === type && alsoMatches(value));
     },
@@ -74,6 +72,25 @@ export function markOutcomeUnknown<Thrown>(error: Thrown): Thrown {
   if (isError(error) && 'outcome' in error && error.outcome === 'none')
     Reflect.set(error, 'outcome', 'unknown');
   return error;
+}
+
+/**
+ * The application's error for a transaction that has ended with this outcome. It may be a constant
+ * that other requests throw too, so a copy of the same class gets the outcome `unknown`.
+ */
+export function withOutcome<Thrown>(error: Thrown, outcome: Outcome, depth = 0): Thrown {
+  const isGroup = isAggregateError(error) && depth < NESTING_MAX;
+  const saysNone = error instanceof DtmError && error.outcome === 'none';
+  if (outcome === 'none' || !(isGroup || saysNone)) return error;
+  const copy = Object.defineProperties(new Error(error.message), {
+    ...Object.getOwnPropertyDescriptors<object>(error),
+    stack: { value: error.stack },
+    outcome: { value: outcome, enumerable: true },
+    ...(isGroup && {
+      errors: { value: error.errors.map((one: unknown) => withOutcome(one, outcome, depth + 1)) },
+    }),
+  });
+  return Object.setPrototypeOf(copy, Reflect.getPrototypeOf(error)) as Thrown;
 }
 
 /** With the outcome `none`, the refusal of a cancellation would say that nothing was paid. */
@@ -106,8 +123,7 @@ export function wrappedFailureIn(error: unknown, depth = 0): FailureError | unde
  */
 export function refusalIn(error: unknown): FailureError | undefined {
   const failure = failureIn(error);
-  // A barrier notices who reads the fields of its refusal (stand-in.ts), so this must not.
-  if (failure === undefined || failure === error || !isAggregateError(error))
+  if (failure === undefined || !isAggregateError(error))
     return failure?.outcome === 'none' ? failure : undefined;
   return (error.errors as readonly unknown[]).every(refusalIn) ? failure : undefined;
 }
@@ -119,7 +135,6 @@ export class FailureError extends DtmError {
 
   constructor(reason = '', cause?: unknown) {
     super(withoutSuffix(reason, FAILURE_SUFFIX), 'none', cause);
-    noteFailure(this);
   }
 }
 
@@ -394,4 +409,13 @@ extendInstanceOf(
 /** Reports an error that cannot be thrown to any caller, as a process warning. */
 export function warn(error: unknown, operation: string): void {
   process.emitWarning(`${operation}: ${String(error)}`, 'DtmHiddenError');
+}
+
+/** Returns a function that emits each warning once. */
+export function onceWarner(): (warning: string) => void {
+  const emitted = new Set<string>();
+  return (warning) => {
+    if (!emitted.has(warning)) process.emitWarning(warning, 'DtmWarning');
+    emitted.add(warning);
+  };
 }

@@ -33,23 +33,8 @@ export function parseExactJson(
   const rounded: unknown = JSON.parse(text);
   if (inexact === 'round' || !MAY_BE_INEXACT.test(text)) return rounded;
   if (inexact === 'string') return JSON.parse(withInexact(text, (number) => `"${number}"`));
-  return withGuarded(text, what, () => true);
-}
-
-/** Like `parseExactJson`, but only integers are guarded. A long decimal is rounded, and reported. */
-export function parseExactIntegers(text: string, what: string, onRounded: () => void): unknown {
-  const rounded: unknown = JSON.parse(text);
-  if (!MAY_BE_INEXACT.test(text)) return rounded;
-  return withGuarded(text, what, (number) => {
-    const isInteger = /^-?\d+$/.test(number);
-    if (!isInteger) onRounded();
-    return isInteger;
-  });
-}
-
-function withGuarded(text: string, what: string, isGuarded: (number: string) => boolean): unknown {
   // Only an inexact number can be infinite, so that marks them without a clash.
-  const marked = withInexact(text, (number) => (isGuarded(number) ? '1e999' : number));
+  const marked = withInexact(text, () => '1e999');
   const isMarked = (value: unknown): boolean => value === Infinity;
   return guardValues(JSON.parse(marked), what, (value) => (isMarked(value) ? PROBLEM : undefined));
 }
@@ -59,9 +44,24 @@ function withGuarded(text: string, what: string, isGuarded: (number: string) => 
  * rounded. @throws UsageError if `value` itself is one.
  */
 export function guardUnsafeIntegers(value: unknown, what: string): unknown {
-  return guardValues(value, what, (one) =>
-    typeof one === 'number' && Math.abs(one) > Number.MAX_SAFE_INTEGER ? PROBLEM : undefined,
-  );
+  return guardValues(value, what, (one) => (isUnsafe(one) ? PROBLEM : undefined));
+}
+
+function isUnsafe(value: unknown): boolean {
+  return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+}
+
+export function hasUnsafeInteger(value: unknown): boolean {
+  let isFound = false;
+  guardValues(value, '', (one): undefined => {
+    isFound ||= isUnsafe(one);
+  });
+  return isFound;
+}
+
+/** `json` must be valid. */
+export function hasInexactNumber(json: string): boolean {
+  return MAY_BE_INEXACT.test(json) && withInexact(json, () => '') !== json;
 }
 
 /** `json` must be valid. */

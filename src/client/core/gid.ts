@@ -8,6 +8,7 @@ import { UsageError } from './errors.ts';
 /** Base 57: no 0, 1, I, O or l. */
 const ALPHABET = '23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
 const GID_CHARS = 22;
+const PREFIX_BYTES_MAX = 64;
 const CHILDREN_MAX = 99;
 const PARENT_CHARS_MAX = 19;
 
@@ -30,6 +31,13 @@ export function newGid(): string {
 
 export function gidFrom(parts: readonly (string | number)[]): string {
   return gidOfUuid(createHash('sha256').update(JSON.stringify(parts)).digest('hex').slice(0, 32));
+}
+
+/** Every SDK derives the same gid. It begins like `gid`, so that a token's gid prefix still matches. */
+export function derivedGid(gid: string, branchId: string, op: string, name: string): string {
+  const { read } = new TextEncoder().encodeInto(gid, new Uint8Array(PREFIX_BYTES_MAX));
+  const hash = createHash('sha256').update([gid, branchId, op, name].join('\0')).digest('hex');
+  return `${gid.slice(0, read)}-${hash.slice(0, 32)}`;
 }
 
 /** Numbers the children of a branch, or of the transaction itself (`parent` empty). */

@@ -19,8 +19,8 @@ import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import { jsonOf } from '../coordinator/http-response.ts';
 import { gidTaken } from '../coordinator/refusal.ts';
 import { checkString } from '../core/arguments.ts';
+import { asAttempt, doubtIfRepeated } from '../core/attempt.ts';
 import { pause } from '../core/clock.ts';
-import { asAttempt, doubtIfRepeated } from '../core/default-ids.ts';
 import {
   CancelledError,
   DtmError,
@@ -33,6 +33,7 @@ import {
   OngoingError,
   RefusedError,
   UsageError,
+  withOutcome,
 } from '../core/errors.ts';
 import { PromiseScope } from '../core/promise-scope.ts';
 import { isUint8Array } from '../core/realms.ts';
@@ -41,6 +42,7 @@ import {
   type TransactionOptions,
   type TransactionRequest,
 } from '../transactions/transaction.ts';
+import { hasStepWithoutRollback } from '../transactions/transaction-record.ts';
 import { Lease } from './lease.ts';
 import { Progress } from './progress.ts';
 import { type StepValue, stepBytes, WorkflowRun } from './run.ts';
@@ -224,7 +226,12 @@ export class WorkflowEngine {
 
   /** A callback does not wait for another run, because the coordinator retries it. */
   async #resume(name: string, gid: string, data: Uint8Array): Promise<void> {
-    const result = await this.#runIfFree(name, gid, data.length === 0 ? undefined : data, {});
+    const result = await this.#runIfFree(name, gid, data.length === 0 ? undefined : data, {}).catch(
+      (error: unknown) => {
+        // The coordinator asks only whether the workflow has ended, and not what remains of it.
+        throw error instanceof FailureError ? new FailureError(error.message) : error;
+      },
+    );
     if (result === undefined) throw busy(gid);
   }
 
@@ -311,8 +318,10 @@ export class WorkflowEngine {
     let result: Uint8Array;
     try {
       const execute = (): Promise<StepValue> =>
-        asAttempt([request.gid, 'workflow'], () =>
-          promises.run(async () => await workflow.execute(run, data)),
+        asAttempt(
+          [request.gid, 'workflow'],
+          () => promises.run(async () => await workflow.execute(run, data)),
+          { isWorkflow: true },
         );
       result = stepBytes(await run.calls.within(execute));
       this.#checkAwaited(promises, request.gid);
@@ -322,12 +331,17 @@ export class WorkflowEngine {
       const error = failureIn(thrown);
       if (error === undefined) throw thrown;
       await run.finish('rollback');
-      await this.#submit(request, 'failed', { reason: failureText(error), result: NO_DATA }, run);
-      throw error;
+      const { outcome } = await this.#submit(
+        request,
+        'failed',
+        { reason: failureText(error), result: NO_DATA },
+        run,
+      );
+      throw withOutcome(error, outcome ?? run.outcomeOfRollback());
     }
     promises.close();
     await run.finish('commit');
-    return await this.#submit(request, 'succeed', { reason: '', result }, run);
+    return (await this.#submit(request, 'succeed', { reason: '', result }, run)).result;
   }
 
   /**
@@ -349,23 +363,23 @@ export class WorkflowEngine {
     status: 'succeed' | 'failed',
     end: { readonly reason: string; readonly result: Uint8Array },
     { context: { lease, signal } }: WorkflowRun,
-  ): Promise<Uint8Array> {
+  ): Promise<Pick<WorkflowRecord, 'result' | 'outcome'>> {
     const { coordinator } = this.#context;
     const result = Buffer.from(end.result).toString('base64');
     const requestExtra = { status, rollback_reason: end.reason, result, ...lease.fields };
     // A heartbeat that arrives after the end would be refused, and look like a lost lease.
     lease.stopHeartbeats();
     try {
-      await coordinator.submit({ ...request, requestExtra }, { signal });
+      const outcome = await coordinator.submit({ ...request, requestExtra }, { signal });
       lease.ended();
-      return end.result;
+      return { result: end.result, outcome };
     } catch (error) {
       if (!(error instanceof DtmError) || error.code === 'CANCELLED') throw error;
       // dtm rejects the retry after a lost response, so the stored record decides.
       const stored = await coordinator.prepareWorkflow(request, { signal }).catch(() => undefined);
       if (stored?.status !== status) throw lease.explain(error);
       lease.ended();
-      return stored.result;
+      return stored;
     }
   }
 
@@ -413,8 +427,12 @@ function checkIsOwn({ gid, customData = '' }: TransactionRequest, record: Workfl
 /** Undefined if the workflow has not finished. */
 function endedResult(record: WorkflowRecord): Uint8Array | undefined {
   if (record.status === 'failed') {
-    const error = new FailureError(record.rollbackReason);
-    throw NOT_ROLLED_BACK.test(record.rollbackReason) ? markOutcomeUnknown(error) : error;
+    const { rollbackReason, progresses, outcome } = record;
+    const hasEffects = NOT_ROLLED_BACK.test(rollbackReason) || hasStepWithoutRollback(progresses);
+    throw withOutcome(
+      new FailureError(rollbackReason),
+      outcome ?? (hasEffects ? 'unknown' : 'none'),
+    );
   }
   return record.status === 'succeed' ? record.result : undefined;
 }

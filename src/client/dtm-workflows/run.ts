@@ -21,6 +21,7 @@ import {
   InvalidRequestError,
   messageOf,
   NondeterminismError,
+  type Outcome,
   refusalIn,
   ServiceFailure,
   UsageError,
@@ -95,6 +96,7 @@ export class WorkflowRun {
   readonly #ids = new BranchIds();
   readonly #items: Record<Phase2, Phase2Item[]> = { commit: [], rollback: [] };
   readonly #failedBranches = new Set<string>();
+  readonly #begunBranches = new Set<string>();
   #phase: 'action' | Phase2 = 'action';
   readonly #replay: Replay;
   #stopped: { readonly error: unknown } | undefined;
@@ -177,6 +179,7 @@ export class WorkflowRun {
     op: StepOp,
     execute: (branch: Branch) => Promise<Uint8Array>,
   ): Promise<Uint8Array> {
+    if (op === 'action') this.#begunBranches.add(branchId);
     const known = this.context.progress.get(branchId, op);
     // A failure rejects a Promise.all, so let concurrent steps reach their recorded branches first.
     if (known?.kind === 'failed') await setImmediate();
@@ -274,6 +277,14 @@ export class WorkflowRun {
     const shouldCommit = ({ branchId }: Phase2Item): boolean =>
       !inDoubt.some((item) => item.branchId === branchId);
     await this.#runPhase2('commit', this.#items.commit.filter(shouldCommit));
+  }
+
+  /** For dtm and older nodes, which state no outcome. @internal */
+  outcomeOfRollback(): Outcome {
+    const isUndone = (id: string): boolean =>
+      this.#failedBranches.has(id) || this.#items.rollback.some(({ branchId }) => branchId === id);
+    const begun = [...this.#begunBranches, ...this.context.progress.started.keys()];
+    return begun.every(isUndone) ? 'none' : 'unknown';
   }
 
   async #runPhase2(phase: Phase2, items: readonly Phase2Item[]): Promise<void> {

@@ -1,11 +1,14 @@
 // A branch endpoint with a typed payload, independent of any framework.
 
 import type { Branch, QuerySource } from '../branches/branch.ts';
-import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branches/branch-response.ts';
+import {
+  type BranchHttpAnswer,
+  httpAnswerOf,
+  serveAndReport,
+} from '../branches/branch-response.ts';
 import { checkFields, checkObject, flagOf } from '../core/arguments.ts';
-import { OngoingError, refusalIn, UsageError } from '../core/errors.ts';
-import { ignoresArgument } from '../core/function-source.ts';
-import { earlierTimes, outputAsOf } from '../core/past-validation.ts';
+import { UsageError } from '../core/errors.ts';
+import { outputOfExpired } from '../core/past-validation.ts';
 import { isSchema, type OutputOf, type Schema, typed, validate } from '../core/schema.ts';
 
 /** These must succeed, although a date in their payload may have passed since the first phase. */
@@ -15,13 +18,11 @@ const SECOND_PHASE = new Set(['compensate', 'rollback', 'cancel', 'confirm']);
 export type ErrorListener = (error: unknown) => void;
 
 export interface BranchHandlerOptions {
-  /** Says that the handler is safe to repeat without a barrier, as one that only reads is. */
+  /** @deprecated It has no effect. */
   readonly idempotent?: boolean;
 }
 
 export interface BranchHandler {
-  /** Set if the source shows that the handler cannot use a barrier. @internal */
-  readonly unguarded?: { readonly isIdempotent: boolean };
   /** `payload` is the parsed JSON body, or undefined if there is none. It does not reject. */
   serve(query: QuerySource, payload: unknown, onError?: ErrorListener): Promise<BranchHttpAnswer>;
 }
@@ -56,26 +57,19 @@ export function branchHandler(...given: readonly unknown[]): BranchHandler {
   const execute = handler as (branch: Branch, payload: unknown) => unknown;
   const fields = checkObject(options, 'the options of branchHandler');
   checkFields(fields, 'the options of branchHandler', { idempotent: true });
-  const isIdempotent = flagOf(fields['idempotent'], 'idempotent') === true;
+  flagOf(fields['idempotent'], 'idempotent');
   return {
-    ...(ignoresArgument(execute, 0) && { unguarded: { isIdempotent } }),
     async serve(query, payload, onError) {
       const invalid: string[] = [];
-      const response = await serveBranch(query, async (branch) => {
-        try {
-          const validated = await validate(schema, payload);
-          if ('value' in validated) return await execute(branch, validated.value);
-          const earlier = SECOND_PHASE.has(branch.op)
-            ? outputAsOf(schema, () => payload, earlierTimes())
-            : undefined;
-          if (earlier !== undefined) return await execute(branch, earlier.value);
-          invalid.push(validated.problem);
-          return undefined;
-        } catch (error) {
-          if (refusalIn(error) === undefined && !(error instanceof OngoingError)) onError?.(error);
-          throw error;
-        }
-      });
+      const validateAndRun = async (branch: Branch): Promise<unknown> => {
+        const validated = await validate(schema, payload);
+        if ('value' in validated) return await execute(branch, validated.value);
+        const expired = SECOND_PHASE.has(branch.op) && outputOfExpired(schema, () => payload);
+        if (expired) return await execute(branch, expired.value);
+        invalid.push(validated.problem);
+        return undefined;
+      };
+      const response = await serveAndReport(query, validateAndRun, onError);
       return invalid.length === 0
         ? response
         : { ...badRequest(400, `invalid payload: ${invalid.join()}`), headers: response.headers };

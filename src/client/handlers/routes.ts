@@ -4,13 +4,14 @@
 // lost or already parsed, because the workflow's input can also be read from the coordinator.
 
 import type { QuerySource } from '../branches/branch.ts';
-import { type BranchHttpAnswer, httpAnswerOf } from '../branches/branch-response.ts';
+import { type BranchHttpAnswer, httpAnswerOf, logError } from '../branches/branch-response.ts';
 import { checkFields, checkObject, invalidOption } from '../core/arguments.ts';
 import { messageOf, UsageError } from '../core/errors.ts';
 import {
   guardUnsafeIntegers,
+  hasInexactNumber,
+  hasUnsafeInteger,
   type InexactNumbers,
-  parseExactIntegers,
   parseExactJson,
 } from '../core/exact-json.ts';
 import {
@@ -36,11 +37,11 @@ export interface RouteOptions {
   readonly bodyBytesMax?: number;
   /**
    * What a handler gets for a number that JavaScript would round, such as a 64-bit id. Default:
-   * `throw`, so reading that field throws, and the call is retried. Without `createRouter`, that
-   * default holds for integers only, and a long decimal is rounded with a warning.
+   * `throw`, so reading that field throws, and the call is retried. Without `createRouter`, the
+   * default is to round it with a warning.
    */
   readonly inexactNumbers?: InexactNumbers;
-  /** Receives what a branch handler threw, unless that is a FailureError or an OngoingError. */
+  /** Receives what a branch handler threw, unless that is a FailureError or an OngoingError. Default: the log. */
   readonly onError?: ErrorListener;
   /** Serves only signed calls. Others get a 401, which the cluster retries. */
   readonly signature?: SignatureOptions;
@@ -205,25 +206,29 @@ export class Router {
         `the payload is not ${error instanceof SyntaxError ? 'JSON' : 'UTF-8'}`,
       );
     }
-    return route.serve(query, payload, this.#onError ?? log);
+    return route.serve(query, payload, this.#onError ?? log ?? logError);
   }
 
   #payloadOf(body: Exclude<Body, { readonly kind: 'lost' }>): unknown {
     const inexact = this.#inexactNumbers;
-    if (body.kind === 'parsed')
-      return inexact === 'round' ? body.value : guardUnsafeIntegers(body.value, 'the payload');
+    if (body.kind === 'parsed') {
+      if (inexact === undefined && hasUnsafeInteger(body.value)) this.#warnOfRounding();
+      return (inexact ?? 'round') === 'round'
+        ? body.value
+        : guardUnsafeIntegers(body.value, 'the payload');
+    }
     const text = body.kind === 'text' ? body.text : UTF8.decode(body.bytes);
     if (text === '') return undefined;
-    return inexact === undefined
-      ? parseExactIntegers(text, 'the payload', () => this.#warnOfRounding())
-      : parseExactJson(text, 'the payload', inexact);
+    const payload = parseExactJson(text, 'the payload', inexact ?? 'round');
+    if (inexact === undefined && hasInexactNumber(text)) this.#warnOfRounding();
+    return payload;
   }
 
   #warnOfRounding(): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     process.emitWarning(
-      'a decimal in a payload was rounded. Set the option inexactNumbers, or use createRouter',
+      'a number in a payload was rounded. Set the option inexactNumbers, or use createRouter',
       'DtmWarning',
     );
   }

@@ -13,7 +13,6 @@ import {
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { checkStep, checkString, checkUrl } from '../core/arguments.ts';
-import { type RequestId, warnOnce } from '../core/default-ids.ts';
 import {
   CommitUnknownError,
   DtmError,
@@ -22,16 +21,20 @@ import {
   GidTakenError,
   markOutcomeUnknown,
   messageOf,
+  onceWarner,
   RefusedError,
   UsageError,
 } from '../core/errors.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
+import type { RequestId } from '../core/request-id.ts';
 import { declareSchedule, type ScheduleOptions } from '../schedules/declare.ts';
 import type { ScheduleHandle } from '../schedules/handle.ts';
 import { LocalTransaction } from './local-transaction.ts';
 import { type Prepared, prepareNew } from './prepare.ts';
 import { STEP_OPTIONS, type StepOptions, stepOptionsOnWire } from './step-options.ts';
 import type { NewTransaction, Step, TransactionRequest } from './transaction.ts';
+
+const warnOnce = onceWarner();
 
 const LOCAL_BRANCH = { branchId: '00', op: 'msg' } as const;
 const NO_CHECK_BACK =
@@ -250,8 +253,9 @@ export class Msg {
 
   /** Returns the error to throw. */
   async #abort(error: unknown, local: LocalTransaction, queryPrepared: string): Promise<unknown> {
-    const end = await abortAfter(this.#context, this.#transaction, messageOf(error));
-    const mayBeDelivered = end === 'submitted' || (end === 'unknown' && queryPrepared === '');
+    const { end, stated } = await abortAfter(this.#context, this.#transaction, messageOf(error));
+    const mayBeDelivered =
+      stated === 'unknown' || end === 'submitted' || (end === 'unknown' && queryPrepared === '');
     return local.hasOtherCalls || mayBeDelivered ? markOutcomeUnknown(error) : error;
   }
 

@@ -11,7 +11,8 @@
 import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { AlreadyEndedError } from '../core/already-ended.ts';
-import type { Attempt, RequestId } from '../core/default-ids.ts';
+import type { Attempt } from '../core/attempt.ts';
+import { isRolledBack } from '../core/doubt.ts';
 import {
   GidTakenError,
   markOutcomeUnknown,
@@ -20,8 +21,9 @@ import {
   UnavailableError,
 } from '../core/errors.ts';
 import { gidFrom } from '../core/gid.ts';
-import { isRolledBack, notSent } from '../core/id-sequence.ts';
-import { followsFrom } from '../core/passed-on.ts';
+import type { RequestId } from '../core/request-id.ts';
+import { notSent } from '../legacy/id-sequence.ts';
+import { followsFrom } from '../legacy/passed-on.ts';
 import { type NewTransaction, remembered } from './transaction.ts';
 
 const DERIVED_ATTEMPTS_MAX = 100;
@@ -36,6 +38,15 @@ type Decide = (question: Question, proposal: boolean) => Promise<boolean>;
 /** The rollbacks of TCCs and XA transactions that no other one has followed yet. */
 const unfollowed = new WeakMap<Attempt, Decide[]>();
 
+const FAILED =
+  /^current status '(failed|aborting)', cannot prepare(?!\. (force stopped by |effects remain))/;
+
+/** dtm states no outcome, and has no query over gRPC. Ids by position go by its status there. */
+function hasFailed(error: unknown): boolean {
+  const hasNoRecord = error instanceof RefusedError && error.transaction === undefined;
+  return isRolledBack(error) || (hasNoRecord && FAILED.test(error.message));
+}
+
 export interface Prepared {
   readonly gid: string;
   /** Call it when the transaction may roll back without the client's knowing. */
@@ -44,7 +55,7 @@ export interface Prepared {
    * Returns what to throw for the error that tells the application of a rollback.
    * `ensureAborted` repeats an abort that has failed.
    */
-  reportRollback(error: unknown, ensureAborted?: () => Promise<void>): Promise<unknown>;
+  reportRollback(error: unknown, ensureAborted?: () => Promise<unknown>): Promise<unknown>;
 }
 
 /**
@@ -57,7 +68,7 @@ function deciderOf({ coordinator }: Context, gid: string, isRemembered: boolean)
     try {
       await coordinator.prepare(remembered(record, isRemembered));
     } catch (error) {
-      if (isRolledBack(error)) return false;
+      if (hasFailed(error)) return false;
       if (error instanceof GidTakenError || error instanceof AlreadyEndedError) return true;
       throw error;
     }
@@ -95,7 +106,7 @@ function preparedOf(
       onHiddenError(error, `release of ${gid}`);
     });
   };
-  async function reportRollback(error: unknown, ensureAborted?: () => Promise<void>) {
+  async function reportRollback(error: unknown, ensureAborted?: () => Promise<unknown>) {
     if (attempt === undefined) return error;
     noteUnfollowed();
     const makeFinal = async (): Promise<boolean> => {
@@ -136,16 +147,17 @@ async function followRollbacks(attempt: Attempt): Promise<void> {
 }
 
 /** With `mayRestart`, a repeated call passes over the derived gids whose rollback is not final. */
-export function prepareNew(
+export async function prepareNew(
   context: Context,
   id: RequestId,
   request: NewTransaction,
   options: CallOptions,
   mayRestart = true,
 ): Promise<Prepared> {
+  if (id.settle !== undefined) await id.settle();
   const { attempt } = id;
   const hasContent = request.steps !== undefined;
-  return id.send(async (isRemembered, firstGid) => {
+  return await id.send(async (isRemembered, firstGid) => {
     if (attempt !== undefined && !hasContent) await followRollbacks(attempt);
     for (let count = 0; ; count += 1) {
       const gid = count === 0 ? firstGid : gidFrom([firstGid, count]);
@@ -157,7 +169,7 @@ export function prepareNew(
         attempt?.firstGids.set(gid, firstGid);
         return prepared;
       } catch (error) {
-        if (attempt === undefined || !isRolledBack(error)) throw error;
+        if (attempt === undefined || !hasFailed(error)) throw error;
         let [isFinal, isFollowed] = [true, false];
         try {
           const isLast = !mayRestart || count + 1 === DERIVED_ATTEMPTS_MAX;

@@ -38,18 +38,20 @@ export class Tcc {
   readonly #ids: BranchIds;
   readonly #protocol: string | undefined;
   readonly #calls: CallTracker;
+  readonly #withoutCancel: Set<string> | undefined;
   readonly #signal: AbortSignal | undefined;
 
   constructor(
     context: Context,
     transaction: TransactionSpec,
-    { parent, ids, calls, signal }: BranchContext,
+    { parent, ids, calls, signal, withoutCancel }: BranchContext,
   ) {
     this.#context = context;
     this.#transaction = transaction;
     this.#ids = ids ?? new BranchIds(parent);
     this.#protocol = branchProtocolOf(context, transaction, parent);
     this.#calls = calls;
+    this.#withoutCancel = withoutCancel;
     this.#signal = signal;
   }
 
@@ -77,6 +79,7 @@ export class Tcc {
     const fields = { confirm: branch.confirm, cancel: branch.cancel };
     const registration = { gid, transactionType, branchId, payload, fields };
     await coordinator.registerBranch(registration, { signal });
+    if (branch.cancel === '') this.#withoutCancel?.add(branchId);
     return await caller.call({
       url: branch.try,
       gid,

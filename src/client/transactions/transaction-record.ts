@@ -155,9 +155,42 @@ export function parseTransactionRecord(
   };
 }
 
-/** Nodes before 0.22 report only what a forced stop has left in place. */
-export function outcomeOfRollback({ outcome, notUndone }: TransactionRecord): 'none' | 'unknown' {
-  return outcome ?? (notUndone.length > 0 ? 'unknown' : 'none');
+/** dtm and older nodes state no outcome, so there it follows from the branches. */
+export function outcomeOfRollback(record: TransactionRecord): 'none' | 'unknown' {
+  return (
+    record.outcome ?? (record.notUndone.length > 0 || leavesEffects(record) ? 'unknown' : 'none')
+  );
+}
+
+function leavesEffects({ transactionType, status, branches }: TransactionRecord): boolean {
+  if (transactionType === 'workflow') return hasStepWithoutRollback(branches);
+  // dtm's forced stop ends a transaction without its compensations.
+  const isMissed = (undo: BranchRecord | undefined): boolean =>
+    undo === undefined || undo.url === '' || (status === 'failed' && undo.status !== 'succeed');
+  if (transactionType === 'tcc' || transactionType === 'xa')
+    return branches.some((one) => (one.op === 'cancel' || one.op === 'rollback') && isMissed(one));
+  const compensations = new Map(
+    branches.filter(({ op }) => op === 'compensate').map((one) => [one.branchId, one]),
+  );
+  const actions = branches.filter(({ op, url }) => op === 'action' && url !== '');
+  return actions.some((action) => {
+    const undo = compensations.get(action.branchId);
+    if (action.status !== 'prepared') return action.status === 'succeed' && isMissed(undo);
+    // A finished rollback has skipped the compensations of the steps that never began.
+    return undo?.url === '' && (status !== 'failed' || undo.status === 'succeed');
+  });
+}
+
+/** For the rows of a dtm workflow, where `business` records that a step has begun. */
+export function hasStepWithoutRollback(
+  rows: readonly { readonly branchId: string; readonly op: string; readonly status: string }[],
+): boolean {
+  const settled = rows.filter(({ op, status }) => op === 'rollback' || status === 'failed');
+  const ids = new Set(settled.map(({ branchId }) => branchId));
+  return rows.some(
+    ({ branchId, op }) =>
+      (op === 'action' || op === 'business') && !ids.has(branchId.replace(/-doubted$/, '')),
+  );
 }
 
 const STATUS_TEXTS: ReadonlyMap<string, string> = new Map([

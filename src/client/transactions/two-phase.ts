@@ -1,11 +1,5 @@
 // Runs the initiator's function of a TCC or an XA transaction.
-//
-// Invariants
-//   DI5. Those of one attempt that have derived gids run one at a time, unless one starts the other.
-//        A prepare has no content to compare, so in a repeat with another order, a transaction that
-//        has committed could take the position of one that has not.
 
-import { AsyncLocalStorage } from 'node:async_hooks';
 import {
   abortAfter,
   type BranchContext,
@@ -14,12 +8,23 @@ import {
   type StartOptions,
   type TransactionSpec,
 } from '../context.ts';
+import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
+import { isInAttempt } from '../core/attempt.ts';
 import { CallTracker } from '../core/calls.ts';
-import { type Attempt, isInAttempt, type RequestId } from '../core/default-ids.ts';
-import { markOutcomeUnknown, messageOf, RefusedError, UnavailableError } from '../core/errors.ts';
+import { isRolledBack } from '../core/doubt.ts';
+import {
+  markOutcomeUnknown,
+  messageOf,
+  type Outcome,
+  RefusedError,
+  UnavailableError,
+  withOutcome,
+} from '../core/errors.ts';
 import { BranchIds } from '../core/gid.ts';
-import { isRolledBack } from '../core/id-sequence.ts';
+import type { RequestId } from '../core/request-id.ts';
+import { inTurn } from '../legacy/turns.ts';
 import { prepareNew } from './prepare.ts';
+import { outcomeOfRollback } from './transaction-record.ts';
 
 const NOT_ABORTED = {
   submitted: 'another call with this gid has submitted it',
@@ -28,39 +33,18 @@ const NOT_ABORTED = {
 
 type Execute<T> = (transaction: TransactionSpec, branches: BranchContext) => Promise<T>;
 
-/** The transactions that an attempt, or the function of one transaction, has started. */
-interface Siblings {
-  readonly attempt: Attempt;
-  lastEnd?: Promise<void> | undefined;
-}
-
-const outermost = new WeakMap<Attempt, Siblings>();
-const nested = new AsyncLocalStorage<Siblings>();
-
-function siblingsIn(attempt: Attempt): Siblings {
-  const own = nested.getStore();
-  if (own?.attempt === attempt) return own;
-  const siblings = outermost.get(attempt) ?? { attempt };
-  outermost.set(attempt, siblings);
-  return siblings;
-}
-
-async function inTurn<T>(attempt: Attempt, run: () => Promise<T>): Promise<T> {
-  const siblings = siblingsIn(attempt);
-  const earlierEnd = siblings.lastEnd;
-  let end = (): void => undefined;
-  const ownEnd = new Promise<void>((resolve) => {
-    end = resolve;
-  });
-  siblings.lastEnd = ownEnd;
-  try {
-    if (earlierEnd !== undefined) await earlierEnd;
-    return await nested.run({ attempt }, run);
-  } finally {
-    if (siblings.lastEnd === ownEnd) siblings.lastEnd = undefined;
-    // If this error ends the attempt, the next transaction must not pass for its fallback (DI3).
-    process.nextTick(end);
-  }
+/** For dtm and older nodes, whose response to an abort states no outcome. */
+async function outcomeOfAbort(
+  { coordinator }: Context,
+  { gid, transactionType }: TransactionSpec,
+  { withoutCancel }: Required<Pick<BranchContext, 'withoutCancel'>>,
+): Promise<Outcome> {
+  if (transactionType === 'xa') return 'none';
+  if (withoutCancel.size > 0) return 'unknown';
+  if (!(coordinator instanceof HttpCoordinator)) return 'none';
+  // Only the record has the branches that participants have added.
+  const record = await coordinator.query(gid).catch(() => undefined);
+  return record === undefined ? 'unknown' : outcomeOfRollback(record);
 }
 
 /** The cluster aborts if an earlier attempt with this gid has left other branches. */
@@ -77,19 +61,25 @@ async function prepareAndRun<T>(
   const [calls, ids] = [new CallTracker(), new BranchIds()];
   const prepared = await prepareNew(context, id, { ...spec, ...branchCount(0) }, options);
   const transaction = { ...spec, gid: prepared.gid };
-  const branches = { calls, ids, signal: options.signal };
+  const branches = { calls, ids, signal: options.signal, withoutCancel: new Set<string>() };
   let value: T;
   try {
     value = await context.clock.working(() =>
       calls.within(async () => await execute(transaction, branches)),
     );
   } catch (error) {
-    const end = await abortAfter(context, transaction, messageOf(error));
-    if (end === 'aborted') throw await prepared.reportRollback(error);
+    const { end, stated } = await abortAfter(context, transaction, messageOf(error));
+    if (end === 'aborted') {
+      const outcome = stated ?? (await outcomeOfAbort(context, transaction, branches));
+      throw await prepared.reportRollback(withOutcome(error, outcome));
+    }
     if (id.attempt !== undefined)
-      throw await prepared.reportRollback(error, () => context.coordinator.abort(transaction));
-    // Only repeated code can be run again without the application's knowing.
-    if (end === 'unknown' && !isInAttempt()) throw error;
+      throw await prepared.reportRollback(
+        withOutcome(error, branches.withoutCancel.size > 0 ? 'unknown' : 'none'),
+        () => context.coordinator.abort(transaction),
+      );
+    // Only a handler or a step can be run again without the application's knowing.
+    if (end === 'unknown' && !isInAttempt()) throw withOutcome(error, 'unknown');
     const message = `${transaction.gid} has failed in this call, but ${NOT_ABORTED[end]}`;
     throw new UnavailableError(message, 'unknown', error);
   }
@@ -117,6 +107,7 @@ export async function runAndSubmit<T>(
 ): Promise<T> {
   const created = newTransaction(context, transactionType, options);
   const run = (): Promise<T> => prepareAndRun(context, created, execute, options);
+  if (created[1].settle !== undefined) await created[1].settle();
   const { attempt } = created[1];
   return await (attempt === undefined ? run() : inTurn(attempt, run));
 }

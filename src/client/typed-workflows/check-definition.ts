@@ -18,8 +18,6 @@ import {
   type Workflow,
   type WorkflowDefinition,
 } from './definition.ts';
-import { lostVariableProblem } from './steps/code-review.ts';
-import { lostVariableIn } from './steps/outer-variables.ts';
 
 const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
   name: true,
@@ -81,11 +79,5 @@ export function checkedDefinition<Declared extends Signals>(
       definition.inexactNumbers,
     );
   checkStringMap(definition.headers, 'headers');
-  const lost = lostVariableIn(run);
-  if (lost !== undefined) {
-    const message = `workflow ${name}: ${lostVariableProblem(lost.name)}`;
-    if (isAlwaysStrict && lost.isCertain) throw new UsageError(message);
-    process.emitWarning(message, 'DtmWarning');
-  }
   return { ...definition };
 }

@@ -159,7 +159,7 @@ export interface StepOptions<Result> extends EffectOptions {
   readonly service?: string;
   /** The provider to which the code passes `idempotencyKey`. It sets `service` and `idempotency`. */
   readonly provider?: Provider;
-  /** Says that the code is safe to repeat without a barrier and without `idempotencyKey`. */
+  /** @deprecated It has no effect. */
   readonly idempotent?: boolean;
   readonly retry?: RetryPolicy;
   /**
@@ -243,6 +243,10 @@ export interface Flow<Declared extends Signals = Signals, Input = unknown, Progr
   readonly gid: string;
   /** The time of the occurrence or the trigger, if a schedule has started this workflow or its root. */
   readonly scheduledTime: Date | undefined;
+  /** Whether an earlier run has got past this point. For logs and metrics: no step may depend on it. */
+  readonly isReplaying: boolean;
+  /** Wraps a logger, such as `console` or pino's, so that it is silent while `isReplaying`. */
+  logger<Logger extends object>(logger: Logger): Logger;
   /**
    * Calls an HTTP service. A 2xx is a success, except for an HTML page, a doubtful redirect (see
    * `trustAnyPage`), or a body that reports another outcome by dtm's FAILURE or ONGOING or by

@@ -5,10 +5,10 @@ import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { AlreadyEndedError } from '../core/already-ended.ts';
 import { checkString, invalidOption } from '../core/arguments.ts';
+import { outsideAttempt } from '../core/attempt.ts';
 import { pause } from '../core/clock.ts';
-import { outsideAttempt } from '../core/default-ids.ts';
 import { CancelledError, GidTakenError, markOutcomeUnknown, UsageError } from '../core/errors.ts';
-import { earlierTimes, outputAsOf } from '../core/past-validation.ts';
+import { outputOfExpired } from '../core/past-validation.ts';
 import { type InputOf, type Schema, validate } from '../core/schema.ts';
 import { checkGid } from '../transactions/transaction.ts';
 import type { SignalOptions, Signals, Workflow } from './definition.ts';
@@ -45,7 +45,7 @@ export interface Host {
 
 interface HandleDeps {
   readonly wire: WorkflowWire;
-  readonly context: Pick<Context, 'clock' | 'newRunId' | 'requiresIds'>;
+  readonly context: Pick<Context, 'clock' | 'newRunId' | 'missingIds'>;
   readonly workflow: Workflow;
   readonly host?: Host;
   readonly run?: LocalRun;
@@ -159,7 +159,7 @@ export class WorkflowHandle<
     let view = await unlessCancelled(this.#run, options.signal);
     const poll = this.#poller(options);
     while (view?.status !== 'succeed') {
-      if (view?.status === 'failed') throw workflowFailure(this.gid, view);
+      if (view?.status === 'failed') throw failureOf(this.gid, view);
       view = await poll(view);
     }
     return readValue(this.#deps.workflow, `the result of ${this.gid}`, view.result) as Result;
@@ -180,7 +180,7 @@ export class WorkflowHandle<
     let poll = this.#poller(options);
     let view: WorkflowView | undefined;
     while (view?.status !== 'succeed') {
-      if (view?.status === 'failed') throw workflowFailure(this.gid, view);
+      if (view?.status === 'failed') throw failureOf(this.gid, view);
       const seen = view?.progress;
       view = await poll(view, seen?.version ?? 0);
       const { progress } = view;
@@ -219,7 +219,7 @@ export class WorkflowHandle<
     const read = (): unknown => readValue(this.#deps.workflow, what, json);
     const today = await validate(schema, read());
     if ('value' in today) return today.value as Progress;
-    const earlier = outputAsOf(schema, read, earlierTimes());
+    const earlier = outputOfExpired(schema, read);
     if (earlier !== undefined) return earlier.value as Progress;
     throw new UsageError(`${what} does not fit its schema: ${today.problem}`);
   }
@@ -283,4 +283,10 @@ async function unlessCancelled<T>(
     signal.addEventListener('abort', stop, { once: true });
     work.finally(() => signal.removeEventListener('abort', stop)).then(resolve, reject);
   });
+}
+
+/** An older node states no outcome. */
+function failureOf(gid: string, view: WorkflowView): Error {
+  const error = workflowFailure(gid, view);
+  return view.failure === undefined ? markOutcomeUnknown(error) : error;
 }

@@ -2,7 +2,8 @@
 
 import type { Context } from '../context.ts';
 import { checkString } from '../core/arguments.ts';
-import { doubtIfRepeated, requestId } from '../core/default-ids.ts';
+import { doubtIfRepeated } from '../core/attempt.ts';
+import { requestId } from '../core/default-ids.ts';
 import { UsageError } from '../core/errors.ts';
 import { type SignalOptions, signalOf, type Workflow } from './definition.ts';
 import { validateTwice } from './validation.ts';
@@ -19,7 +20,7 @@ interface Addressed {
 export async function sendSignal(
   { workflow, gid, name: signal, data }: Addressed,
   { key, id }: SignalOptions,
-  { newRunId, requiresIds }: Pick<Context, 'newRunId' | 'requiresIds'>,
+  { newRunId, missingIds }: Pick<Context, 'newRunId' | 'missingIds'>,
   send: (signal: SignalOnWire) => Promise<void>,
 ): Promise<void> {
   const { name, schema, isRepeatable } = signalOf(workflow, signal, key);
@@ -42,7 +43,7 @@ export async function sendSignal(
   const chosen = requestId(id, {
     target: `signal ${name} ${gid}`,
     random: newRunId,
-    isRequired: requiresIds,
+    missingIds,
   });
   await chosen.send(() => checkAndSend({ name: `${name}#`, id: chosen.value }));
 }

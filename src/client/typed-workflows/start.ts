@@ -1,8 +1,8 @@
 // Starts a typed workflow from a process that does not run it.
 
-import type { Context } from '../context.ts';
+import { type Context, gidOf } from '../context.ts';
 import { checkFields, checkObject, type FieldsOf } from '../core/arguments.ts';
-import { isInAttempt, requestId } from '../core/default-ids.ts';
+import { isInAttempt } from '../core/attempt.ts';
 import { UsageError } from '../core/errors.ts';
 import { checkGid } from '../transactions/transaction.ts';
 import { checkWorkflow, type Signals, type Workflow } from './definition.ts';
@@ -41,9 +41,8 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
   checkFields(checkObject(options, 'options'), 'the options of startWorkflow', REMOTE_OPTIONS);
   checkWorkflow(workflow);
   checkCallback(options.callback);
-  const { coordinator, newRunId, requiresIds } = context;
-  const id = requestId(options.gid, { isRequired: requiresIds });
-  if (id.attempt === undefined) checkGid(id.value);
+  const { coordinator, newRunId } = context;
+  const id = gidOf(context, options.gid);
   const serverless = isServerless(options.serverless);
   const wire = new WorkflowWire(coordinator);
   const json = canonical(toJson(input));
@@ -60,7 +59,7 @@ export async function startRemotely<Result, Declared extends Signals, Progress>(
 
 /** The cluster calls a worker back if the workflow is new, or the signal wakes it. */
 export async function signalWithStart(
-  { coordinator, newRunId, requiresIds }: Context,
+  { coordinator, newRunId, missingIds }: Context,
   workflow: Workflow,
   { input, name, data }: { readonly input: unknown; readonly name: string; readonly data: unknown },
   options: RemoteSignalWithStartOptions,
@@ -71,9 +70,9 @@ export async function signalWithStart(
   const gid = checkGid(options.gid);
   const json = canonical(toJson(input));
   const serverless = isServerless(options.serverless);
-  const isRemembered = requiresIds && isInAttempt();
+  const isRemembered = missingIds === 'required' && isInAttempt();
   const request = rootStartRequest(workflow, json, { ...options, gid, serverless, isRemembered });
-  const ids = { newRunId, requiresIds };
+  const ids = { newRunId, missingIds };
   await sendSignal({ workflow, gid, name, data }, options, ids, async (signal) => {
     await checkInput(workflow, json);
     const wire = new WorkflowWire(coordinator);

@@ -19,7 +19,7 @@ async function validateRecorded(
 ): ReturnType<typeof validate> {
   const today = await validate(schema, read());
   if ('value' in today || recordedMs === undefined) return today;
-  return outputAsOf(schema, read, [recordedMs]) ?? today;
+  return outputAsOf(schema, read, () => recordedMs) ?? today;
 }
 
 export async function validateTwice(

@@ -5,7 +5,7 @@
 // which always forward to the current ones.
 
 import { isPromise } from '../../client/core/realms.ts';
-import type { DtmClient, Worker, WorkflowEngine } from '../../client/index.ts';
+import type { AssentClient, Worker, WorkflowEngine } from '../../client/index.ts';
 import type { MemoryCluster } from '../cluster.ts';
 import type { Sender } from '../messages.ts';
 import type { TestClientOptions } from '../types.ts';
@@ -52,13 +52,13 @@ export class Application {
     for (const listener of [...this.#onCrash]) listener();
   }
 
-  #client(args: TestClientOptions = {}): DtmClient {
+  #client(args: TestClientOptions = {}): AssentClient {
     const onHiddenError = (error: unknown): void => {
       this.lastHiddenError = error;
     };
     const options = { onHiddenError, ...args };
     const client = this.#newClient(options);
-    const crashableClient = (): DtmClient => this.#newClient(options, this.#process);
+    const crashableClient = (): AssentClient => this.#newClient(options, this.#process);
     // Skip the worker's self-test of its callback URL, which would add a second transaction to
     // every test run.
     client.worker = (own) =>
@@ -68,7 +68,7 @@ export class Application {
   }
 
   /** Workflow handles use `testClient`, which never crashes, so they outlive the worker. */
-  #worker(testClient: DtmClient, make: () => Worker): Worker {
+  #worker(testClient: AssentClient, make: () => Worker): Worker {
     return this.#restartingProxy(make, (current) => ({
       handle: (workflow, gid) => {
         current().handle(workflow, gid);

@@ -2,19 +2,32 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe } from 'node:diagnostics_channel';
-import { commits, type PendingCommit } from '../../client/barrier/commit-channel.ts';
+import {
+  commits,
+  completedCommits,
+  type PendingCommit,
+} from '../../client/barrier/commit-channel.ts';
 
-type Listener = (commit: PendingCommit) => void;
+type Listener = (commit: PendingCommit, moment: 'before' | 'after') => void;
 
 const listeners = new AsyncLocalStorage<Listener>();
 
-/** Tells the listener of the first commit within `serve`. */
-export function onFirstCommit<T>(listener: Listener, serve: () => T): T {
+/** Calls the listener before and after each commit within `serve`. */
+export function onCommits<T>(listener: Listener, serve: () => T): T {
+  return listeners.run(listener, serve);
+}
+
+/** Calls the listener before the first commit within `serve`. */
+export function onFirstCommit<T>(listener: (commit: PendingCommit) => void, serve: () => T): T {
   let isFirst = true;
-  return listeners.run((commit) => {
-    if (isFirst) listener(commit);
+  return onCommits((commit, moment) => {
+    if (!isFirst || moment === 'after') return;
     isFirst = false;
+    listener(commit);
   }, serve);
 }
 
-subscribe(commits.name, (commit) => listeners.getStore()?.(commit as PendingCommit));
+subscribe(commits.name, (commit) => listeners.getStore()?.(commit as PendingCommit, 'before'));
+subscribe(completedCommits.name, (commit) =>
+  listeners.getStore()?.(commit as PendingCommit, 'after'),
+);

@@ -5,6 +5,7 @@ import { CONCURRENCY_KEYS } from './concurrency-keys.ts';
 import { CRASHES } from './crashes.ts';
 import { DEPLOYS } from './deploys.ts';
 import { FAILOVER } from './failover.ts';
+import { FALLBACKS } from './fallbacks.ts';
 import { FAN_OUTS } from './fan-outs.ts';
 import { FUNCTION } from './function.ts';
 import { KEYS } from './keys.ts';
@@ -43,6 +44,7 @@ const GROUPS = {
   pivots: PIVOTS,
   signatures: SIGNATURES,
   barriers: BARRIERS,
+  fallbacks: FALLBACKS,
   responses: RESPONSES,
 };
 

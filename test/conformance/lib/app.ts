@@ -14,6 +14,7 @@ export type Route =
   | 'call'
   | 'remember'
   | 'undo'
+  | 'fallback'
   | 'check-back';
 export type Settings = Omit<Deployment, 'callback' | 'workflows'>;
 

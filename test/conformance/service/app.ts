@@ -6,6 +6,7 @@ import {
   DtmClient,
   type ExpressMiddleware,
   expressMiddleware,
+  FailureError,
   type SignatureOptions,
   typed,
   type Worker,
@@ -171,6 +172,15 @@ export class App {
         await barrier.undo(branch, (connection, result) =>
           this.#business(branch, result)(connection),
         );
+      }),
+      '/fallback': branchHandler(typed<{ declare?: boolean }>(), async (branch, payload) => {
+        try {
+          await barrier.call(branch, this.#business(branch, payload));
+        } catch (error) {
+          if (!(error instanceof FailureError)) throw error;
+          if (payload.declare === true) await branch.declareFallback();
+          await runCode(this.#handlerUrl, branch, payload);
+        }
       }),
       '/check-back': branchHandler((branch) => barrier.queryPrepared(branch)),
     };

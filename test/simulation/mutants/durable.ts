@@ -8,7 +8,7 @@ const TIMERS = 'engine/execution/durable/timers.ts';
 const SIGNAL = 'engine/execution/durable/signal.ts';
 const PATTERN = 'engine/patterns/durable.ts';
 const JOURNAL = 'engine/patterns/journal.ts';
-const INSERTIONS = 'client/typed-workflows/replay/lenient/insertions.ts';
+const INSERTIONS = 'client/legacy/lenient/insertions.ts';
 const REPLAYER = 'client/typed-workflows/replay/replayer.ts';
 const IF_RUNNING = 'return isRunning(draft.state) ? recordProgress';
 
@@ -243,7 +243,7 @@ export const DURABLE_GUARD_MUTANTS: readonly GuardMutant[] = [
     testName: 'takes no text in the source',
     edits: [
       {
-        file: 'client/typed-workflows/replay/lenient/lookahead.ts',
+        file: 'client/legacy/lenient/lookahead.ts',
         replace: '(row === unreached[0] && !isAllowed)',
         by: 'false',
       },

@@ -192,7 +192,7 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'a renamed step runs again if its old name is still in the code',
     ['renames', 'although the old name is still in the code'],
     [
-      'client/typed-workflows/replay/lenient/lookahead.ts',
+      'client/legacy/lenient/lookahead.ts',
       'bypassed.has(row) || (row === unreached[0] && !isAllowed)',
       'false',
     ],
@@ -202,15 +202,11 @@ export const FAMILY_GUARD_MUTANTS: readonly GuardMutant[] = [
     'an inserted step whose result the function checks stops the workflow',
     ['renames', 'must have a certain value'],
     [
-      'client/typed-workflows/replay/lenient/lookahead.ts',
+      'client/legacy/lenient/lookahead.ts',
       'placeholdersOf(workflow, likelyResults)',
       '[{ risk: {} }]',
     ],
-    [
-      'client/typed-workflows/replay/lenient/lookahead.ts',
-      'replay.isComplete && !isEarlyExit',
-      'true',
-    ],
+    ['client/legacy/lenient/lookahead.ts', 'replay.isComplete && !isEarlyExit', 'true'],
   ),
   guard(
     'lostWaitSwallowsSignal',

@@ -232,16 +232,10 @@ describe('a pending refusal', () => {
     expect([await deliver(), paid()]).toEqual([409, []]);
   });
 
-  it('BM3: fails a repeat that looks for the cause of the first error', async () => {
-    const { deliver, stall } = service('saga');
-    await stall(new FailureError('declined', { code: 'no_funds' }));
-    expect(await deliver(undefined, ({ cause }) => cause)).toBe(500);
-  });
-
-  it('BM3: fails a concurrent request that is refused with another class', async () => {
-    const { deliver, database } = service('saga');
+  it('is honoured if an older SDK has recorded the class of its error', async () => {
+    const { deliver, database, paid } = service();
     database.exec(`INSERT INTO barrier (gid, branch_id, op, barrier_id, reason)
-      VALUES ('g', '01', 'action', '01-pending', 'pending:0:Frozen')`);
-    expect(await deliver(new NoFunds())).toBe(500);
+      VALUES ('g', '01', 'action', '01-pending', 'pending:0.0:Frozen')`);
+    expect([await deliver(), paid(), await deliver(), paid()]).toEqual([409, [], 200, ['a']]);
   });
 });

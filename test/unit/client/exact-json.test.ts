@@ -75,16 +75,23 @@ describe('a handler with a 64-bit id in its payload', () => {
   it('is retried, with an error that names the field', async () => {
     const execute = vi.fn();
     for (const handler of [echo, branchHandler(z.object({ user: z.number() }), execute)]) {
-      const { status, text } = await serve(handler);
+      const { status, text } = await serve(handler, { inexactNumbers: 'throw' });
       expect([status, text]).toEqual([500, expect.stringContaining('/user of the payload')]);
       expect(text).not.toMatch(/FAILURE|61658/);
     }
     expect(execute).not.toHaveBeenCalled();
   });
 
+  it('gets it rounded from an older adapter', async () => {
+    expect((await serve(echo)).status).toBe(200);
+  });
+
   it('works if it ignores that field', async () => {
     const handler = branchHandler(z.object({ cents: z.number() }), (_, payload) => payload);
-    expect(await serve(handler)).toEqual({ status: 200, text: '{"cents":5}' });
+    expect(await serve(handler, { inexactNumbers: 'throw' })).toEqual({
+      status: 200,
+      text: '{"cents":5}',
+    });
   });
 
   it.each([
@@ -95,7 +102,10 @@ describe('a handler with a 64-bit id in its payload', () => {
   });
 
   it("is retried behind Express's JSON parser too", async () => {
-    const routes = expressMiddleware({ '/credit': echo }, { onError: vi.fn() });
+    const routes = expressMiddleware(
+      { '/credit': echo },
+      { inexactNumbers: 'throw', onError: vi.fn() },
+    );
     const origin = await listen(express().use(express.json(), routes));
     expect(await (await fetch(origin + path, request)).text()).toContain(ROUNDED);
   });

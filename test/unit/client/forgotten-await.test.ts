@@ -69,7 +69,7 @@ describe('a try that nobody waits for', () => {
     );
     await expect(run).rejects.toMatchObject(missing);
     // The branch is registered before the abort: whatever its try did is cancelled.
-    expect(dtm.routes).toEqual(['prepare', 'registerBranch', 'abort']);
+    expect(dtm.routes).toEqual(['prepare', 'registerBranch', 'abort', 'query']);
   });
 
   it('is never confirmed when another one was waited for, before or after it', async () => {
@@ -102,7 +102,7 @@ describe('a try that nobody waits for', () => {
       await tcc.callBranch(branch('/refused')).catch(() => undefined);
     });
     await expect(run).rejects.toThrow('must not return after the try of a branch');
-    expect(dtm.routes.at(-1)).toBe('abort');
+    expect(dtm.routes.slice(-2)).toEqual(['abort', 'query']);
   });
 
   it('ends before the abort that follows the failure of another one', async () => {
@@ -110,7 +110,7 @@ describe('a try that nobody waits for', () => {
       Promise.all([tcc.callBranch(branch('/refused')), tcc.callBranch(branch('/silent'))]),
     );
     await expect(run).rejects.toBeInstanceOf(FailureError);
-    expect(dtm.routes.at(-1)).toBe('abort');
+    expect(dtm.routes.slice(-2)).toEqual(['abort', 'query']);
   });
 
   it('is no mistake when all are waited for together', async () => {

@@ -202,7 +202,7 @@ describe('failover', () => {
   it.each([
     [
       failing(Status.ABORTED, 'poor FAILURE'),
-      { code: 'REFUSED', outcome: 'none', message: 'poor' },
+      { code: 'REFUSED', outcome: 'unknown', message: 'poor' },
     ],
     [failing(Status.FAILED_PRECONDITION, 'ONGOING'), { code: 'ONGOING', outcome: 'unknown' }],
     [failing(Status.INTERNAL), { code: 'COORDINATOR', outcome: 'unknown', status: 13 }],

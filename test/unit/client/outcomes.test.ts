@@ -64,7 +64,10 @@ it.each([
         client
           .workflows({ callback: 'http://program/' })
           .register('w', async (run) => {
-            await run.newBranch().call({ url: `${S}/pay` });
+            await run
+              .newBranch()
+              .onRollback(() => Promise.resolve())
+              .call({ url: `${S}/pay` });
             await cluster.sleep('10s');
             throw new FailureError('no');
           })

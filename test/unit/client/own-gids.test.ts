@@ -168,7 +168,9 @@ it("outside repeated code, a lost abort does not hide the function's error", asy
   const { cluster, client } = await started();
   failOnce('abort');
   const error = new FailureError('no funds');
-  await expect(cluster.run(client.tcc(() => Promise.reject(error), { gid }))).rejects.toBe(error);
+  await expect(cluster.run(client.tcc(() => Promise.reject(error), { gid }))).rejects.toMatchObject(
+    { code: 'FAILURE', message: 'no funds', outcome: 'unknown' },
+  );
 });
 
 it.each([

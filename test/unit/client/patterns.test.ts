@@ -148,7 +148,7 @@ describe('tcc', () => {
     service.respond = () => reply;
     const run = client.tcc((tcc) => tcc.callBranch(branch('a')), { gid: 't2' });
     await expect(run).rejects.toBeInstanceOf(FailureError);
-    expect(dtm.routes).toEqual(['prepare', 'registerBranch', 'abort']);
+    expect(dtm.routes).toEqual(['prepare', 'registerBranch', 'abort', 'query']);
     expect(dtm.one('abort').body['rollback_reason']).toBe(reply.body);
   });
 
@@ -158,7 +158,7 @@ describe('tcc', () => {
       code: 'BRANCH',
       outcome: 'unknown',
     });
-    expect(dtm.routes.at(-1)).toBe('abort');
+    expect(dtm.routes.slice(-2)).toEqual(['abort', 'query']);
   });
 
   it('never aborts after a submit whose outcome is unknown', async () => {

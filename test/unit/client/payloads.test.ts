@@ -41,7 +41,7 @@ describe('a payload that JSON cannot hold is refused, with its place', () => {
     const branch = { try: '', confirm: '', cancel: '', payload: { amount: Number.NaN } };
     const run = new DtmClient({ endpoints: [dtm.url] }).tcc((tcc) => tcc.callBranch(branch));
     await expect(run).rejects.toThrow('payload.amount is NaN');
-    expect(dtm.routes).toEqual(['prepare', 'abort']);
+    expect(dtm.routes).toEqual(['prepare', 'abort', 'query']);
   });
 
   it('says so of one that contains itself', () => {

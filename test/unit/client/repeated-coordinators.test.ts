@@ -4,7 +4,7 @@ import { status as Status } from '@grpc/grpc-js';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
 import { gidUsedBefore } from '../../../src/client/coordinator/refusal.ts';
-import { DtmClient, serveBranch } from '../../../src/client/index.ts';
+import { AssentClient, serveBranch } from '../../../src/client/index.ts';
 import { EMPTY_REPLY, FakeGrpcDtm } from './lib/fake-grpc-dtm.ts';
 import { QUERY, started } from './lib/repeated-calls.ts';
 import { LONG_TIMEOUTS } from './lib/timeouts.ts';
@@ -22,7 +22,7 @@ it.each([
     dtm.received.length === 1 ? refusal : EMPTY_REPLY,
   );
   onTestFinished(() => dtm.stop());
-  const client = new DtmClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
+  const client = new AssentClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
   onTestFinished(() => client.close());
   const errors: unknown[] = [];
   await serveBranch(QUERY, async () => {
@@ -41,7 +41,7 @@ it('a start does not give up a position whose content cannot be compared', async
     dtm.received.length === 1 ? { kind: 'status', code: Status.ABORTED, details } : EMPTY_REPLY,
   );
   onTestFinished(() => dtm.stop());
-  const client = new DtmClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
+  const client = new AssentClient({ endpoints: [dtm.address], protocol: 'grpc', ...LONG_TIMEOUTS });
   onTestFinished(() => client.close());
   const { body } = await serveBranch(QUERY, () =>
     Promise.allSettled([

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { outsideAttempt } from '../../../src/client/core/default-ids.ts';
+import { outsideAttempt } from '../../../src/client/core/attempt.ts';
 import { type DtmClient, DtmError, serveBranch } from '../../../src/client/index.ts';
 import { gate, QUERY, started, TCC } from './lib/repeated-calls.ts';
 import { S } from './typed-workflows/world.ts';

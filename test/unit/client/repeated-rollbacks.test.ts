@@ -2,7 +2,7 @@
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
-import { Attempt, outsideAttempt } from '../../../src/client/core/default-ids.ts';
+import { Attempt, outsideAttempt } from '../../../src/client/core/attempt.ts';
 import {
   type Branch,
   branchFromQuery,

@@ -1,8 +1,8 @@
 // Repeated code that may skip a start: the warning, and the option requireIds.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { asAttempt } from '../../../src/client/core/attempt.ts';
 import type * as DefaultIds from '../../../src/client/core/default-ids.ts';
-import { asAttempt } from '../../../src/client/core/default-ids.ts';
 import {
   AssentClient,
   createClient,
@@ -31,13 +31,13 @@ it('without requireIds, a start without a gid in a call gets one warning', async
   const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
   onTestFinished(() => warning.mockRestore());
   const send = () => Promise.resolve();
-  const start = (gid?: string) => ids.requestId(gid, { isRequired: false }).send(send);
+  const start = (gid?: string) => ids.requestId(gid, { missingIds: 'position' }).send(send);
   const trigger = () => ids.requestId(undefined, { target: 'trigger' }).send(send);
   await start();
-  await ids.asAttempt(['g'], () => trigger().then(() => start('own')));
+  await asAttempt(['g'], () => trigger().then(() => start('own')));
   expect(warning.mock.calls).toEqual([]);
-  await ids.asAttempt(['g'], () => start());
-  await ids.asAttempt(['h'], () => start());
+  await asAttempt(['g'], () => start());
+  await asAttempt(['h'], () => start());
   expect(warning.mock.calls).toEqual([[expect.stringContaining('createClient'), 'DtmWarning']]);
 });
 
@@ -46,17 +46,17 @@ it('with requireIds, two starts of one attempt with the same gid get a warning',
   const ids = (await import(fresh)) as typeof DefaultIds;
   const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
   onTestFinished(() => warning.mockRestore());
-  const create = (gid: string) => ids.requestId(gid, { isRequired: true });
+  const create = (gid: string) => ids.requestId(gid, { missingIds: 'required' });
   const succeed = () => Promise.resolve();
   const attempt = async () => {
     await expect(create('a').send(() => Promise.reject(new Error('lost')))).rejects.toThrow('lost');
     const retried = create('a');
     for (const one of [retried, retried, create('b')]) await one.send(succeed);
   };
-  await ids.asAttempt(['g'], attempt);
-  await ids.asAttempt(['g'], attempt);
+  await asAttempt(['g'], attempt);
+  await asAttempt(['g'], attempt);
   expect(warning.mock.calls).toEqual([]);
-  await ids.asAttempt(['g'], () => attempt().then(() => create('b').send(succeed)));
+  await asAttempt(['g'], () => attempt().then(() => create('b').send(succeed)));
   expect(warning.mock.calls).toEqual([[expect.stringContaining('the same id'), 'DtmWarning']]);
 });
 

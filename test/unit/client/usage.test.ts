@@ -122,7 +122,7 @@ describe('misuse is told at once, before anything is sent', () => {
     await expect(tcc).rejects.toThrow("try must be a URL, or '' for nothing to call");
     const xa = on.xa((transaction) => transaction.callBranch({} as never));
     await expect(xa).rejects.toThrow("url must be a URL, or '' for nothing to call");
-    expect(dtm.routes).toEqual(['prepare', 'abort', 'prepare', 'abort']);
+    expect(dtm.routes).toEqual(['prepare', 'abort', 'query', 'prepare', 'abort']);
   });
 
   it('a branch that the coordinator could not call is not tried', async () => {
@@ -136,10 +136,10 @@ describe('misuse is told at once, before anything is sent', () => {
       `cancel ${help} "${url}"`,
     );
     await expect(on.xa((xa) => xa.callBranch({ url }))).rejects.toThrow(`url ${help} "${url}"`);
-    expect(dtm.routes).toEqual(['prepare', 'abort', 'prepare', 'abort']);
+    expect(dtm.routes).toEqual(['prepare', 'abort', 'query', 'prepare', 'abort']);
     expect(service.routes).toEqual([]);
     await on.tcc((tcc) => tcc.callBranch(branch), { branchProtocol: 'grpc' });
-    expect(dtm.routes.slice(4)).toEqual(['prepare', 'registerBranch', 'submit']);
+    expect(dtm.routes.slice(5)).toEqual(['prepare', 'registerBranch', 'submit']);
   });
 
   it('data of a workflow is text or bytes', async () => {

@@ -32,7 +32,7 @@ export interface OrmAdapter<Handle> {
    * reports a read-only error, so that the pool reaches the new primary after a failover.
    */
   readonly survivesDisconnect?: boolean;
-  /** Whether a query is sent only when it is awaited. The barrier then rejects a write that is not. */
+  /** @deprecated It has no effect. */
   readonly hasLazyQueries?: boolean;
   /**
    * Runs `work` in a new transaction on a connection of its own. Commits if it resolves, and rolls

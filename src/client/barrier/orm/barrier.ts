@@ -9,23 +9,15 @@ import { checkTable, DEFAULT_TABLE } from '../table.ts';
 import type { OrmAdapter, OrmBarrierOptions, OrmTransaction } from './adapter.ts';
 import { Gate } from './gate.ts';
 import { OrmRows } from './rows.ts';
-import { unawaitedWriteIn } from './unawaited-write.ts';
 
 export class OrmBarrier<Handle> extends SqlTableBarrier<Handle> {
   readonly #adapter: OrmAdapter<Handle>;
   readonly #table: string;
-  readonly #database: object;
 
-  /** `database` is what `forbidOuterUse` was given. */
-  constructor(
-    adapter: OrmAdapter<Handle>,
-    { table = DEFAULT_TABLE }: OrmBarrierOptions,
-    database: object,
-  ) {
+  constructor(adapter: OrmAdapter<Handle>, { table = DEFAULT_TABLE }: OrmBarrierOptions) {
     super();
     this.#adapter = adapter;
     this.#table = checkTable(table);
-    this.#database = database;
   }
 
   async queryPrepared(branch: Branch): Promise<void> {
@@ -41,17 +33,9 @@ export class OrmBarrier<Handle> extends SqlTableBarrier<Handle> {
     );
   }
 
-  protected override checkHandler(handler: (...args: never[]) => unknown): void {
-    const write = this.#adapter.hasLazyQueries === true ? unawaitedWriteIn(handler) : undefined;
-    if (write === undefined) return;
-    throw new UsageError(
-      `in a barrier call, the query with ${write}() is never sent, because it is not awaited`,
-    );
-  }
-
   protected async inTransaction<T>(work: (rows: OrmRows<Handle>) => Promise<T>): Promise<T> {
     const { dialect, survivesDisconnect = false } = this.#adapter;
-    const gate = new Gate(dialect, this.#database);
+    const gate = new Gate(dialect);
     const outcome: { done?: { readonly value: T }; failed?: { readonly error: unknown } } = {};
     const run = async (transaction: OrmTransaction<Handle>): Promise<void> => {
       const rows = new OrmRows(transaction, dialect, this.#table, gate);
@@ -89,5 +73,5 @@ export function ormBarrier<Handle>(
   if (!['postgres', 'mysql'].includes(adapter.dialect)) {
     throw new UsageError(`an adapter's dialect is postgres or mysql, got ${adapter.dialect}`);
   }
-  return new OrmBarrier(adapter, options, adapter);
+  return new OrmBarrier(adapter, options);
 }

@@ -5,7 +5,7 @@ import type { Barrier } from '../barrier.ts';
 import { ignoreErrorEvents } from '../postgres.ts';
 import type { IsolationLevel, OrmAdapter, OrmBarrierOptions, StatementGate } from './adapter.ts';
 import { OrmBarrier } from './barrier.ts';
-import { affectedRows, forbidOuterUse, member, rowsOf, textOf } from './hooks.ts';
+import { affectedRows, member, rowsOf, textOf } from './hooks.ts';
 
 export interface DrizzleDatabase<Transaction> {
   transaction(
@@ -47,11 +47,9 @@ export function drizzleBarrier<Transaction>(
     );
   }
   if (!isMysql) ignoreErrorEvents(pool);
-  forbidOuterUse(pool, ...(isMysql ? ['getConnection', 'query', 'execute'] : ['connect']));
   const { isolationLevel } = options;
   const adapter: OrmAdapter<Transaction> = {
     dialect: isMysql ? 'mysql' : 'postgres',
-    hasLazyQueries: true,
     survivesDisconnect: true,
     transaction: (work, gate) =>
       db.transaction(async (handle) => {
@@ -64,5 +62,5 @@ export function drizzleBarrier<Transaction>(
         });
       }, isolationLevel && { isolationLevel }),
   };
-  return new OrmBarrier(adapter, options, pool);
+  return new OrmBarrier(adapter, options);
 }

@@ -4,7 +4,6 @@
 // Invariants
 //   OG1. No statement of a handler runs after the handler or its transaction has ended.
 //   OG2. A handler cannot end the transaction, and one that tries does not commit.
-//   OG3. While a handler runs, it cannot use its ORM outside the transaction.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { UsageError } from '../../core/errors.ts';
@@ -18,27 +17,14 @@ const contexts = new AsyncLocalStorage<{ readonly gate: Gate; readonly isHandler
 
 export class Gate {
   readonly #dialect: Dialect;
-  readonly #database: object;
   #state: 'unused' | 'open' | 'failed' | 'succeeded' = 'unused';
   #hasEnded = false;
   #failure: Error | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #isStillOpen: (() => Promise<boolean>) | undefined;
 
-  /** `database` identifies the ORM's pool. */
-  constructor(dialect: Dialect, database: object) {
+  constructor(dialect: Dialect) {
     this.#dialect = dialect;
-    this.#database = database;
-  }
-
-  /** The error for code that asks this pool for a connection, if it is a running handler's (OG3). */
-  static outerUseError(database: object): Error | undefined {
-    const { gate, isHandler } = contexts.getStore() ?? {};
-    if (gate === undefined || isHandler !== true) return undefined;
-    if (gate.#database !== database || gate.#state !== 'open') return undefined;
-    return gate.#forbid(
-      'use the transaction that the function gets. The outer instance would work outside it, on a second connection',
-    );
   }
 
   /** Runs the ORM's transaction, whose own statements pass. */

@@ -1,12 +1,10 @@
-// What the adapters share: ORMs have no hook that can delay or reject a statement, so they wrap methods.
+// What the adapters share: ORMs have no hook that can delay or reject a statement, so they wrap methods
+// of the transaction that the barrier gives out. The application's instance and pool stay untouched.
 
 import { UsageError } from '../../core/errors.ts';
 import type { Dialect } from '../guard/statements.ts';
-import { Gate } from './gate.ts';
 
 type Method = (...args: unknown[]) => unknown;
-
-const watched = new WeakSet<object>();
 
 export function member(value: unknown, ...path: readonly string[]): unknown {
   return path.reduce((at, key) => (at as Record<string, unknown> | null | undefined)?.[key], value);
@@ -30,21 +28,6 @@ export function wrap(
       (given = args) => (original as Method).apply(this, given) as Promise<unknown>,
     );
   };
-}
-
-/** Makes these methods, which take a connection from the pool, fail within a handler (OG3). */
-export function forbidOuterUse(database: object, ...methods: readonly string[]): void {
-  if (watched.has(database)) return;
-  for (const name of methods) {
-    wrap(database, name, (args, proceed) => {
-      const error = Gate.outerUseError(database);
-      if (error === undefined) return proceed();
-      // pg's pool also takes a callback.
-      if (name === 'connect' && args.length > 0) throw error;
-      return Promise.reject(error);
-    });
-  }
-  watched.add(database);
 }
 
 /** The text of a statement that is given as a string, or as the query object of a driver. */

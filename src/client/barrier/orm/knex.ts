@@ -4,7 +4,7 @@ import { UsageError } from '../../core/errors.ts';
 import type { Barrier } from '../barrier.ts';
 import type { IsolationLevel, OrmAdapter, OrmBarrierOptions, StatementGate } from './adapter.ts';
 import { OrmBarrier } from './barrier.ts';
-import { affectedRows, dialectOf, forbidOuterUse, member, rowsOf, textOf, wrap } from './hooks.ts';
+import { affectedRows, dialectOf, member, rowsOf, textOf, wrap } from './hooks.ts';
 
 export interface KnexInstance<Transaction> {
   readonly client: unknown;
@@ -42,12 +42,9 @@ export function knexBarrier<Transaction>(
     throw new UsageError('knexBarrier takes the Knex instance, and no transaction');
   }
   const dialect = dialectOf('knexBarrier', member(knex.client, 'dialect'));
-  const pool = knex.client as object;
-  forbidOuterUse(pool, 'acquireConnection');
   const { isolationLevel } = options;
   const adapter: OrmAdapter<Transaction> = {
     dialect,
-    hasLazyQueries: true,
     survivesDisconnect: true,
     transaction: (work, gate) =>
       knex.transaction(async (handle) => {
@@ -66,5 +63,5 @@ export function knexBarrier<Transaction>(
         });
       }, isolationLevel && { isolationLevel }),
   };
-  return new OrmBarrier(adapter, options, pool);
+  return new OrmBarrier(adapter, options);
 }

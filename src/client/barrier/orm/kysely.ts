@@ -4,7 +4,7 @@ import { UsageError } from '../../core/errors.ts';
 import type { Barrier } from '../barrier.ts';
 import type { IsolationLevel, OrmAdapter, OrmBarrierOptions, StatementGate } from './adapter.ts';
 import { OrmBarrier } from './barrier.ts';
-import { dialectOf, forbidOuterUse, textOf, wrap } from './hooks.ts';
+import { dialectOf, textOf, wrap } from './hooks.ts';
 import { isReadOnlyError } from './rows.ts';
 
 interface TransactionBuilder<Transaction> {
@@ -78,20 +78,18 @@ export function kyselyBarrier<Transaction>(
 ): Barrier<Transaction> {
   if (db.isTransaction)
     throw new UsageError('kyselyBarrier takes the Kysely instance, and no transaction');
-  const pool = (db as unknown as Internals).getExecutor();
+  const executor = (db as unknown as Internals).getExecutor();
   // The names of its classes do not survive a minifier.
-  const { supportsReturning, supportsTransactionalDdl } = pool.adapter;
+  const { supportsReturning, supportsTransactionalDdl } = executor.adapter;
   const name = supportsReturning ? 'postgres' : 'mysql';
   const dialect = dialectOf(
     'kyselyBarrier',
     supportsReturning === supportsTransactionalDdl ? name : 'another dialect',
   );
-  forbidOuterUse(pool, 'provideConnection');
   const { isolationLevel } = options;
   const adapter: OrmAdapter<Transaction> = {
     dialect,
     // Kysely does not listen for the errors of pg's connections, so one would end the process.
-    hasLazyQueries: true,
     survivesDisconnect: dialect === 'mysql',
     transaction(work, gate) {
       const builder = db.transaction();
@@ -115,5 +113,5 @@ export function kyselyBarrier<Transaction>(
       );
     },
   };
-  return new OrmBarrier(adapter, options, pool);
+  return new OrmBarrier(adapter, options);
 }

@@ -4,7 +4,7 @@ import { UsageError } from '../../core/errors.ts';
 import type { Barrier } from '../barrier.ts';
 import type { OrmAdapter, OrmBarrierOptions, StatementGate } from './adapter.ts';
 import { OrmBarrier } from './barrier.ts';
-import { dialectOf, forbidOuterUse, member, textOf } from './hooks.ts';
+import { dialectOf, member, textOf } from './hooks.ts';
 
 export interface PrismaInstance<Transaction> {
   $transaction(
@@ -70,8 +70,6 @@ export function prismaBarrier<Transaction>(
   }
   const client = prisma as unknown as { $extends(extension: object): PrismaInstance<Transaction> };
   const dialect = dialectOf('prismaBarrier', member(prisma, '_activeProvider'));
-  const pool = member(prisma, '_originalClient') ?? prisma;
-  forbidOuterUse(pool, '_executeRequest');
   const { isolationLevel } = options;
   const settings = {
     timeout: NO_TIMEOUT_MS,
@@ -79,7 +77,6 @@ export function prismaBarrier<Transaction>(
   };
   const adapter: OrmAdapter<Transaction> = {
     dialect,
-    hasLazyQueries: true,
     survivesDisconnect: true,
     transaction: (work, gate) =>
       client.$extends(gated(gate)).$transaction(
@@ -92,5 +89,5 @@ export function prismaBarrier<Transaction>(
         settings,
       ),
   };
-  return new OrmBarrier(adapter, options, pool);
+  return new OrmBarrier(adapter, options);
 }

@@ -4,7 +4,7 @@ import { UsageError } from '../../core/errors.ts';
 import type { Barrier } from '../barrier.ts';
 import type { OrmAdapter, OrmBarrierOptions } from './adapter.ts';
 import { OrmBarrier } from './barrier.ts';
-import { dialectOf, forbidOuterUse, member, textOf, wrap } from './hooks.ts';
+import { dialectOf, member, textOf, wrap } from './hooks.ts';
 
 export interface TypeOrmDataSource<Manager> {
   readonly manager: Manager;
@@ -29,7 +29,6 @@ export function typeormBarrier<Manager>(
     throw new UsageError('typeormBarrier takes the DataSource, and no EntityManager or repository');
   }
   const dialect = dialectOf('typeormBarrier', dataSource.options.type);
-  forbidOuterUse(dataSource.driver, 'obtainMasterConnection');
   const level = options.isolationLevel?.toUpperCase() as never;
   const adapter: OrmAdapter<Manager> = {
     dialect,
@@ -47,5 +46,5 @@ export function typeormBarrier<Manager>(
         });
       }),
   };
-  return new OrmBarrier(adapter, options, dataSource.driver);
+  return new OrmBarrier(adapter, options);
 }

@@ -10,13 +10,14 @@
 
 import { NondeterminismError } from '../../core/errors.ts';
 import { drainMicrotasks } from '../../core/promise-scope.ts';
+import { Insertions } from '../../legacy/lenient/insertions.ts';
 import type { Workflow } from '../definition.ts';
 import { isPivot } from '../steps/pivots.ts';
 import { whyUnrecorded } from '../steps/results.ts';
 import type { Step } from '../steps/steps.ts';
 import { safeValidate } from '../validation.ts';
 import { readResult, readValue } from '../values.ts';
-import { fromJson, type JournalRow, type ResultEvent, type WorkflowEvent } from '../wire.ts';
+import type { JournalRow, ResultEvent, WorkflowEvent } from '../wire.ts';
 import type { Batch } from './batch.ts';
 import {
   isListedAsChanged,
@@ -27,7 +28,6 @@ import {
 import { type Ending, endingOfError } from './ending.ts';
 import { type ExecutionHost, NO_HOST } from './host.ts';
 import { Journal, type JournalView } from './journal.ts';
-import { Insertions } from './lenient/insertions.ts';
 import { Replayer } from './replayer.ts';
 import type { RequestedStep } from './requested-step.ts';
 import { REJECTED, REJECTED_DATA } from './settlement.ts';
@@ -70,13 +70,6 @@ export class Execution {
   /** The waits whose signals the function has not read. Call it when the function has ended. */
   unreadSignals(): readonly string[] | undefined {
     return this.ending?.kind === 'broken' ? undefined : this.#replayer.unreadSignals.names();
-  }
-
-  /** Whether the step is on record with neither a refusal nor a result for its compensation. */
-  isInDoubt(name: string): boolean {
-    const result = this.#journal.results.get(name);
-    if (result?.status === 'succeed') return whyUnrecorded(result.data) !== undefined;
-    return result === undefined || isExhaustion(result.data);
   }
 
   /** Queues the result of a step of this run for the function. */
@@ -331,8 +324,4 @@ export class Execution {
       (await this.#insertions.problem(names, unreached))
     );
   }
-}
-
-function isExhaustion(data: string | undefined): boolean {
-  return 'attempts' in Object(fromJson(data));
 }

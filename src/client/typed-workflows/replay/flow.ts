@@ -26,6 +26,7 @@ import { canonical, toJson } from '../wire.ts';
 import { allBranchesOf } from './commit-points.ts';
 import { fanOut } from './fan-out.ts';
 import type { FlowHost } from './host.ts';
+import { silencedWhile } from './logger.ts';
 import { REJECTED } from './settlement.ts';
 
 export function flowOf(host: FlowHost): Flow {
@@ -37,6 +38,10 @@ export function flowOf(host: FlowHost): Flow {
     gid,
     scheduledTime:
       host.scheduledMs === undefined ? scheduledTimeOf(gid) : new Date(host.scheduledMs),
+    get isReplaying() {
+      return host.isReplaying();
+    },
+    logger: (logger) => silencedWhile(() => host.isReplaying(), logger),
     call: (name: string, step: Parameters<typeof callStep>[2]) =>
       requestStep(name, () => callStep(workflow, name, step)),
     step: (name, execute, options) =>

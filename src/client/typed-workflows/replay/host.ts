@@ -16,6 +16,7 @@ export interface FlowHost extends Parent {
   readonly input: unknown;
   /** False in a replay that only looks for steps. */
   isLive(): boolean;
+  isReplaying(): boolean;
   /**
    * Adds the step that `make` builds to the execution, and resolves to its result. If `make`
    * throws, the execution stops and the promise never settles. A continuation, such as the next

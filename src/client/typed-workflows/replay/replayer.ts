@@ -13,7 +13,7 @@
 //   EX3. An invalid or nondeterministic step stops the execution. The function cannot catch that.
 
 import { invalidOption } from '../../core/arguments.ts';
-import { Attempt } from '../../core/default-ids.ts';
+import { Attempt, currentAttempt } from '../../core/attempt.ts';
 import { NondeterminismError, UsageError } from '../../core/errors.ts';
 import { drainMicrotasks, PromiseScope } from '../../core/promise-scope.ts';
 import { isPromise } from '../../core/realms.ts';
@@ -26,7 +26,7 @@ import type { JournalRow, ResultEvent, WorkflowEvent } from '../wire.ts';
 import { abandonedBranchError, addedCommitProblem, CommitPoints } from './commit-points.ts';
 import { type Ending, endingOfError, unhandledIn } from './ending.ts';
 import { flowOf } from './flow.ts';
-import type { ExecutionHost } from './host.ts';
+import { type ExecutionHost, NO_HOST } from './host.ts';
 import type { Journal, Result } from './journal.ts';
 import { isAtEnd, isMarker, PATCH_ID } from './patches.ts';
 import { ProgressOutbox } from './progress.ts';
@@ -116,7 +116,9 @@ export class Replayer {
       resultJson(await run(this.#flow(input.value) as never, input.value as never));
     // The flag stays set until the first `advance` is over.
     this.isAdvancing = true;
-    this.#attempt = new Attempt([this.gid, `run ${this.journal.generation} of ${name}`]);
+    this.#attempt = new Attempt([this.gid, `run ${this.journal.generation} of ${name}`], {
+      isWorkflow: true,
+    });
     this.#attempt
       .run(() => this.#scope.run(execute))
       .then(
@@ -193,6 +195,7 @@ export class Replayer {
       scheduledMs: this.journal.scheduledMs,
       input,
       isLive: () => this.#isLive,
+      isReplaying: () => this.#isReplaying,
       requestStep: (name, make, isContinuation) => this.#requestStep(name, make, isContinuation),
       guarded: (name, compute) => {
         this.#checkNotInsideStep(name);
@@ -223,6 +226,13 @@ export class Replayer {
    */
   get #isLive(): boolean {
     return !this.journal.isRollingBack && this.skippedCount === 0;
+  }
+
+  /** The code of a step or a compensation is never replayed. */
+  get #isReplaying(): boolean {
+    if (this.#host === NO_HOST) return true;
+    if (currentAttempt() !== this.#attempt) return false;
+    return !this.#isLive || this.unreached().length > 0;
   }
 
   /**

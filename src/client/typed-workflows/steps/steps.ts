@@ -7,7 +7,6 @@ import {
   checkObject,
   checkStringMap,
   type FieldsOf,
-  flagOf,
   invalidOption,
 } from '../../core/arguments.ts';
 import { type Duration, durationMs } from '../../core/duration.ts';
@@ -57,7 +56,6 @@ export interface Work {
     | undefined;
   readonly retries: Retries;
   readonly isOptional?: boolean;
-  readonly isIdempotent?: boolean;
   /** The timeout of an attempt. Undefined means the client's timeout for calls. */
   readonly timeoutMs: number | undefined;
 }
@@ -290,7 +288,6 @@ export function codeStep(
       compensate: isCode ? compensate : undefined,
       retries: retry === undefined ? DEFAULT_RETRIES : retriesOf(retry),
       isOptional: isOptional(options),
-      isIdempotent: flagOf(options.idempotent, 'idempotent') === true,
       timeoutMs: timeoutMsOf(timeout),
     },
   };

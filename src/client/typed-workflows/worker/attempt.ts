@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto';
 import { retryAfterMsOf } from '../../../shared/responses/retry-after.ts';
 import { AMBIGUOUS_REFUSAL } from '../../../shared/responses/step-response.ts';
-import { EMPTY_RECEIPT, hintsFrom, receiptOf, UNGUARDED_RECEIPT } from '../../barrier/evidence.ts';
+import { EMPTY_RECEIPT, hintsFrom, receiptOf } from '../../barrier/evidence.ts';
 import { Branch } from '../../branches/branch.ts';
 import type { Context } from '../../context.ts';
 import { AttemptError } from '../../coordinator/failover.ts';
@@ -12,7 +12,6 @@ import { messageOf, OngoingError, refusalIn, wrappedFailureIn } from '../../core
 import { isError } from '../../core/realms.ts';
 import { CredentialsError } from '../../credentials/credential.ts';
 import type { Refusal } from '../errors.ts';
-import { type CodeFacts, KEY_IGNORED } from '../steps/code-review.ts';
 import { recordOfBody, recordOfValue } from '../steps/results.ts';
 import { stepKeyOf } from '../steps/step-key.ts';
 import type { Code, HttpCall, Retries, Work } from '../steps/steps.ts';
@@ -44,7 +43,6 @@ export interface Task {
   readonly action: HttpCall | Code;
   readonly work: Work;
   readonly keepsBody: boolean;
-  readonly facts?: CodeFacts | undefined;
   readonly barrierHints?: Readonly<Record<string, string>> | undefined;
   readonly hasCompensation?: boolean;
   readonly isPivot?: boolean;
@@ -176,8 +174,7 @@ async function runCode(
   const branch = new Branch({ gid, transactionType: 'workflow', branchId, op });
   branch.hints = hintsFrom((name) => barrierHints?.[name]);
   const outcome = await outcomeOfCode(context, code, task, branch, signal);
-  const isUnguarded = outcome.kind === 'done' && task.hasCompensation && task.facts?.ignoresBranch;
-  return { receipt: isUnguarded ? UNGUARDED_RECEIPT : receiptOf(branch.recorded), ...outcome };
+  return { receipt: receiptOf(branch.recorded), ...outcome };
 }
 
 async function outcomeOfCode(
@@ -221,10 +218,8 @@ export function thrownText(error: unknown): string {
 
 /** Why a call with an idempotency key must not be sent, or undefined. */
 function whyNotSent(task: Task): string | undefined {
-  const { key, action, isListedAsChanged, waitedMs, facts, work } = task;
+  const { key, action, isListedAsChanged, waitedMs } = task;
   if (key === undefined) return undefined;
-  if (task.number > 1 && facts?.ignoresKey === true && work.isIdempotent !== true)
-    return `was not repeated, because ${KEY_IGNORED}. First check at the provider whether it has taken effect, and record that with "assent txn resolve"`;
   if (waitedMs >= key.expires_in_ms) return KEY_EXPIRED;
   if (key.request === undefined || typeof action === 'function' || isListedAsChanged === true)
     return undefined;

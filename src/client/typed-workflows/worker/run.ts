@@ -449,8 +449,7 @@ export class Run {
     if (due.retry_in_ms > 0) return;
     const reached = await this.#execution.reach(due.name);
     if (reached === undefined || this.#halted.signal.aborted) return;
-    const isInDoubt = this.#execution.isInDoubt(due.name);
-    const task = rollbackTask(this.#deps.workflow, { ...reached, isInDoubt }, due);
+    const task = rollbackTask(this.#deps.workflow, reached, due);
     if (task !== undefined) this.#start(task);
   }
 

@@ -3,9 +3,7 @@
 
 import type { Workflow } from '../definition.ts';
 import { isListedAsChanged } from '../replay/changes.ts';
-import { reviewCode } from '../steps/code-review.ts';
 import { isPivot } from '../steps/pivots.ts';
-import { withDoubtChecked } from '../steps/step-key.ts';
 import type { Code, Step, Work } from '../steps/steps.ts';
 import type { OpenStep } from '../wire.ts';
 import type { Task } from './attempt.ts';
@@ -21,15 +19,11 @@ export function actionTask(
 ): StepTask {
   const isInput = begin.type === 'step' && begin.compensation?.inputs !== undefined;
   const hasCompensation = begin.type === 'step' && begin.compensation !== undefined;
-  const { action, isIdempotent = false } = work;
-  const kind = { hasKey: open.idempotency !== undefined, hasCompensation, isIdempotent };
-  const isReviewed = workflow.hasSafeDefaults === true && typeof action === 'function';
   return {
     name,
     op: 'action',
     number: open.attempts + 1,
-    action,
-    facts: isReviewed ? reviewCode(name, action, kind) : undefined,
+    action: work.action,
     work,
     keepsBody: schema !== undefined || isInput,
     key: open.idempotency,
@@ -43,11 +37,7 @@ export function actionTask(
 /** The step's compensation, or its action if the rollback must first learn its outcome. */
 export function rollbackTask(
   workflow: Workflow,
-  {
-    step,
-    result,
-    isInDoubt,
-  }: { readonly step: Step; readonly result: unknown; readonly isInDoubt: boolean },
+  { step, result }: { readonly step: Step; readonly result: unknown },
   due: OpenStep,
 ): StepTask | undefined {
   const { name, work, begin } = step;
@@ -56,13 +46,12 @@ export function rollbackTask(
   if (work === undefined || compensate === undefined) return undefined;
   const isCleanup = begin.type === 'cleanup';
   const undo: Code = (branch, context) => compensate(branch, result, context);
-  const mayMissCharge = workflow.hasSafeDefaults && isInDoubt && !isCleanup && !due.idempotency;
   return {
     name,
     op: 'rollback',
     isCleanup,
     number: due.attempts + 1,
-    action: mayMissCharge ? withDoubtChecked(work, undo) : undo,
+    action: undo,
     work,
     keepsBody: false,
     barrierHints: due.barrier_hints,

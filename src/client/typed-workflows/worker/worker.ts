@@ -6,14 +6,13 @@
 
 import { branchFromQuery, type QuerySource } from '../../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf } from '../../branches/branch-response.ts';
-import type { Context } from '../../context.ts';
+import { type Context, gidOf } from '../../context.ts';
 import type { CallOptions } from '../../coordinator/coordinator.ts';
 import { checkFields, checkObject, type FieldsOf, invalidOption } from '../../core/arguments.ts';
-import { doubtIfRepeated, requestId } from '../../core/default-ids.ts';
+import { doubtIfRepeated } from '../../core/attempt.ts';
 import { OngoingError, UnavailableError, UsageError } from '../../core/errors.ts';
 import type { InputOf } from '../../core/schema.ts';
 import type { ScheduleHandle } from '../../schedules/handle.ts';
-import { checkGid } from '../../transactions/transaction.ts';
 import { type Signals, type Workflow, workflowsByName } from '../definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from '../handle.ts';
 import { scheduleWorkflow, type WorkflowScheduleOptions } from '../schedule.ts';
@@ -129,8 +128,7 @@ export class Worker {
   ): Promise<WorkflowHandle<Result, Declared, Progress>> {
     checkFields(checkObject(options, 'options'), 'the options of start', START_OPTIONS);
     this.#checkRegistered(workflow);
-    const id = requestId(options.gid, { isRequired: this.#context.requiresIds });
-    if (id.attempt === undefined) checkGid(id.value);
+    const id = gidOf(this.#context, options.gid);
     const json = canonical(toJson(input));
     return await id.send(async (isRemembered, gid) => {
       await this.#verifyOnce();

@@ -4,14 +4,11 @@ import { describe, expect, expectTypeOf, it } from 'vitest';
 import { z } from 'zod';
 import {
   AlreadyEndedError,
-  AssentClient,
   branchHandler,
   createRouter,
   createWorkflow,
-  DtmClient,
   defineWorkflow,
   FailureError,
-  type StepContext,
   type StrictFlow,
   typed,
   UnavailableError,
@@ -26,8 +23,6 @@ const safe = <Result>(run: (flow: StrictFlow) => Promise<Result>) =>
 const start = (at: World, workflow: ReturnType<typeof safe>) =>
   at.cluster.run(at.deploy(workflow).start(workflow, undefined, { gid: 'g' }));
 const provider = { url: 'https://pay.example' };
-
-it('exports the client under both names', () => expect(AssentClient).toBe(DtmClient));
 
 describe('a step says what a rollback does with it', () => {
   it.each<[string, (flow: StrictFlow) => Promise<unknown>]>([
@@ -123,7 +118,6 @@ describe('the idempotency key of code', () => {
   });
 
   it.each([
-    [{}, 'aborting', 0],
     [{ provider }, 'failed', 1],
     [{ provider, idempotency: undefined as never }, 'failed', 1],
   ])('is not rolled back blindly after a lost response: %o', async (options, status, refunds) => {
@@ -388,27 +382,6 @@ describe('createRouter', () => {
     expect((await createRouter(routes, { signature }).fetch(request())).status).toBe(401);
     expect((await createRouter(routes, { signature: false }).fetch(request())).status).toBe(200);
   });
-});
-
-const charge = (_: unknown, context: StepContext) =>
-  Promise.reject(new Error(context.idempotencyKey));
-
-it.each<[string, (branch: unknown, context: StepContext) => Promise<never>, boolean]>([
-  ['names its key', (_, { idempotencyKey }) => Promise.reject(new Error(idempotencyKey)), true],
-  ['passes its context on', (branch, context) => charge(branch, context), true],
-  ['passes the rest on', (branch, { ...rest }) => charge(branch, rest), true],
-  ['is wrapped', (...args) => charge(...args), true],
-  ['is bound', charge.bind(undefined), true],
-  ['takes something else', (_, { attempt }) => Promise.reject(new Error(`${attempt}`)), false],
-  ['takes nothing', () => Promise.reject(new Error('down')), false],
-])('an exhausted step that %s', async (_, action, isInDoubt) => {
-  const at = await world();
-  const options = { optional: true, retry: { maxAttempts: 1 }, compensate: () => undefined };
-  const workflow = safe((flow) => flow.step('charge', action, options).catch(() => undefined));
-  const handle = await start(at, workflow);
-  await at.cluster.skip('1m');
-  const { error = '' } = await at.cluster.run(handle.status());
-  expect(error.includes('may have taken effect')).toBe(isInDoubt);
 });
 
 it('does not begin a pivot beside a branch that reads before it debits', async () => {

@@ -1,7 +1,6 @@
 // The pivot of a saga.
 
 import { describe, expect, it } from 'vitest';
-import { refusedOutcome } from '../../../../src/client/coordinator/refusal.ts';
 import { bank } from './payouts.ts';
 import { S } from './world.ts';
 
@@ -129,7 +128,7 @@ it.each([
       );
     await submit();
     await cluster.ended('g');
-    const { message } = (await submit().catch((error: unknown) => error)) as Error;
-    expect(refusedOutcome(message, false)).toBe(outcome);
+    // The cause is the error before the client's query.
+    await expect(submit()).rejects.toMatchObject({ outcome, cause: { outcome } });
   },
 );

@@ -1,6 +1,6 @@
 // Tells an error that the application has passed on from one that may follow a fallback.
 
-import { isError } from './realms.ts';
+import { isError } from '../core/realms.ts';
 
 const CAUSES_MAX = 32;
 

@@ -5,28 +5,16 @@
 //        position may hold other content, or may have stayed empty. So a repeat that takes another
 //        order cannot send a known request under a new id.
 
-import { AlreadyEndedError } from './already-ended.ts';
-import {
-  CancelledError,
-  CoordinatorError,
-  GidTakenError,
-  markOutcomeUnknown,
-  messageOf,
-  OngoingError,
-  RefusedError,
-  UnavailableError,
-  UsageError,
-} from './errors.ts';
-import { KeyHeldError } from './key-held.ts';
+import { AlreadyEndedError } from '../core/already-ended.ts';
+import { isPositionSafe, isTaken, withDoubt } from '../core/doubt.ts';
+import { GidTakenError, markOutcomeUnknown, messageOf, UsageError } from '../core/errors.ts';
 
-const SIGNAL_CONFLICT = /^the signal \S+ was sent before with /;
-const NOT_ROLLED_BACK = /^current status '(prepared|succeed|submitted)', cannot /;
 const UNCOMPARED = /^gid \S+ was already used/;
 const DELETED =
   'its call has made several starts at once, and the cluster has deleted what it could compare them with';
 const EMPTY_CLAIM = Buffer.from(JSON.stringify({ gid: '' }));
 export const ADVICE =
-  'Give it an id from your own data that differs for each payment and is the same in every repeat, such as the id of an item. Do not use a random id, or an index in a list';
+  'Give it an id from your own data that differs for each payment and is the same in every repeat, such as branch.deriveGid(item.id). Do not use a random id, or an index in a list';
 
 export interface Position {
   id: string;
@@ -42,44 +30,13 @@ interface Waiter {
   wake?: () => void;
 }
 
-export function isRolledBack(error: unknown): boolean {
-  const isRefused = error instanceof RefusedError || error instanceof AlreadyEndedError;
-  return isRefused && error.outcome === 'none' && !NOT_ROLLED_BACK.test(error.message);
-}
-
 /** Another attempt may send it, so the caller must not pay in another way. */
 export function notSent(problem: string): UsageError {
   const message = `a transaction or a signal without an id was not sent, because ${problem}. ${ADVICE}`;
   return markOutcomeUnknown(new UsageError(message));
 }
 
-/** Whether the error shows that the position holds this request, or one that has had no effect. */
-function isPositionSafe(error: unknown): boolean {
-  if (!(error instanceof RefusedError)) return error instanceof OngoingError || isRolledBack(error);
-  return error.transaction !== undefined || !NOT_ROLLED_BACK.test(error.message);
-}
-
-function isTaken(error: unknown): error is Error {
-  return (
-    error instanceof GidTakenError ||
-    (error instanceof RefusedError && SIGNAL_CONFLICT.test(error.message))
-  );
-}
-
-/** For a start in repeated code. Another attempt may have made this very payment, or may yet. */
-export function withDoubt(error: unknown): unknown {
-  const isRefused = error instanceof RefusedError && !isPositionSafe(error);
-  return isTaken(error) || isRefused || isUnanswered(error) ? markOutcomeUnknown(error) : error;
-}
-
-/** Whether the request has failed before the cluster could look at its id. */
-function isUnanswered(error: unknown): boolean {
-  if (error instanceof CoordinatorError)
-    return !(error instanceof KeyHeldError || error instanceof AlreadyEndedError);
-  return error instanceof UnavailableError || error instanceof CancelledError;
-}
-
-/** Whether an earlier attempt has stored that the position has no request (transactions/claim.ts). */
+/** Whether an earlier attempt has stored that the position has no request (claim.ts). */
 function isGap({ transaction }: GidTakenError): boolean {
   return (transaction?.branches ?? []).some(
     ({ url, payload }) => url === '' && payload !== undefined && EMPTY_CLAIM.equals(payload),

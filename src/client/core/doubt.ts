@@ -1,0 +1,47 @@
+// What the error of a request proves in a handler or a step, where another attempt may send it too.
+
+import { AlreadyEndedError } from './already-ended.ts';
+import {
+  CancelledError,
+  CoordinatorError,
+  GidTakenError,
+  markOutcomeUnknown,
+  OngoingError,
+  RefusedError,
+  UnavailableError,
+} from './errors.ts';
+import { KeyHeldError } from './key-held.ts';
+
+const SIGNAL_CONFLICT = /^the signal \S+ was sent before with /;
+const NOT_ROLLED_BACK = /^current status '(prepared|succeed|submitted)', cannot /;
+
+export function isRolledBack(error: unknown): boolean {
+  const isRefused = error instanceof RefusedError || error instanceof AlreadyEndedError;
+  return isRefused && error.outcome === 'none' && !NOT_ROLLED_BACK.test(error.message);
+}
+
+/** Whether the error shows that the position holds this request, or one that has had no effect. */
+export function isPositionSafe(error: unknown): boolean {
+  if (!(error instanceof RefusedError)) return error instanceof OngoingError || isRolledBack(error);
+  return error.transaction !== undefined || !NOT_ROLLED_BACK.test(error.message);
+}
+
+export function isTaken(error: unknown): error is Error {
+  return (
+    error instanceof GidTakenError ||
+    (error instanceof RefusedError && SIGNAL_CONFLICT.test(error.message))
+  );
+}
+
+/** Another attempt may have made this very payment, or may yet. */
+export function withDoubt(error: unknown): unknown {
+  const isRefused = error instanceof RefusedError && !isPositionSafe(error);
+  return isTaken(error) || isRefused || isUnanswered(error) ? markOutcomeUnknown(error) : error;
+}
+
+/** Whether the request has failed before the cluster could look at its id. */
+function isUnanswered(error: unknown): boolean {
+  if (error instanceof CoordinatorError)
+    return !(error instanceof KeyHeldError || error instanceof AlreadyEndedError);
+  return error instanceof UnavailableError || error instanceof CancelledError;
+}

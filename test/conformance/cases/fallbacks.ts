@@ -1,0 +1,89 @@
+// What a handler's end after a refusal means for its repeats (docs/barriers.md §Fallbacks).
+
+import { expect } from 'vitest';
+import { callBranch } from '../lib/branch-call.ts';
+import { instruct, OK } from '../lib/participants.ts';
+import type { Case, Cases } from '../lib/stage.ts';
+
+const REFUSAL = instruct({ fail: 'no funds' });
+const ERROR = instruct({ throw: 'timeout' });
+
+type Request = readonly [handler: 'declared' | 'undeclared' | 'without', status: number];
+
+/** The barrier's function refuses once. `replies` steer the code that runs after that. */
+function afterRefusal(
+  type: string,
+  replies: readonly (typeof OK)[],
+  requests: readonly Request[],
+  effects: readonly string[] = [],
+): Case {
+  return async (s) => {
+    const database = await s.world.database();
+    const app = await s.app([], { database: database.url });
+    s.services.on('handler', REFUSAL, ...replies, OK);
+    for (const [handler, status] of requests) {
+      const route = handler === 'without' ? 'call' : 'fallback';
+      const payload = JSON.stringify({ declare: handler === 'declared' });
+      expect(await callBranch(app, route, { gid: s.gid, trans_type: type }, payload)).toMatchObject(
+        { status },
+      );
+    }
+    expect(await database.effects(s.gid)).toEqual(effects);
+  };
+}
+
+export const FALLBACKS: Cases = {
+  'a declared fallback outlasts every error': afterRefusal(
+    'msg',
+    [ERROR, ERROR],
+    [
+      ['declared', 500],
+      ['declared', 500],
+      ['declared', 200],
+    ],
+  ),
+  'a repeat that misses a declared fallback cannot refuse': afterRefusal(
+    'saga',
+    [ERROR],
+    [
+      ['declared', 500],
+      ['without', 500],
+    ],
+  ),
+  'an undeclared fallback outlasts one error, and its success is final': afterRefusal(
+    'msg',
+    [ERROR],
+    [
+      ['undeclared', 500],
+      ['undeclared', 200],
+      ['undeclared', 200],
+    ],
+  ),
+  'an error after a refusal does not block that refusal': afterRefusal(
+    'saga',
+    [ERROR],
+    [
+      ['undeclared', 500],
+      ['without', 409],
+    ],
+  ),
+  'a handler that turns a refusal into an error runs its call again': afterRefusal(
+    'msg',
+    [ERROR, ERROR],
+    [
+      ['undeclared', 500],
+      ['undeclared', 500],
+      ['undeclared', 200],
+    ],
+    ['action'],
+  ),
+  'a handler that polls after a refusal runs its call again': afterRefusal(
+    'msg',
+    [instruct({ ongoing: 'short' })],
+    [
+      ['undeclared', 425],
+      ['undeclared', 200],
+    ],
+    ['action'],
+  ),
+};

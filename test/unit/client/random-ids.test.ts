@@ -1,0 +1,75 @@
+// Ids in handlers that do not follow from a position: derived ones, and those of `new DtmClient`.
+
+import { AsyncResource } from 'node:async_hooks';
+import { expect, it } from 'vitest';
+import {
+  AssentClient,
+  Branch,
+  BranchError,
+  createClient,
+  DtmClient,
+  FailureError,
+  serveBranch,
+} from '../../../src/client/index.ts';
+import { QUERY, TCC } from './lib/repeated-calls.ts';
+import { S, world } from './typed-workflows/world.ts';
+
+async function started() {
+  const { cluster, calls } = await world({}, { DtmClient, FailureError, BranchError });
+  const deliver = async (handler: () => Promise<unknown>): Promise<number> => {
+    await cluster.run(serveBranch(QUERY, handler));
+    await cluster.skip('1m');
+    return calls().length;
+  };
+  return { cluster, deliver };
+}
+
+const message = (client: DtmClient) => client.msg().add({ action: `${S}/pay` });
+const STARTS: [string, (client: DtmClient) => Promise<unknown>][] = [
+  ['two messages', (client) => Promise.all([message(client).submit(), message(client).submit()])],
+  ['a TCC', (client) => client.tcc((tcc) => tcc.callBranch(TCC))],
+  [
+    'messages whose gid is read first',
+    async (client) => {
+      for (const one of [message(client), message(client)]) if (one.gid !== '') await one.submit();
+    },
+  ],
+];
+
+it.each(STARTS)('each attempt starts %s anew', async (_, start) => {
+  const { cluster, deliver } = await started();
+  expect(await deliver(() => start(cluster.client))).toBe(2);
+  expect(await deliver(() => start(cluster.client))).toBe(4);
+});
+
+it.each(STARTS)('a retry finds %s that an attempt has stored by position', async (_, start) => {
+  const { cluster, deliver } = await started();
+  expect(await deliver(() => start(cluster.newClient({ requireIds: false })))).toBe(2);
+  expect(await deliver(() => start(cluster.client))).toBe(2);
+});
+
+it.each([{}, { requireIds: true }])(
+  'a job that inherits the context of a failed call needs no gid, with %j',
+  async (options) => {
+    const { cluster, deliver } = await started();
+    let job = (): Promise<void> => Promise.resolve();
+    await deliver(() => {
+      job = AsyncResource.bind(() => message(cluster.newClient(options)).submit());
+      return Promise.reject(new Error('lost'));
+    });
+    expect(await deliver(job)).toBe(1);
+  },
+);
+
+it('every client is an AssentClient and a DtmClient', () => {
+  const options = { endpoints: [S] };
+  for (const client of [createClient(options), new DtmClient(options), new AssentClient(options)])
+    expect([client instanceof AssentClient, client instanceof DtmClient]).toEqual([true, true]);
+});
+
+it('derives the same gid as the other SDKs, and cuts its prefix between characters', () => {
+  const derive = (gid: string) =>
+    new Branch({ gid, transactionType: 'saga', branchId: '01', op: 'action' }).deriveGid('fee');
+  expect(derive('order-1')).toBe('order-1-24900af8c08195ef0fabcf8aedccb58e');
+  expect(derive(`a${'😀'.repeat(20)}`)).toMatch(/^a😀{15}-[\da-f]{32}$/u);
+});
