@@ -23,9 +23,9 @@ var (
 
 // errorOf interprets a response of the cluster that is not 200 (docs/protocol.md §1.2).
 func errorOf(status int, code string, body []byte) *Error {
-	var fields struct{ Message, Detail, Code string }
+	var fields struct{ Message, Detail, Code, Outcome string }
 	_ = json.Unmarshal(body, &fields) // A proxy's page has none of them.
-	e := &Error{Status: status, Code: cmp.Or(fields.Code, code), Message: fields.Message}
+	e := &Error{Status: status, Code: cmp.Or(fields.Code, code), Message: fields.Message, outcome: fields.Outcome}
 	switch {
 	case fields.Message == "":
 		e.Message = strings.TrimSuffix(fmt.Sprintf("answered %d: %s", status, cut(string(body), shownBytesMax)), ": ")

@@ -22,35 +22,39 @@ const (
 	reasonBytesMax = 1023
 )
 
-// Anchored, so that a participant's text cannot match.
-var (
-	// The gid exists, and is not rolled back.
-	wasThere = regexp.MustCompile(`^current status '(succeed|submitted)', cannot `)
-	// Such a transaction is failed, but was not compensated.
-	hasEffects = regexp.MustCompile(`^current status '\w+', cannot \w+\. (force stopped by |effects remain\.)`)
-)
+// The gid exists, and is not rolled back. Anchored, so that a participant's text cannot match.
+var wasThere = regexp.MustCompile(`^current status '(succeed|submitted)', cannot `)
 
-// do requires dtm_result, because any server can return 200.
-func (c *Client) do(ctx context.Context, method, route string, body any) error {
-	var reply struct {
-		Result string `json:"dtm_result"`
-	}
-	if err := c.send(ctx, method, core.Request{Route: route, Body: body}, &reply); err != nil {
-		return err
-	}
-	if reply.Result != "SUCCESS" {
-		return malformed("its dtm_result is not SUCCESS")
-	}
-	return nil
+type acknowledgement struct {
+	Result string `json:"dtm_result"`
+	// outcome is stated for an abort, except by dtm and older nodes.
+	outcome string
 }
 
-// change prepares, submits or aborts. The cluster refuses the retry of a decided transaction
+func (c *Client) do(ctx context.Context, method, route string, body any) error {
+	_, err := c.doForOutcome(ctx, method, route, body)
+	return err
+}
+
+// doForOutcome requires dtm_result, because any server can return 200.
+func (c *Client) doForOutcome(ctx context.Context, method, route string, body any) (outcome string, err error) {
+	var reply acknowledgement
+	if err := c.send(ctx, method, core.Request{Route: route, Body: body}, &reply); err != nil {
+		return "", err
+	}
+	if reply.Result != "SUCCESS" {
+		return "", malformed("its dtm_result is not SUCCESS")
+	}
+	return reply.outcome, nil
+}
+
+// change prepares or submits. The cluster refuses the retry of a decided transaction
 // (docs/protocol.md §12.41), and a waiting submit that did not succeed at once (§5.4), so only the record
 // tells what a refusal means.
 func (c *Client) change(ctx context.Context, change string, body txBody) error {
 	return conn{c}.WithOwnGID(ctx, func(isRemembered bool) error {
 		sent := body
-		if isRemembered && change != abort {
+		if isRemembered {
 			sent.BranchHeaders = core.Remembered(body.BranchHeaders)
 		}
 		err := c.do(ctx, http.MethodPost, change, sent)
@@ -64,22 +68,37 @@ func (c *Client) change(ctx context.Context, change string, body txBody) error {
 	})
 }
 
-// abortAfter returns the error for the caller, which is cause unless the transaction can no longer be
-// rolled back. It ignores the caller's cancellation. If it fails, the cluster's timeout is the fallback.
+// abortAfter returns cause with the outcome of the transaction. It ignores the caller's cancellation. If the abort
+// fails, the cluster's timeout decides.
 func (c *Client) abortAfter(ctx context.Context, body txBody, cause error) error {
-	body.RollbackReason = cut(cause.Error(), reasonBytesMax)
-	err := c.change(context.WithoutCancel(ctx), abort, body)
-	if refusal, ok := err.(*Error); ok && refusal.kind == ErrRefused && refusal.Transaction.goesForward() {
-		return &openError{"another call with this gid has submitted the transaction, although this one got", cause}
+	ctx, body.RollbackReason = context.WithoutCancel(ctx), cut(cause.Error(), reasonBytesMax)
+	outcome, err := c.doForOutcome(ctx, http.MethodPost, abort, body)
+	var refusal *Error
+	isRefused := errors.As(err, &refusal) && refusal.Status == http.StatusConflict
+	if isRefused && refusal.outcome == outcomeNone {
+		return cause
 	}
-	// A message's check-back has already ruled out its commit.
+	if isRefused || err == nil && outcome == "" && body.Type == "tcc" {
+		switch found, _ := c.Query(ctx, body.GID); {
+		case found.goesForward():
+			return &openError{"another call with this gid has submitted the transaction, although this one got", cause}
+		case found.rollsBack() && !found.leavesEffects():
+			return cause
+		case found.rollsBack():
+			err = nil
+		}
+	}
 	if err != nil && body.Type == "tcc" && core.IsRepeatable(ctx) {
 		return &openError{"the abort has failed, so a repeat of the call may commit the transaction, although this one got", cause}
 	}
 	if err != nil {
 		c.options.Logger.WarnContext(ctx, "assent: an abort failed, so the cluster's timeout decides", "gid", body.GID, "error", err)
 	}
-	return cause
+	// A message's check-back has already ruled out its commit.
+	if outcome == outcomeNone || body.Type == "msg" && !isRefused {
+		return cause
+	}
+	return afterEffect(cause)
 }
 
 // meaningOf returns nil only if the record shows the same transaction in the requested state. The gid
@@ -96,7 +115,7 @@ func meaningOf(e Error, change string, body txBody, found *record) error {
 	if e.kind == ErrGIDTaken {
 		return taken("gid %s belongs to another transaction, so this call did nothing: %s", body.GID, e.Message)
 	}
-	e.unknown = hadDoubt || waits || wasThere.MatchString(e.Message) || hasEffects.MatchString(e.Message)
+	e.unknown = e.outcome != outcomeNone
 	if found == nil {
 		return &e
 	}
@@ -115,12 +134,9 @@ func meaningOf(e Error, change string, body txBody, found *record) error {
 		if change == submit && isSame && (found.Status == StatusSucceeded || !waits) {
 			return nil
 		}
-		e.unknown = change != abort
+		e.unknown = true
 		e.wasSent = change == prepare && isSame && found.CheckBack != ""
 	case StatusAborting, StatusFailed:
-		if change == abort && isSame {
-			return nil
-		}
 		e.unknown = found.leavesEffects()
 		if change == prepare && !e.unknown {
 			e.Message = fmt.Sprintf("%s %s %s, so another attempt needs a new gid: %s", found.Type, body.GID, statusTexts[found.Status], found.RollbackReason)

@@ -1,10 +1,13 @@
 package assent_test
 
 import (
+	"context"
+	"fmt"
 	"net/http"
 	"testing"
 
 	"assent.example/assent"
+	"assent.example/assent/assenttest"
 )
 
 // Nodes before 0.19 send no code, so the record must tell whether a refused submit was a repeat.
@@ -27,4 +30,45 @@ func TestARefusalIsASuccessOnlyForTheSameWork(t *testing.T) {
 	}
 	anyServer := newClient(t, assent.Options{Endpoints: []string{serve(t, reply(200, "{}"))}})
 	is(t, anyServer.SubmitSaga(t.Context(), "g", saga), assent.ErrOutcomeUnknown)
+}
+
+func TestAnAbortedTCCHasTheOutcomeOfTheCluster(t *testing.T) {
+	ok, no := serve(t, reply(200, `{"dtm_result":"SUCCESS"}`)), serve(t, reply(409, ""))
+	pay := func(client *assent.Client, cancel string) error {
+		return client.RunTCC(t.Context(), assent.NewGID(), assent.TxOptions{}, func(ctx context.Context, tcc *assent.TCC) error {
+			is(t, tcc.Try(ctx, assent.TCCBranch{Try: ok, Confirm: ok, Cancel: cancel}, nil))
+			return tcc.Try(ctx, assent.TCCBranch{Try: no, Confirm: ok, Cancel: ok}, nil)
+		})
+	}
+	client := assenttest.Start(t).Client
+	is(t, pay(client, ok), assent.ErrFailure)
+	is(t, pay(client, assent.NoCall), assent.ErrFailure, assent.ErrOutcomeUnknown)
+
+	// dtm states none.
+	for branches, want := range map[string][]error{
+		`[{"op":"cancel","url":"http://a"}]`: {assent.ErrFailure},
+		`[{"op":"cancel","url":""}]`:         {assent.ErrFailure, assent.ErrOutcomeUnknown},
+		`unreadable`:                         {assent.ErrFailure, assent.ErrOutcomeUnknown},
+	} {
+		success := reply(200, `{"dtm_result":"SUCCESS"}`)
+		node := newService(t, map[string]http.HandlerFunc{
+			"/api/dtmsvr/prepare": success, "/api/dtmsvr/registerBranch": success, "/api/dtmsvr/abort": success,
+			"/api/dtmsvr/query": reply(200, `{"transaction":{"status":"aborting"},"branches":`+branches+`}`),
+		})
+		is(t, pay(newClient(t, assent.Options{Endpoints: []string{node.url}}), ok), want...)
+	}
+}
+
+func TestARefusedSubmitHasNoEffectOnlyByEvidence(t *testing.T) {
+	saga := assent.Saga{Steps: []assent.SagaStep{{Action: "http://a", Compensate: assent.NoCall}}}
+	submit := func(refusal, record string) error {
+		node := newService(t, map[string]http.HandlerFunc{"/api/dtmsvr/submit": reply(409, refusal), "/api/dtmsvr/query": reply(200, record)})
+		return newClient(t, assent.Options{Endpoints: []string{node.url}}).SubmitSaga(t.Context(), "g", saga)
+	}
+	const paid = `{"transaction":{"trans_type":"saga","status":"failed"},"branches":[
+{"op":"action","url":"http://a","status":"succeed"},{"op":"compensate","url":%q,"status":"succeed"}]}`
+	is(t, submit(`{"message":"reworded","outcome":"none"}`, ""), assent.ErrRefused)
+	is(t, submit(`{"message":"reworded"}`, ""), assent.ErrRefused, assent.ErrOutcomeUnknown)
+	is(t, submit(`{}`, fmt.Sprintf(paid, "http://b")), assent.ErrRefused)
+	is(t, submit(`{}`, fmt.Sprintf(paid, "")), assent.ErrRefused, assent.ErrOutcomeUnknown)
 }

@@ -77,6 +77,8 @@ type Client struct {
 }
 
 // NewClient checks the options and reads the secrets. It does not connect.
+//
+// Deprecated: Use durable.NewClient. Without RequireIDs, this one gives ids by position in a handler or a step.
 func NewClient(options Options) (*Client, error) {
 	if err := cmp.Or(
 		checkDuration("AttemptTimeout", options.AttemptTimeout), checkDuration("TotalTimeout", options.TotalTimeout),

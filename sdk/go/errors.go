@@ -13,7 +13,7 @@ import (
 var (
 	// ErrFailure is a business failure, which rolls a transaction back. Only a participant or your
 	// own code reports one, never the cluster. See [Fail].
-	ErrFailure = core.NoteFailure(errors.New("assent: failure"))
+	ErrFailure = errors.New("assent: failure")
 	// ErrOngoing says that the work is still in progress, and that the caller should ask again.
 	ErrOngoing = errors.New("assent: ongoing")
 	// ErrRefused says that the transaction's state forbids the request.
@@ -47,7 +47,7 @@ var (
 
 // Fail returns a business failure, formatted as by [fmt.Errorf]. It matches [ErrFailure].
 func Fail(format string, args ...any) error {
-	return core.NoteFailure(&failure{fmt.Errorf(format, args...)})
+	return &failure{fmt.Errorf(format, args...)}
 }
 
 type failure struct{ error }
@@ -83,6 +83,20 @@ func IsFailure(err error) bool {
 	return errors.Is(err, ErrFailure)
 }
 
+func init() {
+	core.VerdictOf = func(err error) core.Verdict {
+		switch {
+		case err == nil:
+			return core.Success
+		case IsFailure(err):
+			return core.Failure
+		case errors.Is(err, ErrOngoing) && !errors.Is(err, ErrOutcomeUnknown):
+			return core.Ongoing
+		}
+		return core.Unknown
+	}
+}
+
 // An Error is why a request to the cluster did not succeed. It matches one of the errors of this package,
 // or the context's, or none for an unexpected response. It also matches [ErrOutcomeUnknown] if the request
 // may have taken effect. It never matches [ErrFailure].
@@ -97,6 +111,8 @@ type Error struct {
 
 	kind    error
 	unknown bool
+	// outcome is that of the transaction, if the cluster has stated one.
+	outcome string
 	// wasSent says that a prepare has found the same message, prepared and submitted by an earlier call.
 	wasSent bool
 }

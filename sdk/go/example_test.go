@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
 )
 
 type Transfer struct {
@@ -20,7 +21,7 @@ type Transfer struct {
 var client *assent.Client
 
 func ExampleNewClient() {
-	client, err := assent.NewClient(assent.Options{
+	client, err := durable.NewClient(assent.Options{
 		Endpoints: []string{"https://assent-1:36789", "https://assent-2:36789", "https://assent-3:36789"},
 		Token:     assent.SecretFile("/run/secrets/assent-token"),
 		// For the calls that this program makes itself.

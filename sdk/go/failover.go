@@ -149,6 +149,9 @@ func (c *Client) attempt(ctx context.Context, timeout time.Duration, method, add
 		err.unknown = err.unknown || response.Repeated
 		return err
 	}
+	if ack, ok := reply.(*acknowledgement); ok {
+		ack.outcome = response.Header.Get("Assent-Outcome")
+	}
 	// Any server can return 200.
 	if reply == nil {
 		reply = &struct{}{}

@@ -3,6 +3,7 @@ package assent
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,11 +13,27 @@ import (
 )
 
 // NewGID returns a random gid. Prefer one that is derived from your own data, such as the id of an order:
-// it makes a retry safe even after a crash. With a random one, each repeat of a handler or a step pays again: use [GIDFrom] there.
+// it makes a retry safe even after a crash. With a random one, each repeat of a handler or a step pays again: use [DeriveGID] there.
 func NewGID() string { return rand.Text() }
 
-// GIDFrom returns a gid that is the same in every repeat of the handler or the step whose context this is. Give each
-// transaction of the call its own name, such as "payout" or the id of an item. It fails for any other context.
+// A token may be limited to gids with a prefix, so a derived gid begins like that of its call.
+const derivedPrefixBytesMax = 64
+
+// DeriveGID returns a gid that is the same in every repeat of the handler or the step whose context this is, and in
+// every SDK. Give each transaction of the call its own name, such as "payout" or the id of an item. It fails for any
+// other context.
+func DeriveGID(ctx context.Context, name string) (string, error) {
+	branch, ok := core.BranchFrom(ctx)
+	if !ok {
+		return "", usagef("DeriveGID needs the context of a handler or a step")
+	}
+	sum := sha256.Sum256([]byte(strings.Join([]string{branch.GID, branch.BranchID, branch.Op, name}, "\x00")))
+	return fmt.Sprintf("%s-%x", cut(branch.GID, derivedPrefixBytesMax), sum[:16]), nil
+}
+
+// GIDFrom is like [DeriveGID], but gives other gids.
+//
+// Deprecated: Use DeriveGID. Switch only while no call of that handler or step is open, or its repeat pays again.
 func GIDFrom(ctx context.Context, name string) (string, error) {
 	branch, ok := core.BranchFrom(ctx)
 	if !ok {
@@ -25,18 +42,23 @@ func GIDFrom(ctx context.Context, name string) (string, error) {
 	return core.NamedID(branch, name), nil
 }
 
-const idAdvice = "Give it an id from your own data that differs for each payment and is the same in every repeat, such as the id of an item. Do not use a random id, or an index in a list"
+const idAdvice = "Give it an id from your own data that differs for each payment and is the same in every repeat, such as the id of an item, or one from assent.DeriveGID. Do not use a random id, or an index in a list"
 
 func (c conn) WithID(ctx context.Context, target string, send func(id string, isRemembered bool) error) error {
-	id, release, err := core.DeriveID(ctx, target)
-	// The id of a trigger is optional.
-	if id != "" && c.options.RequireIDs && !strings.HasPrefix(target, "trigger ") {
-		release(nil)
-		err = errors.New("it is in a handler or a step, which can be repeated")
+	// Another attempt may send it, so the caller must not pay in another way.
+	unsent := func(why any) error {
+		return afterEffect(usagef("a start or a signal without an id was not sent, because %v. %s", why, idAdvice))
 	}
+	if c.options.RequireIDs && !core.IsRunning(ctx) {
+		return send(NewGID(), false)
+	}
+	// The id of a trigger is optional.
+	if c.options.RequireIDs && !strings.HasPrefix(target, "trigger ") {
+		return unsent("it is in a handler or a step, which can be repeated")
+	}
+	id, release, err := core.DeriveID(ctx, target)
 	if err != nil {
-		// Another attempt may send it, so the caller must not pay in another way.
-		return afterEffect(usagef("a start or a signal without an id was not sent, because %v. %s", err, idAdvice))
+		return unsent(err)
 	} else if id == "" {
 		return send(NewGID(), false)
 	}

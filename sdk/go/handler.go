@@ -13,7 +13,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"unicode/utf8"
 
 	"assent.example/assent/internal/core"
@@ -23,9 +22,8 @@ import (
 type HandlerOption func(*handlerOptions)
 
 type handlerOptions struct {
-	bodyBytesMax   int64
-	logger         *slog.Logger
-	isSafeToRepeat bool
+	bodyBytesMax int64
+	logger       *slog.Logger
 }
 
 // WithBodyLimit sets the largest payload, in bytes. Default: 4 MiB, the cluster's limit for a transaction.
@@ -38,13 +36,8 @@ func WithLogger(logger *slog.Logger) HandlerOption {
 	return func(o *handlerOptions) { o.logger = logger }
 }
 
-// SafeToRepeat says that a handler of package durable needs no barrier, as when it only reads. That turns off the
-// warning about it, and the report of assent-vet.
-func SafeToRepeat() HandlerOption {
-	return func(o *handlerOptions) { o.isSafeToRepeat = true }
-}
-
-const unguardedHandler = "assent: a handler has succeeded without a barrier, so a repeated call takes effect again, and a compensation does so even without its action. Use a barrier, or add the option assent.SafeToRepeat() if that is harmless"
+// SafeToRepeat tells assent-vet that a handler needs no barrier, as when it only reads. It has no effect at run time.
+func SafeToRepeat() HandlerOption { return func(*handlerOptions) {} }
 
 // The cluster would take these words in a result for the outcome.
 var escapeWords = strings.NewReplacer("FAILURE", `\u0046AILURE`, "ONGOING", `\u004fNGOING`)
@@ -63,7 +56,6 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 	for _, option := range options {
 		option(&o)
 	}
-	var warning sync.Once
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		branch, err := BranchFromRequest(r)
 		if err != nil {
@@ -99,9 +91,6 @@ func Handler[In, Out any](fn func(ctx context.Context, in In) (Out, error), opti
 		})
 		w.Header().Set(core.ReceiptHeader, core.ScopeFrom(ctx).Receipt())
 		if err == nil {
-			if core.IsOfDurable(ctx) && !o.isSafeToRepeat && !core.ScopeFrom(ctx).IsBranchRead() {
-				warning.Do(func() { cmp.Or(o.logger, slog.Default()).WarnContext(ctx, unguardedHandler, "path", r.URL.Path) })
-			}
 			core.WriteJSON(w, http.StatusOK, []byte(escapeWords.Replace(string(result))))
 			return
 		}

@@ -58,8 +58,38 @@ type Transaction struct {
 	Effects []Effect `json:"effects"`
 }
 
-// Nodes before 0.22 report only what a forced stop has left in place.
-func (t *Transaction) leavesEffects() bool { return t.Outcome == "unknown" || len(t.NotUndone) > 0 }
+const outcomeNone = "none"
+
+// leavesEffects is for a transaction that rolls back. dtm and older nodes state no outcome, so there it follows from
+// the branches.
+func (t *Transaction) leavesEffects() bool {
+	if t.Outcome != "" {
+		return t.Outcome != outcomeNone
+	}
+	compensations := map[string]BranchRecord{}
+	for _, branch := range t.Branches {
+		if branch.Op == "compensate" {
+			compensations[branch.BranchID] = branch
+		}
+	}
+	// dtm's forced stop ends a transaction without its compensations.
+	isMissed := func(undo BranchRecord) bool {
+		return undo.URL == "" || t.Status == StatusFailed && undo.Status != StatusSucceeded
+	}
+	return len(t.NotUndone) > 0 || slices.ContainsFunc(t.Branches, func(branch BranchRecord) bool {
+		undo, hasUndo := compensations[branch.BranchID]
+		switch {
+		case branch.Op == "cancel":
+			return isMissed(branch)
+		case branch.Op != "action" || branch.URL == "":
+			return false
+		case branch.Status == StatusPrepared:
+			// A finished rollback has skipped the compensations of the steps that never began.
+			return hasUndo && undo.URL == "" && (t.Status != StatusFailed || undo.Status == StatusSucceeded)
+		}
+		return branch.Status == StatusSucceeded && isMissed(undo)
+	})
+}
 
 // An Effect is a step of a failed transaction that has taken effect, or may have, and was not undone.
 type Effect struct {

@@ -151,7 +151,7 @@ func TestInAHandlerAnotherAttemptMayPay(t *testing.T) {
 			}
 		})}})
 		is(t, client.RunTCC(delivery(t), "tcc", assent.TxOptions{}, refuse), assent.ErrOutcomeUnknown)
-		equal(t, errors.Is(client.RunTCC(t.Context(), "tcc", assent.TxOptions{}, refuse), assent.ErrOutcomeUnknown), false)
+		equal(t, errors.Is(client.RunTCC(t.Context(), "tcc", assent.TxOptions{}, refuse), assent.ErrOutcomeUnknown), denied == "abort")
 	}
 }
 
@@ -178,7 +178,7 @@ func TestWorkThatOutlivesItsCallIsRememberedOnlyAfterAFailure(t *testing.T) {
 	})}})
 	for _, end := range []error{nil, errors.New("lost")} {
 		ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
-		_ = core.ScopeFrom(ctx).Settle(end, false)
+		_ = core.ScopeFrom(ctx).Settle(end)
 		is(t, client.SubmitMsg(ctx, "msg", assent.Msg{Steps: []assent.MsgStep{{Action: "http://127.0.0.1:1"}}}))
 		equal(t, <-asks, end != nil)
 	}

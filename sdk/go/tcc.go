@@ -39,7 +39,8 @@ type TCCBranch struct {
 
 // RunTCC prepares a transaction, and runs fn. If fn returns nil, the cluster confirms all branches. If it
 // returns an error or panics, the cluster cancels them. So it does if fn has ignored a failed try, or has not
-// waited for one.
+// waited for one. The error of fn then also matches [ErrOutcomeUnknown] if the abort has failed, or if a branch
+// has no Cancel.
 //
 // After [ErrOutcomeUnknown], [Client.Query] tells the end. A repeat does not: the cluster cannot tell it from
 // another TCC with that gid, so it gets [ErrGIDTaken] if the first call has succeeded, with that transaction
@@ -84,8 +85,9 @@ func within(scope *core.Scope, fn func() error) (err error) {
 		if misuse := scope.EndChecked(); err == nil && misuse != nil {
 			err = usagef("%v", misuse)
 		}
-		err = scope.Settle(err, IsFailure(err))
+		err = scope.Settle(err)
 	}()
+	err = core.ErrPanicked
 	return fn()
 }
 

@@ -21,6 +21,7 @@ import (
 var ctx = context.Background()
 
 func connectAssent(endpoints []string) startOrder {
+	//lint:ignore SA1019 Programs of package workflow use it.
 	client, err := assent.NewClient(assent.Options{Endpoints: endpoints})
 	check(err)
 	mux := http.NewServeMux()

@@ -1,4 +1,5 @@
-// Package assenttest starts a real node for a test, and skips its time.
+// Package assenttest starts a real node for a test, and skips its time. It also checks that handlers and
+// workflows survive repeats and crashes.
 //
 // It runs the program that $ASSENT_NODE names, or else assent-node from $PATH.
 package assenttest
@@ -12,6 +13,7 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -64,8 +66,12 @@ func Start(t testing.TB, flags ...string) *Node {
 		t.Fatalf("assenttest: %v; put assent-node on $PATH, or set $ASSENT_NODE to its path", err)
 	}
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // It may have exited.
-		<-exited
+		select {
+		case <-exited:
+		default:
+			kill(cmd.Process)
+			<-exited
+		}
 		if t.Failed() {
 			t.Logf("assenttest: output of the node:\n%s", out.text())
 		}
@@ -83,10 +89,20 @@ func Start(t testing.TB, flags ...string) *Node {
 	return node
 }
 
+// kill ignores errors, because the process may have exited.
+func kill(process *os.Process) {
+	// There npm installs a batch file, whose child is the node.
+	if runtime.GOOS == "windows" {
+		_ = exec.Command("taskkill", "/T", "/F", "/PID", strconv.Itoa(process.Pid)).Run()
+	}
+	_ = process.Kill()
+}
+
 // NewClient returns a client with further options, such as SigningKeys. It sets their Endpoints.
 func (n *Node) NewClient(options assent.Options) *assent.Client {
 	n.t.Helper()
 	options.Endpoints = []string{n.URL}
+	//lint:ignore SA1019 The options say whether ids are required.
 	client, err := assent.NewClient(options)
 	if err != nil {
 		n.t.Fatalf("assenttest: %v", err)

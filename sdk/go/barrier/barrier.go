@@ -105,13 +105,12 @@ func (b *Barrier[Tx]) transact(ctx context.Context, work func(Tx, entry) error) 
 	if err := settleFailed(ctx, scope, key); err != nil {
 		return err
 	}
-	core.EndStartup()
 	outcome := b.runMarked(ctx, own, key, work)
 	err = b.tracked(b.storeFinalRefusal(ctx, own, number, outcome.err))
 	committed = err == nil
 	// A message's local transaction is never redelivered.
 	if own.op != opMsg {
-		scope.SetFailed(key, b.failure(ctx, own, err, outcome))
+		b.noteOutcome(ctx, own, key, err, outcome)
 	}
 	return err
 }
@@ -148,7 +147,7 @@ func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work fun
 	}()
 	entered := entry{session: s, own: own}
 	if entered.skips, err = b.enter(ctx, s, own, claim); err != nil {
-		return ownError(err)
+		return err
 	}
 	marked, err := b.table.mark(ctx, s)
 	if err != nil {
@@ -178,9 +177,9 @@ func (b *Barrier[Tx]) runOnce(ctx context.Context, own row, claim *row, work fun
 	case probe != nil:
 		// If a procedure has committed the row, no repeat would run the later statements.
 		isPartial = err != nil || id > 0 && b.table.isMySQL && b.table.hasID(ctx, s, own, id) && s.commit(ctx) != nil
-		return ownError(fmt.Errorf("%w: barrier: %v", assent.ErrOutcomeUnknown, errors.Join(probe, err)))
+		return fmt.Errorf("%w: barrier: %v", assent.ErrOutcomeUnknown, errors.Join(probe, err))
 	}
-	if err := s.commit(ctx); err != nil {
+	if err := core.ProbeFrom(ctx).Commit(func() error { return s.commit(ctx) }); err != nil {
 		return fmt.Errorf("%w: the commit failed: %w", assent.ErrOutcomeUnknown, databaseError(err))
 	}
 	return nil
@@ -313,7 +312,7 @@ func databaseError(err error) error {
 		return nil
 	case errors.Is(err, assent.ErrFailure):
 		// A driver may return the cause of a cancelled context, which is no refusal by this branch.
-		return ownError(fmt.Errorf("barrier: %v", err))
+		return fmt.Errorf("barrier: %v", err)
 	}
-	return ownError(fmt.Errorf("barrier: %w", err))
+	return fmt.Errorf("barrier: %w", err)
 }

@@ -53,10 +53,10 @@ func (s slot) release() row { return s.note(s.suffix(noteEnded), noteEnded) }
 
 type marker struct {
 	slot
-	// reason is pending:TOKEN.PARTS:KIND. The token keeps a slow request from releasing a later marker.
-	reason, token, kind string
-	parts               []row
-	message             string
+	// reason is pending:TOKEN.PARTS: and a suffix that is ignored. The token keeps a slow request from releasing a later marker.
+	reason, token string
+	parts         []row
+	message       string
 	// hasMessage is false in the markers of SDK 0.25 and earlier.
 	hasMessage bool
 }
@@ -73,12 +73,12 @@ func (m marker) nextPart(text string) row {
 	return m.note(fmt.Sprintf("text-%s-%d", m.token, len(m.parts)+1), text)
 }
 
-func newMarker(s slot, kind, message string) *marker {
-	m := &marker{slot: s, token: rand.Text()[:8], kind: kind, message: message[:min(len(message), messageBytesMax)], hasMessage: true}
+func newMarker(s slot, message string) *marker {
+	m := &marker{slot: s, token: rand.Text()[:8], message: message[:min(len(message), messageBytesMax)], hasMessage: true}
 	for part := range slices.Chunk([]byte(m.message), partBytes) {
 		m.parts = append(m.parts, m.nextPart(base64.StdEncoding.EncodeToString(part)))
 	}
-	m.reason = fmt.Sprintf("%s:%s.%d:%s", notePending, m.token, len(m.parts), kind)
+	m.reason = fmt.Sprintf("%s:%s.%d:", notePending, m.token, len(m.parts))
 	return m
 }
 
@@ -93,7 +93,7 @@ func (b *Barrier[Tx]) markerIn(ctx context.Context, s slot, reason string) (*mar
 	}
 	token, digits, hasMessage := strings.Cut(fields[1], ".")
 	count, _ := strconv.Atoi(digits)
-	m := &marker{slot: s, reason: reason, token: token, kind: fields[2], hasMessage: hasMessage}
+	m := &marker{slot: s, reason: reason, token: token, hasMessage: hasMessage}
 	for range min(count, partsMax) {
 		text, err := b.readRow(ctx, m.nextPart(""))
 		if err != nil {

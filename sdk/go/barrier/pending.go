@@ -1,6 +1,6 @@
 package barrier
 
-// A refusal is pending from before a function sees it until a request ends with a refusal. Meanwhile the
+// A refusal is pending from before a function sees it until the end of a request releases it. Meanwhile the
 // function may be paying in another way, which leaves no row, or may have crashed there. So a repeat is
 // refused too (docs/protocol.md §10.1).
 //
@@ -31,8 +31,8 @@ const (
 )
 
 var (
-	errClaimTaken           = errors.New("barrier: other requests keep refusing the same call")
-	warnNoDelete, warnNoEnd sync.Once
+	errClaimTaken = errors.New("barrier: other requests keep refusing the same call")
+	warnNoDelete  sync.Once
 )
 
 // A refusal is on its way to the function.
@@ -40,12 +40,18 @@ type refusal struct {
 	err error
 	// marker is nil if there is none to release.
 	marker *marker
-	// isInDoubt reports whether the function may have acted otherwise on the marker's error. It may be nil.
-	isInDoubt func() bool
+	// isJoined says that another request has written the marker.
+	isJoined bool
 	// wasStored says that an earlier request has stored the refusal.
 	wasStored bool
-	// isSentinel says that a repeat has got the very error of the earlier request.
-	isSentinel bool
+}
+
+// repeatedRefusal has the message of the earlier request's error, whose type and causes are not stored.
+func repeatedRefusal(m *marker, generic error) refusal {
+	if m.hasMessage {
+		generic = assent.Fail("%s", m.message)
+	}
+	return refusal{err: generic, marker: m, isJoined: true}
 }
 
 // runMarked returns a refusal only once it is marked as pending, or stored.
@@ -93,27 +99,18 @@ func (b *Barrier[Tx]) runMarked(ctx context.Context, own row, key core.BarrierKe
 
 func (b *Barrier[Tx]) runUnmarked(ctx context.Context, own row, work func(Tx, entry) error) refusal {
 	err := b.run(ctx, own, nil, work)
-	if assent.IsFailure(err) && own.op != opMsg && !storesAtOnce(ctx) {
-		warnNoEnd.Do(func() {
-			slog.WarnContext(ctx, "assent: the SDK does not see this handler's end, so a fallback to a provider could pay in addition to a repeat of the refused call. If it has one, serve it with durable.Handler")
-		})
-	}
 	return refusal{err: err, wasStored: errors.Is(err, errRefusedBefore)}
 }
 
-// pending returns what a request that ends with a refusal must do.
+// pending returns what the end of the request needs of the marker.
 func (b *Barrier[Tx]) pending(r refusal, isFinal bool) *core.PendingRefusal {
 	m := r.marker
 	if m == nil {
 		return nil
 	}
 	return &core.PendingRefusal{
-		Check: func() error {
-			if r.isInDoubt == nil || !r.isInDoubt() {
-				return nil
-			}
-			return fmt.Errorf("%s was refused with another error in an earlier request, which may have gone on to a fallback. Its repeat must too: test the error with assent.IsFailure. If that request did nothing, delete the barrier's row with the barrier_id %s", m.own.name(), m.row().barrierID)
-		},
+		IsStored:         isFinal || r.wasStored,
+		IsJoined:         r.isJoined,
 		CheckNoDuplicate: func(ctx context.Context) error { return b.checkNoDuplicate(ctx, m) },
 		Release:          func(ctx context.Context) { b.release(ctx, m, isFinal) },
 	}
@@ -145,7 +142,7 @@ func (b *Barrier[Tx]) runUnlessPending(ctx context.Context, s slot, work func(Tx
 			} else if !isJoined {
 				continue
 			}
-			return standInFor(m, assent.Fail("%s was refused in an earlier request, which has not ended", s.own.name()))
+			return repeatedRefusal(m, assent.Fail("%s was refused in an earlier request, which has not ended", s.own.name()))
 		}
 	}
 	return refusal{err: errClaimTaken}
@@ -166,7 +163,7 @@ func (b *Barrier[Tx]) storedRefusal(ctx context.Context, s slot, generic error) 
 		if m == nil {
 			continue
 		}
-		r = standInFor(m, generic)
+		r = repeatedRefusal(m, generic)
 		if r.wasStored = true; s != open {
 			r.marker = nil
 			return r, nil
@@ -179,10 +176,9 @@ func (b *Barrier[Tx]) storedRefusal(ctx context.Context, s slot, generic error) 
 
 // markPending writes a marker, or joins that of another request. A refusal that is final has one generation.
 func (b *Barrier[Tx]) markPending(ctx context.Context, s slot, refused error, isFinal bool) (refusal, error) {
-	kind, shown := b.classify(refused)
-	r := refusal{err: shown}
+	r := refusal{err: refused}
 	for range triesMax {
-		mine := newMarker(s, kind, refused.Error())
+		mine := newMarker(s, refused.Error())
 		reason, err := b.storeNote(ctx, mine.row(), mine.parts...)
 		m := mine
 		if err == nil && reason != mine.reason {
@@ -205,7 +201,7 @@ func (b *Barrier[Tx]) markPending(ctx context.Context, s slot, refused error, is
 		case err != nil || isFinal && s != m.slot:
 			return r, err
 		case isHeld:
-			r.marker, r.isInDoubt = m, func() bool { return m.kind != kind || m.message != mine.message }
+			r.marker, r.isJoined = m, m != mine
 			return r, nil
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/internal/core"
@@ -29,12 +28,12 @@ func settleFailed(ctx context.Context, scope *core.Scope, own core.BarrierKey) e
 	failed := scope.Failed()
 	delete(failed, own)
 	for key, call := range failed {
-		if call.StoreRefusal == nil {
+		if call.Refusal == nil {
 			return usagef("transaction %d has failed, so only its retry may follow. Return its error, so that the request is repeated: %v", key.Number, call.Err)
 		}
 	}
 	for key, call := range failed {
-		if err := call.StoreRefusal(ctx); err != nil {
+		if err := call.Refusal.Store(ctx); err != nil {
 			return fmt.Errorf("barrier: the refusal of transaction %d was not stored: %v", key.Number, err)
 		}
 		scope.SetFailed(key, nil)
@@ -63,40 +62,21 @@ func (b *Barrier[Tx]) storeFinalRefusal(ctx context.Context, own row, number int
 	return err
 }
 
-func (b *Barrier[Tx]) failure(ctx context.Context, own row, err error, outcome refusal) *core.FailedBarrier {
-	switch {
-	case err == nil:
-		return nil
-	case assent.IsFailure(err):
-		// A refusal that is stored early does not show that a function has gone on after it.
-		isEarly := storesAtOnce(ctx)
-		return &core.FailedBarrier{
-			Err:        err,
-			At:         time.Now(),
-			IsSentinel: outcome.isSentinel,
-			StoreRefusal: func(ctx context.Context) error {
-				problem := b.storeRefusal(ctx, own)
-				if problem == nil && isEarly {
-					_, problem = b.storeSequel(ctx, own, reasonWentOn)
-				}
-				return problem
-			},
-			MustGoOn: func(ctx context.Context) (bool, error) {
-				if !outcome.wasStored || !isEarly {
-					return outcome.wasStored, nil
-				}
-				reason, problem := b.storeSequel(ctx, own, reasonRefused)
-				return reason == reasonWentOn, problem
-			},
-		}
+// noteOutcome tells the scope how a call has ended. Err is what the function gets.
+func (b *Barrier[Tx]) noteOutcome(ctx context.Context, own row, key core.BarrierKey, err error, outcome refusal) {
+	scope := core.ScopeFrom(ctx)
+	var call *core.FailedBarrier
+	if err != nil {
+		call = &core.FailedBarrier{Err: err}
 	}
-	return &core.FailedBarrier{Err: err}
-}
-
-// storeSequel records whether a request went on after a refusal, and returns what the first one has recorded.
-func (b *Barrier[Tx]) storeSequel(ctx context.Context, own row, reason string) (first string, err error) {
-	own.barrierID, own.reason = own.barrierID+"-on", reason
-	return b.storeNote(ctx, own)
+	if assent.IsFailure(err) {
+		branch, _ := core.BranchFrom(ctx)
+		outcome.err = err
+		call.Refusal = refusedCall[Tx]{b, own, outcome, storesAtOnce(ctx), core.IsRefusalFinal(branch)}
+		scope.SetLastRefused(key, call)
+		core.ProbeFrom(ctx).Refused(scope)
+	}
+	scope.SetFailed(key, call)
 }
 
 // storeNote inserts a row about a call with its parts, and returns the reason of the request that was first.

@@ -3,7 +3,6 @@ package barrier
 import (
 	"errors"
 
-	"assent.example/assent"
 	"assent.example/assent/internal/core"
 )
 
@@ -14,8 +13,8 @@ import (
 // The errors of such a barrier are wrapped, so test them with [errors.Is] and [errors.As].
 func WithStrictErrors() Option { return func(o *options) { o.isStrict = true } }
 
-// Handled says that the function goes on after this error of a barrier call on purpose, as with a fallback. It is
-// needed only with [WithStrictErrors]. It has no effect on an error that calls for a repeat, such as a deadlock.
+// Handled says that the function goes on after this error of a barrier call on purpose, as after an optional
+// write. It is needed only with [WithStrictErrors].
 func Handled(err error) {
 	if strict := (*core.StrictError)(nil); errors.As(err, &strict) {
 		strict.IsHandled.Store(true)
@@ -37,12 +36,4 @@ func checkHandled(scope *core.Scope, own core.BarrierKey) error {
 		}
 	}
 	return nil
-}
-
-// ownError marks an error that is neither the function's nor an outcome of the call.
-func ownError(err error) error {
-	if err == nil || err == ErrDuplicate || assent.IsFailure(err) {
-		return err
-	}
-	return &core.BarrierError{Err: err}
 }

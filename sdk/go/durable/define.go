@@ -43,8 +43,7 @@ func safeDefaults(function any) workflow.Option { return core.SafeDefaults(funct
 // the workflow, and the cluster calls another one to run it. A host that is no worker with this workflow needs the
 // option [Callback].
 //
-// The context's values, but not its end, reach the steps until the workflow first waits. So it must outlive its
-// request, as that of an [net/http.Request] does, and a pooled *gin.Context does not.
+// Only the context's trace reaches the steps. Put a tenant into the input, and see [WorkerOptions] for other values.
 func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, input In, options ...StartOption) (*Handle[Out], error) {
 	return w.definition.Start(ctx, host, gid, input, engineOptions(options)...)
 }
@@ -54,6 +53,14 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, host Host, gid string, in
 func (w *Workflow[In, Out]) SignalWithStart(ctx context.Context, host Host, gid string, input In, signal SignalData, options ...StartOption) (*Handle[Out], error) {
 	return w.definition.SignalWithStart(ctx, host, gid, input, signal, engineOptions(options)...)
 }
+
+// Handle returns the handle of a workflow that exists. It sends no request.
+func (w *Workflow[In, Out]) Handle(host Host, gid string) *Handle[Out] {
+	return w.definition.Handle(host, gid)
+}
+
+// Name returns the name that the workflow was defined with.
+func (w *Workflow[In, Out]) Name() string { return w.definition.Name() }
 
 // Remote returns the host for a process without a worker. It starts workflows with the option [Callback].
 func Remote(client *assent.Client) Host { return workflow.Remote(client) }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -81,41 +82,49 @@ func TestAWorkflowInFlightMovesHere(t *testing.T) {
 	}
 }
 
-func charging[In, Result any](p *program, result Result, options ...durable.DefineOption) *durable.Workflow[In, void] {
+func charging[In, Result any](p *program, result Result) *durable.Workflow[In, void] {
 	return durable.Define("w", func(f flow, _ In) (void, error) {
 		must(durable.Step(f, "card", func(context.Context) (Result, error) { return result, nil },
 			durable.Compensate(func(_ context.Context, r *Result) error { return p.note("refund %v", *r) })))
 		return proceed.Wait(f)
-	}, options...)
+	})
 }
 
-func TestARenamedFieldStopsTheRefund(t *testing.T) {
+func TestDeploys(t *testing.T) {
 	scene := scenes(t)
-	type renamed struct{ Amount int }
 	type extended struct {
 		Cents int
 		Memo  string
 	}
-	for name, deploys := range map[string]func(*program) (wrong, right durable.Definition){
-		"of a result": func(p *program) (_, _ durable.Definition) {
-			return charging[extended](p, renamed{}), charging[extended](p, charge{}, durable.ChangedSteps("card"))
-		},
-		"of the input": func(p *program) (_, _ durable.Definition) {
-			return charging[renamed](p, extended{}), charging[extended](p, charge{}, durable.ChangedSteps("card"))
-		},
-	} {
-		scene(name, func(t *testing.T, p *program) {
-			before := charging[extended](p, extended{49, "gift"})
-			h := must(before.Start(t.Context(), p.deploy(before), p.gid, extended{Cents: 49}))
-			p.await(h, "proceed")
-			wrong, right := deploys(p)
-			p.deploy(wrong)
-			check(h.Cancel(t.Context(), ""))
-			p.await(h, `with the field "Cents"`)
-			p.deploy(right)
-			p.node.Skip(time.Minute)
-			p.await(h, "failed")
-			p.expectLedger("refund {49}")
-		})
+	replay := func(p *program, w durable.Definition) durable.ReplayReport {
+		return must(durable.Replay(p.t.Context(), p.client, durable.ReplayOptions{Workflows: []durable.Definition{w}, GIDs: []string{p.gid}}))
 	}
+
+	scene("one that adds a field can be reverted, and Replay reports a renamed field", func(t *testing.T, p *program) {
+		newer := charging[extended](p, extended{49, "gift"})
+		h := must(newer.Start(t.Context(), p.deploy(newer), p.gid, extended{Cents: 49}))
+		p.await(h, "proceed")
+		type renamed struct{ Amount int }
+		for _, wrong := range []durable.Definition{charging[extended](p, renamed{}), charging[renamed](p, extended{})} {
+			if report := replay(p, wrong); !strings.Contains(fmt.Sprint(report.Findings), `with the field "Cents"`) {
+				t.Fatalf("got %+v", report)
+			}
+		}
+		p.deploy(charging[charge](p, charge{}))
+		check(h.Cancel(t.Context(), ""))
+		p.await(h, "failed")
+		p.expectLedger("refund {49}")
+		p.expectWarnings()
+	})
+
+	scene("Replay does not report a queued workflow", func(t *testing.T, p *program) {
+		w := charging[void](p, 1)
+		worker := p.deploy(w)
+		for _, gid := range []string{"holder", p.gid} {
+			must(w.Start(t.Context(), worker, gid, void{}, durable.ConcurrencyKey("rider")))
+		}
+		if report := replay(p, w); report.Replayed != 1 || len(report.Findings) > 0 {
+			t.Fatalf("got %+v", report)
+		}
+	})
 }

@@ -28,6 +28,6 @@
 //
 // # Deploys
 //
-// A workflow whose steps differ from its record, or whose types would drop a recorded field, stops before any
-// effect. Put a change behind [Flow.Patched], and check the running workflows with [Replay] before you deploy.
+// A workflow whose steps differ from its record stops before any effect. A recorded field that its type lacks is ignored.
+// Put a change behind [Flow.Patched], and check the running workflows with [Replay] before you deploy.
 package durable

@@ -3,6 +3,7 @@ package durable
 import (
 	"context"
 
+	"assent.example/assent"
 	"assent.example/assent/internal/core"
 	"assent.example/assent/workflow"
 )
@@ -89,10 +90,25 @@ func (c URLCompensation) options() []workflow.Option {
 func (URLCompensation) ofVoidStep() {}
 func (URLCompensation) ofCall()     {}
 
-// A Compensation is [CompensateAt] for a [Call], whose payload is the default of Payload. Its other fields are URL,
-// and for a call with [Idempotency] also Method, Encoding, Inputs, Outcome and AlreadyUndone, as in
-// [workflow.Compensation].
-type Compensation workflow.Compensation
+// A Compensation is [CompensateAt] for a [Call]. All fields but URL and Payload need [Idempotency].
+type Compensation struct {
+	// URL may have {name} for the input of that name, which is then no field of the payload.
+	URL string
+	// Payload defaults to the step's.
+	Payload any
+	// Method defaults to POST.
+	Method string
+	// Encoding is "json" or "form". It defaults to the step's.
+	Encoding string
+	// Inputs adds fields to the payload, by JSON Pointers into the action's response: {"charge": "/id"}.
+	Inputs map[string]string
+	// Outcome repeats the compensation until the field has a value of Success.
+	Outcome *assent.OutcomeField
+	// AlreadyUndone lists the errors that count as its success.
+	AlreadyUndone []assent.Refusal
+	// UndoneIf asks whether it has anything to undo, after it was rejected.
+	UndoneIf *assent.UndoneIf
+}
 
 func (c Compensation) options() []workflow.Option { return []workflow.Option{workflow.Compensation(c)} }
 func (Compensation) ofCall()                      {}

@@ -4,7 +4,7 @@ import "assent.example/assent/workflow"
 
 // An ItemOutcome is how an item of [FanOutIndependent] has ended: with a Value, or with its child's [*FailedError] as
 // Err. If its slice is listed in [ChangedSteps] because the results were too large, Err matches only
-// assent.ErrOutcomeUnknown.
+// assent.ErrOutcomeUnknown. An invalid item does not run, and its Err also matches assent.ErrInvalidInput.
 type ItemOutcome[Out any] = workflow.ItemOutcome[Out]
 
 // A FanOutOption configures a fan-out whose items have the type In.

@@ -5,12 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"assent.example/assent"
 	"assent.example/assent/durable"
 )
+
+var centsMax atomic.Int32
+
+type limited int32
+
+func (cents limited) Validate() error {
+	if int32(cents) > centsMax.Load() {
+		return errors.New("above the limit")
+	}
+	return nil
+}
 
 // The conformance suite has the window, independent items and their labels.
 func TestFanOutLimits(t *testing.T) {
@@ -30,6 +42,29 @@ func TestFanOutLimits(t *testing.T) {
 			}
 		}
 		p.expectLedger()
+	})
+
+	scene("an invalid independent item fails alone, also in a replay under other rules", func(t *testing.T, p *program) {
+		centsMax.Store(5)
+		item := durable.Define("item", func(f flow, cents limited) (int, error) {
+			return int(cents), f.Step("pay", p.does(fmt.Sprint("pay ", cents)), durable.Pivot{})
+		})
+		w := define(func(f flow) error {
+			outcomes := must(durable.FanOutIndependent(f, "some", item, []limited{9, 1, 9, 2}, 1))
+			outcomes = append(outcomes, must(durable.FanOutIndependent(f, "none", item, []limited{9}, 1))...)
+			must(proceed.Wait(f))
+			var seen []any
+			for _, o := range outcomes {
+				seen = append(seen, o.Value, assent.IsFailure(o.Err) && errors.Is(o.Err, assent.ErrInvalidInput))
+			}
+			return f.Step("report", p.does(fmt.Sprint(seen...)), durable.ReadOnly{})
+		})
+		h := must(w.Start(t.Context(), p.deploy(w, item), p.gid, void{}))
+		p.await(h, "proceed")
+		centsMax.Store(10)
+		check(proceed.Send(t.Context(), h, void{}))
+		p.await(h, "succeed")
+		p.expectLedger("pay 1", "pay 2", "0 true 1 false 0 true 2 false 0 true")
 	})
 
 	for _, isIndependent := range []bool{false, true} {

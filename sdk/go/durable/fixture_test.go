@@ -40,8 +40,7 @@ type program struct {
 	warnings []string
 }
 
-// A type of this module would count as the SDK's own key.
-var tenantKey = new(int)
+var tenantKey, loggerKey = new(int), new(int)
 
 // scenes runs each on the same node, with a program of its own.
 func scenes(t *testing.T, flags ...string) func(name string, scene func(*testing.T, *program)) {
@@ -77,7 +76,9 @@ func (p *program) Write(line []byte) (int, error) {
 }
 
 func (p *program) deploy(workflows ...durable.Definition) *durable.Worker {
-	worker := must(durable.NewWorker(p.client, durable.WorkerOptions{Callback: p.url + "/callback", Verifier: durable.Unsigned{}, Workflows: workflows, SkipProbe: true}))
+	worker := must(durable.NewWorker(p.client, durable.WorkerOptions{Callback: p.url + "/callback", Verifier: durable.Unsigned{}, Workflows: workflows, SkipProbe: true,
+		StepContext: func(ctx context.Context) context.Context { return context.WithValue(ctx, loggerKey, "of the worker") },
+	}))
 	p.t.Cleanup(func() { _ = worker.Close() })
 	if old := p.worker.Swap(worker); old != nil {
 		check(old.Shutdown(p.t.Context()))

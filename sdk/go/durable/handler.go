@@ -33,18 +33,14 @@ func checkVerifier(verifier Verifier) error {
 // decodes the JSON payload, puts the branch for a barrier into the context, and sends the result as JSON. fn refuses
 // with [assent.Fail]. Any other error is retried.
 //
-// A call may be repeated, so a warning is logged once if fn succeeds without a barrier or any other use of its branch.
-// If a repeat is harmless, add the option [assent.SafeToRepeat].
+// A call may be repeated, so fn needs a barrier or an idempotency key. assenttest.CheckHandler tests that.
 //
 // If In has a method Validate() error, it is called first. A payload that is invalid, or missing although In cannot be
 // nil, gets 400. That is no refusal: the cluster retries. A compensation or a confirmation must succeed, so it is
 // served although Validate fails, unless its payload is {} or a field seems to be renamed.
 //
-// Like [http.Handle], it panics for a mistake in the program: a nil verifier, or an Out that JSON would empty.
+// Like [http.Handle], it panics for a mistake in the program: a nil verifier.
 func Handler[In, Out any](verifier Verifier, fn func(ctx context.Context, in In) (Out, error), options ...assent.HandlerOption) http.Handler {
-	if found, _ := core.Opaque(*new(Out)); found != nil {
-		panic(fmt.Errorf("%w: %v has no exported fields, so the handler's result would lose its content", assent.ErrUsage, found))
-	}
 	//lint:ignore SA1019 It is the engine of this package.
 	return verified(verifier, assent.Handler(fn, options...))
 }

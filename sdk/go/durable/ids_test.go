@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 Deprecated ids must stay as they are.
+
 package durable_test
 
 import (
@@ -101,12 +103,12 @@ func TestDefaultIDs(t *testing.T) {
 		}
 	})
 
-	scene("later work is refused after a failed call, and independent after a success", func(t *testing.T, p *program) {
+	scene("later work is independent, unless it would get an id by position after a failed call", func(t *testing.T, p *program) {
 		w := payout(p)
 		worker := p.deploy(w)
 		after := func(end error) (*durable.Handle[void], error) {
 			ctx := delivery(p)
-			_ = core.ScopeFrom(ctx).Settle(end, false)
+			_ = core.ScopeFrom(ctx).Settle(end)
 			return w.Start(ctx, worker, "", "ann")
 		}
 		if _, err := after(errors.New("lost")); !errors.Is(err, assent.ErrUsage) {
@@ -114,7 +116,10 @@ func TestDefaultIDs(t *testing.T) {
 		}
 		p.await(must(after(nil)), "succeed")
 		p.await(must(after(nil)), "succeed")
-		p.expectLedger("ann", "ann")
+		p.client = p.node.NewClient(assent.Options{RequireIDs: true})
+		worker = p.deploy(w)
+		p.await(must(after(errors.New("lost"))), "succeed")
+		p.expectLedger("ann", "ann", "ann")
 	})
 
 	scene("a repeated call's signals arrive once", func(t *testing.T, p *program) {
@@ -144,7 +149,6 @@ func TestDefaultIDs(t *testing.T) {
 // Package durable has every gid remembered, so this needs a plain workflow.
 func TestAGIDThatAHandlerStartsIsRemembered(t *testing.T) {
 	scenes(t, "--retention.finishedMs", "86400000", "--retention.purgeIntervalMs", "100")("for 90 days", func(t *testing.T, p *program) {
-		//lint:ignore SA1019 Only the deprecated entry point shows the difference.
 		w := workflow.Define("plain", func(*workflow.Flow, void) (void, error) { return void{}, nil })
 		worker := p.deploy(w)
 		ctx := assent.WithBranch(t.Context(), &assent.Branch{GID: p.gid, TransType: "saga", BranchID: "01", Op: "action"})
@@ -191,5 +195,20 @@ func TestInAHandlerAFailedCallbackCheckIsAnUnknownOutcome(t *testing.T) {
 	inHandler := assent.WithBranch(t.Context(), &assent.Branch{GID: "g", TransType: "saga", BranchID: "01", Op: "action"})
 	if _, err := w.Start(inHandler, worker, "payout", void{}); !errors.Is(err, assent.ErrOutcomeUnknown) {
 		t.Fatal(err)
+	}
+}
+
+func TestDeriveGID(t *testing.T) {
+	derive := func(gid string) string {
+		return must(assent.DeriveGID(assent.WithBranch(t.Context(), &assent.Branch{GID: gid, BranchID: "01", Op: "action"}), "fee"))
+	}
+	if got := derive("order-1"); got != "order-1-24900af8c08195ef0fabcf8aedccb58e" {
+		t.Error(got)
+	}
+	if got := derive(strings.Repeat("订", 40)); !strings.HasPrefix(got, strings.Repeat("订", 21)+"-") {
+		t.Error(got)
+	}
+	if _, err := assent.DeriveGID(t.Context(), "fee"); !errors.Is(err, assent.ErrUsage) {
+		t.Error(err)
 	}
 }

@@ -137,9 +137,22 @@ func (i Idempotency) engine() workflow.Option { return workflow.Idempotency{Life
 func (Idempotency) forStep()                  {}
 func (Idempotency) forCall()                  {}
 
-// CallIdempotency is [Idempotency] with the fields that only a call has: Header, UnlistedErrors, LookupURL,
-// LookupRule and LookupSettleTime, as in [workflow.Idempotency].
-type CallIdempotency workflow.Idempotency
+// CallIdempotency is [Idempotency] with the fields that only a call has.
+type CallIdempotency struct {
+	// Lifetime is how long the provider keeps a key. Past that, an unknown outcome is not repeated. Default: 1 day.
+	Lifetime time.Duration
+	// Header carries the key. Default: Idempotency-Key.
+	Header string
+	// LookupURL is where a rollback asks by GET, instead of repeating an action of unknown outcome.
+	// {idempotency_key} stands for the action's key.
+	LookupURL string
+	// LookupRule says how its response is read. Nil has the defaults.
+	LookupRule *assent.LookupRule
+	// LookupSettleTime is how long after the rollback began "not found" counts. Default: 5 minutes.
+	LookupSettleTime time.Duration
+	// UnlistedErrors lets errors that no refusal lists refuse a first attempt.
+	UnlistedErrors *assent.UnlistedErrors
+}
 
 func (i CallIdempotency) engine() workflow.Option { return workflow.Idempotency(i) }
 func (CallIdempotency) forCall()                  {}
@@ -149,10 +162,10 @@ func (CallIdempotency) forCall()                  {}
 // provider may have charged.
 func UsesKey() StepOption { return option{core.UsesKey.(workflow.Option)} }
 
-// SafeToRepeat says that a step's code needs neither its [IdempotencyKey] nor a barrier, because a repeat is harmless
-// or it sends a stable key of its own. That turns off the checks for them, in assent-vet and at run time. It does not
-// make a [Pivot] repeatable. A handler has [assent.SafeToRepeat].
-func SafeToRepeat() StepOption { return option{core.SafeToRepeat.(workflow.Option)} }
+// SafeToRepeat tells assent-vet that a step's code needs neither its [IdempotencyKey] nor a barrier, because a repeat
+// is harmless or it sends a stable key of its own. It has no effect at run time, so it does not make a [Pivot]
+// repeatable. A handler has [assent.SafeToRepeat].
+func SafeToRepeat() StepOption { return option{} }
 
 // Service names the URL that a step's code calls, such as https://api.stripe.com. That target is blamed for its
 // errors, and its pauses and limits hold the step.

@@ -63,7 +63,7 @@ func TestProgress(t *testing.T) {
 	scene("from the code of a step does not repeat that", func(t *testing.T, p *program) {
 		h := p.startEagerly(func(f flow) error {
 			return f.Step("pay", func(context.Context) error {
-				stage.Set(f, "paying")
+				stage.Set(f, "paying") //assent:ignore It tests this misuse.
 				return p.note("pay")
 			}, durable.NoCompensation{})
 		})

@@ -3,12 +3,13 @@ package durable_test
 import (
 	"context"
 	"errors"
-	"log/slog"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/assenttest"
 	"assent.example/assent/durable"
 )
 
@@ -25,81 +26,44 @@ func (p *program) expectWarnings(want ...string) {
 	}
 }
 
-func TestUnguardedRepeats(t *testing.T) {
+func TestRepeats(t *testing.T) {
 	scene := scenes(t)
 
-	// The input says what the code does: "lost" fails its first attempt, and "key" reads the key if it does not fail.
-	payer := func(p *program, option durable.StepOption) func(input string) *durable.Handle[void] {
-		w := durable.Define("w", func(f flow, input string) (void, error) {
-			return void{}, f.Step(durable.StepName("pay", input), func(ctx context.Context) error {
-				if _ = p.note("%s", input); strings.Contains(input, "lost") && durable.Attempt(ctx) == 1 {
-					return errors.New("no response")
+	scene("a payout that fails before it reads its key is retried, also after one with nothing to pay", func(t *testing.T, p *program) {
+		w := durable.Define("w", func(f flow, cents int) (void, error) {
+			return void{}, f.Step("pay", func(ctx context.Context) error {
+				if cents == 0 {
+					return nil
+				} else if durable.Attempt(ctx) == 1 {
+					return errors.New("the lookup has failed")
 				}
-				if strings.Contains(input, "key") {
-					durable.IdempotencyKey(ctx)
-				}
-				return nil
-			}, durable.Pivot{}, durable.Idempotency{}, durable.Retry{InitialInterval: time.Millisecond}, option)
+				durable.IdempotencyKey(ctx)
+				return p.note("%d", cents)
+			}, durable.Pivot{}, durable.Idempotency{}, durable.Retry{InitialInterval: time.Millisecond})
 		})
 		worker := p.deploy(w)
-		return func(input string) *durable.Handle[void] {
-			return must(w.Start(p.t.Context(), worker, p.gid+input, input))
+		for _, cents := range []int{0, 5} {
+			p.await(must(w.Start(t.Context(), worker, "", cents)), "succeed")
 		}
-	}
-
-	scene("code that ignores its key is not repeated, until it is safe to repeat", func(t *testing.T, p *program) {
-		pay := payer(p, nil)
-		p.await(pay("one"), "succeed")
-		p.await(pay("two"), "succeed")
-		h := pay("lost")
-		p.await(h, "was not repeated")
-		p.await(pay("three"), "succeed")
-		p.expectLedger("one", "two", "lost", "three")
-		p.expectWarnings("without reading its IdempotencyKey")
-		p.await(payer(p, durable.SafeToRepeat())("four"), "succeed")
-		p.node.Skip(time.Hour)
-		p.await(h, "succeed")
-		p.expectWarnings("without reading its IdempotencyKey")
-	})
-
-	scene("a rollback neither repeats such code nor takes it for undone", func(t *testing.T, p *program) {
-		pay := payer(p, nil)
-		p.await(pay("one"), "succeed")
-		h := pay("lost")
-		p.await(h, "was not repeated")
-		check(h.Cancel(t.Context(), ""))
-		p.node.Skip(time.Hour)
-		p.expectLedger("one", "lost")
-		if state := must(h.Status(t.Context())).State; state != durable.RollingBack {
-			t.Fatalf("it is %s", state)
-		}
-	})
-
-	scene("code that fails before it reads its key is repeated", func(t *testing.T, p *program) {
-		pay := payer(p, nil)
-		p.await(pay("lost-key"), "succeed")
+		p.expectLedger("5")
 		p.expectWarnings()
-		p.await(pay("free"), "succeed")
-		p.await(pay("lost-key-again"), "succeed")
 	})
 
-	scene("steps and handlers without a guard are warned of once", func(t *testing.T, p *program) {
-		readsBranch := func(ctx context.Context) error { assent.BranchFrom(ctx); return nil }
-		serve := func(path string, code func(context.Context) error, options ...assent.HandlerOption) {
-			options = append(options, assent.WithLogger(slog.New(slog.NewTextHandler(p, nil))))
-			p.mux.Handle(path, durable.VoidHandler(durable.Unsigned{}, func(ctx context.Context, _ any) error { return code(ctx) }, options...))
-		}
-		code, undo := p.does("effect"), durable.CompensateVoid(p.does("undo"))
-		serve("/guarded", readsBranch)
-		serve("/safe", code, assent.SafeToRepeat())
-		serve("/bare", code)
-		p.await(p.start(func(f flow) error {
-			return errors.Join(
-				f.Step("guarded", readsBranch, undo), f.Step("safe", code, undo, durable.SafeToRepeat()),
-				f.Step("read", code, durable.ReadOnly{}), f.Step("bare", code, undo), f.Step("again", code, undo),
-				f.Call("a", p.url+"/guarded", 1, durable.ReadOnly{}), f.Call("b", p.url+"/safe", 1, durable.ReadOnly{}),
-				f.Call("c", p.url+"/bare", 1, durable.ReadOnly{}), f.Call("d", p.url+"/bare", 1, durable.ReadOnly{}))
-		}), "succeed")
-		p.expectWarnings("step bare has succeeded with neither", "path=/bare")
+	scene("a replay after every step keeps results, and loses what a step has assigned", func(t *testing.T, p *program) {
+		w := define(func(f flow) error {
+			assigned := 0
+			returned := must(durable.Step(f, "quote", func(context.Context) (int, error) {
+				assigned = 5 //assent:ignore The test kit must reveal it.
+				return 5, p.note("quote")
+			}, durable.ReadOnly{}))
+			book := func(context.Context) (time.Time, error) { return time.Now(), p.note("book") }
+			must(durable.All(f, durable.StepAsync(f, "a", book, durable.ReadOnly{}), durable.StepAsync(f, "b", book, durable.ReadOnly{})))
+			check(f.Step(fmt.Sprint("pay-", f.Now().UnixMilli()), p.does(fmt.Sprint(assigned, returned)), durable.CompensateVoid(p.does("refund"))))
+			return assent.Fail("returned")
+		})
+		worker := p.deploy(w)
+		assenttest.ReplayAfterEveryStep(worker)
+		p.await(must(w.Start(t.Context(), worker, p.gid, void{})), "failed")
+		p.expectLedger("quote", "book", "book", "0 5", "refund")
 	})
 }

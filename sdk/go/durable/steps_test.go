@@ -60,15 +60,10 @@ func TestEffects(t *testing.T) {
 		p.expectLedger("debit", "payout")
 	})
 
-	type amount struct{ cents int }
 	for want, take := range map[string]func(*program, flow) error{
 		"its effect is nil": func(p *program, f flow) error { return f.Step("x", p.does("x"), nil) },
 		"has no payload": func(p *program, f flow) error {
 			return f.Step("x", p.does("x"), durable.CompensateAt(p.url, (*charge)(nil)))
-		},
-		"amount has no exported fields": func(p *program, f flow) error {
-			_, err := durable.Step(f, "x", func(context.Context) ([]amount, error) { return []amount{{1}}, p.note("x") }, durable.ReadOnly{})
-			return err
 		},
 	} {
 		scene(want, func(t *testing.T, p *program) {
@@ -108,9 +103,11 @@ func TestContextsAndLogs(t *testing.T) {
 	const traceID = "0af7651916cd43dd8448eb211c80319c"
 	incoming := http.Header{"Traceparent": {"00-" + traceID + "-b7ad6b7169203331-01"}, "Tracestate": {"shop=1"}}
 
-	scene("steps get the values of Start, but not its end", func(t *testing.T, p *program) {
+	scene("steps get neither the values of Start nor its end", func(t *testing.T, p *program) {
 		ctx, cancel := context.WithCancel(context.WithValue(t.Context(), tenantKey, "of the start"))
-		noteTenant := func(ctx context.Context) error { return errors.Join(ctx.Err(), p.note("%v", ctx.Value(tenantKey))) }
+		noteTenant := func(ctx context.Context) error {
+			return errors.Join(ctx.Err(), p.note("%v %v", ctx.Value(tenantKey), ctx.Value(loggerKey)))
+		}
 		w := define(func(f flow) error {
 			_ = f.Step("first", func(context.Context) error { <-ctx.Done(); return nil }, durable.ReadOnly{})
 			return f.Step("second", noteTenant, durable.ReadOnly{})
@@ -118,7 +115,7 @@ func TestContextsAndLogs(t *testing.T) {
 		h := must(w.Start(ctx, p.deploy(w), p.gid, void{}))
 		cancel()
 		p.await(h, "succeed")
-		p.expectLedger("of the start")
+		p.expectLedger("<nil> of the worker")
 	})
 
 	scene("calls carry the trace", func(t *testing.T, p *program) {
@@ -145,10 +142,10 @@ func TestContextsAndLogs(t *testing.T) {
 			f.Logger().With("n", 1).Info("charged")
 			f.Sleep("pause", time.Hour)
 			f.Logger().Info("woken")
-			return f.Step("b", func(ctx context.Context) error { return p.note("%v", ctx.Value(tenantKey)) }, durable.ReadOnly{})
+			return f.Step("b", func(ctx context.Context) error { return p.note("%v %v", ctx.Value(tenantKey), ctx.Value(loggerKey)) }, durable.ReadOnly{})
 		})
 		p.node.Skip(2 * time.Hour)
 		p.await(h, "succeed")
-		p.expectLedger("log begun", "log step", "log charged", "log woken", "of the callback", "log deferred")
+		p.expectLedger("log begun", "log step", "log charged", "log woken", "<nil> of the worker", "log deferred")
 	})
 }

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"context"
 	"net/http"
 
 	"assent.example/assent"
@@ -21,6 +22,9 @@ type WorkerOptions struct {
 	RunsMax int
 	// SkipProbe keeps the first Start from calling Verify, which checks that the cluster reaches Callback.
 	SkipProbe bool
+	// StepContext adds values, such as a logger, to the context of each attempt of a step or a compensation in code.
+	// That context has the branch and the trace, and no value of the request that has begun the run.
+	StepContext func(context.Context) context.Context
 }
 
 type worker = workflow.Worker
@@ -42,7 +46,7 @@ func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 	//lint:ignore SA1019 It is the engine of this package.
 	w, err := workflow.NewWorker(client, workflow.WorkerOptions{
 		Callback: options.Callback, FormerCallbacks: options.FormerCallbacks, Workflows: options.Workflows,
-		RunsMax: options.RunsMax, SkipVerify: options.SkipProbe,
+		RunsMax: options.RunsMax, SkipVerify: options.SkipProbe, StepContext: options.StepContext,
 	})
 	if err != nil {
 		return nil, err
@@ -50,7 +54,18 @@ func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 	return &Worker{w, options.Verifier.Middleware(w)}, nil
 }
 
-// ServeHTTP responds once the run has begun. The values of the request's context reach the steps of that run.
+// ServeHTTP responds once the run has begun.
 func (w *Worker) ServeHTTP(response http.ResponseWriter, request *http.Request) {
 	w.verified.ServeHTTP(response, request)
 }
+
+// Verify has the cluster call the callback URL, and returns an error if that does not reach a worker.
+func (w *Worker) Verify(ctx context.Context) error { return w.worker.Verify(ctx) }
+
+// Shutdown lets the running attempts end, and hands the workflows to other workers. If the context ends first, it
+// does what [Worker.Close] does, and returns the context's error.
+func (w *Worker) Shutdown(ctx context.Context) error { return w.worker.Shutdown(ctx) }
+
+// Close cancels the running attempts and records nothing more, as a crash does. Other workers take over when the
+// leases have expired.
+func (w *Worker) Close() error { return w.worker.Close() }

@@ -71,17 +71,18 @@ func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.Una
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, "the call has no branch: its metadata needs one each of dtm-gid, dtm-trans_type, dtm-branch_id and dtm-op")
 	}
-	ctx = assent.WithBranch(verified.Context(), branch)
+	ctx = assent.WithBranch(assent.WithTrace(verified.Context(), verified.Header), branch)
 	scope := core.ScopeFrom(ctx)
 	scope.Watch()
 	defer func() {
 		if misuse := scope.EndChecked(); err == nil && misuse != nil {
 			err = fmt.Errorf("%w: %v", assent.ErrUsage, misuse)
 		}
-		err = statusOf(scope.Settle(err, assent.IsFailure(err)))
+		err = statusOf(scope.Settle(err))
 		// It fails only if the method has sent the header itself. A receipt is optional.
 		_ = grpc.SetHeader(ctx, metadata.Pairs(core.ReceiptHeader, scope.Receipt()))
 	}()
+	err = core.ErrPanicked
 	return handler(ctx, request)
 }
 
@@ -98,7 +99,7 @@ func (i *interceptor) verify(ctx context.Context, method string, body []byte) (*
 		Method:     http.MethodPost,
 		RequestURI: method,
 		URL:        &url.URL{Path: method, RawQuery: query.Encode()},
-		Header:     http.Header{signatureHeader: incoming.Get(signatureHeader)},
+		Header:     http.Header{signatureHeader: incoming.Get(signatureHeader), "Traceparent": incoming.Get("traceparent"), "Tracestate": incoming.Get("tracestate")},
 		Body:       io.NopCloser(bytes.NewReader(body)),
 	}
 	var verified *http.Request

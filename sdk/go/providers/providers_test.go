@@ -232,7 +232,7 @@ func (s scene) check(ctx context.Context, t *testing.T, client *assent.Client, g
 func TestAMistakeIsReportedBeforeAnythingIsSent(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("got %s", r.URL) }))
 	defer server.Close()
-	client := must(assent.NewClient(assent.Options{Endpoints: []string{server.URL}}))
+	client := must(durable.NewClient(assent.Options{Endpoints: []string{server.URL}}))
 	for want, step := range map[string]Step[Resource]{
 		"needs currency":               Stripe.PaymentIntent(map[string]any{"amount": 1}),
 		"cannot change capture_method": Stripe.PaymentIntent(map[string]any{"amount": 1, "currency": "eur", "capture_method": "manual"}),

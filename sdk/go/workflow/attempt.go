@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"assent.example/assent"
@@ -45,10 +44,11 @@ type attempt struct {
 	result    *string
 	isInDoubt bool
 	// waited is the time since the run asked for the response that has the key.
-	waited    time.Duration
-	isWaived  bool
-	strays    *strays
-	isKeyRead atomic.Bool
+	waited   time.Duration
+	isWaived bool
+	strays   *strays
+	// stepContext is the hook of the worker, or nil.
+	stepContext func(context.Context) context.Context
 }
 
 type attemptKey struct{}
@@ -163,18 +163,23 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 			err = cmp.Or(endWatch(), err)
 			end = &outcome{Response: core.Response{Detail: errorDetail(err), ErrorKind: errorKind(err)}, trace: traceOf(err, nil)}
 		}
-		a.checkGuard(end.Verdict, core.ScopeFrom(ctx).IsBranchRead())
 		ended <- *end
 	}()
 	ctx = context.WithValue(core.WithBranch(ctx, &a.branch), attemptKey{}, a)
 	core.ScopeFrom(ctx).Watch()
+	own := ctx
+	if a.stepContext != nil {
+		if own = a.stepContext(ctx); core.ScopeFrom(own) != core.ScopeFrom(ctx) {
+			panic("StepContext must return a context that is derived from its argument")
+		}
+	}
 	var data string
 	var err error
 	if a.op == opAction {
-		data, err = w.code(ctx)
+		data, err = w.code(own)
 	} else {
 		source = w.compensate.source
-		err = w.compensate.run(ctx, a.result)
+		err = w.compensate.run(own, a.result)
 	}
 	// A replay skips code that has a result, and would go on without what the SDK has kept it from doing.
 	if stray := endWatch(); stray != nil {
@@ -188,7 +193,7 @@ func (a *attempt) runCode(ctx context.Context, ended chan<- outcome) {
 	if a.step.begin.ReadOnly && isMixedRefusal(err) {
 		err = assent.Fail("%w", err)
 	}
-	err = core.ScopeFrom(ctx).Settle(err, assent.IsFailure(err))
+	err = core.ScopeFrom(ctx).Settle(err)
 	if err == nil {
 		err = a.checkDoubt(core.ScopeFrom(ctx).Receipt())
 	}
@@ -259,8 +264,6 @@ func (a *attempt) whyNotSent() string {
 		return ""
 	case a.waited >= milliseconds(a.key.ExpiresInMs):
 		return keyExpired
-	case a.isUnguardedRepeat():
-		return notRepeated
 	case a.key.Request == nil || call == nil || a.isWaived:
 		return ""
 	// Any client of the cluster can write a record, but only the code decides where this program's credentials go.

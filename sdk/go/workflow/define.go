@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 // A Workflow is a function with a name, an input of type In and a result of type Out. Both are stored as JSON.
@@ -40,9 +41,8 @@ type definition struct {
 	isSafe          bool
 	hasStrictErrors bool
 	// logger is that of the last worker with this workflow, and warned has the kinds of warnings that it has got.
-	logger  atomic.Pointer[slog.Logger]
-	warned  sync.Map
-	keyUses keyUses
+	logger atomic.Pointer[slog.Logger]
+	warned sync.Map
 	// err is reported by the first use, so that a workflow can be a package's variable.
 	err error
 }
@@ -84,7 +84,7 @@ func Define[In, Out any](name string, run func(*Flow, In) (Out, error), options 
 			return flow.e.endingOfReturn(err)
 		}
 		if text, err = encode(result); err == nil {
-			err = w.def.checkOpaque(result)
+			err = core.CheckContent(result)
 		}
 		if err != nil {
 			return &ending{err: usagef("the result of workflow %s is not JSON: %v", name, err)}
@@ -144,7 +144,7 @@ func encodeInput[In any](def *definition, input any) (string, error) {
 	}
 	text, err := encodeCanonical(input)
 	if err == nil {
-		if err := def.checkOpaque(input); err != nil {
+		if err := core.CheckContent(input); err != nil {
 			return "", usagef("the input of workflow %s: %v", def.name, err)
 		}
 		_, err = decode[In](text)

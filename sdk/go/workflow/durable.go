@@ -17,10 +17,7 @@ func init() {
 		s.usesKey = true
 		return nil
 	}}
-	core.SafeToRepeat = option{"SafeToRepeat", forStep, func(s *settings) error {
-		s.isSafeToRepeat = true
-		return nil
-	}}
+	core.ReplayAfterEveryStep = func(worker any) { worker.(interface{ replayAfterEveryStep() }).replayAfterEveryStep() }
 	core.InvalidOption = func(problem string) any { return invalidOption(problem) }
 }
 

@@ -86,11 +86,15 @@ type FailedError struct {
 
 	generation int
 	stepsStand bool
+	// isInvalid is for an item of a fan-out, which has then not run, and has no GID.
+	isInvalid bool
 }
 
 func (e *FailedError) Error() string {
 	end := "rolled back"
 	switch {
+	case e.isInvalid:
+		return e.Reason
 	case e.Kind == KindStopped:
 		end = "stopped by force"
 	case len(e.Committed) > 0:
@@ -113,7 +117,7 @@ func (e *FailedError) Error() string {
 }
 
 func (e *FailedError) Is(target error) bool {
-	return target == assent.ErrFailure || (e.stepsStand && target == assent.ErrOutcomeUnknown)
+	return target == assent.ErrFailure || (e.stepsStand && target == assent.ErrOutcomeUnknown) || (e.isInvalid && target == assent.ErrInvalidInput)
 }
 
 func failedError(gid string, v *view) error {

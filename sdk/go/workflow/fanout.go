@@ -26,7 +26,8 @@ type FanOutOptions[In any] struct {
 // An ItemOutcome is how an item of [FanOutIndependent] has ended.
 type ItemOutcome[Out any] struct {
 	Value Out
-	// Err is the child's [*FailedError]. For an item whose slice is listed in [ChangedSteps] because its results
+	// Err is the child's [*FailedError], which matches assent.ErrInvalidInput if the item was invalid and has not run.
+	// For an item whose slice is listed in [ChangedSteps] because its results
 	// could not be recorded, it matches assent.ErrOutcomeUnknown, and is no failure.
 	Err error
 }
@@ -66,18 +67,20 @@ func FanOutIndependent[In, Out any](flow *Flow, name string, child *Workflow[In,
 
 func sliceNameOf(fanOut string, at int) string { return fmt.Sprintf("%s:%d", fanOut, at) }
 
-// planSlices checks all items before the first one is paid.
+// planSlices checks all items before the first one is paid. An independent item is checked when its slice begins.
 func planSlices[In any](e *execution, name string, child *definition, items []In, options FanOutOptions[In], isIndependent bool) []*slice {
 	hasBegun := e.recordedStep(sliceNameOf(name, 0)) != nil
 	encodeItem := child.encodeInput
-	if hasBegun {
+	if hasBegun || isIndependent {
 		encodeItem = encodeCanonical
 	}
 	texts := make([]string, len(items))
 	err := cmp.Or(child.err, checkName(name, "its name"), require(options.Concurrency >= 1 && options.Concurrency <= concurrencyMax, "its concurrency must be from 1 to 200"))
 	for i := 0; i < len(items) && err == nil; i++ {
 		e.co.noteProgress()
-		if texts[i], err = encodeItem(items[i]); err != nil {
+		if texts[i], err = encodeItem(items[i]); isIndependent {
+			err = nil
+		} else if err != nil {
 			err = fmt.Errorf("item %d: %w", i, err)
 		}
 	}
@@ -85,7 +88,12 @@ func planSlices[In any](e *execution, name string, child *definition, items []In
 		text, _ := encode(items[item])
 		return cmp.Or(text, "null")
 	}
-	parts := slicesOf(slice{Workflow: child.name, Concurrency: options.Concurrency, isIndependent: isIndependent, inFieldOrder: inFieldOrder}, texts)
+	validate := func(item int) error {
+		e.co.noteProgress()
+		_, err := child.encodeInput(items[item])
+		return err
+	}
+	parts := slicesOf(slice{Workflow: child.name, Concurrency: options.Concurrency, isIndependent: isIndependent, inFieldOrder: inFieldOrder, validate: validate}, texts)
 	for at, part := range parts {
 		// The labels of a recorded slice are not sent again, so they must not stop its replay.
 		if err != nil || options.Labels == nil || e.recordedStep(sliceNameOf(name, at)) != nil {
@@ -93,7 +101,9 @@ func planSlices[In any](e *execution, name string, child *definition, items []In
 		}
 		for i := part.From; i < part.From+len(part.Items) && err == nil; i++ {
 			e.co.noteProgress()
-			err = part.addLabels(i, options.Labels(items[i]))
+			if err = part.addLabels(i, options.Labels(items[i])); err != nil && isIndependent && validate(i) != nil {
+				err = part.addLabels(i, nil)
+			}
 		}
 	}
 	if err != nil {

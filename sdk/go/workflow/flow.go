@@ -74,7 +74,7 @@ func Step[T any](flow *Flow, name string, code func(context.Context) (T, error),
 
 // StepAsync starts a [Step], and does not wait for it.
 func StepAsync[T any](flow *Flow, name string, code func(context.Context) (T, error), options ...Option) *Future[T] {
-	return begin[T](flow, name, func() (*step, error) { return codeStep(flow.e.def, name, code, code, options) })
+	return begin[T](flow, name, func() (*step, error) { return codeStep(name, code, code, options) })
 }
 
 // Step is [Step] for code without a result.
@@ -83,7 +83,7 @@ func (f *Flow) Step(name string, code func(context.Context) error, options ...Op
 		if code == nil {
 			return nil, errNoCode
 		}
-		return codeStep(f.e.def, name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, options)
+		return codeStep(name, func(ctx context.Context) (Void, error) { return Void{}, code(ctx) }, code, options)
 	}).Get()
 	return err
 }

@@ -28,6 +28,7 @@ func TestALongPollIsRetriedWithoutWaiting(t *testing.T) {
 		}
 	}))
 	defer node.Close()
+	//lint:ignore SA1019 Programs of package workflow use it.
 	client, err := assent.NewClient(assent.Options{Endpoints: []string{node.URL}})
 	must(t, err)
 	result, err := workflow.Declare[int, int]("w").Handle(workflow.Remote(client), "g").Result(context.Background())
@@ -45,6 +46,7 @@ func TestPollsThatAreNotHeldBackOff(t *testing.T) {
 		fmt.Fprint(w, `{"workflow":"w","status":"prepared"}`)
 	}))
 	defer node.Close()
+	//lint:ignore SA1019 Programs of package workflow use it.
 	client, err := assent.NewClient(assent.Options{Endpoints: []string{node.URL}})
 	must(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)

@@ -200,6 +200,7 @@ func (p *program) rejecting(text string) {
 		node.ServeHTTP(w, r)
 	}))
 	p.t.Cleanup(proxy.Close)
+	//lint:ignore SA1019 Programs of package workflow use it.
 	p.client, err = assent.NewClient(assent.Options{Endpoints: []string{proxy.URL}, Logger: slog.New(slog.DiscardHandler)})
 	must(p.t, err)
 }

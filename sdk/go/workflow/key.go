@@ -26,7 +26,6 @@ func IdempotencyKey(ctx context.Context) string {
 	if !ok {
 		panic("IdempotencyKey needs the context that the code of a step or a compensation gets")
 	}
-	a.noteKeyRead()
 	if a.key != nil {
 		return a.key.Key
 	}

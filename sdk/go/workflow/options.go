@@ -50,17 +50,16 @@ type settings struct {
 	source          any
 	header          map[string]string
 
-	retry          Retry
-	isOptional     bool
-	compensation   *Compensation
-	compensate     *codeCompensation
-	idempotency    *idempotency
-	service        string
-	isPivot        bool
-	usesBarrier    bool
-	usesKey        bool
-	isReadOnly     bool
-	isSafeToRepeat bool
+	retry        Retry
+	isOptional   bool
+	compensation *Compensation
+	compensate   *codeCompensation
+	idempotency  *idempotency
+	service      string
+	isPivot      bool
+	usesBarrier  bool
+	usesKey      bool
+	isReadOnly   bool
 
 	method       string
 	isForm       bool
@@ -239,10 +238,6 @@ func CompensateResult[T any](code func(ctx context.Context, result *T) error) Op
 		result, err := decode[T](*data)
 		if err = excuse(err, true, true); err != nil {
 			return usagef("the step's result does not fit its type: %v", err)
-		}
-		a := ctx.Value(attemptKey{}).(*attempt)
-		if err := a.def.checkResultFields(a.step.name, *data, result, false); err != nil {
-			return err
 		}
 		return code(ctx, &result)
 	}

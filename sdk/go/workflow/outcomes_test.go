@@ -119,6 +119,7 @@ func (p *program) proxy(intercept func(*http.Request)) *assent.Client {
 		forward.ServeHTTP(w, r)
 	}))
 	p.t.Cleanup(server.Close)
+	//lint:ignore SA1019 Programs of package workflow use it.
 	client, err := assent.NewClient(assent.Options{Endpoints: []string{server.URL}, TotalTimeout: 2 * time.Minute})
 	must(p.t, err)
 	return client

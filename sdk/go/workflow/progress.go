@@ -15,6 +15,7 @@ import (
 	"strconv"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 const progressBytesMax = 16 << 10
@@ -45,7 +46,7 @@ func (Progress[T]) Set(flow *Flow, value T) {
 	if !isLive {
 		return
 	}
-	text, err := encodeProgress(e.def, value)
+	text, err := encodeProgress(value)
 	e.co.inside(func() {
 		if err != nil {
 			e.stop(usagef("the progress of workflow %s is invalid: %v", e.def.name, err))
@@ -54,7 +55,7 @@ func (Progress[T]) Set(flow *Flow, value T) {
 	})
 }
 
-func encodeProgress[T any](def *definition, value T) (string, error) {
+func encodeProgress[T any](value T) (string, error) {
 	text, err := encodeCanonical(value)
 	if text = cmp.Or(text, "null"); err != nil {
 		return "", err
@@ -63,7 +64,7 @@ func encodeProgress[T any](def *definition, value T) (string, error) {
 		return "", fmt.Errorf("it has %d bytes, and can have at most %d", len(text), progressBytesMax)
 	}
 	_, err = decode[T](text)
-	return text, cmp.Or(err, def.checkOpaque(value))
+	return text, cmp.Or(err, core.CheckContent(value))
 }
 
 type progressOutbox struct {

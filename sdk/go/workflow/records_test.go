@@ -146,21 +146,21 @@ func TestNoValueChangesSilently(t *testing.T) {
 
 	for name, take := range map[string]func(*program, flow) error{
 		"a result": func(p *program, f flow) error {
-			_, err := workflow.Step(f, "price", func(ctx context.Context) (opaque, error) { return opaque{4900}, p.note("price")(ctx) })
+			_, err := workflow.Step(f, "price", func(ctx context.Context) (opaque, error) { return opaque{4900}, nil })
 			return err
 		},
 		"a payload": func(p *program, f flow) error { return f.Call("charge", p.url, &opaque{4900}) },
 	} {
-		scene(name+" without exported fields stops before its step", func(t *testing.T, p *program) {
+		scene(name+" without exported fields stops the workflow", func(t *testing.T, p *program) {
 			p.expectStop(p.start(func(f flow) error { return errors.Join(p.pay(f, "first"), take(p, f)) }), "opaque has no exported fields")
 			p.expectLedger("first")
 		})
 	}
 
-	scene("a part without exported fields is warned of", func(t *testing.T, p *program) {
+	scene("a part without exported fields is left out", func(t *testing.T, p *program) {
 		url := p.serve()
 		expectSuccess(t, p.start(func(f flow) error { return f.Call("charge", url, struct{ Unused opaque }{}) }))
-		p.expectLog("opaque has no exported fields")
+		p.expectLedger(`{"Unused":{}}`)
 	})
 
 	scene("a compensation of code without a payload is warned of", func(t *testing.T, p *program) {

@@ -103,6 +103,7 @@ func findingOf(def *definition, gid string, v *view) Finding {
 	j.merge(&view{Status: statusPrepared, Generation: v.Generation, Run: v.History})
 	// What follows a signal that has not been taken yet is progress, not a change.
 	j.pendingSignals = nil
+	hasBegun := len(j.steps) > 0
 	e := newExecution(def, gid, j, func(error) {})
 	e.isCheck = true
 	defer e.close()
@@ -110,6 +111,10 @@ func findingOf(def *definition, gid string, v *view) Finding {
 	b := newBatch(eventsMax)
 	e.advance(b)
 	finding := Finding{GID: gid, Workflow: def.name}
+	// The first steps of a workflow that is still queued are no change.
+	if !hasBegun && !e.ending.isBroken() {
+		return finding
+	}
 	for _, s := range e.steps {
 		if slices.Contains(b.events, s.begin) && s.op != opCleanup && s.begin.Fingerprint != patchFingerprint {
 			finding.NewSteps = append(finding.NewSteps, s.name)

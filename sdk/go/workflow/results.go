@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"assent.example/assent"
+	"assent.example/assent/internal/core"
 )
 
 const (
@@ -33,10 +34,10 @@ func bounded(data string) string {
 	return data
 }
 
-func recordOfValue(def *definition, value any) string {
+func recordOfValue(value any) string {
 	data, err := encode(value)
 	if err == nil {
-		err = def.checkOpaque(value)
+		err = core.CheckContent(value)
 	}
 	if err != nil {
 		return unrecorded(err.Error())

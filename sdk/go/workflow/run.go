@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -60,6 +61,11 @@ type run struct {
 	childStartedAt time.Time
 	isClosing      bool
 	mustCheckpoint bool
+
+	stepContext func(context.Context) context.Context
+	// replaysSteps is for tests. The ends of attempts then wait in unreplayed until the function has begun again.
+	replaysSteps bool
+	unreplayed   []*event
 }
 
 type runningAttempt struct {
@@ -185,6 +191,9 @@ func (r *run) report(err error) {
 }
 
 func (r *run) turn() error {
+	if len(r.unreplayed) > 0 {
+		return r.replay()
+	}
 	events, holdsTimers := r.nextBatch()
 	if r.ctx.Err() != nil {
 		return nil
@@ -218,9 +227,20 @@ func (r *run) turn() error {
 	return nil
 }
 
+// replay begins the function again, so that it gets no result of code that it has run itself.
+func (r *run) replay() error {
+	r.ended, r.unreplayed = slices.Concat(r.execution.close(), r.ended, r.unreplayed), nil
+	r.execution = r.newExecution()
+	v, err := r.send(nil, 0)
+	if err == nil {
+		r.take(v)
+	}
+	return err
+}
+
 // sleep ends when there is news. When the time is up instead, a checkpoint is due.
 func (r *run) sleep(d time.Duration) {
-	if len(r.ended) > 0 {
+	if len(r.ended)+len(r.unreplayed) > 0 {
 		return
 	}
 	timer := time.NewTimer(max(time.Millisecond, d))
@@ -302,7 +322,7 @@ func (r *run) compensate(due *openStep) {
 func (r *run) start(a *attempt, open *openStep) {
 	name := a.step.name
 	a.number, a.key, a.waited, a.isWaived = open.Attempts+1, open.Key, r.sinceSent(), r.def.isWaived(name)
-	a.def, a.strays = r.def, &r.execution.strays
+	a.def, a.strays, a.stepContext = r.def, &r.execution.strays, r.stepContext
 	a.branch = core.Branch{GID: r.gid, TransType: "workflow", BranchID: cmp.Or(open.BranchID, name), Op: a.op}
 	a.hints = open.BarrierHints
 	a.branch = core.WithHints(a.branch, func(name string) string { return a.hints[name] })
@@ -320,7 +340,13 @@ func (r *run) start(a *attempt, open *openStep) {
 	go func() {
 		defer cancel(nil)
 		end := a.run(ctx, r.wire)
-		r.inbox.post(func() { r.ended = append(r.ended, end) })
+		r.inbox.post(func() {
+			if r.replaysSteps {
+				r.unreplayed = append(r.unreplayed, end)
+			} else {
+				r.ended = append(r.ended, end)
+			}
+		})
 	}()
 }
 

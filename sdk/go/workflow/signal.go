@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"assent.example/assent/internal/core"
 )
 
 // The data of a wait's result if the repeatable signal in its slot was invalid. It is stored.
@@ -278,7 +280,7 @@ func (s Signal[T]) fields(h *handle, data T, options []Option) (*signalFields, e
 	if err = cmp.Or(checkName(s.name, "its name"), err); err == nil && problem != nil {
 		return nil, invalidf("signal %s: %v", s.name, problem)
 	} else if err == nil {
-		err = h.def.checkOpaque(data)
+		err = core.CheckContent(data)
 	}
 	if err != nil {
 		return nil, usagef("signal %s: %v", truncate(s.name, 100), err)

@@ -44,9 +44,13 @@ type slice struct {
 	From        int                 `json:"from"`
 	Concurrency int                 `json:"concurrency"`
 	Labels      []map[string]string `json:"labels,omitempty"`
-	Items       []json.RawMessage   `json:"items"`
+	// Invalid says why independent items do not run, by their index in Items. It is stored, so that it outlasts a
+	// change of the rules.
+	Invalid map[int]string    `json:"invalid,omitempty"`
+	Items   []json.RawMessage `json:"items"`
 
 	isIndependent bool
+	validate      func(item int) error
 	// inFieldOrder returns an item as TypeScript writes it, which does not sort the keys.
 	inFieldOrder func(item int) string
 }
@@ -95,6 +99,14 @@ func isLabelValue(value string) bool {
 
 func (e *execution) sliceStep(part slice, concurrency int, recorded *row, decode decoder) *step {
 	part.Concurrency = concurrency
+	if part.isIndependent && recorded == nil {
+		part.Invalid = map[int]string{}
+		for at := range part.Items {
+			if err := part.validate(part.From + at); err != nil {
+				part.Invalid[at] = truncate(err.Error(), itemReasonBytesMax)
+			}
+		}
+	}
 	input, _ := marshal(part)
 	name := fanOutName
 	if part.isIndependent {
@@ -141,12 +153,23 @@ func (s *slice) run(flow *Flow, child *definition) (rawResult, error) {
 	running := make([]Awaitable, len(s.Items))
 	results := make([]string, len(s.Items))
 	isLost := false
-	for next, ended := 0, 0; ended < len(futures); ended++ {
-		for ; next < min(len(futures), ended+s.Concurrency); next++ {
-			futures[next] = begin[rawResult](flow, fmt.Sprintf("item-%d", s.From+next), func() (*step, error) { return s.itemStep(child, next) })
-			running[next] = futures[next]
+	nameOf := func(at int) string { return fmt.Sprintf("item-%d", s.From+at) }
+	var valid []int
+	for at := range s.Items {
+		// A worker that does not know the field may have started the item.
+		if reason, isInvalid := s.Invalid[at]; isInvalid && flow.e.recordedStep(nameOf(at)) == nil {
+			results[at] = storedFailureOf(&FailedError{GID: flow.GID(), Kind: KindFailed, Reason: reason, isInvalid: true})
+		} else {
+			valid = append(valid, at)
 		}
-		at := Select(flow, running[:next]...)
+	}
+	for next, ended := 0, 0; ended < len(valid); ended++ {
+		for ; next < min(len(valid), ended+s.Concurrency); next++ {
+			at := valid[next]
+			futures[at] = begin[rawResult](flow, nameOf(at), func() (*step, error) { return s.itemStep(child, at) })
+			running[at] = futures[at]
+		}
+		at := Select(flow, running[:valid[next-1]+1]...)
 		running[at] = nil
 		result, err := futures[at].Get()
 		var failed *FailedError
@@ -192,6 +215,8 @@ type storedOutcome[Out any] struct {
 	Reason  string       `json:"reason"`
 	Forced  bool         `json:"forced,omitempty"`
 	Failure *failureView `json:"failure"`
+	// Invalid says that the item has no child. GID is then that of its slice.
+	Invalid bool `json:"invalid,omitempty"`
 }
 
 func storedFailureOf(failed *FailedError) string {
@@ -199,7 +224,7 @@ func storedFailureOf(failed *FailedError) string {
 	if failed.stepsStand {
 		f.Outcome = "unknown"
 	}
-	text, _ := marshal(storedOutcome[any]{GID: failed.GID, Reason: cmp.Or(f.Reason, f.Kind), Forced: failed.Kind == KindStopped, Failure: &f})
+	text, _ := marshal(storedOutcome[any]{GID: failed.GID, Reason: cmp.Or(f.Reason, f.Kind), Forced: failed.Kind == KindStopped, Failure: &f, Invalid: failed.isInvalid})
 	return text
 }
 
@@ -207,7 +232,9 @@ func outcomeAt[Out any](sliceName string, stored []storedOutcome[Out], at int) I
 	if at >= len(stored) {
 		return ItemOutcome[Out]{Err: &classified{assent.ErrOutcomeUnknown, "the item has ended, but the results of step " + sliceName + " could not be recorded"}}
 	}
-	if one := stored[at]; one.GID != "" {
+	if one := stored[at]; one.Invalid {
+		return ItemOutcome[Out]{Err: &FailedError{Kind: KindFailed, Reason: one.Reason, isInvalid: true}}
+	} else if one.GID != "" {
 		return ItemOutcome[Out]{Err: failedError(one.GID, &view{Reason: one.Reason, Failure: one.Failure})}
 	}
 	return ItemOutcome[Out]{Value: stored[at].Value}

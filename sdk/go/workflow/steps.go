@@ -42,7 +42,7 @@ type step struct {
 	isItem bool
 	// slot counts the waits for a repeatable signal from 1.
 	slot int
-	// values has its payloads and a zero result, which JSON must keep.
+	// values has its payloads, which JSON must keep.
 	values []any
 	// hasOwnResult says that this program writes the result, from the type that it is read into.
 	hasOwnResult bool
@@ -66,7 +66,6 @@ type work struct {
 	compensate *codeCompensation
 	// usesKey says that the code has declared that it takes its idempotency key.
 	usesKey bool
-	guard   guard
 	// source is the user's function, which errors are attributed to.
 	source any
 	retry  Retry
@@ -94,7 +93,7 @@ func (s *settings) checkStep() error {
 	return nil
 }
 
-func codeStep[T any](def *definition, name string, code func(context.Context) (T, error), source any, options []Option) (*step, error) {
+func codeStep[T any](name string, code func(context.Context) (T, error), source any, options []Option) (*step, error) {
 	if code == nil {
 		return nil, errNoCode
 	}
@@ -123,7 +122,7 @@ func codeStep[T any](def *definition, name string, code func(context.Context) (T
 		if err != nil {
 			return "", err
 		}
-		return recordOfValue(def, value), nil
+		return recordOfValue(value), nil
 	}
 	var warning string
 	if s.compensation != nil && s.compensation.Payload == nil {
@@ -131,8 +130,8 @@ func codeStep[T any](def *definition, name string, code func(context.Context) (T
 	}
 	return &step{
 		op: opAction, begin: begin, decode: decoderOf[T](), isOptional: s.isOptional,
-		values: []any{*new(T), s.compensation.payload()}, hasOwnResult: true, warning: warning,
-		work: &work{code: run, source: source, compensate: s.compensate, usesKey: s.usesKey || s.idempotency != nil, guard: s.guardIn(def), retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
+		values: []any{s.compensation.payload()}, hasOwnResult: true, warning: warning,
+		work: &work{code: run, source: source, compensate: s.compensate, usesKey: s.usesKey || s.idempotency != nil, retry: s.retry, timeout: cmp.Or(s.timeout, codeTimeout)},
 	}, s.markEffect(begin, "")
 }
 

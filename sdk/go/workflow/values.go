@@ -33,50 +33,37 @@ func excuse(err error, isAccepted, isRollingBack bool) error {
 }
 
 // checkFields is for a record that was written from the same type, so a field that the type lacks has been renamed
-// or removed by a deploy. isStrict makes that an error in any workflow.
-func (d *definition) checkFields(what, text string, value any, isStrict bool) error {
+// or removed by a deploy. That is an error only in Replay, because a deploy that adds a field must be revertible.
+func (d *definition) checkFields(what, text string, value any, isCheck bool) error {
 	field := core.DroppedField([]byte(text), value)
 	if field == "" {
 		return nil
 	}
 	err := fmt.Errorf("%s is on record with the field %s, which %T would drop. Keep that name in a json tag until such workflows have ended", what, field, value)
-	if d.isSafe || isStrict {
+	if isCheck {
 		return err
 	}
-	d.warnOnce("dropped field", err.Error())
+	if core.LacksField([]byte(text), value) {
+		d.warnOnce("dropped field", err.Error())
+	}
 	return nil
 }
 
 // checkResultFields is checkFields for a step's result.
-func (d *definition) checkResultFields(step, text string, value any, isStrict bool) error {
+func (d *definition) checkResultFields(step, text string, value any, isCheck bool) error {
 	if d.isWaived(step) {
 		return nil
 	}
-	if err := d.checkFields("the result of step "+step, text, value, isStrict); err != nil {
+	if err := d.checkFields("the result of step "+step, text, value, isCheck); err != nil {
 		return usagef("%v, or list the step in ChangedSteps if the field is not needed", err)
 	}
-	return nil
-}
-
-// checkOpaque rejects a value that JSON would empty. If that is only a part, which an older program may never
-// read, it warns instead.
-func (d *definition) checkOpaque(value any) error {
-	found, isWhole := core.Opaque(value)
-	if found == nil {
-		return nil
-	}
-	err := fmt.Errorf(`%v has no exported fields, so JSON would lose its content. Give it MarshalJSON and UnmarshalJSON, or tag the field json:"-"`, found)
-	if isWhole || d.isSafe {
-		return err
-	}
-	d.warnOnce("opaque value", err.Error())
 	return nil
 }
 
 // checkNew is for a step that is not on record. It must not stop a replay, which may be that of a rollback.
 func (d *definition) checkNew(s *step) error {
 	for _, value := range s.values {
-		if err := d.checkOpaque(value); err != nil {
+		if err := core.CheckContent(value); err != nil {
 			return usagef("step %s: %v", s.name, err)
 		}
 	}

@@ -47,17 +47,22 @@ type WorkerOptions struct {
 	RunsMax int
 	// SkipVerify keeps the first Start from calling [Worker.Verify].
 	SkipVerify bool
+	// StepContext adds values, such as a logger, to the context of each attempt of a step or a compensation in code.
+	// That context has the branch and the trace, and no value of the request that has begun the run.
+	StepContext func(context.Context) context.Context
 }
 
 // A Worker runs workflows in this process. It is an [http.Handler] for the callback by which the cluster resumes
 // them. It is safe for concurrent use, and logs to the client's logger.
 type Worker struct {
-	wire       wire
-	callbacks  []string
-	workflows  map[string]*definition
-	runsMax    int
-	skipVerify bool
-	isVerified atomic.Bool
+	wire         wire
+	callbacks    []string
+	workflows    map[string]*definition
+	runsMax      int
+	skipVerify   bool
+	isVerified   atomic.Bool
+	stepContext  func(context.Context) context.Context
+	replaysSteps atomic.Bool
 
 	mu        sync.Mutex
 	isClosed  bool
@@ -89,13 +94,14 @@ func NewWorker(client *assent.Client, options WorkerOptions) (*Worker, error) {
 		workflows[name] = sliceWorkflow(name, workflows)
 	}
 	return &Worker{
-		wire:       wire{core.Of(client)},
-		callbacks:  append([]string{options.Callback}, options.FormerCallbacks...),
-		workflows:  workflows,
-		runsMax:    cmp.Or(options.RunsMax, defaultRunsMax),
-		skipVerify: options.SkipVerify,
-		runs:       map[*run]struct{}{},
-		byGID:      map[string]*run{},
+		wire:        wire{core.Of(client)},
+		callbacks:   append([]string{options.Callback}, options.FormerCallbacks...),
+		workflows:   workflows,
+		runsMax:     cmp.Or(options.RunsMax, defaultRunsMax),
+		skipVerify:  options.SkipVerify,
+		stepContext: options.StepContext,
+		runs:        map[*run]struct{}{},
+		byGID:       map[string]*run{},
 	}, nil
 }
 
@@ -117,6 +123,8 @@ func byName(workflows []Definition) (map[string]*definition, error) {
 }
 
 func (w *Worker) cluster() wire { return w.wire }
+
+func (w *Worker) replayAfterEveryStep() { w.replaysSteps.Store(true) }
 
 func (w *Worker) workerOf(def *definition) *Worker {
 	if w.workflows[def.name] != def {
@@ -206,6 +214,7 @@ func (w *Worker) admit(ctx context.Context, def *definition, gid string, limit i
 		return nil
 	}
 	r := newRun(ctx, w.wire, def, gid)
+	r.stepContext, r.replaysSteps = w.stepContext, w.replaysSteps.Load()
 	w.runs[r] = struct{}{}
 	return r
 }

@@ -99,7 +99,18 @@ func (a *app) handlers() http.Handler {
 	mux.Handle("/apps/{app}/result", durable.Handler(durable.Unsigned{}, func(ctx context.Context, c struct{ Workflow, GID string }) (any, error) {
 		return a.program.named(c.Workflow).Handle(workflow.Remote(a.client), c.GID).Result(ctx)
 	}))
-	mux.Handle("/apps/{app}/call", assent.VoidHandler(a.guarded))
+	mux.Handle("/apps/{app}/call", durable.VoidHandler(durable.Unsigned{}, a.guarded))
+	mux.Handle("/apps/{app}/fallback", durable.Handler(durable.Unsigned{}, func(ctx context.Context, payload map[string]any) (any, error) {
+		if err := a.guarded(ctx, payload); !assent.IsFailure(err) {
+			return nil, err
+		}
+		if payload["declare"] == true {
+			if err := barrier.DeclareFallback(ctx); err != nil {
+				return nil, err
+			}
+		}
+		return runCode(ctx, a.handlerURL, object{"argument": payload})
+	}))
 	mux.Handle("/apps/{app}/remember", assent.Handler(func(ctx context.Context, payload any) (any, error) {
 		return barrier.Remember(ctx, a.barrier, func(tx *sql.Tx) (any, error) { return a.business(ctx, tx, payload) })
 	}))

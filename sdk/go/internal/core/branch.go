@@ -43,17 +43,11 @@ func WithBranch(ctx context.Context, branch *Branch) context.Context {
 	return context.WithValue(ctx, branchKey{}, scoped{branch, scope})
 }
 
-// BranchFrom returns what [WithBranch] has stored, and notes that it was read.
+// BranchFrom returns what [WithBranch] has stored.
 func BranchFrom(ctx context.Context) (*Branch, bool) {
 	found, ok := ctx.Value(branchKey{}).(scoped)
-	if ok {
-		found.scope.isBranchRead.Store(true)
-	}
 	return found.branch, ok
 }
-
-// IsBranchRead reports whether a barrier, or any other code, has asked for the branch, and so can recognize a repeat.
-func (s *Scope) IsBranchRead() bool { return s.isBranchRead.Load() }
 
 // ScopeFrom returns the scope that [WithBranch] has started, or nil.
 func ScopeFrom(ctx context.Context) *Scope {

@@ -6,8 +6,6 @@ var (
 	SafeDefaults func(function any) any
 	// UsesKey says that the code of a step takes its idempotency key.
 	UsesKey any
-	// SafeToRepeat says that the code of a step needs neither its key nor a barrier.
-	SafeToRepeat any
 	// InvalidOption stops the workflow before its step.
 	InvalidOption func(problem string) any
 )

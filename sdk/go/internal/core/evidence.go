@@ -44,12 +44,13 @@ func WithEarlyRefusals(ctx context.Context) context.Context {
 
 // StoresRefusalEarly reports whether that was asked for, and the cluster will not retry the branch's refusal.
 func StoresRefusalEarly(ctx context.Context, branch *Branch) bool {
-	isFinal := branch.Op == "try" || branch.Op == "action" && branch.TransType != "msg" && !branch.isRetried
-	return isFinal && IsOfDurable(ctx)
+	return IsRefusalFinal(branch) && ctx.Value(earlyRefusalsKey{}) != nil
 }
 
-// IsOfDurable reports whether package durable serves this call.
-func IsOfDurable(ctx context.Context) bool { return ctx.Value(earlyRefusalsKey{}) != nil }
+// IsRefusalFinal reports whether the cluster rolls back after the branch's refusal, instead of retrying it.
+func IsRefusalFinal(branch *Branch) bool {
+	return branch.Op == "try" || branch.Op == "action" && branch.TransType != "msg" && !branch.isRetried
+}
 
 // IsReused reports whether the record of the action may be that of an earlier workflow with this gid.
 func IsReused(branch *Branch) bool { return branch.isReused }

@@ -114,6 +114,17 @@ func DeriveID(ctx context.Context, target string) (id string, release func(block
 	}, nil
 }
 
+// IsRunning reports whether the context belongs to a call that has not ended.
+func IsRunning(ctx context.Context) bool {
+	scope := ScopeFrom(ctx)
+	if scope == nil {
+		return false
+	}
+	scope.ids.mu.Lock()
+	defer scope.ids.mu.Unlock()
+	return !scope.ids.isEnded
+}
+
 // IsRepeatable reports whether the context belongs to a call that runs, or that has just failed and will run again.
 func IsRepeatable(ctx context.Context) bool {
 	scope := ScopeFrom(ctx)

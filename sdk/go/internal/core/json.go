@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -17,16 +18,22 @@ func Marshal(value any) ([]byte, error) {
 	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n")), err
 }
 
-// EncodeValue is Marshal for a user's value. It rejects a struct whose fields would all be dropped, such as a
-// transfer with a lower-case amount.
+// EncodeValue is Marshal and CheckContent, for a user's value.
 func EncodeValue(value any) ([]byte, error) {
 	data, err := Marshal(value)
-	if _, isCustom := value.(json.Marshaler); err != nil || isCustom || string(data) != "{}" {
-		return data, err
+	return data, cmp.Or(err, CheckContent(value))
+}
+
+// CheckContent rejects a struct that has content, of which JSON keeps nothing, such as a transfer with a lower-case
+// amount. The unexported fields of a protobuf message are no content.
+func CheckContent(value any) error {
+	switch value.(type) {
+	case json.Marshaler, interface{ MarshalText() ([]byte, error) }, interface{ ProtoMessage() }:
+		return nil
 	}
-	t := reflect.Indirect(reflect.ValueOf(value)).Type()
-	if t.Kind() == reflect.Struct && t.NumField() > 0 && !slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported) {
-		return nil, fmt.Errorf("%v has no exported fields", t)
+	v := reflect.Indirect(reflect.ValueOf(value))
+	if v.Kind() != reflect.Struct || v.IsZero() || slices.ContainsFunc(reflect.VisibleFields(v.Type()), reflect.StructField.IsExported) {
+		return nil
 	}
-	return data, nil
+	return fmt.Errorf("%v has no exported fields, so JSON would lose its content. Use a type with such fields, or with MarshalJSON and UnmarshalJSON", v.Type())
 }

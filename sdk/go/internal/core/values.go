@@ -1,14 +1,12 @@
 package core
 
-// Finds what encoding/json would change or lose without an error.
+// Keeps the numbers that encoding/json would round without an error.
 
 import (
 	"bytes"
-	"encoding"
 	"encoding/json"
 	"math/big"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -96,76 +94,4 @@ func isEncoded(field reflect.StructField) bool {
 		t = t.Elem()
 	}
 	return field.Tag.Get("json") != "-" && (field.IsExported() || (field.Anonymous && t.Kind() == reflect.Struct))
-}
-
-// Opaque returns a struct in the value that JSON would write as {}, such as "type Amount decimal.Decimal", or nil.
-// It also looks into the types of nil pointers and of empty collections. isWhole says that it is the value itself.
-func Opaque(value any) (found reflect.Type, isWhole bool) {
-	found = opaqueIn(reflect.ValueOf(value), map[reflect.Type]bool{}, 0)
-	t := reflect.TypeOf(value)
-	return found, found != nil && (found == t || reflect.PointerTo(found) == t)
-}
-
-// A value with a cycle is left to the encoder, which rejects it.
-const depthMax = 64
-
-func opaqueIn(v reflect.Value, sampled map[reflect.Type]bool, depth int) reflect.Type {
-	if !v.IsValid() || depth > depthMax || marshalsItself(v) {
-		return nil
-	}
-	t := v.Type()
-	var parts []reflect.Value
-	switch v.Kind() {
-	case reflect.Interface:
-		parts = append(parts, v.Elem())
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		parts = elementsOf(v, sampled)
-	case reflect.Struct:
-		if t.Size() > 0 && !slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported) {
-			return t
-		}
-		for i := range t.NumField() {
-			// A lock is no data.
-			if field := t.Field(i); isEncoded(field) && field.Type.PkgPath() != "sync" {
-				parts = append(parts, v.Field(i))
-			}
-		}
-	}
-	for _, part := range parts {
-		if found := opaqueIn(part, sampled, depth+1); found != nil {
-			return found
-		}
-	}
-	return nil
-}
-
-// elementsOf gives a zero element if there is none, but only once for a type, which may be recursive.
-func elementsOf(v reflect.Value, sampled map[reflect.Type]bool) (elements []reflect.Value) {
-	element := v.Type().Elem()
-	switch kind := element.Kind(); {
-	case kind <= reflect.Complex128 || kind == reflect.String:
-		return nil
-	case v.Kind() == reflect.Pointer && !v.IsNil():
-		return []reflect.Value{v.Elem()}
-	case v.Kind() != reflect.Pointer && v.Len() > 0:
-		for _, one := range v.Seq2() {
-			elements = append(elements, one)
-		}
-		return elements
-	case sampled[v.Type()]:
-		return nil
-	}
-	sampled[v.Type()] = true
-	if v.Kind() == reflect.Map {
-		return []reflect.Value{reflect.Zero(element)}
-	}
-	return []reflect.Value{reflect.New(element).Elem()}
-}
-
-func marshalsItself(v reflect.Value) bool {
-	t := v.Type()
-	if v.CanAddr() && t.Kind() != reflect.Pointer {
-		t = reflect.PointerTo(t)
-	}
-	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/big"
 	"reflect"
-	"sync"
 	"testing"
 	"time"
 )
@@ -27,27 +26,16 @@ func TestUnmarshalKeepsWhatADoubleWouldRound(t *testing.T) {
 	}
 }
 
-func TestOpaque(t *testing.T) {
-	type amount time.Time
-	type tree struct {
-		sync.Mutex
-		Children []*tree
-		At       time.Time
-		Sum      *big.Int
-		Skipped  amount `json:"-"`
-		None     struct{}
+func TestCheckContent(t *testing.T) {
+	type amount struct{ cents int }
+	for _, kept := range []any{nil, 1, amount{}, (*amount)(nil), time.Now(), big.NewInt(1), struct{ Metadata amount }{amount{1}}} {
+		if err := CheckContent(kept); err != nil {
+			t.Error(err)
+		}
 	}
-	for want, values := range map[string][]any{
-		"<nil> false":       {nil, 1, &tree{}, json.RawMessage("{}"), map[string]any{"a": nil}, []big.Int{}},
-		"core.amount true":  {amount{}, (*amount)(nil)},
-		"core.amount false": {struct{ A *amount }{}, []amount(nil), map[string]any{"a": []any{amount{}}}},
-		// Its MarshalJSON needs a pointer.
-		"big.Int false": {struct{ Sum big.Int }{}},
-	} {
-		for _, value := range values {
-			if got := fmt.Sprint(Opaque(value)); got != want {
-				t.Errorf("%T gives %s, want %s", value, got, want)
-			}
+	for _, lost := range []any{amount{1}, &amount{1}, *big.NewInt(1)} {
+		if CheckContent(lost) == nil {
+			t.Errorf("%T is accepted", lost)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/durable"
 )
 
 // Each transfer debits PostgreSQL and credits MySQL, and every fifth is refused there. The clients begin at
@@ -46,7 +47,7 @@ func TestTransfersSurviveTheLeadersDeath(t *testing.T) {
 	var wg sync.WaitGroup
 	for c := range clients {
 		endpoints := fixtures.Endpoints
-		client := must(assent.NewClient(assent.Options{Endpoints: []string{endpoints[c%3], endpoints[(c+1)%3], endpoints[(c+2)%3]}}))
+		client := must(durable.NewClient(assent.Options{Endpoints: []string{endpoints[c%3], endpoints[(c+1)%3], endpoints[(c+2)%3]}}))
 		wg.Go(func() {
 			for n := range each {
 				err := client.RunSaga(ctx, fmt.Sprintf("transfer-%d-%d", c, n), assent.Saga{

@@ -30,23 +30,34 @@ func testDroppedErrors[Tx any](t *testing.T, b bank[Tx]) {
 		return statusOf(t, func(ctx context.Context) error { _ = b.Call(ctx, fn); return nil })
 	}
 
-	t.Run("repeats a call whose database error was dropped", func(t *testing.T) {
+	t.Run("with strict errors, repeats a call whose database error was dropped", func(t *testing.T) {
 		conflict := "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213"
 		if b.kind == "postgresql" {
 			conflict = "DO 'BEGIN RAISE serialization_failure; END'"
 		}
-		equal(t, drop(t, b.Barrier, func(tx Tx) error { return b.exec(tx, conflict) }), http.StatusInternalServerError)
-		equal(t, drop(t, b.Barrier, func(Tx) error { return context.Canceled }), http.StatusInternalServerError)
-		equal(t, drop(t, b.with(barrier.WithTable("missing")), b.book(t.Name(), 1)), http.StatusInternalServerError)
+		equal(t, drop(t, strict, func(tx Tx) error { return b.exec(tx, conflict) }), http.StatusInternalServerError)
+		equal(t, drop(t, strict, func(Tx) error { return context.Canceled }), http.StatusInternalServerError)
+		equal(t, drop(t, b.with(barrier.WithTable("missing"), barrier.WithStrictErrors()), b.book(t.Name(), 1)), http.StatusInternalServerError)
 		equal(t, statusOf(t, func(ctx context.Context) error {
-			_ = b.Call(ctx, func(tx Tx) error { return b.exec(tx, conflict) })
-			return b.Call(ctx, b.book(t.Name(), 10))
+			_ = strict.Call(ctx, func(tx Tx) error { return b.exec(tx, conflict) })
+			return strict.Call(ctx, b.book(t.Name(), 10))
 		}), http.StatusOK)
 		equal(t, b.balance(t.Name()), 10)
 	})
 
 	t.Run("lets a handler go on after its own error", func(t *testing.T) {
 		equal(t, drop(t, b.Barrier, func(Tx) error { return errors.New("nothing to do") }), http.StatusOK)
+	})
+
+	t.Run("pays although an optional write has timed out", func(t *testing.T) {
+		timeOut := func(Tx) error { return context.DeadlineExceeded }
+		equal(t, drop(t, b.Barrier, timeOut), http.StatusOK)
+		equal(t, statusOf(t, func(ctx context.Context) error {
+			err := strict.Call(ctx, b.book(t.Name(), 1))
+			barrier.Handled(strict.Call(barrier.Nth(ctx, 2), timeOut))
+			return err
+		}), http.StatusOK)
+		equal(t, b.balance(t.Name()), 1)
 	})
 
 	t.Run("with strict errors, takes no dropped error for a success", func(t *testing.T) {

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -15,12 +16,13 @@ import (
 	"time"
 
 	"assent.example/assent"
+	"assent.example/assent/barrier"
 	"assent.example/assent/durable"
 )
 
 var errNoFunds = assent.Fail("no funds")
 
-var errWrapped = fmt.Errorf("frozen: %w", assent.ErrFailure)
+var errWrapped = fmt.Errorf("%s: %w", strings.Repeat("余额不足", 9), assent.ErrFailure)
 
 type shortfall struct{ error }
 
@@ -84,12 +86,7 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 	expect := func(t *testing.T, r receiver, fn handlerFunc, statuses ...int) {
 		t.Helper()
 		for _, status := range statuses {
-			got := r.serve(t.Name(), fn)
-			// A goroutine that was preempted looks as if it had asked a provider.
-			for tries := 0; got == http.StatusTooEarly && status == http.StatusConflict && tries < 10; tries++ {
-				got = r.serve(t.Name(), fn)
-			}
-			equal(t, got, status)
+			equal(t, r.serve(t.Name(), fn), status)
 		}
 	}
 
@@ -112,53 +109,78 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 		})
 	}
 
-	for _, r := range []receiver{message, step, oldStep} {
-		for name, own := range map[string]struct {
-			err error
-			is  func(error) bool
-		}{
-			"assertion": {shortfall{errNoFunds}, func(err error) bool { _, ok := err.(shortfall); return ok }},
-			"long text": {assent.Fail("%300s", "funds"), func(err error) bool { return strings.HasSuffix(err.Error(), "funds") }},
-			"sentinel":  {fmt.Errorf("wallet: %w", errNoFunds), func(err error) bool { return errors.Is(err, errNoFunds) }},
-			"cause":     {assent.Fail("no wallet: %w", sql.ErrNoRows), func(err error) bool { return errors.Is(err, sql.ErrNoRows) }},
-			"type":      {shortfall{errNoFunds}, func(err error) bool { return errors.As(err, new(shortfall)) }},
-		} {
-			t.Run("fails "+r.name+" that misses its "+name, func(t *testing.T) {
-				r.crash(t, t.Name(), refuse(own.err))
-				expect(t, r, orCard(t.Name(), own.is), 500, 500)
-				expect(t, r, orCard(t.Name(), assent.IsFailure), 200)
-				equal(t, b.balance(t.Name()), 0)
-			})
+	// declared returns the refusal once it has declared a fallback.
+	declared := func(call handlerFunc) handlerFunc {
+		return func(ctx context.Context) error {
+			err := call(ctx)
+			return cmp.Or(barrier.DeclareFallback(ctx), err)
 		}
+	}
+	then := func(call handlerFunc, end error) handlerFunc {
+		return func(ctx context.Context) error { _ = call(ctx); return end }
+	}
+
+	t.Run("takes a declaration only after a refusal", func(t *testing.T) {
+		is(t, barrier.DeclareFallback(t.Context()), assent.ErrUsage)
+		is(t, declared(pay(t.Name()))(delivery(t, "action")), assent.ErrUsage)
+	})
+
+	for _, r := range []receiver{message, oldStep} {
+		t.Run("runs "+r.name+" that has polled after a refusal", func(t *testing.T) {
+			expect(t, r, then(refuse(errNoFunds), assent.ErrOngoing), 425, 425)
+			expect(t, r, pay(t.Name()), 200)
+			equal(t, b.balance(t.Name()), 1)
+		})
+	}
+
+	for _, r := range []receiver{step, oldStep} {
+		t.Run("allows "+r.name+" no fallback once a duplicate has refused", func(t *testing.T) {
+			expect(t, r, func(ctx context.Context) error {
+				is(t, refuse(errNoFunds)(ctx), assent.ErrFailure)
+				expect(t, r, pay(t.Name()), 409)
+				return barrier.DeclareFallback(ctx)
+			}, 409)
+			expect(t, r, pay(t.Name()), 409)
+		})
 	}
 
 	for _, r := range []receiver{message, step, oldStep} {
-		for name, own := range map[string]struct {
-			err error
-			is  func(error) bool
-		}{
-			"sentinel": {errNoFunds, func(err error) bool { return err == errNoFunds }},
-			"text":     {assent.Fail("%s", strings.Repeat("余额不足", 9)), func(err error) bool { return err.Error() == strings.Repeat("余额不足", 9) }},
-			// No stand-in could be equal to it, so the first request's error is not either.
-			"wrapper": {errWrapped, func(err error) bool { return err != errWrapped }},
-		} {
-			t.Run("gives "+r.name+" and its repeat the same "+name, func(t *testing.T) {
-				r.crash(t, t.Name(), func(ctx context.Context) error {
-					err := refuse(own.err)(ctx)
-					if !own.is(err) {
-						t.Errorf("the first request misses its fallback: %v", err)
-					}
-					return err
-				})
-				expect(t, r, orCard(t.Name(), own.is), 200, 200)
-				equal(t, b.balance(t.Name()), 0)
-			})
-		}
+		t.Run("holds "+r.name+" to its declared fallback", func(t *testing.T) {
+			r.crash(t, t.Name(), declared(refuse(errNoFunds)))
+			expect(t, r, pay(t.Name()), 500)
+			expect(t, r, then(pay(t.Name()), assent.Fail("reworded")), 500)
+			expect(t, r, then(declared(pay(t.Name())), context.DeadlineExceeded), 500, 500)
+			expect(t, r, then(declared(pay(t.Name())), nil), 200)
+			equal(t, b.balance(t.Name()), 0)
+		})
+
+		t.Run("refuses "+r.name+" at once after an error", func(t *testing.T) {
+			expect(t, r, then(refuse(shortfall{errNoFunds}), context.DeadlineExceeded), 500)
+			expect(t, r, orCard(t.Name(), func(err error) bool { return errors.Is(err, context.Canceled) }), 409)
+		})
+
+		t.Run("refuses "+r.name+" at once after a panic", func(t *testing.T) {
+			func() {
+				defer func() { equal(t, recover(), any(errNoFunds)) }()
+				r.serve(t.Name(), func(ctx context.Context) error { panic(refuse(errNoFunds)(ctx)) })
+			}()
+			expect(t, r, pay(t.Name()), 409)
+		})
+
+		t.Run("gives "+r.name+" its own error, and its repeat the text", func(t *testing.T) {
+			var first error
+			r.crash(t, t.Name(), func(ctx context.Context) error { first = refuse(errWrapped)(ctx); return first })
+			equal(t, first, errWrapped)
+			// Earlier releases wrote the kind of the error there.
+			must(b.db.Exec(fmt.Sprintf("UPDATE dtm_barrier.barrier SET reason = CONCAT(reason, 'typed') WHERE gid = '%s' AND barrier_id = '01-pending'", t.Name())))
+			expect(t, r, orCard(t.Name(), func(err error) bool { return err.Error() == errWrapped.Error() }), 200, 200)
+			equal(t, b.balance(t.Name()), 0)
+		})
 
 		t.Run("does not refuse "+r.name+" while a duplicate may be paying", func(t *testing.T) {
 			keyInUse := func(first, meanwhile handlerFunc) handlerFunc {
 				return func(ctx context.Context) error {
-					return assent.Fail("key in use: %v, %v", first(ctx), meanwhile(ctx))
+					return assent.Fail("key in use: %v, %v", declared(first)(ctx), meanwhile(ctx))
 				}
 			}
 			overtake := func(context.Context) error { r.crash(t, t.Name(), pay(t.Name())); return nil }

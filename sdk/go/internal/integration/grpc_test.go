@@ -53,6 +53,7 @@ func TestASagaOverGRPC(t *testing.T) {
 		Keys: signature.Keys{URLs: []string{node.URL + "/v1/signing-keys"}}, Audience: []string{"grpc://" + address}, AnyCaller: true,
 	}))
 	var debit, refund, refusal atomic.Pointer[metadata.MD]
+	var trace atomic.Value
 	var booked atomic.Int32
 	record := func(ctx context.Context, to *atomic.Pointer[metadata.MD]) {
 		incoming, _ := metadata.FromIncomingContext(ctx)
@@ -62,6 +63,9 @@ func TestASagaOverGRPC(t *testing.T) {
 	server.RegisterService(&grpc.ServiceDesc{ServiceName: "bank.Bank", Methods: []grpc.MethodDesc{
 		unary("Debit", func(ctx context.Context, amount int) error {
 			record(ctx, &debit)
+			outgoing := http.Header{}
+			assent.InjectTrace(ctx, outgoing)
+			trace.Store(outgoing.Get("Traceparent"))
 			return b.Call(ctx, b.book(t.Name(), -amount))
 		}),
 		unary("Refund", func(ctx context.Context, amount int) error {
@@ -104,7 +108,9 @@ func TestASagaOverGRPC(t *testing.T) {
 	otherGID, unsigned := signed.Copy(), signed.Copy()
 	otherGID.Set("dtm-gid", "other")
 	unsigned.Delete("assent-signature")
+	signed.Set("traceparent", traceParent)
 	equal(t, call("Debit", five, signed), codes.OK)
+	equal(t, trace.Load(), any(traceParent))
 	equal(t, call("Debit", wrapperspb.Int32(500), signed), codes.Unauthenticated)
 	equal(t, call("Refund", five, signed), codes.Unauthenticated)
 	equal(t, call("Debit", five, otherGID), codes.Unauthenticated)

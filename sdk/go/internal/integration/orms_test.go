@@ -88,28 +88,6 @@ func TestTheIdiomsOfORMs(t *testing.T) {
 			equal(t, b.balance(t.Name()), 10)
 		})
 
-		t.Run("a write through the outer handle fails on "+kind, func(t *testing.T) {
-			insert := "INSERT INTO ledger VALUES ('" + t.Name() + "', 1)"
-			own := func() *gorm.DB { return db.Model(&booking{}).Where("gid = ?", t.Name()) }
-			is(t, create(t, db, 100), nil)
-			for _, mistake := range []func() error{
-				func() error { return create(t, db, 1) },
-				func() error { return own().Update("amount", 1).Error },
-				func() error { return own().Delete(&booking{}).Error },
-				func() error { return db.Exec("/* debit */ " + insert).Error },
-				func() error { return db.Raw(insert + " RETURNING amount").Scan(new(int)).Error },
-				func() error { return db.Transaction(func(tx *gorm.DB) error { return create(t, tx, 1) }) },
-			} {
-				err := gormbarrier.New(db).Call(delivery(t, "action"), func(tx *gorm.DB) error {
-					is(t, mistake(), assent.ErrUsage)
-					return create(t, tx, 10)
-				})
-				mentions(t, err, "outer *gorm.DB")
-			}
-			is(t, create(t, db, 100), nil)
-			equal(t, b.balance(t.Name()), 200)
-		})
-
 		t.Run("the outer handle reads, and serves other work on "+kind, func(t *testing.T) {
 			is(t, gormbarrier.New(db).Call(delivery(t, "action"), func(tx *gorm.DB) error {
 				beside := make(chan error)
@@ -117,7 +95,7 @@ func TestTheIdiomsOfORMs(t *testing.T) {
 				return errors.Join(<-beside,
 					db.Limit(1).Find(&[]booking{}).Error,
 					db.Raw("WITH one AS (SELECT 1) SELECT * FROM one").Scan(new(int)).Error,
-					create(t, gormbarrier.Outside(db), 10),
+					create(t, gormbarrier.Outside(db), 5), create(t, db, 5),
 					gormbarrier.New(db).Call(delivery(t, "try"), b.book(t.Name(), 100)),
 					create(t, tx.Session(&gorm.Session{PrepareStmt: true}), 1000))
 			}), nil)

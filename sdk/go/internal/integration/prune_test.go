@@ -15,6 +15,7 @@ import (
 	"assent.example/assent"
 	"assent.example/assent/assenttest"
 	"assent.example/assent/barrier"
+	"assent.example/assent/durable"
 )
 
 // oldRows returns a barrier whose table has an old row for each gid, and a function that counts its rows.
@@ -41,7 +42,7 @@ func fakeCluster(t *testing.T, differences map[string]string) *assent.Client {
 		io.WriteString(w, cmp.Or(responses[r.URL.Path], responses[r.URL.Query().Get("gid")], `{"transaction":null}`))
 	}))
 	t.Cleanup(server.Close)
-	return must(assent.NewClient(assent.Options{Endpoints: []string{server.URL}}))
+	return must(durable.NewClient(assent.Options{Endpoints: []string{server.URL}}))
 }
 
 func testPrune[Tx any](t *testing.T, b bank[Tx]) {

@@ -20,7 +20,8 @@ var Analyzer = &analysis.Analyzer{
 Workflow code is a function with a *Flow as a parameter, the closures in it, and
 the functions of its package that it calls. The code of steps and compensations
 is not. The analyzer reports ranges over maps whose order matters, clocks, random
-numbers, goroutines, deferred steps, dropped errors of steps, steps that assign
+numbers, SQL, goroutines, deferred steps, dropped errors of steps, values that
+JSON would empty, steps that use the flow or assign
 to the function's variables, and compensations that use a named result or what a
 deferred call has closed. In any code, it reports a barrier whose error is dropped,
 or whose function uses a database handle from outside, and a step or a handler of
@@ -40,6 +41,8 @@ type checker struct {
 	results map[types.Object][]*ast.CallExpr
 	// outside has the bodies that the SDK runs as a step or a compensation.
 	outside map[*ast.BlockStmt]bool
+	// handed has the closures whose caller is unknown.
+	handed  map[*ast.BlockStmt]bool
 	visited map[*ast.BlockStmt]bool
 	silent  map[token.Position]bool
 	// reported keeps code that is reached twice from being reported twice.
@@ -58,6 +61,7 @@ func run(pass *analysis.Pass) (any, error) {
 		parameters: map[*ast.BlockStmt]*ast.FieldList{},
 		results:    map[types.Object][]*ast.CallExpr{},
 		outside:    map[*ast.BlockStmt]bool{},
+		handed:     map[*ast.BlockStmt]bool{},
 		visited:    map[*ast.BlockStmt]bool{},
 		silent:     map[token.Position]bool{},
 		reported:   map[finding]bool{},
@@ -67,6 +71,9 @@ func run(pass *analysis.Pass) (any, error) {
 	}
 	for _, file := range pass.Files {
 		c.index(file)
+	}
+	for _, file := range pass.Files {
+		c.indexHandedClosures(file)
 	}
 	for _, file := range pass.Files {
 		for node := range ast.Preorder(file) {
@@ -81,6 +88,8 @@ func run(pass *analysis.Pass) (any, error) {
 			c.checkBarrierErrors(node)
 			c.checkRepeats(node)
 			c.checkGIDs(node)
+			c.checkStepCode(node)
+			c.checkValues(node)
 		}
 	}
 	return nil, nil
@@ -135,7 +144,7 @@ func (c *checker) report(node ast.Node, format string, args ...any) {
 // inspect visits what runs in the workflow's goroutine, without following calls.
 func (c *checker) inspect(root ast.Node, visit func(ast.Node) bool) {
 	ast.Inspect(root, func(node ast.Node) bool {
-		if closure, ok := node.(*ast.FuncLit); ok && c.outside[closure.Body] {
+		if closure, ok := node.(*ast.FuncLit); ok && (c.outside[closure.Body] || c.handed[closure.Body]) {
 			return false
 		}
 		return node != nil && visit(node)
@@ -187,6 +196,9 @@ func (c *checker) checkCall(call *ast.CallExpr) {
 	case "(*sync.WaitGroup).Go", "(*golang.org/x/sync/errgroup.Group).Go", "(*golang.org/x/sync/errgroup.Group).TryGo":
 		c.report(call, "a goroutine in workflow code is not replayed: use futures, or start it in a step")
 	default:
+		if runsSQL(function) {
+			c.report(call, "a statement in workflow code runs again in every replay: move it into a step")
+		}
 		if isRandom(function) {
 			c.report(call, "%s.%s differs in a replay: use flow.Random, or call it in a step", function.Pkg().Name(), function.Name())
 		}

@@ -10,7 +10,7 @@ import (
 func gids(flow *durable.Flow, client *assent.Client) error {
 	return flow.Step("pay", func(ctx context.Context) error {
 		random := assent.NewGID()
-		stable, err := assent.GIDFrom(ctx, "payout")
+		stable, err := assent.DeriveGID(ctx, "payout")
 		if err == nil {
 			err = client.SubmitSaga(ctx, stable, assent.Saga{})
 		}
