@@ -29,14 +29,15 @@ import { ScheduleHandle } from './schedules/handle.ts';
 import { workerSignerOf } from './signature/worker-signer.ts';
 import { Msg, type MsgOptions } from './transactions/msg.ts';
 import { Saga, type SagaOptions } from './transactions/saga.ts';
-import { runTcc, Tcc } from './transactions/tcc.ts';
+import { Tcc } from './transactions/tcc.ts';
 import { checkGid } from './transactions/transaction.ts';
 import type {
   TransactionRecord,
   TransactionStatus,
   TransactionType,
 } from './transactions/transaction-record.ts';
-import { runXa, Xa } from './transactions/xa.ts';
+import { runAndSubmit } from './transactions/two-phase.ts';
+import { Xa } from './transactions/xa.ts';
 import type { Signals, Workflow } from './typed-workflows/definition.ts';
 import { WorkflowHandle } from './typed-workflows/handle.ts';
 import {
@@ -185,12 +186,12 @@ export class DtmClient {
 
   /** Prepares, runs `execute`, then submits. If `execute` throws, aborts and rethrows. */
   tcc<T>(execute: (tcc: Tcc) => Promise<T>, options: StartOptions = {}): Promise<T> {
-    return runTcc(this.#context, execute, options);
+    return runAndSubmit(this.#context, 'tcc', Tcc, execute, options);
   }
 
   /** Prepares, runs `execute`, then submits. If `execute` throws, aborts and rethrows. */
   xa<T>(execute: (xa: Xa) => Promise<T>, options: StartOptions = {}): Promise<T> {
-    return runXa(this.#context, execute, options);
+    return runAndSubmit(this.#context, 'xa', Xa, execute, options);
   }
 
   /** Lets a TCC participant add nested branches to the same transaction. */

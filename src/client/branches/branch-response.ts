@@ -84,14 +84,6 @@ export function grpcStatusOf(error: unknown): BranchGrpcStatus {
   return { code, details: messageOf(error) };
 }
 
-/** Runs a branch handler and maps its result to a response. Its return value is sent as JSON. */
-export function serveBranch(
-  query: QuerySource,
-  execute: (branch: Branch) => Promise<unknown>,
-): Promise<BranchHttpAnswer> {
-  return serveAndReport(query, execute, undefined);
-}
-
 /** The default of an adapter whose framework has no logger. @internal */
 export function logError(error: unknown): void {
   console.error('assent: a handler has failed, and its call will be retried:', error);
@@ -105,11 +97,11 @@ function report(error: unknown, onError: ((error: unknown) => void) | undefined)
   }
 }
 
-/** @internal */
-export async function serveAndReport(
+/** Runs a branch handler, and sends its result as JSON. `onError` gets what causes a 500. */
+export async function serveBranch(
   query: QuerySource,
   execute: (branch: Branch) => Promise<unknown>,
-  onError: ((error: unknown) => void) | undefined,
+  onError?: (error: unknown) => void,
 ): Promise<BranchHttpAnswer> {
   let branch: Branch | undefined;
   let answer: BranchHttpAnswer;

@@ -18,13 +18,9 @@ import type { Request, RequestId } from './request-id.ts';
 
 const RANDOM = `a handler or a step has started a transaction or sent a signal without an id, so a repeat of the call does that again. ${ADVICE}`;
 const DEPRECATED = `a handler or a step has started a transaction or sent a signal without an id. If a repeat skips it, as in a loop over unpaid items, the next can be taken for it, so the client of createClient rejects this. ${ADVICE}`;
-const REUSE_WARNING = `a handler or a step has sent two transactions or signals with the same id, so the second has done nothing. ${ADVICE}`;
-/** How many ids of one attempt are checked for reuse. */
-const OWN_IDS_MAX = 1_000;
 const IS_REQUIRED = 'it is in a handler, a step or other code that can be repeated';
 
 const warnOnce = onceWarner();
-const startsById = new WeakMap<Attempt, Map<string, object>>();
 
 /** What a missing id means in a handler or a step. A workflow's function never gets a random one. */
 export type MissingIds = 'required' | 'position' | 'random';
@@ -79,21 +75,9 @@ function fixedId(value: string, attempt: Attempt | undefined, options: IdOptions
     // Programs without requireIds may reuse their own gids after the retention.
     const isRemembered = options.missingIds === 'required' && !attempt.isOver;
     const sendNow = (): Promise<T> => (isRemembered ? rememberedIfPossible(sendAs) : sendAs(false));
-    const sent = attempt.send(sendNow).catch((error: unknown) => {
+    return attempt.send(sendNow).catch((error: unknown) => {
       throw attempt.isOver ? error : withDoubt(error);
-    });
-    if (!isRemembered) return sent;
-    return sent.then((result) => {
-      noteOwnId(attempt, `${options.target ?? ''} ${value}`, send);
-      return result;
     });
   };
   return { value, send };
-}
-
-/** `start` stands for the transaction or the signal, which may be sent more than once. */
-function noteOwnId(attempt: Attempt, id: string, start: object): void {
-  const starts = startsById.get(attempt) ?? new Map<string, object>();
-  if ((starts.get(id) ?? start) !== start) warnOnce(REUSE_WARNING);
-  if (starts.size < OWN_IDS_MAX) startsById.set(attempt, starts.set(id, start));
 }

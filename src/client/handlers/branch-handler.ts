@@ -1,11 +1,7 @@
 // A branch endpoint with a typed payload, independent of any framework.
 
 import type { Branch, QuerySource } from '../branches/branch.ts';
-import {
-  type BranchHttpAnswer,
-  httpAnswerOf,
-  serveAndReport,
-} from '../branches/branch-response.ts';
+import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../branches/branch-response.ts';
 import { checkFields, checkObject, flagOf } from '../core/arguments.ts';
 import { UsageError } from '../core/errors.ts';
 import { outputOfExpired } from '../core/past-validation.ts';
@@ -69,7 +65,7 @@ export function branchHandler(...given: readonly unknown[]): BranchHandler {
         invalid.push(validated.problem);
         return undefined;
       };
-      const response = await serveAndReport(query, validateAndRun, onError);
+      const response = await serveBranch(query, validateAndRun, onError);
       return invalid.length === 0
         ? response
         : { ...badRequest(400, `invalid payload: ${invalid.join()}`), headers: response.headers };

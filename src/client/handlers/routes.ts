@@ -6,7 +6,7 @@
 import type { QuerySource } from '../branches/branch.ts';
 import { type BranchHttpAnswer, httpAnswerOf, logError } from '../branches/branch-response.ts';
 import { checkFields, checkObject, invalidOption } from '../core/arguments.ts';
-import { messageOf, UsageError } from '../core/errors.ts';
+import { messageOf, onceWarner, UsageError } from '../core/errors.ts';
 import {
   guardUnsafeIntegers,
   hasInexactNumber,
@@ -68,6 +68,7 @@ export const CONSUMED_BODY: Body = {
 
 const ALREADY_PARSED_MESSAGE =
   'a signature covers the bytes of the body, so these routes must come before the body parser';
+const ROUNDED = 'a number in a payload was rounded. Set inexactNumbers, or use createRouter';
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
 /** A valid path has none of the characters that frameworks read as patterns. */
 const PATH = /^\/[\w.~/-]*$/;
@@ -91,7 +92,7 @@ export class Router {
   readonly routes = new Map<string, Route>();
   readonly #bodyBytesMax: number;
   readonly #inexactNumbers: InexactNumbers | undefined;
-  #hasWarned = false;
+  readonly #warnOnce = onceWarner();
   readonly #onError: ErrorListener | undefined;
   readonly #verifier: SignatureVerifier | undefined;
 
@@ -212,7 +213,7 @@ export class Router {
   #payloadOf(body: Exclude<Body, { readonly kind: 'lost' }>): unknown {
     const inexact = this.#inexactNumbers;
     if (body.kind === 'parsed') {
-      if (inexact === undefined && hasUnsafeInteger(body.value)) this.#warnOfRounding();
+      if (inexact === undefined && hasUnsafeInteger(body.value)) this.#warnOnce(ROUNDED);
       return (inexact ?? 'round') === 'round'
         ? body.value
         : guardUnsafeIntegers(body.value, 'the payload');
@@ -220,16 +221,7 @@ export class Router {
     const text = body.kind === 'text' ? body.text : UTF8.decode(body.bytes);
     if (text === '') return undefined;
     const payload = parseExactJson(text, 'the payload', inexact ?? 'round');
-    if (inexact === undefined && hasInexactNumber(text)) this.#warnOfRounding();
+    if (inexact === undefined && hasInexactNumber(text)) this.#warnOnce(ROUNDED);
     return payload;
-  }
-
-  #warnOfRounding(): void {
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
-    process.emitWarning(
-      'a number in a payload was rounded. Set the option inexactNumbers, or use createRouter',
-      'DtmWarning',
-    );
   }
 }

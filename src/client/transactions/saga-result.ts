@@ -4,6 +4,7 @@
 
 import type { Context } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
+import { pause } from '../core/clock.ts';
 import { CancelledError } from '../core/errors.ts';
 import { refusalOf, type StepRefusal } from './step-refusal.ts';
 import { outcomeOfRollback, type TransactionRecord } from './transaction-record.ts';
@@ -73,18 +74,4 @@ function resultOf(transaction: TransactionRecord | undefined): SagaResult {
     refusal: refusalOf(transaction),
     transaction,
   };
-}
-
-/** Ends early on an abort, which the next request then reports. */
-function pause(clock: Context['clock'], delayMs: number, signal?: AbortSignal): Promise<void> {
-  if (signal?.aborted === true) return Promise.resolve();
-  return new Promise((resolve) => {
-    const end = (): void => {
-      cancel();
-      signal?.removeEventListener('abort', end);
-      resolve();
-    };
-    const cancel = clock.after(delayMs, end);
-    signal?.addEventListener('abort', end);
-  });
 }

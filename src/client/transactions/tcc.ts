@@ -7,15 +7,12 @@ import {
   type BranchContext,
   branchProtocolOf,
   type Context,
-  type StartOptions,
   type TransactionSpec,
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { checkHttpBranchUrl, checkStep, checkUrl, type FieldsOf } from '../core/arguments.ts';
-import type { CallTracker } from '../core/calls.ts';
 import { BranchIds } from '../core/gid.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
-import { runAndSubmit } from './two-phase.ts';
 
 export interface TccBranch extends CallOptions {
   readonly try: string;
@@ -37,22 +34,14 @@ export class Tcc {
   readonly #transaction: TransactionSpec;
   readonly #ids: BranchIds;
   readonly #protocol: string | undefined;
-  readonly #calls: CallTracker;
-  readonly #withoutCancel: Set<string> | undefined;
-  readonly #signal: AbortSignal | undefined;
+  readonly #branches: BranchContext;
 
-  constructor(
-    context: Context,
-    transaction: TransactionSpec,
-    { parent, ids, calls, signal, withoutCancel }: BranchContext,
-  ) {
+  constructor(context: Context, transaction: TransactionSpec, branches: BranchContext) {
     this.#context = context;
     this.#transaction = transaction;
-    this.#ids = ids ?? new BranchIds(parent);
-    this.#protocol = branchProtocolOf(context, transaction, parent);
-    this.#calls = calls;
-    this.#withoutCancel = withoutCancel;
-    this.#signal = signal;
+    this.#ids = branches.ids ?? new BranchIds(branches.parent);
+    this.#protocol = branchProtocolOf(context, transaction, branches.parent);
+    this.#branches = branches;
   }
 
   get gid(): string {
@@ -63,7 +52,7 @@ export class Tcc {
   callBranch(branch: TccBranch): Promise<BranchReply> {
     // If the caller caught a failed try and continued, that branch would be confirmed.
     const what = `the try of a branch of ${this.gid}`;
-    return this.#calls.start(what, () => this.#callBranch(branch), { mustSucceed: true });
+    return this.#branches.calls.start(what, () => this.#callBranch(branch), { mustSucceed: true });
   }
 
   async #callBranch(branch: TccBranch): Promise<BranchReply> {
@@ -75,11 +64,11 @@ export class Tcc {
     const { gid, transactionType, options } = this.#transaction;
     const branchId = this.#ids.next();
     const payload = payloadBytes(branch);
-    const signal = branch.signal ?? this.#signal;
+    const signal = branch.signal ?? this.#branches.signal;
     const fields = { confirm: branch.confirm, cancel: branch.cancel };
     const registration = { gid, transactionType, branchId, payload, fields };
     await coordinator.registerBranch(registration, { signal });
-    if (branch.cancel === '') this.#withoutCancel?.add(branchId);
+    if (branch.cancel === '') this.#branches.withoutCancel?.add(branchId);
     return await caller.call({
       url: branch.try,
       gid,
@@ -92,14 +81,4 @@ export class Tcc {
       signal,
     });
   }
-}
-
-export async function runTcc<T>(
-  context: Context,
-  execute: (tcc: Tcc) => Promise<T>,
-  options: StartOptions,
-): Promise<T> {
-  const run = async (transaction: TransactionSpec, branches: BranchContext) =>
-    await execute(new Tcc(context, transaction, branches));
-  return await runAndSubmit(context, 'tcc', run, options);
 }

@@ -96,16 +96,18 @@ async function prepareAndRun<T>(
 }
 
 /**
- * Prepares, runs `execute`, then submits. Aborts and throws if `execute` throws or leaves a call
+ * Prepares, runs `business`, then submits. Aborts and throws if `business` throws or leaves a call
  * unawaited. A submit with an unknown outcome is not aborted.
  */
-export async function runAndSubmit<T>(
+export async function runAndSubmit<Handle, T>(
   context: Context,
   transactionType: 'tcc' | 'xa',
-  execute: Execute<T>,
+  Pattern: new (context: Context, transaction: TransactionSpec, branches: BranchContext) => Handle,
+  business: (handle: Handle) => Promise<T>,
   options: StartOptions,
 ): Promise<T> {
   const created = newTransaction(context, transactionType, options);
+  const execute: Execute<T> = (...args) => business(new Pattern(context, ...args));
   const run = (): Promise<T> => prepareAndRun(context, created, execute, options);
   if (created[1].settle !== undefined) await created[1].settle();
   const { attempt } = created[1];

@@ -7,15 +7,12 @@ import {
   type BranchContext,
   branchProtocolOf,
   type Context,
-  type StartOptions,
   type TransactionSpec,
 } from '../context.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { checkHttpBranchUrl, checkStep, checkUrl } from '../core/arguments.ts';
-import type { CallTracker } from '../core/calls.ts';
 import { BranchIds } from '../core/gid.ts';
 import { type Payload, payloadBytes } from '../core/payload.ts';
-import { runAndSubmit } from './two-phase.ts';
 
 export interface XaBranch extends CallOptions {
   /** Called with op `action`, and by the coordinator with `commit` or `rollback`. */
@@ -28,20 +25,14 @@ export class Xa {
   readonly #transaction: TransactionSpec;
   readonly #ids: BranchIds;
   readonly #protocol: string | undefined;
-  readonly #calls: CallTracker;
-  readonly #signal: AbortSignal | undefined;
+  readonly #branches: BranchContext;
 
-  constructor(
-    context: Context,
-    transaction: TransactionSpec,
-    { parent, ids, calls, signal }: BranchContext,
-  ) {
+  constructor(context: Context, transaction: TransactionSpec, branches: BranchContext) {
     this.#context = context;
     this.#transaction = transaction;
-    this.#ids = ids ?? new BranchIds(parent);
-    this.#protocol = branchProtocolOf(context, transaction, parent);
-    this.#calls = calls;
-    this.#signal = signal;
+    this.#ids = branches.ids ?? new BranchIds(branches.parent);
+    this.#protocol = branchProtocolOf(context, transaction, branches.parent);
+    this.#branches = branches;
   }
 
   get gid(): string {
@@ -50,7 +41,7 @@ export class Xa {
 
   callBranch(branch: XaBranch): Promise<BranchReply> {
     const what = `the action of a branch of ${this.gid}`;
-    return this.#calls.start(what, () => this.#callBranch(branch));
+    return this.#branches.calls.start(what, () => this.#callBranch(branch));
   }
 
   async #callBranch(branch: XaBranch): Promise<BranchReply> {
@@ -69,17 +60,7 @@ export class Xa {
       phase2Url: branch.url,
       payload: payloadBytes(branch),
       headers: options.branchHeaders,
-      signal: branch.signal ?? this.#signal,
+      signal: branch.signal ?? this.#branches.signal,
     });
   }
-}
-
-export async function runXa<T>(
-  context: Context,
-  execute: (xa: Xa) => Promise<T>,
-  options: StartOptions,
-): Promise<T> {
-  const run = async (transaction: TransactionSpec, branches: BranchContext) =>
-    await execute(new Xa(context, transaction, branches));
-  return await runAndSubmit(context, 'xa', run, options);
 }

@@ -41,25 +41,6 @@ it('without requireIds, a start without a gid in a call gets one warning', async
   expect(warning.mock.calls).toEqual([[expect.stringContaining('createClient'), 'DtmWarning']]);
 });
 
-it('with requireIds, two starts of one attempt with the same gid get a warning', async () => {
-  const fresh = '../../../src/client/core/default-ids.ts?reuse';
-  const ids = (await import(fresh)) as typeof DefaultIds;
-  const warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  onTestFinished(() => warning.mockRestore());
-  const create = (gid: string) => ids.requestId(gid, { missingIds: 'required' });
-  const succeed = () => Promise.resolve();
-  const attempt = async () => {
-    await expect(create('a').send(() => Promise.reject(new Error('lost')))).rejects.toThrow('lost');
-    const retried = create('a');
-    for (const one of [retried, retried, create('b')]) await one.send(succeed);
-  };
-  await asAttempt(['g'], attempt);
-  await asAttempt(['g'], attempt);
-  expect(warning.mock.calls).toEqual([]);
-  await asAttempt(['g'], () => attempt().then(() => create('b').send(succeed)));
-  expect(warning.mock.calls).toEqual([[expect.stringContaining('the same id'), 'DtmWarning']]);
-});
-
 it.each([
   ['createClient', createClient, {}, 'USAGE'],
   ['createClient with an undefined requireIds', createClient, { requireIds: undefined }, 'USAGE'],
