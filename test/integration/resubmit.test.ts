@@ -104,6 +104,7 @@ describe('repeated submits', () => {
             dtm_result: 'FAILURE',
             message: "current status 'succeed', cannot sumbmit. FAILURE",
             code: 'GID_TAKEN',
+            outcome: 'unknown',
             detail: `this gid belongs to another transaction: its ${difference}. Nothing was done for this request`,
           },
         ]);
