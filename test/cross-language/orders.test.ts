@@ -1,10 +1,12 @@
 // A workflow in TypeScript calls Gin, Spring Boot and FastAPI under kills, repeats and late calls.
 
+import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { AssentClient, WorkflowFailedError } from '../../src/client/index.ts';
 import { until } from '../helpers/local-cluster.ts';
 import { Prng } from '../simulation/prng.ts';
 import { type Balances, deploy } from './lib/deployment.ts';
+import { tracesIn } from './lib/traces.ts';
 import { type Order, order } from './workflow.ts';
 
 const ROUNDS = Number(process.env['ASSENT_CROSS_LANGUAGE_ROUNDS'] ?? 2);
@@ -53,10 +55,10 @@ function book({ wallets, stock, points }: Balances, placed: Order): void {
   points[placed.buyer]! -= placed.points;
 }
 
-it('keeps every balance', async () => {
-  const { cluster, services, proxies, callback, balances } = await deploy(OPENING);
-  const client = new AssentClient({ endpoints: cluster.nodes.map(({ url }) => url) });
-  onTestFinished(() => client.close());
+it('keeps every balance, with one trace for each order', async () => {
+  const { folder, cluster, services, proxies, callback, balances } = await deploy(OPENING);
+  const endpoints = cluster.nodes.map(({ url }) => url);
+  const traces = { all: new Set<string>(), succeeded: new Set<string>() };
   const random = new Prng('orders');
   const expected = structuredClone(OPENING);
   let orders = 0;
@@ -64,6 +66,12 @@ it('keeps every balance', async () => {
   async function place({ succeeds, held, ...changes }: Case): Promise<void> {
     const [gid, input] = [`order-${++orders}`, { ...randomOrder(random), ...changes }];
     if (succeeds) book(expected, input);
+    const traceId = String(orders).padStart(32, 'a');
+    traces.all.add(`${gid} in trace ${traceId}`);
+    if (succeeds) traces.succeeded.add(`${gid} in trace ${traceId}`);
+    const headers = { traceparent: `00-${traceId}-${'b'.repeat(16)}-01` };
+    const client = new AssentClient({ endpoints, headers });
+    onTestFinished(() => client.close());
     const isInNetwork = held && proxies[held[0]].hold(gid, held[1]);
     const handle = await client.startWorkflow(order, input, { gid, callback });
     await isInNetwork?.then(() => handle.cancel());
@@ -94,6 +102,21 @@ it('keeps every balance', async () => {
     expect(await balances()).toEqual(expected);
     for (const one of Object.values(proxies)) await one.deliverLateCalls();
     expect(await balances(), 'after the late calls').toEqual(expected);
+  }
+
+  const seen = [
+    ...Object.entries(proxies).map(([name, proxy]) => [`calls to ${name}`, proxy.traces] as const),
+    ...['java.log', 'python.log'].map((log) => [log, tracesIn(join(folder, log))] as const),
+  ];
+  for (const [where, found] of seen) {
+    expect(
+      [...found].filter((one) => !traces.all.has(one)),
+      where,
+    ).toEqual([]);
+    expect(
+      [...traces.succeeded].filter((one) => !found.has(one)),
+      where,
+    ).toEqual([]);
   }
 
   for (const [name, { counts, statuses }] of Object.entries(proxies)) {

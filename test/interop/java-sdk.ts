@@ -1,6 +1,7 @@
 // Tests sdk/java on Spring Boot 3 and 4, and follows its README. Needs a build, Maven and the databases.
 //
 // Arguments go to one `mvn test`, and leave out the rest: `npm run test:java-sdk -- -pl core`.
+// `--short` runs offline: the host application, and the tests that need no database.
 
 import { join } from 'node:path';
 import { startMariaDb, startMySql, startPostgreSql } from '../databases/index.ts';
@@ -11,14 +12,19 @@ import { run } from './java-sdk/run.ts';
 const ROOT = join(import.meta.dirname, '../..');
 const DATABASES = { POSTGRESQL: startPostgreSql, MARIADB: startMariaDb, MYSQL: startMySql };
 
-const given = process.argv.slice(2);
+const SHORT = ['-o', '-Dtest=*Test,!bank.*Test,!JdbcBarrierTest*'];
+
+const isShort = process.argv.includes('--short');
+const given = isShort ? SHORT : process.argv.slice(2);
 const stops: Stops = [];
 try {
   const env: NodeJS.ProcessEnv = {
     ...process.env,
     ASSENT_NODE: join(ROOT, 'dist/server/assent-node.cjs'),
   };
-  for (const [name, start] of Object.entries(DATABASES)) {
+  for (const [name, start] of Object.entries(
+    isShort ? { POSTGRESQL: startPostgreSql } : DATABASES,
+  )) {
     const server = await start();
     if (server.kind === 'skipped') throw new Error(server.reason);
     stops.push(() => server.stop());
@@ -26,7 +32,7 @@ try {
   }
   const onBoot4 = [
     '-Pboot4',
-    '-Dtest=bank.*Test,assent.spring.*Test',
+    '-Dtest=bank.*Test,host.*Test,assent.spring.*Test',
     '-Dsurefire.failIfNoSpecifiedTests=false',
   ];
   for (const args of given.length > 0 ? [given] : [[], onBoot4])

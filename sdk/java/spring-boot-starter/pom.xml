@@ -4,7 +4,7 @@
   <parent>
     <groupId>assent</groupId>
     <artifactId>assent-parent</artifactId>
-    <version>0.1.0</version>
+    <version>1.0.0-rc.3</version>
   </parent>
   <artifactId>assent-spring-boot-starter</artifactId>
   <description>Handlers in the transactions of Spring Boot 3 and 4</description>
@@ -13,8 +13,8 @@
     <spring-boot.version>3.5.16</spring-boot.version>
     <mybatis.version>3.0.5</mybatis.version>
     <jackson3.version>3.1.3</jackson3.version>
-    <!-- An application on Boot 3 has no Jackson 3. -->
-    <maven.test.dependency.excludes>tools.jackson.core:jackson-databind</maven.test.dependency.excludes>
+    <!-- An application on Boot 3 has neither. -->
+    <maven.test.dependency.excludes>tools.jackson.core:jackson-databind,org.springframework.boot:spring-boot-health</maven.test.dependency.excludes>
   </properties>
 
   <dependencyManagement>
@@ -35,10 +35,6 @@
       <artifactId>assent-core</artifactId>
       <version>${project.version}</version>
     </dependency>
-    <dependency>
-      <groupId>net.bytebuddy</groupId>
-      <artifactId>byte-buddy</artifactId>
-    </dependency>
 
     <!-- The application's own starters bring these, in its versions. -->
     <dependency>
@@ -49,6 +45,18 @@
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-jdbc</artifactId>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-actuator</artifactId>
+      <scope>provided</scope>
+    </dependency>
+    <!-- Boot 4 has its health API here. -->
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-health</artifactId>
+      <version>4.2.0</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
@@ -76,6 +84,11 @@
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-cache</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-validation</artifactId>
       <scope>test</scope>
     </dependency>
@@ -83,6 +96,32 @@
       <groupId>org.mybatis.spring.boot</groupId>
       <artifactId>mybatis-spring-boot-starter</artifactId>
       <version>${mybatis.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.micrometer</groupId>
+      <artifactId>micrometer-tracing-bridge-otel</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.sentry</groupId>
+      <artifactId>sentry</artifactId>
+      <version>8.22.0</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.github.ben-manes.caffeine</groupId>
+      <artifactId>caffeine</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.flywaydb</groupId>
+      <artifactId>flyway-database-postgresql</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.flywaydb</groupId>
+      <artifactId>flyway-mysql</artifactId>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -113,6 +152,13 @@
         <maven.main.skip>true</maven.main.skip>
         <maven.test.dependency.excludes>none:none</maven.test.dependency.excludes>
       </properties>
+      <dependencies>
+        <dependency>
+          <groupId>org.springframework.boot</groupId>
+          <artifactId>spring-boot-micrometer-tracing-opentelemetry</artifactId>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
     </profile>
   </profiles>
 </project>

@@ -10,9 +10,11 @@
   <version>1</version>
 
   <dependencies>
-    <dependency><groupId>assent</groupId><artifactId>assent-spring-boot-starter</artifactId><version>0.1.0</version></dependency>
+    <dependency><groupId>assent</groupId><artifactId>assent-spring-boot-starter</artifactId><version>1.0.0-rc.3</version></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-webmvc</artifactId></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-data-jpa</artifactId></dependency>
+    <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-micrometer-tracing-opentelemetry</artifactId></dependency>
+    <dependency><groupId>io.micrometer</groupId><artifactId>micrometer-tracing-bridge-otel</artifactId></dependency>
     <dependency><groupId>com.mysql</groupId><artifactId>mysql-connector-j</artifactId><scope>runtime</scope></dependency>
   </dependencies>
 

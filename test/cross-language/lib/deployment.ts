@@ -15,6 +15,7 @@ import { Service } from '../../helpers/service.ts';
 import { inGoWallet, shell } from '../../marketplace/lib/project.ts';
 import { Prng } from '../../simulation/prng.ts';
 import { FaultyProxy } from './proxy.ts';
+import { startCollector } from './traces.ts';
 
 /** By table, and then by key. */
 export type Balances = Record<'wallets' | 'stock' | 'points', Record<string, number>>;
@@ -113,8 +114,11 @@ export async function deploy(opening: Balances) {
     LOYALTY_URL: await proxies.python.listen(),
   };
   await shell(KEYS, folder, env);
-  for (const { settings } of cluster.nodes)
+  const collector = await startCollector();
+  for (const { settings } of cluster.nodes) {
+    settings['tracing.endpoint'] = collector;
     settings['participants.signingKeysFile'] = join(folder, 'cluster-keys.json');
+  }
   await cluster.startAll();
   const jar = ['java', '-XX:TieredStopAtLevel=1', '-jar', 'inventory/target/inventory-1.jar'];
   const uvicorn = [PYTHON, '-B', '-m', 'uvicorn', '--app-dir', 'loyalty', 'main:app'];
@@ -127,5 +131,5 @@ export async function deploy(opening: Balances) {
   };
   for (const service of Object.values(services)) await service.start();
   const callback = `http://127.0.0.1:${shopPort}/callback`;
-  return { cluster, services, proxies, callback, balances: databases.balances };
+  return { folder, cluster, services, proxies, callback, balances: databases.balances };
 }

@@ -19,6 +19,8 @@ export class FaultyProxy {
   readonly counts = { calls: 0, duplicated: 0, responseLost: 0, delayed: 0, replayed: 0, held: 0 };
   /** How often the service has sent each status, also to duplicates and late calls. */
   readonly statuses: Record<number, number> = {};
+  /** The gid and the trace id of every call. */
+  readonly traces = new Set<string>();
   readonly #port: number;
   readonly #random: Prng;
   readonly #holds = new Map<string, () => void>();
@@ -53,6 +55,8 @@ export class FaultyProxy {
     const url = new URL(head.url ?? '', 'http://proxy');
     const onHeld = this.#holds.get(`${url.searchParams.get('gid')} ${url.pathname}`);
     const fault = onHeld === undefined ? this.#nextFault() : 'held';
+    const traceId = String(head.headers['traceparent']).split('-')[1];
+    this.traces.add(`${url.searchParams.get('gid')} in trace ${traceId}`);
     this.counts.calls++;
     if (fault !== undefined) this.counts[fault]++;
     if (fault === 'held' || fault === 'delayed' || fault === 'replayed') this.#late.push(call);

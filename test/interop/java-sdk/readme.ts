@@ -77,7 +77,6 @@ export async function followReadme(stops: Stops): Promise<void> {
     const exited = once(child, 'exit');
     stops.push(() => child.kill('SIGKILL') && exited);
     for await (const line of createInterface(child.stdout)) {
-      assert.doesNotMatch(line, /the agent is not installed/);
       if (ready.test(line)) return void child.stdout.resume();
     }
     assert.fail(`it has ended: ${command}`);

@@ -1,5 +1,6 @@
 package assent;
 
+import assent.handler.Barrier;
 import assent.internal.Checks;
 import assent.internal.Http;
 import assent.internal.Reloading;
@@ -32,12 +33,15 @@ public final class AssentClient {
     cluster =
         new Cluster(
             builder.endpoints,
-            builder.clusterHttp == null ? http : builder.clusterHttp,
+            new Transport(
+                builder.clusterHttp == null ? http : builder.clusterHttp, builder.observer),
             builder.token,
             builder.attemptTimeout,
             builder.totalTimeout);
     coordinator = new Coordinator(cluster);
-    participants = new Participants(http, builder.signer, builder.callTimeout);
+    participants =
+        new Participants(
+            new Transport(http, builder.observer), builder.signer, builder.callTimeout);
     codec = builder.codec;
   }
 
@@ -85,6 +89,22 @@ public final class AssentClient {
     }
   }
 
+  /** Returns whether a node is ready for requests. It waits at most a second for each. */
+  public boolean isAvailable() {
+    return cluster.isAvailable();
+  }
+
+  /**
+   * Describes the deletion of the barrier's rows that the cluster no longer needs. Only this
+   * cluster may use the table.
+   *
+   * @param clusterId as in {@code GET /v1/members}. A restore changes it, so keep it in your
+   *     configuration.
+   */
+  public Pruning pruneBarrier(Barrier barrier, String clusterId) {
+    return new Pruning(cluster, barrier.gids(), Checks.text(clusterId, "clusterId"));
+  }
+
   /** The options of a client. */
   public static final class Builder {
     private static final String API = "/api/dtmsvr";
@@ -92,6 +112,7 @@ public final class AssentClient {
     private final List<String> endpoints;
     private Supplier<String> token;
     private Signer signer;
+    private RequestObserver observer = (operation, headers) -> status -> {};
     private HttpClient http;
     private HttpClient clusterHttp;
     private JsonCodec codec = JsonCodec.jackson();
@@ -135,6 +156,12 @@ public final class AssentClient {
     /** Replaces it only for the nodes, so that no service sees its client certificate. */
     public Builder clusterHttpClient(HttpClient client) {
       clusterHttp = checkClient(client);
+      return this;
+    }
+
+    /** Adds tracing or metrics. The starter sets one for Micrometer. */
+    public Builder observer(RequestObserver value) {
+      observer = Objects.requireNonNull(value);
       return this;
     }
 

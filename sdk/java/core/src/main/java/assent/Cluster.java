@@ -1,13 +1,13 @@
 package assent;
 
 import assent.RejectedException.Reason;
+import assent.internal.Attempt;
 import assent.internal.Deadline;
 import assent.internal.Http;
 import assent.internal.Json;
-import assent.internal.StableIds;
 import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.net.URI;
-import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.time.Duration;
@@ -17,6 +17,7 @@ import java.util.TreeMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
 
 /** Sends requests to the nodes, and fails over between them. */
 final class Cluster {
@@ -24,12 +25,13 @@ final class Cluster {
   private static final long BACKOFF_MS = 100;
   private static final long BACKOFF_MS_MAX = 2_000;
   private static final long OVERLOAD_PAUSE_MS = 1_000;
+  private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(1);
 
   /** No attempt starts with less time left: being cut off would only make the outcome unknown. */
   private static final Duration LAST_ATTEMPT_MIN = Duration.ofMillis(200);
 
   private final List<String> endpoints;
-  private final HttpClient http;
+  private final Transport http;
   private final Supplier<String> token;
   private final Duration attemptTimeout;
   private final Duration totalTimeout;
@@ -38,7 +40,7 @@ final class Cluster {
 
   Cluster(
       List<String> endpoints,
-      HttpClient http,
+      Transport http,
       Supplier<String> token,
       Duration attemptTimeout,
       Duration totalTimeout) {
@@ -53,13 +55,28 @@ final class Cluster {
     return endpoints.get(current.get());
   }
 
+  boolean isAvailable() {
+    int first = current.get();
+    return IntStream.range(first, first + endpoints.size())
+        .anyMatch(at -> isReady(endpoints.get(at % endpoints.size())));
+  }
+
+  private boolean isReady(String endpoint) {
+    HttpRequest probe = HttpRequest.newBuilder(URI.create(endpoint).resolve("../readyz")).build();
+    try {
+      return Http.send(http.client(), probe, PROBE_TIMEOUT, RESPONSE_BYTES_MAX).statusCode() == 200;
+    } catch (Http.Lost e) {
+      return false;
+    }
+  }
+
   JsonNode post(String route, JsonNode body) throws ClusterError {
     try {
       return send(route, route, body.toString(), totalTimeout);
     } catch (ClusterError e) {
       // A retry of the handler may get through, so this attempt must not pay in another way.
       boolean isTransient = e.reason == Reason.UNAVAILABLE || e.status == 401 || e.status == 403;
-      throw isTransient && StableIds.isInCall() ? e.withUnknown(true) : e;
+      throw isTransient && Attempt.isInCall() ? e.withUnknown(true) : e;
     }
   }
 
@@ -130,8 +147,9 @@ final class Cluster {
   }
 
   private JsonNode attempt(String url, String body, Deadline deadline) throws ClusterError {
+    URI target = URI.create(url).normalize();
     HttpRequest.Builder request =
-        HttpRequest.newBuilder(URI.create(url)).header("Accept", "application/json");
+        HttpRequest.newBuilder(target).header("Accept", "application/json");
     if (body != null) {
       request
           .header("Content-Type", "application/json")
@@ -143,9 +161,9 @@ final class Cluster {
     HttpResponse<String> response;
     try {
       response =
-          Http.send(
-              http,
-              request.build(),
+          http.send(
+              target.getPath().replaceFirst(".*/", ""),
+              request,
               Deadline.min(attemptTimeout, deadline.left()),
               RESPONSE_BYTES_MAX);
     } catch (Http.Lost e) {
@@ -161,6 +179,10 @@ final class Cluster {
     if (!json.isObject()) {
       throw ClusterError.malformed(response.body());
     }
+    response
+        .headers()
+        .firstValue("Assent-Outcome")
+        .ifPresent(outcome -> ((ObjectNode) json).put("outcome", outcome));
     return json;
   }
 }

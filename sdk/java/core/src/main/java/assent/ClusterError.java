@@ -32,8 +32,17 @@ final class ClusterError extends Exception {
   final Reason reason;
   final boolean isUnknown;
 
+  /** What the cluster has stated about the gid's transaction: none, unknown or an empty text. */
+  final String outcome;
+
   ClusterError(int status, String code, Reason reason, boolean isUnknown, String message) {
+    this(status, code, reason, isUnknown, message, "");
+  }
+
+  private ClusterError(
+      int status, String code, Reason reason, boolean isUnknown, String message, String outcome) {
     super(message, null, false, false);
+    this.outcome = outcome;
     this.status = status;
     this.code = code;
     this.reason = reason;
@@ -71,7 +80,8 @@ final class ClusterError extends Exception {
           case 500 -> !headerCode.equals("INVALID_REQUEST") && !code.equals("ALREADY_ROLLED_BACK");
           default -> status < 300 || status > 500;
         };
-    return new ClusterError(status, code, reason, isUnknown, message);
+    return new ClusterError(
+        status, code, reason, isUnknown, message, fields.path("outcome").asText());
   }
 
   private static Reason reasonOf(int status, String code, String headerCode) {
@@ -93,7 +103,7 @@ final class ClusterError extends Exception {
   }
 
   ClusterError withUnknown(boolean unknown) {
-    return new ClusterError(status, code, reason, unknown, getMessage());
+    return new ClusterError(status, code, reason, unknown, getMessage(), outcome);
   }
 
   /** No attempt can have had an effect on a transaction that is another's. */

@@ -1,10 +1,10 @@
 package assent;
 
 import assent.RejectedException.Reason;
+import assent.internal.Attempt;
 import assent.internal.Checks;
 import assent.internal.Http;
 import assent.internal.Json;
-import assent.internal.StableIds;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.lang.System.Logger.Level;
@@ -23,9 +23,6 @@ final class Coordinator {
   // Anchored, so that a participant's text cannot match.
   private static final Pattern WAS_THERE =
       Pattern.compile("^current status '(succeed|submitted)', cannot ");
-  private static final Pattern HAS_EFFECTS =
-      Pattern.compile(
-          "^current status '\\w+', cannot \\w+\\. (force stopped by |effects remain\\.)");
 
   /** From a cluster before version 14, and from a node before 0.23. */
   private static final Pattern NO_RETENTION =
@@ -47,7 +44,7 @@ final class Coordinator {
   }
 
   /** Requires dtm_result, because any server can respond with 200. */
-  void send(String route, JsonNode body) throws ClusterError {
+  JsonNode send(String route, JsonNode body) throws ClusterError {
     JsonNode response;
     try {
       response = cluster.post(route, body);
@@ -60,6 +57,7 @@ final class Coordinator {
     if (!response.path("dtm_result").asText().equals("SUCCESS")) {
       throw ClusterError.malformed("its dtm_result is not SUCCESS");
     }
+    return response;
   }
 
   /**
@@ -117,7 +115,7 @@ final class Coordinator {
         throw e.asTaken(found.gid(), "it was used before, and its content cannot be compared");
       }
       if (!isSame || !isDone(body, found)) {
-        throw byState(e, body, found);
+        throw e.withUnknown(!found.state().rollsBack() || found.hasEffects());
       }
     }
   }
@@ -131,32 +129,47 @@ final class Coordinator {
     }
   }
 
-  /** If it fails, the cluster's timeout decides. */
+  /**
+   * Returns if the caller may rethrow {@code cause}. If it fails, the cluster's timeout decides.
+   */
   void abortAfter(ObjectNode body, Throwable cause) {
     String gid = body.get("gid").asText();
+    // A message's check-back has already ruled out its commit.
+    boolean isTcc = !body.has("steps");
+    String outcome;
     try {
-      send(
-          "abort",
-          body.deepCopy().put("rollback_reason", Checks.cut(cause.toString(), REASON_MAX)));
+      JsonNode abort =
+          body.deepCopy().put("rollback_reason", Checks.cut(cause.toString(), REASON_MAX));
+      // dtm and older nodes state none, but every try has a cancel.
+      outcome = send("abort", abort).path("outcome").asText("none");
     } catch (ClusterError e) {
-      Optional<State> state =
-          e.status == 409 ? find(gid).map(Transaction::state) : Optional.empty();
-      if (state.filter(State::goesForward).isPresent()
+      Optional<Transaction> found = e.status == 409 ? find(gid) : Optional.empty();
+      if (found.filter(one -> one.state().goesForward()).isPresent()
           || WAS_THERE.matcher(e.getMessage()).find()) {
         throw new OutcomeUnknownException(
             "another call has submitted " + gid + ", although this one got " + cause, cause);
       }
-      if (state.filter(State::rollsBack).isEmpty()) {
-        // A message's check-back has already ruled out its commit.
-        if (!body.has("steps") && StableIds.isInCall()) {
+      outcome =
+          found
+              .filter(one -> one.state().rollsBack())
+              .map(one -> one.hasEffects() ? "unknown" : "none")
+              .orElse(e.outcome);
+      if (outcome.isEmpty()) {
+        // Rethrown, these would say that nothing was done.
+        if (isTcc && (Attempt.isInCall() || cause instanceof RejectedException)) {
           throw new OutcomeUnknownException(
               "the abort of " + gid + " has failed, so a retry may commit it, after " + cause,
+              e.code,
+              e.reason == Reason.UNAVAILABLE,
               cause);
         }
         LOG.log(
             Level.WARNING,
             "the abort of " + gid + " has failed, so its timeout decides: " + e.getMessage());
       }
+    }
+    if (isTcc && outcome.equals("unknown")) {
+      throw new OutcomeUnknownException("effects of " + gid + " may remain, after " + cause, cause);
     }
   }
 
@@ -169,7 +182,7 @@ final class Coordinator {
     if (e.reason == Reason.GID_TAKEN) {
       throw e.asTaken(gid, e.getMessage());
     }
-    Transaction found = find(gid).orElseThrow(() -> e.withUnknown(isInDoubt(e, body)));
+    Transaction found = find(gid).orElseThrow(() -> e.withUnknown(!e.outcome.equals("none")));
     if (differs(body, found)) {
       throw e.asTaken(gid, "it belongs to a " + found.type() + " with other content");
     }
@@ -182,20 +195,6 @@ final class Coordinator {
     } catch (ClusterError e) {
       return Optional.empty();
     }
-  }
-
-  private static boolean isInDoubt(ClusterError e, JsonNode body) {
-    return e.isUnknown
-        || body.has("wait_result")
-        || WAS_THERE.matcher(e.getMessage()).find()
-        || HAS_EFFECTS.matcher(e.getMessage()).find();
-  }
-
-  private static ClusterError byState(ClusterError e, JsonNode body, Transaction found) {
-    return e.withUnknown(
-        found.state().rollsBack()
-            ? found.hasEffects()
-            : found.state().goesForward() || isInDoubt(e, body));
   }
 
   private static boolean isDone(JsonNode body, Transaction found) {

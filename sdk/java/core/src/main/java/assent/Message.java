@@ -13,8 +13,6 @@ import java.time.Instant;
 
 /** A list of calls that the cluster repeats until each has succeeded. */
 public final class Message extends TransactionBuilder<Message> {
-  private boolean followsCommit;
-
   Message(AssentClient client, String gid) {
     super(client, "msg", gid);
   }
@@ -99,8 +97,6 @@ public final class Message extends TransactionBuilder<Message> {
    * @throws RolledBackException if none has, and none can any more
    */
   public Runnable prepareIn(Barrier barrier, Connection connection) {
-    // Only an attempt that commits sends its message, so each may have its own gid.
-    stableGid();
     followsCommit = true;
     RolledBackException discarded = null;
     try {

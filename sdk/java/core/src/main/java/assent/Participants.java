@@ -5,7 +5,6 @@ import assent.internal.Http;
 import assent.internal.Json;
 import assent.signature.Signer;
 import java.net.URI;
-import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
@@ -17,11 +16,11 @@ final class Participants {
   private static final int RESPONSE_BYTES_MAX = 16 << 20;
   private static final int SHOWN_MAX = 1_024;
 
-  private final HttpClient http;
+  private final Transport http;
   private final Signer signer;
   private final Duration timeout;
 
-  Participants(HttpClient http, Signer signer, Duration timeout) {
+  Participants(Transport http, Signer signer, Duration timeout) {
     this.http = http;
     this.signer = signer;
     this.timeout = timeout;
@@ -65,7 +64,7 @@ final class Participants {
     }
     String name = "the try " + url.getHost() + url.getRawPath();
     try {
-      return judge(name, Http.send(http, request.build(), timeout, RESPONSE_BYTES_MAX));
+      return judge(name, http.send("try", request, timeout, RESPONSE_BYTES_MAX));
     } catch (Http.Lost e) {
       throw new OutcomeUnknownException(name + " " + e.getMessage(), null);
     }

@@ -1,9 +1,9 @@
 package assent;
 
+import assent.internal.Attempt;
 import assent.internal.CanonicalJson;
 import assent.internal.Checks;
 import assent.internal.Json;
-import assent.internal.StableIds;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 /**
@@ -42,9 +42,14 @@ public record Signal<T>(String name, Class<T> type, boolean isRepeatable) {
   /** A repeatable one always gets an id, so that the client's own retries do not send it twice. */
   ObjectNode toJson(String gid, String data, String id) {
     Checks.require(id == null || isRepeatable, "only a repeatable signal takes an id");
+    if (id != null) {
+      Attempt.usesId(id);
+    }
     ObjectNode fields = Json.object().put("data", CanonicalJson.ofSignal(data));
     return isRepeatable
-        ? fields.put("name", name + "#").put("id", id == null ? StableIds.ofSignal(gid, name) : id)
+        ? fields
+            .put("name", name + "#")
+            .put("id", id == null ? Attempt.nextSignalId(gid, name) : id)
         : fields.put("name", name);
   }
 }

@@ -2,8 +2,10 @@ package assent;
 
 import assent.internal.Json;
 import com.fasterxml.jackson.databind.JsonNode;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 
 /** The cluster's record of a gid, at the time of a query. */
 public final class Transaction {
@@ -76,10 +78,42 @@ public final class Transaction {
             Failure.effectsIn(record)));
   }
 
+  /** Returns whether anything may remain after the rollback. dtm and older nodes do not say. */
   boolean hasEffects() {
-    return record.path("outcome").asText().equals("unknown")
-        || !record.path("not_undone").isEmpty()
-        || Json.list(record.path("omitted"), JsonNode::asText).contains("not_undone");
+    List<String> omitted = Json.list(record.path("omitted"), JsonNode::asText);
+    if (!record.path("not_undone").isEmpty() || omitted.contains("not_undone")) {
+      return true;
+    }
+    return record.has("outcome")
+        ? !record.get("outcome").asText().equals("none")
+        : !omitted.isEmpty() || hasUncompensatedBranch();
+  }
+
+  private boolean hasUncompensatedBranch() {
+    Set<JsonNode> compensated = new HashSet<>();
+    for (JsonNode row : branches) {
+      // A forced stop ends a transaction without its compensations.
+      if (row.path("op").asText().matches("compensate|cancel|rollback")
+          && !row.path("url").asText().isEmpty()
+          && (state != State.FAILED || row.path("status").asText().equals("succeed"))) {
+        compensated.add(row.path("branch_id"));
+      }
+    }
+    boolean isSequential = type().equals("saga") && record.path("custom_data").asText().isEmpty();
+    for (JsonNode row : branches) {
+      if (row.path("op").asText().matches("action|confirm|commit")) {
+        String status = row.path("status").asText();
+        boolean mayHaveRun =
+            type().equals("msg") ? status.equals("succeed") : !status.equals("failed");
+        if (mayHaveRun && !compensated.contains(row.path("branch_id"))) {
+          return true;
+        }
+        if (isSequential && status.equals("failed")) {
+          break;
+        }
+      }
+    }
+    return false;
   }
 
   JsonNode field(String name) {

@@ -1,8 +1,8 @@
 package assent;
 
+import assent.internal.Attempt;
 import assent.internal.Checks;
 import assent.internal.Json;
-import assent.internal.StableIds;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Duration;
@@ -29,7 +29,8 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
   /** They travel in a header, where an older node rejects them. It would ignore a field. */
   final ObjectNode options = Json.object();
 
-  private boolean isGidStable;
+  /** Only an attempt that commits sends such a message, so each may have its own gid. */
+  boolean followsCommit;
 
   TransactionBuilder(AssentClient client, String type, String gid) {
     this.client = client;
@@ -42,11 +43,12 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
   }
 
   /**
-   * Says that every attempt of the surrounding handler makes the same gid. Without it, a handler
-   * can start a transaction only if the numbers in its gid come from the call.
+   * Does nothing.
+   *
+   * @deprecated Remove the call. Ids are not checked.
    */
+  @Deprecated
   public B stableGid() {
-    isGidStable = true;
     return self();
   }
 
@@ -118,8 +120,8 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
     Checks.require(
         options.has("concurrency_key") || !options.has("on_conflict"),
         "rejectIfKeyHeld needs a concurrency key");
-    if (!isGidStable) {
-      StableIds.checkGid(gid);
+    if (!followsCommit) {
+      Attempt.usesId(gid);
     }
     ObjectNode body = fields.deepCopy();
     headers.forEach((name, value) -> body.withObjectProperty("branch_headers").put(name, value));
@@ -132,7 +134,7 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
 
   /** A call can be retried for longer than the cluster keeps a finished transaction. */
   boolean isRemembered() {
-    return StableIds.isInCall();
+    return Attempt.isInCall();
   }
 
   /** Returns the request for a cluster that cannot remember gids. */

@@ -136,7 +136,7 @@ public final class WorkflowHandle<R> {
    * @throws RejectedException if it comes too late, or its id was sent before with other data
    */
   public <T> void signal(RepeatableSignal<T> signal, T data, String id) {
-    send(signal.signal, data, signal.checked(id));
+    send(signal.signal, data, Checks.text(id, "id"));
   }
 
   /** Sends a signal of {@link Signal#repeatable} that counts once for its id. */

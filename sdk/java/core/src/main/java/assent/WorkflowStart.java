@@ -54,7 +54,7 @@ public final class WorkflowStart<I, R> extends TransactionBuilder<WorkflowStart<
   /** Takes a repeatable signal that counts once for its id, so that this call can be retried. */
   public <T> WorkflowHandle<R> signalWithStart(
       I input, RepeatableSignal<T> signal, T data, String id) {
-    return sendWithSignal(input, signal.signal, data, signal.checked(id));
+    return sendWithSignal(input, signal.signal, data, Checks.text(id, "id"));
   }
 
   /** Takes a signal of {@link Signal#repeatable} that counts once for its id. */

@@ -135,11 +135,6 @@ class Bank {
       add(account, -1);
     }
 
-    @Transactional(propagation = Propagation.NOT_SUPPORTED)
-    public void debitWithoutTransaction(String account) {
-      add(account, -1);
-    }
-
     @Transactional(isolation = Isolation.SERIALIZABLE)
     public void debitSerializably(String account) {
       add(account, -1);

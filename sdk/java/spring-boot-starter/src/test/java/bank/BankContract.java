@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import assent.AlreadyCommittedException;
 import assent.Message;
 import assent.OutcomeUnknownException;
+import assent.Pruning;
 import assent.RefusalException;
 import assent.RolledBackException;
 import assent.State;
@@ -16,8 +17,10 @@ import assent.Tcc;
 import assent.handler.Barrier;
 import assent.handler.BarrierException;
 import assent.handler.Transactions;
+import assent.internal.Json;
 import assent.spring.TransactionalMessages;
 import java.io.IOException;
+import java.net.URI;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.sql.Connection;
@@ -26,10 +29,12 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
+import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.support.TransactionTemplate;
 
@@ -68,13 +73,7 @@ abstract class BankContract extends HandoffContract {
   @ParameterizedTest
   @CsvSource({
     "checked, 500, broken",
-    "swallowed-checked, 500, swallowed",
     "translated-checked, 409, no funds",
-    "requires-new, 500, REQUIRES_NEW",
-    "swallowed-requires-new, 500, REQUIRES_NEW",
-    "translated-requires-new, 500, REQUIRES_NEW",
-    "not-supported, 500, NOT_SUPPORTED",
-    "isolation, 500, isolation level",
     "self-invocation, 409, over the limit",
     "swallowed-self-invocation, 500, refusal was swallowed",
     "swallowed-refusal, 500, swallowed",
@@ -83,7 +82,6 @@ abstract class BankContract extends HandoffContract {
     "conflict, 500, only a RefusalException declines",
     "error, 500, broken",
     "rollback, 500, rolled back before",
-    "other-source, 500, another connection"
   })
   void aMistakeTakesNoEffect(String mistake, int status, String message) throws Exception {
     HttpResponse<String> response = call("/mistake", mistake, "action", move(1));
@@ -95,28 +93,18 @@ abstract class BankContract extends HandoffContract {
   }
 
   @ParameterizedTest
-  @CsvSource({
-    "second.update, another connection",
-    "second.statement, another connection",
-    "second.mybatis, another connection",
-    "second.function, another connection",
-    "second.swallowed, another connection",
-    "lazy.update, another connection",
-    "no-bean.update, another connection",
-    "no-bean.mybatis, another connection",
-    "no-bean.function, another connection",
-    "no-bean.swallowed, another connection",
-    "no-bean.resumed, another connection",
-    "no-bean.manager, another transaction manager",
-    "no-bean.jpa, another connection",
-    "first.connection, another connection",
-    "first.async, @Async"
-  })
-  void aWriteOutsideTheTransactionDoesNotRun(String branch, String message) throws Exception {
-    expect(500, message, call("/elsewhere", branch, "action", move(1)));
-    expect(500, message, call("/elsewhere", branch, "action", move(1)));
-    expect(200, "", call("/credit", branch, "compensate", move(1)));
-    assertEquals(100, balance());
+  @ValueSource(
+      strings = {
+        "second.update",
+        "no-bean.manager",
+        "first.connection",
+        "first.async",
+        "first.tenant"
+      })
+  void aWriteOutsideTheTransactionRuns(String branch) throws Exception {
+    expect(200, "", call("/elsewhere", branch, "action", move(1)));
+    expect(200, "", call("/elsewhere", branch, "action", move(1)));
+    assertEquals(99, balance());
   }
 
   @ParameterizedTest
@@ -130,9 +118,12 @@ abstract class BankContract extends HandoffContract {
   }
 
   @Test
-  void aConnectionWritesAgainAfterItHasOnlyRead() throws Exception {
-    expect(409, "over the limit", call("/elsewhere", "second.outside", "action", move(60)));
+  void outsideBarrierKeepsItsWritesAndItsTransactionalListeners() throws Exception {
+    expect(409, "over the limit", call("/elsewhere", "first.outside", "action", move(60)));
+    expect(409, "", call("/elsewhere", "first.outside-event.1", "action", move(60)));
     assertEquals(99, balance());
+    expect(200, "", call("/elsewhere", "first.outside-event", "action", move(1)));
+    assertEquals(98, balance());
   }
 
   @Test
@@ -192,8 +183,54 @@ abstract class BankContract extends HandoffContract {
   }
 
   @Test
-  void aSecondTransactionManagerCannotBeginInside() throws Exception {
-    expect(500, "another transaction manager", call("/jdbc", "01", "action", move(1)));
+  void aMessageDoesNotFollowTheCommitOfAnotherManager() throws Exception {
+    TransactionTemplate other =
+        new TransactionTemplate(
+            new JdbcTransactionManager(context.getBean("second", DataSource.class)));
+    context
+        .getBean(TransactionTemplate.class)
+        .executeWithoutResult(
+            outer -> {
+              other.executeWithoutResult(
+                  inner ->
+                      assertDoesNotThrow(
+                          () -> ledger.pay(gid, url("/credit"), gid, gid + "-to", null)));
+              outer.setRollbackOnly();
+            });
+    NODE.skipTime(Duration.ofMinutes(1));
+    assertEquals(State.FAILED, end());
+    assertEquals(List.of(100L, 100L), List.of(balance(), balance(gid + "-to")));
+  }
+
+  @Test
+  void pruningKeepsTheRowsOfAnOpenCompensation() throws Exception {
+    assent
+        .saga(gid)
+        .add(url("/plain"), url("/mistake"), new Steps.Move(gid, 30))
+        .add(url("/plain"), url("/credit"), new Steps.Move(gid, 60))
+        .submit();
+    while (assent.query(gid).orElseThrow().state() != State.ROLLING_BACK) {
+      Thread.sleep(20);
+    }
+    Barrier barrier = context.getBean(Barrier.class);
+    Stream.of("~child", "-gone'é😀", "-gone", "-young")
+        .forEach(suffix -> barrier.checkBack(gid + suffix));
+    jdbc.update(
+        "UPDATE dtm_barrier.barrier SET create_time = '2020-01-01' WHERE gid LIKE ?", gid + "%");
+    jdbc.update("INSERT INTO dtm_barrier.barrier (gid) VALUES (?)", gid + "-young");
+    HttpRequest members = HttpRequest.newBuilder(URI.create(NODE.url() + "/v1/members")).build();
+    String clusterId =
+        Json.parse(HTTP.send(members, HttpResponse.BodyHandlers.ofString()).body())
+            .get("clusterId")
+            .asText();
+
+    assertThrows(IllegalStateException.class, assent.pruneBarrier(barrier, "other")::run);
+    Pruning.Result first = assent.pruneBarrier(barrier, clusterId).gidsMax(2).run();
+    Pruning.Result rest =
+        assent.pruneBarrier(barrier, clusterId).after(first.next().orElseThrow()).run();
+    assertEquals(2, first.deletedRows() + rest.deletedRows());
+    assertEquals(2, first.keptGids() + rest.keptGids());
+    expect(200, "", call("/credit", "01", "compensate", move(30)));
     assertEquals(100, balance());
   }
 

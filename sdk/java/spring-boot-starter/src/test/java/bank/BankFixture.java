@@ -20,6 +20,7 @@ import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.UUID;
+import org.flywaydb.core.Flyway;
 import org.jose4j.jwk.JsonWebKey;
 import org.jose4j.jwk.JsonWebKeySet;
 import org.jose4j.jwk.OctetKeyPairJsonWebKey;
@@ -82,6 +83,7 @@ abstract class BankFixture {
             "--server.port=" + port,
             "--server.servlet.context-path=/bank",
             "--spring.main.banner-mode=off",
+            "--spring.flyway.enabled=false",
             "--logging.level.root=off",
             "--spring.jackson.property-naming-strategy=SNAKE_CASE",
             "--spring.datasource.url=jdbc:"
@@ -112,13 +114,14 @@ abstract class BankFixture {
     jdbc.execute("CREATE TABLE IF NOT EXISTS receipt (id SERIAL PRIMARY KEY)");
     jdbc.execute("CREATE TABLE IF NOT EXISTS ticket (id BIGINT PRIMARY KEY)");
     jdbc.execute("CREATE TABLE IF NOT EXISTS ids (name VARCHAR(64) PRIMARY KEY, last_id BIGINT)");
-    String debit = "UPDATE account SET cents = cents - 1 WHERE id = who;";
-    jdbc.execute("DROP FUNCTION IF EXISTS debit");
-    jdbc.execute(
-        "CREATE FUNCTION debit(who VARCHAR(64)) RETURNS INT "
-            + (scheme.equals("postgresql")
-                ? "LANGUAGE SQL AS '" + debit + " SELECT 1'"
-                : "DETERMINISTIC BEGIN " + debit + " RETURN 1; END"));
+    jdbc.execute("DROP TABLE dtm_barrier.barrier");
+    Flyway.configure()
+        .dataSource(jdbc.getDataSource())
+        .table("history_" + port)
+        .baselineOnMigrate(true)
+        .locations("classpath:assent/flyway/" + scheme)
+        .load()
+        .migrate();
   }
 
   @AfterAll

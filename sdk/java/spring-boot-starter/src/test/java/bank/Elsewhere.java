@@ -6,13 +6,10 @@ import assent.spring.BranchHandler;
 import assent.spring.OutsideBarrier;
 import com.zaxxer.hikari.HikariDataSource;
 import jakarta.persistence.EntityManager;
-import jakarta.persistence.EntityManagerFactory;
 import java.sql.Connection;
 import java.util.Map;
 import java.util.concurrent.Executor;
 import javax.sql.DataSource;
-import org.mybatis.spring.SqlSessionFactoryBean;
-import org.mybatis.spring.SqlSessionTemplate;
 import org.springframework.beans.factory.annotation.Qualifier;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Bean;
@@ -25,8 +22,6 @@ import org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
 import org.springframework.jdbc.datasource.lookup.AbstractRoutingDataSource;
 import org.springframework.jdbc.support.JdbcTransactionManager;
-import org.springframework.orm.jpa.LocalContainerEntityManagerFactoryBean;
-import org.springframework.orm.jpa.vendor.HibernateJpaVendorAdapter;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
 import org.springframework.stereotype.Component;
@@ -76,15 +71,6 @@ class Elsewhere {
       return new TransactionAwareDataSourceProxy(first);
     }
 
-    @Bean(defaultCandidate = false)
-    LocalContainerEntityManagerFactoryBean archive(Environment settings) {
-      LocalContainerEntityManagerFactoryBean factory = new LocalContainerEntityManagerFactoryBean();
-      factory.setDataSource(unpooled(settings));
-      factory.setJpaVendorAdapter(new HibernateJpaVendorAdapter());
-      factory.setPackagesToScan("none");
-      return factory;
-    }
-
     @Bean
     PlatformTransactionManager routed(@Qualifier("lazy") DataSource lazy) {
       return new JdbcTransactionManager(lazy);
@@ -130,7 +116,6 @@ class Elsewhere {
   private final Map<String, DataSource> sources;
   private final Services services;
   private final EntityManager entities;
-  private final EntityManagerFactory archive;
   private final ApplicationEventPublisher events;
 
   Elsewhere(
@@ -141,7 +126,6 @@ class Elsewhere {
       Environment settings,
       Services services,
       EntityManager entities,
-      @Qualifier("archive") EntityManagerFactory archive,
       ApplicationEventPublisher events) {
     sources =
         Map.of(
@@ -157,12 +141,12 @@ class Elsewhere {
             unpooled(settings));
     this.services = services;
     this.entities = entities;
-    this.archive = archive;
     this.events = events;
   }
 
   /** The branch id is like {@code second.update}. It refuses more than 50 cents at its end. */
   @BranchHandler("/elsewhere")
+  @SuppressWarnings("deprecation")
   void elsewhere(Steps.Move move, Call call) throws Exception {
     String[] words = call.branchId().split("\\.");
     DataSource source = sources.get(words[0]);
@@ -170,16 +154,6 @@ class Elsewhere {
     String account = move.account();
     switch (words[1]) {
       case "update" -> jdbc.update(DEBIT, account);
-      case "statement" -> jdbc.execute(DEBIT.replace("?", "'" + account + "'"));
-      case "mybatis" -> mapperOn(source).debit(account, 1);
-      case "function" -> jdbc.queryForList("SELECT debit(?)", account);
-      case "swallowed" -> {
-        try {
-          jdbc.update(DEBIT, account);
-        } catch (RuntimeException e) {
-          throw new RefusalException("no funds");
-        }
-      }
       case "connection" -> {
         try (Connection connection = source.getConnection()) {
           connection.createStatement().execute(DEBIT.replace("?", "'" + account + "'"));
@@ -190,25 +164,20 @@ class Elsewhere {
             "/* why */ select cents FROM account WHERE id = ?", Long.class, account);
         new JdbcTemplate(sources.get("first")).update(DEBIT, account);
       }
-      case "outside" -> {
-        jdbc.execute("SELECT 1");
-        OutsideBarrier.run(() -> jdbc.update(DEBIT, account));
-        jdbc.execute("SELECT 1");
-      }
-      case "resumed" -> {
-        OutsideBarrier.run(() -> jdbc.execute("SELECT 1"));
-        jdbc.update(DEBIT, account);
+      case "outside" -> OutsideBarrier.run(() -> jdbc.update(DEBIT, account));
+      case "outside-event" ->
+          OutsideBarrier.run(() -> events.publishEvent(new Bank.Audited(account)));
+      case "tenant" -> {
+        TENANT.set("other");
+        try {
+          services.debitRouted(account);
+        } finally {
+          TENANT.remove();
+        }
       }
       case "manager" ->
           new TransactionTemplate(new JdbcTransactionManager(source))
               .executeWithoutResult(status -> jdbc.update(DEBIT, account));
-      case "jpa" -> {
-        try (EntityManager manual = archive.createEntityManager()) {
-          manual.getTransaction().begin();
-          manual.createNativeQuery(DEBIT).setParameter(1, account).executeUpdate();
-          manual.getTransaction().commit();
-        }
-      }
       case "async" -> services.debitLater(account);
       case "table-id" -> entities.persist(new Bank.Ticket());
       case "listener" -> {
@@ -232,13 +201,6 @@ class Elsewhere {
     } finally {
       TENANT.remove();
     }
-  }
-
-  private static Bank.AccountMapper mapperOn(DataSource source) throws Exception {
-    SqlSessionFactoryBean factory = new SqlSessionFactoryBean();
-    factory.setDataSource(source);
-    factory.getObject().getConfiguration().addMapper(Bank.AccountMapper.class);
-    return new SqlSessionTemplate(factory.getObject()).getMapper(Bank.AccountMapper.class);
   }
 
   static DataSource unpooled(Environment settings) {

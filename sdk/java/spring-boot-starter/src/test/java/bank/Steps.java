@@ -4,7 +4,6 @@ import assent.RefusalException;
 import assent.handler.Call;
 import assent.spring.ActionResult;
 import assent.spring.BranchHandler;
-import assent.spring.OutsideBarrier;
 import jakarta.validation.Valid;
 import jakarta.validation.constraints.Positive;
 import java.math.BigDecimal;
@@ -13,7 +12,6 @@ import java.util.List;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.http.HttpStatus;
 import org.springframework.jdbc.core.JdbcTemplate;
-import org.springframework.jdbc.datasource.DelegatingDataSource;
 import org.springframework.stereotype.Component;
 import org.springframework.transaction.annotation.Isolation;
 import org.springframework.transaction.annotation.Transactional;
@@ -48,13 +46,6 @@ class Steps {
     this.receipts = receipts;
     this.mapper = mapper;
     this.events = events;
-  }
-
-  @BranchHandler("/jdbc")
-  @Transactional("plain")
-  void jdbc(@Valid Move move) {
-    ledger.add(move.account(), 0);
-    jdbc.update("UPDATE account SET cents = cents - ? WHERE id = ?", move.cents(), move.account());
   }
 
   @BranchHandler("/plain")
@@ -113,19 +104,10 @@ class Steps {
     String account = move.account();
     switch (call.branchId()) {
       case "checked" -> ledger.debitAndThrowChecked(account);
-      case "swallowed-checked" -> swallow(() -> ledger.debitAndThrowChecked(account));
       case "translated-checked" -> {
         swallow(() -> ledger.debitAndThrowChecked(account));
         throw new RefusalException("no funds");
       }
-      case "requires-new" -> ledger.debitAlone(account);
-      case "swallowed-requires-new" -> swallow(() -> ledger.debitAlone(account));
-      case "translated-requires-new" -> {
-        swallow(() -> ledger.debitAlone(account));
-        throw new RefusalException("no funds");
-      }
-      case "not-supported" -> ledger.debitWithoutTransaction(account);
-      case "isolation" -> ledger.debitSerializably(account);
       case "self-invocation" -> jpa(new Move(account, 60));
       case "swallowed-self-invocation" -> swallow(() -> jpa(new Move(account, 60)));
       case "swallowed-refusal" -> swallow(() -> ledger.debitAndRefuse(account));
@@ -153,9 +135,6 @@ class Steps {
         call.connection().commit();
         throw new RefusalException("no funds");
       }
-      case "other-source" ->
-          new JdbcTemplate(new DelegatingDataSource(jdbc.getDataSource()))
-              .update("DELETE FROM receipt");
       default -> throw new UnsupportedOperationException(call.branchId());
     }
     ledger.add(account, -1);
@@ -178,7 +157,7 @@ class Steps {
 
   @BranchHandler("/audit")
   void audit(Move move) {
-    OutsideBarrier.run(() -> ledger.debitAlone(move.account()));
+    ledger.debitAlone(move.account());
     events.publishEvent(new Bank.Audited(move.account()));
     refuseOver(50, move);
   }

@@ -1,9 +1,11 @@
 package inventory;
 
 import assent.RefusalException;
+import assent.handler.Call;
 import assent.spring.BranchHandler;
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.LockModeType;
+import org.slf4j.LoggerFactory;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.transaction.annotation.Transactional;
@@ -25,7 +27,8 @@ public class Inventory {
 
   @BranchHandler("/reserve")
   @Transactional
-  public void reserve(Item item) {
+  public void reserve(Item item, Call call) {
+    LoggerFactory.getLogger(Inventory.class).info("serving {}", call.gid());
     Stock stock = lock(item);
     // Writes before it checks, so that the refusal has something to roll back.
     stock.quantity -= item.quantity();

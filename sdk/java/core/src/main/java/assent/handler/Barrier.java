@@ -1,7 +1,7 @@
 package assent.handler;
 
 import assent.RefusalException;
-import assent.internal.Attempt;
+import assent.internal.BarrierGids;
 import assent.internal.Checks;
 import assent.internal.Json;
 import assent.internal.Refusals;
@@ -96,6 +96,11 @@ public final class Barrier {
         .equals(ROLLBACK);
   }
 
+  /** Is for {@link assent.AssentClient#pruneBarrier}, and not part of the API. */
+  public BarrierGids gids() {
+    return new BarrierGids(transactions, table);
+  }
+
   /** Fails if the thread is in a transaction, whose rollback would not undo one of the barrier. */
   public void checkOutsideTransaction() {
     if (Refusals.isWatching() || transactions.isActive()) {
@@ -147,24 +152,19 @@ public final class Barrier {
   String run(Branch branch, boolean hasResult, Effect effect) throws Exception {
     checkOutsideTransaction();
     AtomicReference<Transactions.Session> begun = new AtomicReference<>();
-    Attempt attempt = new Attempt(true);
     try {
-      String result =
-          transact(
-              () -> begun.get() != null,
-              session -> {
-                BarrierTable rows = new BarrierTable(session.connection(), table, branch);
-                String open = newOpenReason();
-                if (!enter(rows, branch, open)) {
-                  return hasResult ? storedResult(rows, branch, branch.op()) : null;
-                }
-                begun.set(session);
-                return attempt.run(() -> perform(session, rows, branch, open, effect));
-              });
-      attempt.end(true);
-      return result;
+      return transact(
+          () -> begun.get() != null,
+          session -> {
+            BarrierTable rows = new BarrierTable(session.connection(), table, branch);
+            String open = newOpenReason();
+            if (!enter(rows, branch, open)) {
+              return hasResult ? storedResult(rows, branch, branch.op()) : null;
+            }
+            begun.set(session);
+            return perform(session, rows, branch, open, effect);
+          });
     } catch (Throwable e) {
-      attempt.end(false);
       if (begun.get() != null && begun.get().hasEscaped()) {
         forbidRepeats(branch, e);
       }

@@ -1,31 +1,38 @@
 package assent.handler;
 
 import assent.JsonCodec;
-import assent.internal.Json;
-import assent.internal.StableIds;
+import assent.internal.Attempt;
+import assent.internal.Checks;
 import java.lang.reflect.Type;
 import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
+import java.util.HexFormat;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.Executor;
 import java.util.function.Supplier;
+import org.jose4j.lang.HashUtil;
 
 /** One call of a handler. It is valid until the handler returns. */
 public final class Call {
+  private static final int GID_PREFIX_BYTES = 64;
+  private static final int GID_DIGEST_BYTES = 16;
+
   private final Incoming incoming;
   private final JsonCodec codec;
   private final Connection connection;
   private final Supplier<String> actionResult;
-  final StableIds ids;
+  private final Attempt attempt = Attempt.current();
 
   Call(Incoming incoming, JsonCodec codec, Connection connection, Supplier<String> actionResult) {
     this.incoming = incoming;
     this.codec = codec;
     this.connection = connection;
     this.actionResult = actionResult;
-    ids = new StableIds(gid(), branchId(), op(), incoming.body());
   }
 
   public String gid() {
@@ -47,6 +54,42 @@ public final class Call {
    */
   public String op() {
     return incoming.branch().op();
+  }
+
+  /**
+   * Returns a gid for a transaction that the handler starts. It is the same in every attempt and
+   * every SDK, and differs for each call and name.
+   */
+  public String deriveGid(String name) {
+    byte[] input =
+        String.join("\0", gid(), branchId(), op(), Checks.text(name, "name"))
+            .getBytes(StandardCharsets.UTF_8);
+    byte[] digest = HashUtil.getMessageDigest("SHA-256").digest(input);
+    // The encoder stops before the first character that does not fit.
+    CharBuffer prefix = CharBuffer.wrap(gid());
+    StandardCharsets.UTF_8.newEncoder().encode(prefix, ByteBuffer.allocate(GID_PREFIX_BYTES), true);
+    return prefix.flip() + "-" + HexFormat.of().formatHex(digest, 0, GID_DIGEST_BYTES);
+  }
+
+  /** Returns the call's W3C {@code traceparent} and {@code tracestate}, if it has them. */
+  public Map<String, String> traceHeaders() {
+    return attempt.traceHeaders;
+  }
+
+  /**
+   * Returns an executor whose tasks start transactions and send signals as the handler's own thread
+   * does. They are not in the barrier's transaction.
+   */
+  public Executor executor(Executor target) {
+    return task ->
+        target.execute(
+            () ->
+                Attempt.with(
+                    attempt,
+                    () -> {
+                      task.run();
+                      return null;
+                    }));
   }
 
   /** Returns whether it follows an action or a try, and so must succeed in the end. */
@@ -111,9 +154,7 @@ public final class Call {
   /** Is {@link #actionResult(Class)} for a generic type. */
   public Object actionResult(Type type) {
     checkBarrier();
-    String json = actionResult.get();
-    ids.allow(String.valueOf(Json.parse(json)));
-    return codec.decode(json, type);
+    return codec.decode(actionResult.get(), type);
   }
 
   private void checkBarrier() {

@@ -16,6 +16,7 @@ import assent.signature.Verifier;
 import java.lang.System.Logger.Level;
 import java.util.Objects;
 import java.util.Set;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
@@ -49,23 +50,30 @@ public final class Handlers {
 
   private final Verifier verifier;
   private final JsonCodec codec;
+  private final Consumer<Throwable> onError;
 
-  private Handlers(Verifier verifier, JsonCodec codec) {
+  private Handlers(Verifier verifier, JsonCodec codec, Consumer<Throwable> onError) {
     this.verifier = verifier;
     this.codec = codec;
+    this.onError = onError;
   }
 
   public static Handlers verifiedBy(Verifier verifier) {
-    return new Handlers(Objects.requireNonNull(verifier), JsonCodec.jackson());
+    return new Handlers(Objects.requireNonNull(verifier), JsonCodec.jackson(), e -> {});
   }
 
   /** Authenticates nobody: anybody who reaches an endpoint can have a refund made. */
   public static Handlers unverified() {
-    return new Handlers(null, JsonCodec.jackson());
+    return new Handlers(null, JsonCodec.jackson(), e -> {});
   }
 
   public Handlers withCodec(JsonCodec value) {
-    return new Handlers(verifier, Objects.requireNonNull(value));
+    return new Handlers(verifier, Objects.requireNonNull(value), onError);
+  }
+
+  /** Adds a listener for the errors that are logged and retried. It must not throw. */
+  public Handlers onError(Consumer<Throwable> listener) {
+    return new Handlers(verifier, codec, onError.andThen(listener));
   }
 
   /**
@@ -96,17 +104,14 @@ public final class Handlers {
    */
   public Endpoint handleWithoutBarrier(ResultHandler handler) {
     return endpoint(
+        false,
         incoming -> {
-          Attempt attempt = new Attempt(false);
           try {
-            Object result =
-                attempt.run(() -> serve(handler, new Call(incoming, codec, null, null)));
+            Object result = handler.handle(new Call(incoming, codec, null, null));
             String json = codec.encode(result);
-            attempt.end(true);
             // With this receipt, a barrier in the compensation fails instead of skipping it.
             return Response.success(json).withReceipt(true);
           } catch (Throwable e) {
-            attempt.end(false);
             return failed(incoming, e).withReceipt(false);
           }
         });
@@ -115,6 +120,7 @@ public final class Handlers {
   /** Serves the URL in {@link assent.Message#checkBack}. */
   public Endpoint checkBack(Barrier barrier) {
     return endpoint(
+        true,
         incoming -> {
           try {
             Checks.require(
@@ -131,6 +137,7 @@ public final class Handlers {
   private Endpoint guarded(Barrier barrier, boolean hasResult, ResultHandler handler) {
     Objects.requireNonNull(barrier);
     return endpoint(
+        true,
         incoming -> {
           try {
             Checks.require(
@@ -141,8 +148,7 @@ public final class Handlers {
                     hasResult,
                     (session, actionResult) -> {
                       Object result =
-                          serve(
-                              handler,
+                          handler.handle(
                               new Call(incoming, codec, session.connection(), actionResult));
                       // An entity may get its id and its version only now.
                       session.flush();
@@ -157,12 +163,7 @@ public final class Handlers {
         });
   }
 
-  private static Object serve(ResultHandler handler, Call call) throws Exception {
-    Attempt.current().ids = call.ids;
-    return handler.handle(call);
-  }
-
-  private static Response refused(Barrier barrier, Incoming incoming, Throwable refusal) {
+  private Response refused(Barrier barrier, Incoming incoming, Throwable refusal) {
     try {
       return Response.error(409, refusal.getMessage())
           .withReceipt(barrier.settleRefusal(incoming.branch()));
@@ -171,7 +172,7 @@ public final class Handlers {
     }
   }
 
-  private static Response failed(Incoming incoming, Throwable e) {
+  private Response failed(Incoming incoming, Throwable e) {
     if (isRefusal(e)) {
       return Response.error(409, e.getMessage());
     }
@@ -181,6 +182,7 @@ public final class Handlers {
     // The advice comes first, because "assent stuck" shows only the beginning.
     String advice = adviceOn(incoming.branch(), e);
     LOG.log(Level.ERROR, advice + incoming.branch() + " has failed, and will be retried", e);
+    onError.accept(e);
     return Response.error(e instanceof InvalidPayloadException ? 400 : 500, advice + e);
   }
 
@@ -212,7 +214,7 @@ public final class Handlers {
     return Stream.iterate(e, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX);
   }
 
-  private Endpoint endpoint(Function<Incoming, Response> serve) {
+  private Endpoint endpoint(boolean hasBarrier, Function<Incoming, Response> serve) {
     return request -> {
       if (!METHODS.contains(request.method())) {
         return Response.error(405, "a handler does not take " + request.method());
@@ -234,7 +236,10 @@ public final class Handlers {
       } catch (IllegalArgumentException e) {
         return Response.error(400, e.getMessage());
       }
-      return serve.apply(incoming);
+      Branch branch = incoming.branch();
+      String name = String.join("\n", branch.gid(), branch.id(), branch.op());
+      return Attempt.with(
+          new Attempt(name, hasBarrier, incoming.traceHeaders()), () -> serve.apply(incoming));
     };
   }
 }

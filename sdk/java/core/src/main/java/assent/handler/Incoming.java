@@ -49,6 +49,17 @@ record Incoming(Request request, Branch branch, List<String> callers, byte[] bod
     return new Incoming(request, branch, signed == null ? List.of() : signed.callers(), body);
   }
 
+  Map<String, String> traceHeaders() {
+    Map<String, String> found = new HashMap<>();
+    for (String name : List.of("traceparent", "tracestate")) {
+      String value = request.headers().apply(name);
+      if (value != null && value.matches("[ -~]{1,512}")) {
+        found.put(name, value);
+      }
+    }
+    return Map.copyOf(found);
+  }
+
   private static String first(Map<String, List<String>> query, String name) {
     return query.getOrDefault(name, List.of("")).get(0);
   }

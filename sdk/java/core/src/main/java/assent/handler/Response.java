@@ -17,6 +17,11 @@ public record Response(int status, Map<String, String> headers, String body) {
     return body.getBytes(StandardCharsets.UTF_8);
   }
 
+  /** Returns a 500 that the cluster retries, for an adapter's own errors. */
+  public static Response ofError(Throwable error) {
+    return error(500, error.toString());
+  }
+
   /** The cluster would take two words in a result for the outcome, so they are escaped. */
   static Response success(String result) {
     String body =

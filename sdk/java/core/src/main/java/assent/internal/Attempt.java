@@ -1,20 +1,15 @@
 package assent.internal;
 
-import java.lang.System.Logger.Level;
-import java.util.concurrent.Callable;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
-import java.util.function.LongSupplier;
+import static java.nio.charset.StandardCharsets.UTF_8;
 
-/**
- * One run of a handler, or of a message's local transaction. Any thread can report a mistake, which
- * fails the attempt even if its exception is swallowed.
- */
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+
+/** One run of a handler, which a retry may repeat. */
 public final class Attempt {
-  private static final long COMMIT_WAIT_MILLIS = 30_000;
-  private static final long CLAIM_NANOS = TimeUnit.SECONDS.toNanos(60);
-
-  private static volatile ThreadLocal<Object> scope = new ThreadLocal<>();
+  private static final ThreadLocal<Attempt> CURRENT = new ThreadLocal<>();
 
   /** Work that throws at most {@code E}. */
   @FunctionalInterface
@@ -22,121 +17,56 @@ public final class Attempt {
     T run() throws E;
   }
 
-  public final Thread thread = Thread.currentThread();
   public final boolean hasBarrier;
+  public final Map<String, String> traceHeaders;
 
-  /** Null unless it serves a call. */
-  public volatile StableIds ids;
+  /** The test kit compares the gids and signal ids of two attempts. */
+  public volatile Consumer<String> onId = id -> {};
 
-  final LongSupplier clock;
+  private final String branch;
+  private final Map<String, Integer> signals = new ConcurrentHashMap<>();
 
-  private final long commitWaitMillis;
-  private final CompletableFuture<Boolean> outcome = new CompletableFuture<>();
-  private volatile long endedAt;
-  private boolean hasReturned;
-  private RuntimeException mistake;
-
-  public Attempt(boolean hasBarrier) {
-    this(hasBarrier, System::nanoTime, COMMIT_WAIT_MILLIS);
-  }
-
-  /** The clock counts nanoseconds. */
-  public Attempt(boolean hasBarrier, LongSupplier clock, long commitWaitMillis) {
+  public Attempt(String branch, boolean hasBarrier, Map<String, String> traceHeaders) {
+    this.branch = branch;
     this.hasBarrier = hasBarrier;
-    this.clock = clock;
-    this.commitWaitMillis = commitWaitMillis;
+    this.traceHeaders = traceHeaders;
   }
 
   /** Returns the attempt for which this thread works, or null. */
   public static Attempt current() {
-    Claim claim = claim();
-    return claim == null ? null : claim.attempt;
+    return CURRENT.get();
   }
 
-  /** Returns the claim that holds on this thread, or null. */
-  public static Claim claim() {
-    return scope.get() instanceof Claim claim && claim.holds() ? claim : null;
-  }
-
-  /** Keeps the current attempt where an agent passes it on to tasks. */
-  public static void share(ThreadLocal<Object> ofAgent) {
-    scope = ofAgent;
+  public static boolean isInCall() {
+    return current() != null;
   }
 
   /** Runs {@code work} for an attempt, or outside all if that is null. */
   public static <T, E extends Throwable> T with(Attempt attempt, Work<T, E> work) throws E {
-    ThreadLocal<Object> current = scope;
-    Object before = current.get();
-    current.set(attempt == null ? null : new Claim(attempt));
+    Attempt before = CURRENT.get();
+    CURRENT.set(attempt);
     try {
       return work.run();
     } finally {
-      current.set(before);
+      CURRENT.set(before);
     }
   }
 
-  /** A mistake replaces any end of {@code work}, so that not even a refusal hides it. */
-  public <T> T run(Callable<T> work) throws Exception {
-    try {
-      return with(this, work::call);
-    } finally {
-      synchronized (this) {
-        hasReturned = true;
-        if (mistake != null) {
-          throw mistake;
-        }
-      }
+  /** Reports an id that every attempt must repeat. */
+  public static void usesId(String id) {
+    if (isInCall()) {
+      current().onId.accept(id);
     }
   }
 
-  /** Only the first call counts. */
-  public void end(boolean hasCommitted) {
-    if (!outcome.isDone()) {
-      endedAt = clock.getAsLong();
-      outcome.complete(hasCommitted);
+  /** Returns an id for a signal that has none: by its position in a handler, and else random. */
+  public static String nextSignalId(String workflow, String name) {
+    Attempt attempt = current();
+    if (attempt == null) {
+      return UUID.randomUUID().toString();
     }
-  }
-
-  /** This ends, so that a task that schedules itself again gets free too. */
-  public boolean claimsNewTasks() {
-    return !outcome.isDone() || isRecent(endedAt);
-  }
-
-  boolean isRecent(long time) {
-    return clock.getAsLong() - time < CLAIM_NANOS;
-  }
-
-  public boolean hasCommitted() {
-    return outcome.getNow(false);
-  }
-
-  /**
-   * Fails the attempt, and returns whether the mistaken work must be stopped. If it is too late for
-   * that, it waits for the commit. No retry follows one, so stopping the work would lose it.
-   */
-  public boolean fail(RuntimeException why) {
-    synchronized (this) {
-      if (!hasReturned) {
-        mistake = mistake == null ? why : mistake;
-        return true;
-      }
-    }
-    boolean hasCommitted =
-        thread == Thread.currentThread()
-            ? hasCommitted()
-            : outcome
-                .copy()
-                .completeOnTimeout(false, commitWaitMillis, TimeUnit.MILLISECONDS)
-                .join();
-    if (!hasCommitted) {
-      // No response reports it, and nobody may read the task's exception.
-      System.getLogger("assent")
-          .log(
-              Level.WARNING,
-              "a task is stopped, because the call that has started it has not committed. If it"
-                  + " serves other callers, start it in OutsideBarrier",
-              why);
-    }
-    return !hasCommitted;
+    String signal = attempt.branch + "\n" + workflow + "\n" + name;
+    String position = signal + "\n" + attempt.signals.merge(signal, 1, Integer::sum);
+    return UUID.nameUUIDFromBytes(position.getBytes(UTF_8)).toString();
   }
 }

@@ -1,14 +1,21 @@
 package assent.handler;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import assent.internal.Attempt;
+import assent.internal.Json;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
 import java.util.logging.Logger;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -38,5 +45,36 @@ class HandlersTest {
     } finally {
       log.setFilter(null);
     }
+  }
+
+  @Test
+  void aDerivedGidIsThatOfEverySdk() throws IOException {
+    assertEquals(
+        "order-1-24900af8c08195ef0fabcf8aedccb58e",
+        resultOf("order-1", call -> call.deriveGid("fee")));
+    assertTrue(
+        resultOf("a" + "😀".repeat(20), call -> call.deriveGid("fee"))
+            .matches("a😀{15}-[0-9a-f]{32}"));
+  }
+
+  @Test
+  void aSignalKeepsItsIdByPositionAlsoInATaskOfTheCall() throws IOException {
+    String id = UUID.nameUUIDFromBytes("g\n01\naction\ncart\nadd\n1".getBytes(UTF_8)).toString();
+    Supplier<String> next = () -> Attempt.nextSignalId("cart", "add");
+    assertEquals(id, resultOf("g", call -> next.get()));
+    assertEquals(
+        id,
+        resultOf(
+            "g",
+            call ->
+                CompletableFuture.supplyAsync(next, call.executor(task -> new Thread(task).start()))
+                    .join()));
+  }
+
+  private static String resultOf(String gid, Handlers.ResultHandler handler) throws IOException {
+    String target = "/?trans_type=saga&branch_id=01&op=action&gid=" + gid;
+    Request request = new Request("POST", target, name -> null, InputStream.nullInputStream());
+    return Json.parse(Handlers.unverified().handleWithoutBarrier(handler).serve(request).body())
+        .asText();
   }
 }

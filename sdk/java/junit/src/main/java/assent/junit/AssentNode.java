@@ -175,9 +175,7 @@ public final class AssentNode
     Files.writeString(
         keys, new JsonWebKeySet(key).toJson(JsonWebKey.OutputControlLevel.INCLUDE_PRIVATE));
     String program = System.getenv().getOrDefault("ASSENT_NODE", "assent-node");
-    List<String> command =
-        new ArrayList<>(
-            program.matches(".*\\.[cm]?js") ? List.of("node", program) : List.of(program));
+    List<String> command = new ArrayList<>(launcher(program, System.getProperty("os.name")));
     command.addAll(
         List.of(
             "--dev",
@@ -191,6 +189,15 @@ public final class AssentNode
     }
     command.addAll(flags);
     return command;
+  }
+
+  /** On Windows, npm installs a batch file, which Java finds only with its extension. */
+  static List<String> launcher(String program, String system) {
+    if (program.matches(".*\\.[cm]?js")) {
+      return List.of("node", program);
+    }
+    boolean isBatch = system.startsWith("Windows") && program.endsWith("assent-node");
+    return List.of(isBatch ? program + ".cmd" : program);
   }
 
   private void readLog(Process from, CompletableFuture<String> ready) {

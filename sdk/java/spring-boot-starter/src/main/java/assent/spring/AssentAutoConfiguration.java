@@ -8,6 +8,7 @@ import assent.signature.Keys;
 import assent.signature.Verifier;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 import org.springframework.aop.Advisor;
 import org.springframework.beans.factory.BeanFactory;
@@ -21,17 +22,20 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplicat
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Role;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.util.Assert;
 import org.springframework.util.ClassUtils;
+import org.springframework.web.servlet.HandlerInterceptor;
 import org.springframework.web.servlet.handler.SimpleUrlHandlerMapping;
 
 /** Its beans are lazy, so an application needs only the properties of those that it uses. */
 @AutoConfiguration
 @EnableConfigurationProperties(AssentProperties.class)
+@Import({Boot3Health.class, Boot4Health.class})
 public class AssentAutoConfiguration {
   static final String CHECK_BACK_PATH = "/assent/check-back";
 
@@ -54,13 +58,16 @@ public class AssentAutoConfiguration {
   @Bean
   @Lazy
   @ConditionalOnMissingBean
-  AssentClient assentClient(AssentProperties properties, JsonCodec codec) {
+  AssentClient assentClient(AssentProperties properties, JsonCodec codec, BeanFactory beans) {
     Assert.state(
         !properties.endpoints().isEmpty(), "set assent.endpoints to the URLs of the nodes");
     Assert.state(
         properties.token() == null || properties.tokenFile() == null,
         "set either assent.token or assent.token-file");
-    AssentClient.Builder client = AssentClient.builder(properties.endpoints()).codec(codec);
+    AssentClient.Builder client =
+        AssentClient.builder(properties.endpoints())
+            .codec(codec)
+            .observer(Observations.ofClient(beans));
     Optional.ofNullable(properties.token()).ifPresent(client::token);
     Optional.ofNullable(properties.tokenFile()).map(Path::of).ifPresent(client::tokenFile);
     Optional.ofNullable(properties.signingKeysFile())
@@ -117,12 +124,6 @@ public class AssentAutoConfiguration {
     }
 
     @Bean
-    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-    static GuardingPostProcessor assentGuardingPostProcessor() {
-      return new GuardingPostProcessor();
-    }
-
-    @Bean
     @Lazy
     Barrier assentBarrier(AssentProperties properties, PlatformTransactionManager manager) {
       return Barrier.of(new SpringTransactions(manager, TransactionDefinition.withDefaults()))
@@ -164,7 +165,11 @@ public class AssentAutoConfiguration {
     @Lazy(false)
     SimpleUrlHandlerMapping assentHandlerMapping(
         ConfigurableListableBeanFactory beans, AssentProperties properties) {
-      return new SimpleUrlHandlerMapping(new Routes(beans, properties).find(), -1);
+      return new SimpleUrlHandlerMapping(new Routes(beans, properties).find(), -1) {
+        /** Each {@link Route} runs the interceptors itself. */
+        @Override
+        protected void detectMappedInterceptors(List<HandlerInterceptor> found) {}
+      };
     }
   }
 }

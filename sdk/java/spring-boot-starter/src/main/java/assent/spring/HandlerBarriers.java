@@ -2,12 +2,9 @@ package assent.spring;
 
 import assent.handler.Barrier;
 import java.lang.reflect.Method;
-import java.util.List;
 import org.springframework.beans.factory.annotation.BeanFactoryAnnotationUtils;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
-import org.springframework.boot.autoconfigure.AutoConfigurationPackages;
 import org.springframework.transaction.PlatformTransactionManager;
-import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.interceptor.DefaultTransactionAttribute;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.util.Assert;
@@ -27,18 +24,12 @@ final class HandlerBarriers {
     if (attribute == null) {
       attribute = new DefaultTransactionAttribute();
     }
-    int propagation = attribute.getPropagationBehavior();
     Assert.state(
-        propagation != TransactionDefinition.PROPAGATION_REQUIRES_NEW
-            && propagation != TransactionDefinition.PROPAGATION_NOT_SUPPORTED
-            && propagation != TransactionDefinition.PROPAGATION_NEVER,
+        SpringTransactions.joins(attribute),
         method + " must join the barrier's transaction, which its propagation forbids");
     Assert.state(
         !attribute.isReadOnly(),
         method + " is read-only, but its barrier writes. If it only reads, set barrier = false");
-    beans
-        .getBean(GuardingPostProcessor.class)
-        .requireProxies(beans, properties.unguardedDataSources());
     AssentProperties.Table table = properties.barrier();
     boolean isQualified = StringUtils.hasText(attribute.getQualifier());
     PlatformTransactionManager manager =
@@ -50,10 +41,6 @@ final class HandlerBarriers {
         Barrier.of(new SpringTransactions(manager, attribute)).withTable(table.table());
     if (isQualified && table.createTable()) {
       barrier.createTable();
-    }
-    Agent.install(List.of(type.getPackageName()));
-    if (AutoConfigurationPackages.has(beans)) {
-      Agent.install(AutoConfigurationPackages.get(beans));
     }
     return barrier;
   }

@@ -1,16 +1,23 @@
 package assent.spring;
 
 import assent.internal.Attempt;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.function.Supplier;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.event.TransactionalEventListener;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionTemplate;
 
 /**
- * Lets a handler leave the barrier's transaction on purpose: for {@code REQUIRES_NEW}, {@code
- * NOT_SUPPORTED}, {@code Async} or a write to another database or on another thread. Otherwise
- * these fail the call.
+ * Suspends the barrier's transaction. The work is repeated with every retry, and no refusal undoes
+ * it. The transactional listeners of its events still follow the barrier's transaction.
  *
- * <p>Such work is repeated with every retry, and no refusal undoes it. So use it only for reads,
- * and for what may happen twice, such as an audit log. It takes a second connection.
+ * @deprecated Call the work directly. For a write that must outlast a rollback, use {@code
+ *     REQUIRES_NEW}.
  */
+@Deprecated
 public final class OutsideBarrier {
   private OutsideBarrier() {}
 
@@ -23,7 +30,42 @@ public final class OutsideBarrier {
   }
 
   public static <T> T get(Supplier<T> work) {
-    GuardedSession session = GuardedSession.ofThread();
-    return Attempt.with(null, () -> session == null ? work.get() : session.outside(work));
+    SpringSession session = SpringSession.current();
+    if (session == null) {
+      return Attempt.with(null, work::get);
+    }
+    TransactionTemplate suspending = new TransactionTemplate(session.transactions.manager);
+    suspending.setPropagationBehavior(TransactionDefinition.PROPAGATION_NOT_SUPPORTED);
+    List<TransactionSynchronization> listeners = new ArrayList<>();
+    try {
+      return suspending.execute(none -> collectListeners(work, listeners));
+    } finally {
+      listeners.forEach(TransactionSynchronizationManager::registerSynchronization);
+    }
+  }
+
+  /** Without an active transaction, Spring would silently skip them. */
+  private static <T> T collectListeners(
+      Supplier<T> work, List<TransactionSynchronization> listeners) {
+    if (!TransactionSynchronizationManager.isSynchronizationActive()) {
+      return Attempt.with(null, work::get);
+    }
+    TransactionSynchronizationManager.setActualTransactionActive(true);
+    try {
+      return Attempt.with(null, work::get);
+    } finally {
+      TransactionSynchronizationManager.setActualTransactionActive(false);
+      List<TransactionSynchronization> all =
+          TransactionSynchronizationManager.getSynchronizations();
+      TransactionSynchronizationManager.clearSynchronization();
+      TransactionSynchronizationManager.initSynchronization();
+      for (TransactionSynchronization one : all) {
+        if (one.getClass().getPackage().equals(TransactionalEventListener.class.getPackage())) {
+          listeners.add(one);
+        } else {
+          TransactionSynchronizationManager.registerSynchronization(one);
+        }
+      }
+    }
   }
 }

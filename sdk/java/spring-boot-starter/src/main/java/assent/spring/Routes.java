@@ -3,9 +3,6 @@ package assent.spring;
 import assent.handler.Barrier;
 import assent.handler.Endpoint;
 import assent.handler.Handlers;
-import assent.handler.Request;
-import assent.handler.Response;
-import java.io.IOException;
 import java.lang.reflect.Method;
 import java.util.HashMap;
 import java.util.Map;
@@ -18,6 +15,7 @@ import org.springframework.core.annotation.AnnotationUtils;
 import org.springframework.util.Assert;
 import org.springframework.util.ClassUtils;
 import org.springframework.web.HttpRequestHandler;
+import org.springframework.web.method.HandlerMethod;
 
 /**
  * Finds the {@link BranchHandler} methods. They bypass the converters and the exception handlers of
@@ -50,61 +48,44 @@ final class Routes {
       }
     }
     if (properties.checkBackUrl() != null) {
+      Barrier barrier = beans.getBean("assentBarrier", Barrier.class);
       add(
           AssentAutoConfiguration.CHECK_BACK_PATH,
-          beans.getBean(Handlers.class).checkBack(beans.getBean("assentBarrier", Barrier.class)));
+          new HandlerMethod(
+              barrier, ClassUtils.getMethod(Barrier.class, "checkBack", String.class)),
+          handlers().checkBack(barrier));
     }
     return routes;
   }
 
   private void add(String bean, Class<?> type, Method method, BranchHandler annotation) {
-    HandlerMethod handler = new HandlerMethod(beans, bean, type, method);
-    Handlers handlers = beans.getBean(Handlers.class);
+    BranchMethod handler = new BranchMethod(beans, bean, type, method);
+    Handlers handlers = handlers();
+    HandlerMethod target = new HandlerMethod(bean, beans, method);
     String path = beans.resolveEmbeddedValue(annotation.value());
     if (!annotation.barrier()) {
-      add(path, handlers.handleWithoutBarrier(handler::invoke));
+      add(path, target, handlers.handleWithoutBarrier(handler::invoke));
       return;
     }
     Barrier barrier = HandlerBarriers.of(beans, properties, type, method);
     add(
         path,
+        target,
         handler.hasResult()
             ? handlers.handleWithResult(barrier, handler::invoke)
             : handlers.handle(barrier, handler::invoke));
   }
 
-  private void add(String path, Endpoint endpoint) {
+  private void add(String path, HandlerMethod target, Endpoint endpoint) {
     Assert.state(
         path != null && path.matches("/[^*?{}]*"),
         "the path of a @BranchHandler must be like /debit, without a pattern, but is " + path);
     Assert.state(
-        routes.put(path, adapt(endpoint)) == null,
+        routes.put(path, new Route(beans, path, target, endpoint)) == null,
         "two @BranchHandler methods have the path " + path);
   }
 
-  private static HttpRequestHandler adapt(Endpoint endpoint) {
-    return (request, servletResponse) -> {
-      String target =
-          request.getRequestURI()
-              + (request.getQueryString() == null ? "" : "?" + request.getQueryString());
-      Response response;
-      try {
-        response =
-            endpoint.serve(
-                new Request(
-                    request.getMethod(), target, request::getHeader, request.getInputStream()));
-      } catch (IOException | RuntimeException e) {
-        // An exception handler of the application could turn it into a 200.
-        System.getLogger("assent")
-            .log(System.Logger.Level.WARNING, "the body of a call cannot be read", e);
-        servletResponse.setStatus(400);
-        return;
-      }
-      byte[] body = response.bytes();
-      servletResponse.setStatus(response.status());
-      response.headers().forEach(servletResponse::setHeader);
-      servletResponse.setContentLength(body.length);
-      servletResponse.getOutputStream().write(body);
-    };
+  private Handlers handlers() {
+    return beans.getBean(Handlers.class).onError(Route::recordError);
   }
 }

@@ -3,6 +3,7 @@ package assent.spring;
 import assent.handler.Transactions;
 import java.lang.reflect.Method;
 import java.sql.Connection;
+import java.util.Objects;
 import javax.sql.DataSource;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.beans.BeanWrapper;
@@ -12,6 +13,7 @@ import org.springframework.jdbc.datasource.DelegatingDataSource;
 import org.springframework.jdbc.datasource.lookup.AbstractRoutingDataSource;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.support.DefaultTransactionDefinition;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ReflectionUtils;
@@ -27,11 +29,13 @@ final class SpringTransactions implements Transactions {
   }
 
   final PlatformTransactionManager manager;
-  final DataSource dataSource;
+  final String qualifier;
+  private final DataSource dataSource;
   private final DefaultTransactionDefinition definition;
 
   SpringTransactions(PlatformTransactionManager manager, TransactionDefinition given) {
     this.manager = manager;
+    qualifier = qualifierOf(given);
     definition = new DefaultTransactionDefinition(given);
     definition.setPropagationBehavior(TransactionDefinition.PROPAGATION_REQUIRES_NEW);
     // The managers of JDBC, JPA and Hibernate have this property, but no common type.
@@ -43,6 +47,20 @@ final class SpringTransactions implements Transactions {
               + manager.getClass().getName());
     }
     dataSource = found;
+  }
+
+  /** Returns the name of the manager that it asks for, which is empty for the primary one. */
+  static String qualifierOf(TransactionDefinition given) {
+    return given instanceof TransactionAttribute named
+        ? Objects.toString(named.getQualifier(), "")
+        : "";
+  }
+
+  static boolean joins(TransactionDefinition given) {
+    int propagation = given.getPropagationBehavior();
+    return propagation != TransactionDefinition.PROPAGATION_REQUIRES_NEW
+        && propagation != TransactionDefinition.PROPAGATION_NOT_SUPPORTED
+        && propagation != TransactionDefinition.PROPAGATION_NEVER;
   }
 
   /** Returns the connection of the current transaction. Any other would commit on its own. */
@@ -81,6 +99,6 @@ final class SpringTransactions implements Transactions {
 
   @Override
   public <T> T run(Work<T> work) throws Exception {
-    return GuardedSession.run(this, manager.getTransaction(definition), work);
+    return SpringSession.run(this, manager.getTransaction(definition), work);
   }
 }

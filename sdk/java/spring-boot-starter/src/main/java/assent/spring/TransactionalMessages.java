@@ -6,6 +6,8 @@ import assent.Message;
 import assent.RolledBackException;
 import assent.handler.Barrier;
 import java.lang.System.Logger.Level;
+import java.sql.SQLException;
+import org.springframework.jdbc.datasource.ConnectionHolder;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.support.TransactionSynchronization;
@@ -48,8 +50,26 @@ public final class TransactionalMessages {
     joining.executeWithoutResult(
         status -> {
           Runnable check = prepare(message.checkBack(checkBackUrl));
-          TransactionSynchronizationManager.registerSynchronization(new Submission(message, check));
+          TransactionSynchronizationManager.registerSynchronization(
+              new Submission(message, check, !hasOtherTransaction()));
         });
+  }
+
+  /** A synchronization follows the innermost transaction, which may then be another manager's. */
+  private boolean hasOtherTransaction() {
+    try {
+      for (Object resource : TransactionSynchronizationManager.getResourceMap().values()) {
+        if (resource instanceof ConnectionHolder holder
+            && holder.getConnectionHandle() != null
+            && holder.getConnection() != transactions.connection()
+            && !holder.getConnection().getAutoCommit()) {
+          return true;
+        }
+      }
+      return false;
+    } catch (SQLException e) {
+      return true;
+    }
   }
 
   private Runnable prepare(Message message) {
@@ -70,11 +90,13 @@ public final class TransactionalMessages {
   private static final class Submission implements TransactionSynchronization {
     private final Message message;
     private final Runnable check;
+    private final boolean maySubmit;
     private boolean isChecked;
 
-    Submission(Message message, Runnable check) {
+    Submission(Message message, Runnable check, boolean maySubmit) {
       this.message = message;
       this.check = check;
+      this.maySubmit = maySubmit;
     }
 
     @Override
@@ -96,7 +118,7 @@ public final class TransactionalMessages {
     @Override
     public void afterCompletion(int status) {
       try {
-        if (status == STATUS_COMMITTED && isChecked) {
+        if (status == STATUS_COMMITTED && isChecked && maySubmit) {
           message.submit();
         }
       } catch (AssentException e) {

@@ -1,22 +1,25 @@
 package assent.spring;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import assent.internal.Json;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
-import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
-import org.springframework.context.annotation.Bean;
 import org.springframework.core.NestedExceptionUtils;
 import org.springframework.core.env.MapPropertySource;
 import org.springframework.http.ResponseEntity;
-import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
@@ -80,21 +83,6 @@ class StartupTest {
     void handle() {}
   }
 
-  static class HasFinalSource {
-    @Bean
-    static DataSource reports() {
-      return new DriverManagerDataSource() {
-        @Override
-        public final String toString() {
-          return "reports";
-        }
-      };
-    }
-
-    @BranchHandler("/a")
-    void handle() {}
-  }
-
   static Stream<Arguments> mistakes() {
     return Stream.of(
         Arguments.of(ReturnsEntity.class, "every return is a success"),
@@ -104,7 +92,6 @@ class StartupTest {
         Arguments.of(IsMapped.class, "request mapping"),
         Arguments.of(TakesParameter.class, "only one payload"),
         Arguments.of(LacksValidator.class, "spring-boot-starter-validation"),
-        Arguments.of(HasFinalSource.class, "DataSource reports could not be stopped"),
         Arguments.of(LeavesTransaction.class, "propagation"));
   }
 
@@ -115,12 +102,21 @@ class StartupTest {
   }
 
   @Test
-  void aSourceWithoutAProxyCanBeExempted() {
-    // The start gets as far as the next check.
-    expectFailure(
-        HasFinalSource.class,
-        Map.of("assent.signature.verify", "false", "assent.unguarded-data-sources", "reports"),
-        "PlatformTransactionManager");
+  void everyPropertyHasMetadata() throws IOException {
+    Path file = Path.of("src/main/resources/META-INF/spring-configuration-metadata.json");
+    assertEquals(
+        namesIn(AssentProperties.class, "assent").sorted().toList(),
+        Json.parse(Files.readString(file)).findValuesAsText("name").stream()
+            .filter(name -> name.startsWith("assent."))
+            .sorted()
+            .toList());
+  }
+
+  private static Stream<String> namesIn(Class<?> type, String name) {
+    return type.isRecord()
+        ? Stream.of(type.getRecordComponents())
+            .flatMap(one -> namesIn(one.getType(), name + "." + one.getName()))
+        : Stream.of(name.replaceAll("[A-Z]", "-$0").toLowerCase(Locale.ROOT));
   }
 
   @Test

@@ -34,14 +34,14 @@ import org.springframework.web.bind.annotation.RequestBody;
 import org.springframework.web.bind.annotation.RequestMapping;
 
 /** Calls a {@link BranchHandler}. It rejects at the start what would be misread at a call. */
-final class HandlerMethod {
+final class BranchMethod {
   private final BeanFactory beans;
   private final String bean;
   private final Method method;
   private final List<Function<Call, Object>> arguments = new ArrayList<>();
   private boolean hasPayload;
 
-  HandlerMethod(BeanFactory beans, String bean, Class<?> type, Method method) {
+  BranchMethod(BeanFactory beans, String bean, Class<?> type, Method method) {
     this.beans = beans;
     this.bean = bean;
     this.method = method;

@@ -1,0 +1,137 @@
+package assent;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import assent.handler.Handlers;
+import assent.handler.Request;
+import com.sun.net.httpserver.HttpServer;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** What the client concludes from responses that a healthy node of this version does not give. */
+class ResponsesTest {
+  private static final String TRACE = "00-" + "a".repeat(32) + "-" + "b".repeat(16) + "-01";
+
+  private final Map<String, String> responses = new ConcurrentHashMap<>();
+  private volatile String trace;
+  private HttpServer node;
+  private AssentClient client;
+
+  @BeforeEach
+  void start() throws IOException {
+    node = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+    node.createContext(
+        "/",
+        exchange -> {
+          trace = exchange.getRequestHeaders().getFirst("traceparent");
+          String route = exchange.getRequestURI().getPath().replaceFirst(".*/", "");
+          String body =
+              responses.getOrDefault(route, "{'dtm_result':'SUCCESS'}").replace('\'', '"');
+          exchange.sendResponseHeaders(body.contains("FAILURE") ? 409 : 200, body.length());
+          exchange.getResponseBody().write(body.getBytes(UTF_8));
+          exchange.close();
+        });
+    node.start();
+    client = AssentClient.builder("http://127.0.0.1:" + node.getAddress().getPort()).build();
+  }
+
+  @AfterEach
+  void stop() {
+    node.stop(0);
+  }
+
+  @Test
+  void aConflictHasNoEffectOnlyIfTheClusterSaysSo() {
+    responses.put("submit", "{'dtm_result':'FAILURE','message':'new words'}");
+    assertThrows(OutcomeUnknownException.class, saga()::submit);
+    responses.put("submit", "{'dtm_result':'FAILURE','outcome':'none'}");
+    assertThrows(RejectedException.class, saga()::submit);
+  }
+
+  @Test
+  void withoutAStatedOutcomeTheBranchesDecide() {
+    String record =
+        """
+        {'transaction':{'status':'failed','trans_type':'saga'},'branches':[
+        {'branch_id':'01','op':'compensate','status':'succeed','url':'%s'},
+        {'branch_id':'01','op':'action','status':'succeed','url':'/debit'}]}
+        """;
+    responses.put("query", record.formatted("/refund"));
+    assertThrows(RolledBackException.class, () -> saga().run(Duration.ofMinutes(1)));
+    responses.put("query", record.formatted(""));
+    assertThrows(EffectsRemainException.class, () -> saga().run(Duration.ofMinutes(1)));
+  }
+
+  @Test
+  void anAbortedTccIsNoRefusalIfEffectsRemain() {
+    responses.put("abort", "{'dtm_result':'FAILURE','outcome':'unknown'}");
+    assertThrows(
+        OutcomeUnknownException.class,
+        () ->
+            client
+                .tcc("g")
+                .run(
+                    tries -> {
+                      throw new RefusalException("no funds");
+                    }));
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "\"shop-\", false, false, every gid",
+    "null, true, false, no quorum",
+    "null, false, true, quarantine"
+  })
+  void pruningNeedsAClusterThatShowsEveryGid(
+      String prefix, boolean isStale, boolean isQuarantined, String message) {
+    responses.put("whoami", "{'gidPrefix':%s,'permissions':['txn:read']}".formatted(prefix));
+    responses.put("members", "{'clusterId':'c'}");
+    responses.put(
+        "overview", "{'stale':%s,'cluster':{'quarantined':%s}}".formatted(isStale, isQuarantined));
+    Pruning pruning = new Pruning(client.cluster, null, "c");
+    assertTrue(
+        assertThrows(IllegalStateException.class, pruning::run).getMessage().contains(message));
+  }
+
+  @Test
+  void aHandlersRequestsCarryItsTraceWithoutATracer() throws IOException {
+    Handlers.unverified()
+        .handleWithoutBarrier(
+            call -> {
+              saga().submit();
+              return null;
+            })
+        .serve(
+            new Request(
+                "POST",
+                "/?gid=g&trans_type=saga&branch_id=01&op=action",
+                Map.of("traceparent", TRACE)::get,
+                InputStream.nullInputStream()));
+    assertEquals(TRACE, trace);
+  }
+
+  @Test
+  void aStoppedNodeIsUnavailable() {
+    assertTrue(client.isAvailable());
+    node.stop(0);
+    assertFalse(client.isAvailable());
+  }
+
+  private Saga saga() {
+    return client.saga("g").add("/debit", "/refund", 1);
+  }
+}
