@@ -110,6 +110,16 @@ function ormPackages(cache: string): Setup {
   };
 }
 
+function hostPackages(cache: string): Setup {
+  const pins = ['install.sh', 'package-lock.json'].map((file) => read(`test/host/${file}`));
+  const folder = quoted(folderOf(cache, 'host-packages', pins));
+  return {
+    name: 'host-packages',
+    ...DOWNLOAD,
+    command: `test/ci/cached.sh ${folder} test/host/install.sh && test/host/link.sh ${folder}`,
+  };
+}
+
 /** Go has its own cache, and go.sum has the pins. `go list` fetches only what the build imports. */
 function goModules(name: string, ...modules: readonly string[]): Setup {
   return {
@@ -155,6 +165,7 @@ export function setupsIn(cache: string): readonly Setup[] {
     { name: 'debian', ...DOWNLOAD, command: 'test/interop/install-debian.sh' },
     ...INSTALLERS.map((installer) => cached(cache, installer)),
     ormPackages(cache),
+    hostPackages(cache),
     goModules(
       'go-drivers',
       'sdk/go/barrier/gormbarrier',
@@ -168,7 +179,8 @@ export function setupsIn(cache: string): readonly Setup[] {
       name: 'java-libraries',
       ...DOWNLOAD,
       needs: ['debian'],
-      command: 'mvn -B -q -f sdk/java/core dependency:build-classpath',
+      // Surefire downloads its provider only when a test runs. These open no port.
+      command: `mvn -B -q -f sdk/java/core dependency:build-classpath && mvn -B -q -f sdk/java test '-Dtest=ValuesTest,AssentNodeTest,StartupTest#everyProperty*'`,
     },
     // npm has its own cache, and the lock file has the pins.
     { name: 'site-packages', ...DOWNLOAD, command: 'cd site && npm ci --loglevel error' },

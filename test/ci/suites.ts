@@ -92,6 +92,14 @@ const REQUIRED: readonly Suite[] = [
     files: ['test/orms/'],
     needs: ['debian', 'database-servers', 'orm-packages'],
   },
+  {
+    name: 'host',
+    lane: 'system',
+    seconds: 30,
+    vitest: projects('host'),
+    files: ['test/host/'],
+    needs: ['build', 'debian', 'host-packages'],
+  },
   integration(
     'recorded-data',
     110,
@@ -168,7 +176,7 @@ export const SUITES: readonly Suite[] = [
     env: LONG_TIMEOUTS,
     network: 'host',
     smoke: {
-      command: `npm run --silent test:python-sdk -- -q -k 'not MARIADB and not readme'`,
+      command: `npm run --silent test:python-sdk -- -q -k 'not MARIADB and (test_host or test_kit or test_sessions or test_starts or test_unpatched)'`,
       prints: /\d+ passed/,
       env: { ...LONG_TIMEOUTS, ASSENT_HOST_ROUNDS: '1' },
     },
@@ -181,7 +189,10 @@ export const SUITES: readonly Suite[] = [
     needs: ['build', 'debian', 'database-servers'],
     env: LONG_TIMEOUTS,
     network: 'host',
-    coveredBy: 'conformance-java',
+    smoke: {
+      command: 'npm run --silent test:java-sdk -- --short',
+      needs: ['build', 'debian', 'java-libraries'],
+    },
   },
   {
     name: 'go-sdk',
