@@ -270,7 +270,7 @@ export class LocalCoordinator implements Coordinator {
 
   /** Read-your-writes after `execute`, which needs no ReadIndex. */
   readBack(gid: string): Promise<ReadOutcome<Transaction | undefined>> {
-    return this.readLocal(() => this.#deps.reads.load(gid));
+    return this.readLocal(() => this.storedOrPlanned(gid));
   }
 
   list(filter: ListFilter): Promise<ReadOutcome<ListPage>> {

@@ -98,7 +98,7 @@ function startQueued(context: OperationContext, created: Transaction): Operation
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
   const { gid, change, rowsMax = REGISTERED_ROWS_MAX } = request;
   const stored = load(context, gid);
-  if (stored === undefined) return refusalOfAbsent(context, gid);
+  if (stored === undefined) return resultIfAbsent(context, request);
   if (!isDurable(stored)) return failure(NOT_DURABLE);
   if (isHeld(stored)) return HELD_ERROR;
   const at = logTimeOf(context, rowsMax);
@@ -130,9 +130,15 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
   return applyWithChildrenAndContinuation(context, stored, outcome, { run, events });
 }
 
-function refusalOfAbsent({ state, findPlanned }: OperationContext, gid: string): OperationResult {
-  if (findPlanned?.(state, gid) !== undefined) return NOT_STARTED;
-  return refusalIfRemembered(state, gid) ?? unknownGid(gid);
+function resultIfAbsent(
+  { state, findPlanned }: OperationContext,
+  { gid, change }: ChangeWorkflow,
+): OperationResult {
+  const planned = findPlanned?.(state, gid);
+  if (planned === undefined) return refusalIfRemembered(state, gid) ?? unknownGid(gid);
+  if (!isDurable(planned)) return failure(NOT_DURABLE);
+  // A worker asks for the lease before it cancels. It gets none, and must not retry until the start.
+  return 'checkpoint' in change ? success(planned) : NOT_STARTED;
 }
 
 function checkpointOutcome(

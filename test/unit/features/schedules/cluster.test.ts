@@ -6,6 +6,7 @@ import {
   fetchHandler,
   type ScheduleOptions,
   scheduledTimeOf,
+  typed,
   type Workflow,
 } from '../../../../src/client/index.ts';
 import { startCluster, type TestCluster } from '../../../../src/testing/index.ts';
@@ -262,12 +263,19 @@ async function payouts(options: Partial<ScheduleOptions>) {
       return 'booked';
     },
   });
-  const schedule = await workerOf(cluster, payout).schedule(payout, undefined, {
+  const worker = workerOf(cluster, payout);
+  const schedule = await worker.schedule(payout, undefined, {
     id: 'pay',
     every: '1m',
     ...options,
   });
-  return { cluster, gids, schedule, runOf: (gid: string) => cluster.client.workflow(payout, gid) };
+  return {
+    cluster,
+    gids,
+    schedule,
+    runOf: (gid: string) => cluster.client.workflow(payout, gid),
+    workersRunOf: (gid: string) => worker.handle(payout, gid),
+  };
 }
 
 it('cancel_other lets a run go on after its pivot', async () => {
@@ -284,6 +292,34 @@ describe('OQ13: a queued run', () => {
     const run = runOf(await schedule.trigger({ id: 'now' }));
     expect(await run.status()).toMatchObject({ activity: 'queued' });
     expect(await cluster.run(run.result())).toBe('booked');
+  });
+
+  it.each(['cancel', 'tryCancel'] as const)(
+    "a worker's %s does not wait for its start",
+    async (cancel) => {
+      const { cluster, gids, schedule, workersRunOf } = await payouts({ paused: true });
+      const first = await schedule.trigger();
+      const run = workersRunOf(await schedule.trigger());
+      await cluster.skip('60s');
+      expect(await cluster.run(run[cancel]())).toMatchObject({ state: 'accepted' });
+      await cluster.skip('5m');
+      expect(gids).toEqual([first]);
+    },
+  );
+
+  it('gets a signal once it has started', async () => {
+    const cluster = await started();
+    const review = defineWorkflow({
+      name: 'review',
+      signals: { approval: typed<string>() },
+      run: (flow) => flow.waitFor('approval', { timeout: '10s' }),
+    });
+    const options = { id: 'review', every: '1h', paused: true } as const;
+    const schedule = await workerOf(cluster, review).schedule(review, undefined, options);
+    await schedule.trigger();
+    const run = cluster.client.workflow(review, await schedule.trigger());
+    await cluster.run(run.signal('approval', 'yes'));
+    expect(await cluster.run(run.result())).toBe('yes');
   });
 
   it.each(['cancel', 'tryCancel'] as const)(
@@ -337,6 +373,18 @@ it('a backfill repeats an occurrence that was rolled back, until one run stands'
   }
   expect(states).toEqual(['queued', 'ran', 'queued', 'queued', 'ran']);
   expect([...new Set(gids)].map(scheduledTimeOf)).toEqual([time, time, time]);
+});
+
+it('a backfill does not repeat a run that has failed after its pivot', async () => {
+  const { cluster, schedule, runOf } = await payouts({ paused: true });
+  const period = { from: new Date(0), to: new Date(0), includeInDoubt: true };
+  const run = runOf((await schedule.backfill(period))[0]!.gid);
+  await cluster.skip('10s');
+  await cluster.run(run.cancel());
+  await expect(cluster.run(run.result())).rejects.toMatchObject({ outcome: 'unknown' });
+  expect(await schedule.backfill({ ...period, includeRolledBack: true })).toMatchObject([
+    { state: 'ran' },
+  ]);
 });
 
 it('a run whose gid has no time, and its child, read the time of their trigger', async () => {
