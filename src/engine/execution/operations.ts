@@ -58,6 +58,7 @@ import {
 } from './creation.ts';
 import { affectedAncestors } from './durable/ancestors.ts';
 import { changeDurable, startDurable } from './durable/operations.ts';
+import { mayLackPivot } from './durable/restore-doubt.ts';
 import { forceStopped } from './force-stop.ts';
 import { refusalIfRemembered } from './gid-reuse.ts';
 import { leftoverAtPrepare, leftoverAtSubmit } from './leftover-branches.ts';
@@ -370,12 +371,12 @@ function abort(context: OperationContext, request: Request<'abort'>): OperationR
 }
 
 function abortOutcome(
-  { patterns, timeMs }: OperationContext,
+  { state, patterns, timeMs }: OperationContext,
   stored: Transaction,
   request: Request<'abort'>,
 ): RequestOutcome | undefined {
   return request.isAllOrNothing && isDurable(stored)
-    ? cancelAllOrNothing(stored, request.rollbackReason, timeMs)
+    ? cancelAllOrNothing(stored, request.rollbackReason, timeMs, mayLackPivot(state, stored))
     : patterns[stored.definition.type]?.abort?.(stored, request, timeMs);
 }
 

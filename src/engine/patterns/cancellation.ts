@@ -2,7 +2,8 @@
 // ends a workflow that has paid, which then never books or confirms the payment.
 //
 // Invariants
-//   PV6. It begins a rollback only while no pivot of the family has succeeded or is in doubt.
+//   PV6. It begins a rollback only while no pivot of the family has succeeded or is in doubt, which
+//        includes one that a restore may have lost.
 //   PV7. While a pivot is in doubt, it is pending. The command that removes the doubt drops it or
 //        begins the rollback, before the workflow records anything further.
 
@@ -20,11 +21,15 @@ import { rollingBack, withReplayPlanned } from './durable.ts';
 import { cancellationOf, hasPivotInDoubt, pivotStateOf } from './pivots.ts';
 import type { RequestOutcome } from './types.ts';
 
+const RESTORED =
+  'this workflow was restored, and the old cluster may have passed a pivot that the backup lacks, so it runs on. If your services show no such step, use a plain cancellation';
+
 /** Undefined: the workflow was force-stopped, so it neither rolls back nor runs on. */
 export function cancelAllOrNothing(
   stored: Transaction,
   reason: string,
   timeMs: number,
+  mayLackPivot: boolean,
 ): RequestOutcome | undefined {
   const { status, forced, lineage } = stored.state;
   if (forced !== undefined) return undefined;
@@ -35,6 +40,7 @@ export function cancelAllOrNothing(
   const isPending = lineage?.pendingCancellation !== undefined;
   if (isPending || status !== 'prepared' || pivotStateOf(stored.state) === 'passed')
     return { result: success(stored) };
+  if (mayLackPivot) return { result: error(RESTORED) };
   const pending = withPending(stored, truncateText(reason || 'cancelled', REASON_BYTES_MAX));
   const after = withCancellationDecided(pending, timeMs);
   return { result: success(after), after };

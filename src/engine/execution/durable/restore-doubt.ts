@@ -20,6 +20,17 @@ export function withRestoreDoubt(
   return { definition, state: { ...state, lineage: { ...state.lineage, mayLackSteps: true } } };
 }
 
+/** For a running workflow. Nothing can have followed a sleep that outlasts the old cluster. */
+export function mayLackPivot(stored: ReadableState, { definition, state }: Transaction): boolean {
+  const branches = state.branches.map((progress, row) =>
+    definition.branches[row]?.op === 'sleep' && progress.finishTimeMs === undefined
+      ? { ...progress, finishTimeMs: Number.POSITIVE_INFINITY }
+      : progress,
+  );
+  const awake = { definition, state: { ...state, branches } };
+  return restoredStartOf(stored, awake, branches.length)?.reachedMs !== undefined;
+}
+
 function mayHaveGoneFurther(stored: ReadableState, failed: Transaction): boolean {
   const { type, status, branches } = failed.state;
   if (isDurable(failed))
