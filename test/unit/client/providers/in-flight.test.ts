@@ -91,6 +91,34 @@ it.each([
   },
 );
 
+it.each([
+  ['saga', 0, 'failed'],
+  ['saga', 1, 'submitted'],
+  ['workflow', 0, 'failed'],
+  ['workflow', 1, 'prepared'],
+])('an unlisted error leaves a %s with %i lost responses %s (PS1)', async (type, lost, status) => {
+  const cluster = await started();
+  let count = 0;
+  cluster.serve('http://pay', () => {
+    count += 1;
+    return Response.json({ error: { code: 'new_code' } }, { status: count > lost ? 403 : 504 });
+  });
+  const order = createWorkflow({
+    name: 'order',
+    run: (flow) => flow.call('pay', current(PAYMENT)),
+  });
+  const worker = cluster.client.worker({ callback: 'http://shop/resume', workflows: [order] });
+  cluster.serve('http://shop', fetchHandler({ '/resume': worker }));
+  const saga = cluster.client
+    .saga({ gid: 'order' })
+    .add(preset.saga.paymentIntent({ payload: PAYMENT }));
+  if (type === 'saga') await cluster.run(saga.submit());
+  else await cluster.run(worker.start(order, undefined, { gid: 'order' }));
+  await cluster.skip('1m');
+  expect(count).toBeGreaterThan(lost);
+  expect(await cluster.run(cluster.client.query('order'))).toMatchObject({ status });
+});
+
 const field = { path: '/status', success: ['failed'] } as const;
 
 it.each<[Partial<SagaStep>, string]>([

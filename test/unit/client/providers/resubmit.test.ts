@@ -22,3 +22,16 @@ it('is the same saga, unless the payment differs', async () => {
   await submit(stepOf(5));
   await expect(submit(stepOf(6))).rejects.toThrow(GidTakenError);
 });
+
+it("those parameters count in another service's payload", async () => {
+  const { cluster } = await world();
+  const submit = (payload: object) =>
+    cluster.run(
+      cluster.client
+        .saga({ gid: 'g' })
+        .add({ action: `${S}/pay`, compensate: '', payload })
+        .submit(),
+    );
+  await submit({ off_session: true });
+  await expect(submit({ off_session: false })).rejects.toThrow(GidTakenError);
+});

@@ -153,15 +153,13 @@ describe('a new leader', () => {
   });
 
   it.each([
-    [402, 'failed'],
-    [422, 'submitted'],
-  ])('with a late %i of an earlier one, the saga is %s', async (refusal, status) => {
-    const node = await new KeyedLeader().start(
-      keyedInput([{ provider: { refusedBy: [refusal] } }]),
-      {
-        'action 01': { kind: 'failure', afterMs: 2_000 },
-      },
-    );
+    [402, 'failed', { refusedBy: [402] }],
+    [422, 'submitted', { refusedBy: [422] }],
+    [403, 'submitted', { refusedBy: [402], unlistedErrors: { path: '/code', except: ['busy'] } }],
+  ])('with a late %i of an earlier one, the saga is %s', async (_, status, provider) => {
+    const node = await new KeyedLeader().start(keyedInput([{ provider }]), {
+      'action 01': { kind: 'failure', afterMs: 2_000 },
+    });
     Object.assign(node, { deliverForwarded: true, plans: { 'action 01': UNKNOWN } });
     await node.outage(0);
     await node.clock.advance(5_000);
