@@ -183,23 +183,36 @@ const withoutSideEffects: Plugin = {
   },
 };
 
-const KIT_EXPORTS = 'ExplorationError, explore, startCluster';
+const KIT = 'src/testing/index.ts';
+
+/** esbuild lists the exports only of an ES module, which the kit's bundle is not. */
+async function kitExports(): Promise<readonly string[]> {
+  const { metafile } = await build({
+    absWorkingDir: ROOT,
+    entryPoints: [KIT],
+    format: 'esm',
+    write: false,
+    metafile: true,
+  });
+  return Object.values(metafile.outputs).flatMap(({ exports }) => exports);
+}
 
 /** Each module system hands the bundle its own client, whose `modules` are paths without extension. */
 async function writeKitEntries(modules: readonly string[]): Promise<void> {
+  const exported = (await kitExports()).join(', ');
   const given = (value: (name: string, at: number) => string): string =>
     `{\n${modules.map((name, at) => `  '${name}': ${value(name, at)},\n`).join('')}}`;
   const esm = [
     `import { createRequire } from 'node:module';`,
     ...modules.map((name, at) => `import * as m${at} from '../client/${name}.js';`),
     `const kit = createRequire(import.meta.url)('./kit.cjs');`,
-    `export const { ${KIT_EXPORTS} } = kit(${given((_name, at) => `m${at}`)});\n`,
+    `export const { ${exported} } = kit(${given((_name, at) => `m${at}`)});\n`,
   ];
   const commonJs = [
     `'use strict';`,
     `const kit = require('../../testing/kit.cjs');`,
-    `const { ${KIT_EXPORTS} } = kit(${given((name) => `require('../client/${name}.js')`)});`,
-    `module.exports = { ${KIT_EXPORTS} };`,
+    `const { ${exported} } = kit(${given((name) => `require('../client/${name}.js')`)});`,
+    `module.exports = { ${exported} };`,
     `Object.defineProperty(module.exports, '__esModule', { value: true });\n`,
   ];
   await writeFile(join(ROOT, 'dist/testing/index.js'), esm.join('\n'));
@@ -239,7 +252,7 @@ async function bundleTestKit(): Promise<readonly string[]> {
   };
   const { metafile } = await build({
     ...COMMON,
-    entryPoints: ['src/testing/index.ts'],
+    entryPoints: [KIT],
     outfile: 'dist/testing/kit.cjs',
     format: 'cjs',
     // Jest has it only behind a flag.

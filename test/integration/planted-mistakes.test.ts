@@ -1,4 +1,6 @@
+import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
+import * as kitSource from '../../src/testing/index.ts';
 import { ExplorationError, explore } from '../../src/testing/index.ts';
 import { type Mistake, orderScenario } from '../helpers/shop.ts';
 
@@ -74,3 +76,15 @@ describe('an order service', { timeout: 600_000 }, () => {
     expect(await explore(orderScenario())).toMatchObject({ depth: 2, isComplete: true });
   });
 });
+
+// The build writes the entry points of `assent/testing`, so a test of its source does not see them.
+it.each(['import', 'require'])(
+  '%s gives every export of the test kit',
+  { tags: 'smoke' },
+  (load) => {
+    const program = `Promise.resolve(${load}('assent/testing')).then((kit) =>
+    console.log(Object.keys(kit).filter((name) => kit[name] !== undefined).sort().join()))`;
+    const printed = execFileSync(process.execPath, ['-e', program], { cwd: import.meta.dirname });
+    expect(printed.toString().trim()).toBe(Object.keys(kitSource).sort().join());
+  },
+);
