@@ -263,6 +263,7 @@ const openStep = named(
   object({
     name,
     branch_id: z.string().optional().describe('For its barrier. Default: its name.'),
+    pivot: trueOrAbsent.describe('The step has begun as a pivot, whatever its code says now.'),
     barrier_hints: stringMap.optional().describe('For the query of its call, or its branch.'),
     attempts: count,
     retry_in_ms: count.describe('It may run only if this is 0.'),

@@ -32,11 +32,12 @@ const (
 
 // An attempt runs a step once, or its compensation in code.
 type attempt struct {
-	def    *definition
-	step   *step
-	op     string
-	branch core.Branch
-	hints  map[string]string
+	def          *definition
+	step         *step
+	op           string
+	branch       core.Branch
+	hints        map[string]string
+	beganAsPivot bool
 	// number counts from 1.
 	number int
 	key    *handedKey
@@ -218,7 +219,7 @@ func (a *attempt) call(ctx context.Context, conn core.Conn) outcome {
 	if a.key != nil && a.key.Request != nil {
 		call = a.recordedCall()
 	}
-	call.Branch, call.BarrierHints = a.branch, a.hints
+	call.Branch, call.BarrierHints, call.Pivot = a.branch, a.hints, a.beganAsPivot || a.step.isPivot()
 	end := outcome{Response: conn.Call(ctx, call)}
 	if end.Verdict == core.Success && a.step.work.keepsBody {
 		end.data = recordOfBody(end.Body)

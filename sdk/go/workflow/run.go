@@ -324,7 +324,7 @@ func (r *run) start(a *attempt, open *openStep) {
 	a.number, a.key, a.waited, a.isWaived = open.Attempts+1, open.Key, r.sinceSent(), r.def.isWaived(name)
 	a.def, a.strays, a.stepContext = r.def, &r.execution.strays, r.stepContext
 	a.branch = core.Branch{GID: r.gid, TransType: "workflow", BranchID: cmp.Or(open.BranchID, name), Op: a.op}
-	a.hints = open.BarrierHints
+	a.hints, a.beganAsPivot = open.BarrierHints, open.Pivot
 	a.branch = core.WithHints(a.branch, func(name string) string { return a.hints[name] })
 	// A barrier would skip a compensation that has had no action.
 	if a.step.op == opCleanup {

@@ -180,7 +180,7 @@ func callStep[T any](def *definition, target string, payload any, options []Opti
 	header := map[string]string{}
 	maps.Copy(header, def.header)
 	maps.Copy(header, s.header)
-	call := &core.Call{Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage, Pivot: s.isPivot}
+	call := &core.Call{Method: method, URL: target, Header: header, Body: []byte(body), RefusedBy: s.refusedBy, TrustAnyPage: s.trustAnyPage}
 	keepsBody := hasResult || (s.compensation != nil && len(s.compensation.Inputs) > 0)
 	return &step{
 		op: opAction, begin: begin, decode: bodyDecoderOf[T](), isOptional: s.isOptional, values: []any{payload, s.compensation.payload()},

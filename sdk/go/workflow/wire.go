@@ -139,6 +139,7 @@ type openStep struct {
 	Key       *handedKey `json:"idempotency"`
 	// BarrierHints go into the query of a call, or into the branch of code.
 	BarrierHints map[string]string `json:"barrier_hints"`
+	Pivot        bool              `json:"pivot"`
 	// Resolve says that the action must have a result before it is compensated.
 	Resolve bool `json:"resolve"`
 	// Queued says that it waits for a limit of its target.

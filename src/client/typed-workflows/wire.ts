@@ -168,6 +168,7 @@ export interface OpenStep {
   readonly attempts: number;
   readonly retry_in_ms: number;
   readonly barrier_hints?: Readonly<Record<string, string>>;
+  readonly pivot?: true;
   /** Present if the step has an idempotency key, and may be sent now. */
   readonly idempotency?: IssuedIdempotencyKey;
   /** The compensation must wait until the outcome of its action is known. */

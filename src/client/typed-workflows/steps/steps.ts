@@ -182,7 +182,6 @@ export function callStep(
         headers: all,
         refusedBy,
         trustAnyPage: options.trustAnyPage === true,
-        isPivot: options.pivot === true,
       },
       compensate: undefined,
       retries: options.retry === undefined ? DEFAULT_RETRIES : retriesOf(options.retry),

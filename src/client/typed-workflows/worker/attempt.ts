@@ -118,7 +118,12 @@ export async function attempt(
     const running =
       typeof action === 'function'
         ? runCode(context, action, task, abort.signal)
-        : call(context, withIdempotencyKey(action, task.key), task, abort.signal);
+        : call(
+            context,
+            withIdempotencyKey({ isPivot: task.isPivot === true, ...action }, task.key),
+            task,
+            abort.signal,
+          );
     void running.then((ended) => {
       cancel();
       resolve(ended);

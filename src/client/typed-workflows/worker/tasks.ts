@@ -29,7 +29,7 @@ export function actionTask(
     key: open.idempotency,
     barrierHints: open.barrier_hints,
     hasCompensation,
-    isPivot: isPivot(begin),
+    isPivot: open.pivot ?? isPivot(begin),
     isListedAsChanged: isListedAsChanged(workflow, name),
   };
 }

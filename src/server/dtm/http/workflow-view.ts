@@ -261,6 +261,7 @@ export function runView(
       retry_in_ms: key && mayStart && workerKeyOf(transaction, row) === undefined ? 1 : waitMs,
       idempotency,
       barrier_hints: barrierHintsOf(transaction, row, state.updateTimeMs),
+      pivot: key?.call.isPivot,
       queued,
       exhausted: details?.isExhausted,
     };

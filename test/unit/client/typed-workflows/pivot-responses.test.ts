@@ -49,3 +49,19 @@ it.each([
 ])('the rule %j decides', async (outcome, status) => {
   expect((await afterResponse('{"state":"FAILURE"}', 202, { outcome }))[0]).toBe(status);
 });
+
+it('a step that has begun as a pivot stays one after a deploy', async () => {
+  const at = await bank();
+  const url = `${S}/payout`;
+  await at.start(named('w', (flow) => withdraw(flow, { url, pivot: true, barrier: true })));
+  at.crash();
+  const sent = at.count('/payout');
+  at.answers.set(
+    '/payout',
+    () => new Response('paid for FAILURE', { headers: { 'assent-barrier': '01' } }),
+  );
+  at.deploy(named('w', (flow) => withdraw(flow, { url })));
+  await at.cluster.skip('5m');
+  expect(at.count('/payout')).toBeGreaterThan(sent);
+  expect(at.count('/undo-debit')).toBe(0);
+});
