@@ -6,8 +6,10 @@ import threading
 import pytest
 from bank import Bank, Entry
 from sqlalchemy import delete
-from sqlalchemy.orm import Session
+from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
+from assent import UNVERIFIED, RefusalError
+from assent.flask import Handlers
 from assent.testing import check_async_handler, check_handler
 
 
@@ -18,7 +20,7 @@ def bank(database, gid):
     one.engine.dispose()
 
 
-def check(bank, action, compensation=None, has_barrier=True):
+def check(bank, action, compensation=None, has_barrier=True, **options):
     def reset():
         with bank.observer.begin() as connection:
             connection.execute(delete(Entry).where(Entry.gid == bank.gid))
@@ -30,6 +32,7 @@ def check(bank, action, compensation=None, has_barrier=True):
         reset=reset,
         state=bank.amounts,
         compensation=compensation,
+        **options,
     )
 
 
@@ -48,6 +51,18 @@ def test_a_correct_pair_passes_and_a_wrong_compensation_does_not(bank):
         check(bank, book, lambda: book_outside(bank))
 
 
+def test_the_session_of_flask_or_of_a_repository_is_the_barriers(bank):
+    session = scoped_session(sessionmaker(bank.engine))
+
+    def book() -> None:
+        bank.book(session)
+        session.commit()
+
+    view = Handlers(verifier=UNVERIFIED, barrier=bank.barrier, session=session).handler(book)
+    check(bank, view, view)
+    check(bank, book, book, session=session())
+
+
 def test_an_outer_session_and_another_thread(bank):
     for action in (
         lambda: book_outside(bank),
@@ -55,6 +70,19 @@ def test_an_outer_session_and_another_thread(bank):
     ):
         with pytest.raises(AssertionError, match="before the commit"):
             check(bank, action)
+
+
+def test_an_undeclared_fallback():
+    def pay(is_declared: bool) -> None:
+        try:
+            raise RefusalError("no funds")
+        except RefusalError as error:
+            if is_declared:
+                error.dismiss()
+
+    check_handler(pay, True, barrier=None, reset=list, state=list)
+    with pytest.raises(AssertionError, match="dismiss"):
+        check_handler(pay, False, barrier=None, reset=list, state=list)
 
 
 def test_a_missing_barrier(bank):

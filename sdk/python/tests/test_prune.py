@@ -41,7 +41,7 @@ def table(database):
     return "pruned"
 
 
-def client_of(**changed):
+def client_of(on_query=lambda _: None, **changed):
     responses = {
         "whoami": {"gidPrefix": None, "permissions": ["txn:read"]},
         "members": {"clusterId": "c"},
@@ -49,10 +49,14 @@ def client_of(**changed):
         "query": {"transaction": None},
         **changed,
     }
-    transport = httpx.MockTransport(
-        lambda request: httpx.Response(200, json=responses[request.url.path.rpartition("/")[2]])
-    )
-    return Client(CLOSED, http=httpx.Client(transport=transport))
+
+    def respond(request):
+        route = request.url.path.rpartition("/")[2]
+        if route == "query":
+            on_query(responses)
+        return httpx.Response(200, json=responses[route])
+
+    return Client(CLOSED, http=httpx.Client(transport=httpx.MockTransport(respond)))
 
 
 def test_it_goes_on_in_any_collation_and_keeps_a_gids_rows_together(database, table):
@@ -78,6 +82,8 @@ def test_it_goes_on_in_any_collation_and_keeps_a_gids_rows_together(database, ta
         {"overview": {"stale": True, "cluster": {"quarantined": False}}},
         {"overview": {"stale": False, "cluster": {"quarantined": True}}},
         {"query": {"transaction": {"expired": True, "status": "failed", "outcome": "unknown"}}},
+        {"on_query": lambda responses: responses.update(members={"clusterId": "restored"})},
+        {"query": {"transaction": {"status": "aborting", "outcome": "none"}}},
         {"query": {"message": "a proxy's"}},
     ],
 )
@@ -86,6 +92,19 @@ def test_weak_evidence_deletes_nothing(database, table, changed):
     with nullcontext() if "query" in changed else pytest.raises(AssentError):
         client_of(**changed).prune_barrier(Barrier(database[1], table=table), cluster_id="c")
     assert gids_in(database[1], table) == ["old"]
+
+
+def test_a_row_that_arrives_during_the_pruning_stays(database, table):
+    engine = database[1]
+    add_rows(engine, table, [("reused", 100)])
+    client = client_of(lambda _: add_rows(engine, table, [("reused", 0)]))
+    client.prune_barrier(Barrier(engine, table=table), cluster_id="c")
+    assert gids_in(engine, table) == ["reused"]
+
+
+def test_ninety_seconds_are_too_young_to_prune(database, table):
+    with pytest.raises(ValueError, match="at least a day"):
+        client_of().prune_barrier(Barrier(database[1], table=table), cluster_id="c", older_than=90)
 
 
 def test_django_migrates_and_prunes_around_an_open_compensation(

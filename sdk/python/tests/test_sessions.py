@@ -1,35 +1,92 @@
 """The application's own sessions, jobs and hooks under a barrier."""
 
-from contextlib import suppress
+import asyncio
+import sys
+from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import Annotated
 from unittest.mock import Mock
 
 import pytest
 from bank import Entry
 from fastapi import BackgroundTasks, Depends
-from sqlalchemy import text
+from sqlalchemy import event, select, text, update
+from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
+from sqlalchemy.util import greenlet_spawn
 
-from assent import Call, RefusalError
+from assent import UNVERIFIED, Call, RefusalError
+from assent._attempt import is_repeatable
+from assent.fastapi import BranchRouter
 
 pytestmark = pytest.mark.anyio
 
 
-async def run(bank, work, op="action", prepare=lambda _: None):
+@contextmanager
+def commits_after(engine):
+    with Session(engine) as session:
+        yield session
+        session.commit()
+
+
+@contextmanager
+def begins_around(engine):
+    with Session(engine) as session, session.begin():
+        yield session
+
+
+@contextmanager
+def on_a_used_connection(engine):
+    with engine.connect() as connection, Session(connection) as session:
+        connection.execute(select(1))
+        yield session
+
+
+@contextmanager
+def in_a_connections_block(engine):
+    with engine.begin() as connection, Session(connection) as session:
+        yield session
+
+
+@contextmanager
+def in_a_savepoint(engine):
+    with begins_around(engine) as session, session.begin_nested():
+        yield session
+
+
+@contextmanager
+def joins_with_a_savepoint(engine):
+    with engine.connect() as connection:
+        connection.begin()
+        with Session(connection, join_transaction_mode="create_savepoint") as session:
+            yield session
+
+
+def without_autobegin(engine):
+    return Session(engine, autobegin=False)
+
+
+@asynccontextmanager
+async def as_async(scope):
+    session = await greenlet_spawn(scope.__enter__)
+    try:
+        yield AsyncSession(sync_session_class=lambda **_: session)
+    finally:
+        await greenlet_spawn(scope.__exit__, *sys.exc_info())
+
+
+async def run(bank, work, op="action", prepare=lambda _: None, scope=commits_after):
     """Call a handler whose session comes from a dependency."""
 
     def blocking_session():
-        with Session(bank.engine) as session:
+        with scope(bank.engine) as session:
             prepare(session)
             yield session
-            session.commit()
 
     async def async_session():
-        async with AsyncSession(bank.engine) as session:
+        async with as_async(scope(bank.engine.sync_engine)) as session:
             await session.run_sync(prepare)
             yield session
-            await session.commit()
 
     def blocking(session: Annotated[Session, Depends(blocking_session)]) -> None:
         work(session)
@@ -59,17 +116,118 @@ async def test_inner_commits_of_a_dependencys_session_wait_for_the_barrier(bank)
     assert bank.amounts() == [1, 2]
 
 
-async def test_a_refusal_and_an_empty_compensation_are_stored_there(bank):
+@pytest.mark.parametrize(
+    "scope",
+    [
+        commits_after,
+        begins_around,
+        on_a_used_connection,
+        in_a_connections_block,
+        in_a_savepoint,
+        joins_with_a_savepoint,
+        without_autobegin,
+    ],
+)
+async def test_each_outcome_is_stored_whoever_has_begun_the_transaction(bank, scope):
     def refuse(session):
         bank.book(session)
         raise RefusalError("no")
 
-    assert [(await run(bank, work)).status_code for work in (refuse, bank.book)] == [409, 409]
-    assert bank.amounts() == []
+    def fail(session):
+        bank.book(session)
+        raise KeyError
+
+    # Everything belongs in the session's database, which may be a tenant's.
+    other = bank.engine.execution_options(isolation_level="AUTOCOMMIT")
+    bank.router = BranchRouter(verifier=UNVERIFIED, barrier=type(bank.barrier)(other))
+
+    async def status(work, op="action"):
+        return (await run(bank, work, op, scope=scope)).status_code
+
+    assert [await status(work) for work in (fail, bank.book, bank.book)] == [500, 200, 200]
+    assert bank.amounts() == [1]
+    bank.gid += "-refused"
+    assert [await status(refuse), await status(bank.book), bank.amounts()] == [409, 409, []]
     bank.gid += "-late"
-    for op in ("compensate", "action"):
-        assert (await run(bank, bank.book, op)).status_code == 200
+    assert [await status(bank.book, op) for op in ("compensate", "action")] == [200, 200]
     assert bank.amounts() == []
+
+
+async def test_a_locking_read_refreshes_what_a_dependency_has_loaded(bank):
+    loaded, query = [], select(Entry).filter_by(gid=bank.gid)
+
+    def work(session):
+        with bank.observer.begin() as other:
+            other.execute(update(Entry).filter_by(id=loaded[0].id).values(amount=10))
+        session.autoflush = False
+        session.get(Entry, loaded[0].id, with_for_update=True).amount += 1
+        session.scalar(query.with_for_update()).amount += 1
+        event.listen(session, "before_flush", lambda *_: session.scalar(query.with_for_update()))
+
+    await bank.run(bank.book)
+    await run(bank, work, "compensate", lambda session: loaded.append(session.scalar(query)))
+    assert bank.amounts() == [12]
+
+
+async def test_a_dependency_keeps_its_locks(bank):
+    lock = select(Entry).filter_by(gid=bank.gid).with_for_update(nowait=True)
+
+    def work(session):
+        with bank.observer.connect() as other, suppress(DBAPIError):
+            other.execute(lock)
+            raise AssertionError("the row is not locked")
+
+    await bank.run(bank.book)
+    response = await run(bank, work, "compensate", lambda session: session.scalar(lock))
+    assert response.status_code == 200, response.text
+
+
+async def test_a_listener_that_swallows_an_error_cannot_turn_a_rollback_into_a_success(bank):
+    def audit(session):
+        with suppress(DBAPIError):
+            session.execute(text("SELECT * FROM missing"))
+
+    response = await run(
+        bank, bank.book, prepare=lambda session: event.listen(session, "before_commit", audit)
+    )
+    expected = (500, []) if bank.name == "POSTGRESQL" else (200, [1])
+    assert (response.status_code, bank.amounts()) == expected
+
+
+@pytest.mark.parametrize("scope", [Session, on_a_used_connection])
+async def test_an_after_commit_listener_is_not_part_of_what_a_retry_repeats(bank, scope):
+    seen = []
+
+    def listen(session):
+        event.listen(
+            session, "after_commit", lambda _: seen.append((is_repeatable(), bank.amounts()))
+        )
+
+    for _ in range(2):
+        await run(bank, bank.book, prepare=listen, scope=scope)
+    assert seen == [(False, [1])]
+
+
+async def test_a_cancelled_call_leaves_nothing_for_its_dependency_to_commit(async_bank):
+    bank = async_bank
+
+    async def committing():
+        async with AsyncSession(bank.engine) as session:
+            try:
+                yield session
+            finally:
+                await session.commit()
+
+    async def handler(session: Annotated[AsyncSession, Depends(committing)]) -> None:
+        await session.run_sync(bank.book)
+        call.cancel()
+        await asyncio.Event().wait()
+
+    call = asyncio.create_task(bank.call(handler))
+    with pytest.raises(asyncio.CancelledError):
+        await call
+    assert bank.amounts() == []
+    assert ((await run(bank, bank.book)).status_code, bank.amounts()) == (200, [1])
 
 
 @pytest.mark.parametrize(
@@ -129,6 +287,18 @@ async def test_a_repository_joins_the_barrier_and_hooks_follow_its_commit(async_
     responses = [await bank.call(handler, content=fails) for fails in ("true", "false", "false")]
     assert [one.status_code for one in responses] == [500, 200, 200]
     assert seen == [[1], [1]]
+
+
+async def test_a_call_cannot_have_two_sessions_of_the_barrier(async_bank):
+    bank = async_bank
+
+    async def handler(
+        session: Annotated[AsyncSession, Depends(lambda: AsyncSession(bank.engine))],
+        ledger: Annotated[object, Depends(bank.barrier.session)],
+    ) -> None:
+        ledger.add(bank.entry())
+
+    await bank.check_retried(await bank.call(handler), "two sessions")
 
 
 async def test_a_job_runs_once_for_its_key(bank):

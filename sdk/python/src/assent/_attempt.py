@@ -34,6 +34,10 @@ class Attempt:
     def on_send(self, idempotency_key: str) -> None:
         """The test kit overrides it, to compare the gids of two attempts."""
 
+    def on_swallowed_refusal(self, message: str) -> None:
+        """The test kit overrides it, to fail the check."""
+        warn_once(message)
+
     @contextmanager
     def running(self) -> Iterator[None]:
         try:

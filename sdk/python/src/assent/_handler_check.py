@@ -33,6 +33,8 @@ class CheckOptions(TypedDict, total=False):
     compensation: Callable[..., object]
     arguments: Mapping[str, object]
     """By name, the values of the parameters that the framework would provide."""
+    session: object
+    """The session of repositories in `arguments`, in whose transaction the barrier then runs."""
 
 
 def check_handler(
@@ -58,6 +60,7 @@ async def check_async_handler(
         sent: dict[str, set[str]] = {}
         for call in calls.split():
             op, attempt = call.rstrip("!"), _Attempt(fails=call.endswith("!"))
+            attempt.session = options.get("session", getattr(functions[op], "assent_session", None))
             incoming = Incoming(
                 Branch(gid, "saga", "01", op), (), {}, _json.encode(payload).encode()
             )
@@ -99,6 +102,9 @@ class _Attempt(Attempt):
     def before_commit(self) -> None:
         if self.fails:
             raise RuntimeError(_INJECTED)
+
+    def on_swallowed_refusal(self, message: str) -> None:
+        raise AssertionError(message)
 
     def on_send(self, idempotency_key: str) -> None:
         self.sent.add(idempotency_key)

@@ -1,13 +1,16 @@
 """The barrier's transaction in SQLAlchemy, which its session can neither commit nor leave."""
 
 import logging
+import re
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import ExitStack
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, cast
+from weakref import WeakSet
 
-from sqlalchemy import Connection, event, text
-from sqlalchemy.orm import Session, SessionTransaction
+from sqlalchemy import Connection, Engine, event, text
+from sqlalchemy.exc import InvalidRequestError
+from sqlalchemy.orm import ORMExecuteState, Session, SessionTransaction, object_mapper
 from typing_extensions import Self
 
 from ._attempt import warn_once
@@ -25,6 +28,20 @@ _INNER_COMMIT = (
     "commit() under a barrier only flushes, so a job that is enqueued next may not see the rows."
     " Enqueue it with call.on_commit()"
 )
+
+_is_locking = re.compile(r"\b(FOR\s+(UPDATE|SHARE|NO KEY|KEY)|LOCK IN SHARE MODE)\b", re.I).search
+_locking_transactions: WeakSet[object] = WeakSet()
+
+
+def track_locking_reads() -> None:
+    """MySQL tells only privileged users about locks. A tenant may have an engine of its own."""
+    if not event.contains(Engine, "before_cursor_execute", _note_lock):
+        event.listen(Engine, "before_cursor_execute", _note_lock)
+
+
+def _note_lock(connection: Connection, _cursor: object, statement: str, *_: object) -> None:
+    if _is_locking(statement) and (transaction := connection.get_transaction()):
+        _locking_transactions.add(transaction)
 
 
 class Transaction(ABC, Generic[S]):
@@ -162,7 +179,8 @@ class HostTransaction(Transaction[S]):
     def begin(self) -> None:
         session, inner = self._sync_session, _InnerTransaction(self._sync_session)
         session.flush()
-        if self.is_mysql:
+        has_locks = self._connection.get_transaction() in _locking_transactions
+        if self.is_mysql and not has_locks and not self._connection.in_nested_transaction():
             # Its snapshot may precede the commit of a call that this one is about to wait for.
             self._connection.exec_driver_sql("COMMIT")
         super().begin()
@@ -170,6 +188,28 @@ class HostTransaction(Transaction[S]):
         self._override("commit", inner.commit)
         self._override("begin", lambda nested=False: begin(nested=True) if nested else inner)
         self._listen(session, "after_begin", self._after_begin)
+        self._loaded = {object_mapper(one).base_mapper for one in session}
+        if self._loaded:
+            self._listen(session, "do_orm_execute", self._refresh_locked)
+
+    def _refresh_locked(self, query: ORMExecuteState) -> None:
+        """SQLAlchemy would lock the row, but keep the values that a dependency has read."""
+        if (
+            not query.is_select
+            or query.is_column_load
+            or self._loaded.isdisjoint(one.base_mapper for one in query.all_mappers)
+            or not _is_locking(str(cast(Any, query.statement).compile(self._connection)))
+        ):
+            return
+        try:
+            if query.session.dirty:
+                query.session.flush()
+        except InvalidRequestError:
+            # A listener of a flush is reading, and a refresh would drop that flush's changes.
+            if not query.session.is_active:
+                raise
+        else:
+            query.update_execution_options(populate_existing=True)
 
     def _after_begin(self, _session: object, _transaction: object, connection: Connection) -> None:
         self._check_open()
@@ -179,11 +219,27 @@ class HostTransaction(Transaction[S]):
     def _commit(self) -> None:
         self._hooks.close()
         if self._has_work:
+            self._listen(self._sync_session, "before_commit", self._after_listeners)
             self._sync_session.commit()
-            self.watch.committed()
+            # A session does not commit a transaction that its connection had begun before.
+            if self._connection.in_transaction():
+                self._connection.commit()
         else:
             # The session's hooks are for the handler's work, which has not run.
             self._connection.exec_driver_sql("COMMIT")
+
+    def _after_listeners(self, session: Session) -> None:
+        """Follow the `before_commit` listeners, and precede those of `after_commit`."""
+        if session.in_nested_transaction():
+            return
+        session.flush()
+        if len(session.dispatch.before_commit) > 1:
+            # If one has swallowed an SQL error, PostgreSQL's COMMIT would roll back in silence.
+            self._connection.exec_driver_sql("SELECT 1")
+        if session.bind is self._connection and not self._connection.in_nested_transaction():
+            # The session may leave the commit to us, but its listeners must see the rows.
+            self._connection.exec_driver_sql("COMMIT")
+        self.watch.committed()
 
     def _release(self) -> None:
         self._hooks.close()

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import NoReturn
 
-from ._attempt import Attempt, setting, warn_once
+from ._attempt import Attempt, open_attempt, setting
 from ._errors import RefusalError, UsageError, open_refusals
 
 _LEAD = r"(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*"
@@ -39,7 +39,7 @@ def reporting_swallowed_refusals() -> Iterator[None]:
     with setting(open_refusals, refusals):
         yield
     if refusals:
-        warn_once(
+        (open_attempt() or Attempt()).on_swallowed_refusal(
             f"a {type(refusals[0]).__name__} was caught, so what was written before it commits."
             " Raise it, or call its dismiss() if that is intended"
         )

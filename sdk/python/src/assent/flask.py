@@ -43,7 +43,7 @@ class Handlers(Views[Response]):
             return Response(sent.body, sent.status, dict(sent.headers), "application/json")
 
         # The default of `route`. A check-back, and a step without a payload, are a GET.
-        vars(view)["methods"] = METHODS
+        vars(view).update(methods=METHODS, assent_session=self._session)
         return view
 
 

@@ -7,7 +7,8 @@ from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
 from copy import copy
 from typing import Any, TypeVar, cast
 
-from sqlalchemy import Engine
+from sqlalchemy import Connection, Engine
+from sqlalchemy.exc import InvalidRequestError
 from sqlalchemy.ext.asyncio import (
     AsyncEngine,
     AsyncSession,
@@ -21,7 +22,7 @@ from ._attempt import open_attempt
 from ._barrier import AsyncBaseBarrier, SyncBaseBarrier
 from ._errors import UsageError
 from ._io import despite_cancellation
-from ._sessions import HostTransaction, OwnTransaction, Transaction
+from ._sessions import HostTransaction, OwnTransaction, Transaction, track_locking_reads
 from ._table import DEFAULT_NAME
 
 __all__ = ["AsyncBarrier", "Barrier"]
@@ -75,12 +76,15 @@ def _for_call(barrier: object, session: S) -> S:
 class _Source:
     def __init__(self, maker: Any, engine_type: type, session_type: type) -> None:
         self._session: Any = None
+        self._session_engine: Engine | None = None
         self._maker = maker
         self._engine: Any = maker.kw.get("bind")
         self._session_type = session_type
         if not isinstance(self._engine, engine_type) or maker.kw.get("binds"):
             name = engine_type.__name__
             raise TypeError(f"this barrier needs one {name}, or a session maker bound to it")
+        if maker.kw["bind"].name in ("mysql", "mariadb"):
+            track_locking_reads()
 
     def in_session(self, session: object) -> Self:
         if isinstance(session, scoped_session | async_scoped_session):
@@ -91,6 +95,19 @@ class _Source:
         database = copy(self)
         database._session = session
         return database
+
+    def _join(self, session: Session) -> Connection | None:
+        """Return None if a refusal's rollback has ended a `with begin()` around the call."""
+        try:
+            if not session.in_transaction():
+                session.begin()
+            connection = session.connection()
+        except InvalidRequestError:
+            if self._session_engine is None:
+                raise
+            return None
+        self._session_engine = connection.engine
+        return connection
 
     def is_in_transaction(self) -> bool:
         return False
@@ -111,10 +128,10 @@ class _Database(_Source):
 
         local: Transaction[Session]
         with ExitStack() as stack:
-            if session := self._session:
-                local = HostTransaction(session.connection(), session, session, directly)
+            if (session := self._session) and (joined := self._join(session)):
+                local = HostTransaction(joined, session, session, directly)
             else:
-                connection = stack.enter_context(self._engine.connect())
+                connection = stack.enter_context((self._session_engine or self._engine).connect())
                 session = self._maker(bind=connection, **_JOINED)
                 local = OwnTransaction(connection, session, session, directly)
             stack.callback(local.close)
@@ -129,10 +146,14 @@ class _AsyncDatabase(_Source):
         stack = AsyncExitStack()
         kind: type[HostTransaction[Any] | OwnTransaction[Any]]
         try:
-            if session := self._session:
+            if (session := self._session) and await session.run_sync(self._join):
                 kind, connection = HostTransaction, await session.connection()
             else:
-                kind, connection = OwnTransaction, await self._engine.connect()
+                engine = self._engine
+                if self._session_engine:
+                    # A copy, because SQLAlchemy maps each engine to one AsyncEngine.
+                    engine = AsyncEngine(self._session_engine.execution_options())
+                kind, connection = OwnTransaction, await engine.connect()
                 stack.push_async_callback(connection.close)
                 session = self._maker(bind=connection, **_JOINED)
 
