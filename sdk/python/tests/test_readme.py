@@ -73,4 +73,4 @@ def test_it_leads_to_a_working_saga(tmp_path):
     with engine.connect() as connection:
         balances = connection.execute(text("SELECT id, cents FROM account ORDER BY id")).all()
     engine.dispose()
-    assert balances == [("alice", 7000), ("bob", 3000)]
+    assert balances == [("alice", 7000), ("bob", 3000), ("test", 100)]
