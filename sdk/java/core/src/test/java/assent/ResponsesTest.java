@@ -8,12 +8,15 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import assent.handler.Handlers;
 import assent.handler.Request;
+import assent.handler.Transactions;
+import assent.internal.BarrierGids;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import org.junit.jupiter.api.AfterEach;
@@ -77,6 +80,18 @@ class ResponsesTest {
   }
 
   @Test
+  void aForcedStopLeavesTheStepsThatItHasNotCompensated() {
+    responses.put(
+        "query",
+        """
+        {'transaction':{'status':'failed','trans_type':'saga'},'branches':[
+        {'branch_id':'01','op':'compensate','status':'prepared','url':'/refund'},
+        {'branch_id':'01','op':'action','status':'prepared','url':'/debit'}]}
+        """);
+    assertThrows(EffectsRemainException.class, () -> saga().run(Duration.ofMinutes(1)));
+  }
+
+  @Test
   void anAbortedTccIsNoRefusalIfEffectsRemain() {
     responses.put("abort", "{'dtm_result':'FAILURE','outcome':'unknown'}");
     assertThrows(
@@ -107,6 +122,30 @@ class ResponsesTest {
         assertThrows(IllegalStateException.class, pruning::run).getMessage().contains(message));
   }
 
+  @ParameterizedTest
+  @CsvSource({"true, failed, unknown, 0", "false, aborting, none, 0", "true, failed, none, 1"})
+  void pruningKeepsAGidUntilItIsSettledAndExpired(
+      boolean isExpired, String status, String outcome, long deletedRows) {
+    responses.put(
+        "query",
+        "{'transaction':{'expired':%s,'status':'%s','outcome':'%s'}}"
+            .formatted(isExpired, status, outcome));
+    assertEquals(deletedRows, pruningOfOneOldRow(() -> {}).run().deletedRows());
+  }
+
+  @Test
+  void pruningStopsIfTheClusterIsRestoredMeanwhile() {
+    responses.put("query", "{'transaction':null}");
+    Pruning pruning = pruningOfOneOldRow(() -> responses.put("members", "{'clusterId':'d'}"));
+    assertThrows(IllegalStateException.class, pruning::run);
+  }
+
+  @Test
+  void pruningKeepsTheLastDay() {
+    Pruning pruning = new Pruning(client.cluster, null, "c");
+    assertThrows(IllegalArgumentException.class, () -> pruning.olderThan(Duration.ofHours(23)));
+  }
+
   @Test
   void aHandlersRequestsCarryItsTraceWithoutATracer() throws IOException {
     Handlers.unverified()
@@ -129,6 +168,23 @@ class ResponsesTest {
     assertTrue(client.isAvailable());
     node.stop(0);
     assertFalse(client.isAvailable());
+  }
+
+  private Pruning pruningOfOneOldRow(Runnable onStatement) {
+    responses.put("whoami", "{'gidPrefix':null,'permissions':['txn:read']}");
+    responses.put("members", "{'clusterId':'c'}");
+    responses.put("overview", "{'stale':false,'cluster':{'quarantined':false}}");
+    var readThenDelete = List.of(List.of(new BarrierGids.Gid("g", true)), 1).iterator();
+    Transactions database =
+        new Transactions() {
+          @Override
+          @SuppressWarnings("unchecked")
+          public <T> T run(Work<T> work) {
+            onStatement.run();
+            return (T) readThenDelete.next();
+          }
+        };
+    return new Pruning(client.cluster, new BarrierGids(database, "barrier"), "c");
   }
 
   private Saga saga() {
