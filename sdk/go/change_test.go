@@ -65,10 +65,17 @@ func TestARefusedSubmitHasNoEffectOnlyByEvidence(t *testing.T) {
 		node := newService(t, map[string]http.HandlerFunc{"/api/dtmsvr/submit": reply(409, refusal), "/api/dtmsvr/query": reply(200, record)})
 		return newClient(t, assent.Options{Endpoints: []string{node.url}}).SubmitSaga(t.Context(), "g", saga)
 	}
-	const paid = `{"transaction":{"trans_type":"saga","status":"failed"},"branches":[
-{"op":"action","url":"http://a","status":"succeed"},{"op":"compensate","url":%q,"status":"succeed"}]}`
+	const step = `{"transaction":{"trans_type":"saga","status":"failed"},"branches":[
+{"op":"action","url":"http://a","status":%q},{"op":"compensate","url":%q,"status":%q}]}`
 	is(t, submit(`{"message":"reworded","outcome":"none"}`, ""), assent.ErrRefused)
 	is(t, submit(`{"message":"reworded"}`, ""), assent.ErrRefused, assent.ErrOutcomeUnknown)
-	is(t, submit(`{}`, fmt.Sprintf(paid, "http://b")), assent.ErrRefused)
-	is(t, submit(`{}`, fmt.Sprintf(paid, "")), assent.ErrRefused, assent.ErrOutcomeUnknown)
+	is(t, submit(`{}`, fmt.Sprintf(step, "succeed", "http://b", "succeed")), assent.ErrRefused)
+	is(t, submit(`{}`, fmt.Sprintf(step, "prepared", "", "prepared")), assent.ErrRefused)
+	for name, record := range map[string]string{
+		"done for good":    fmt.Sprintf(step, "succeed", "", "succeed"),
+		"in doubt":         fmt.Sprintf(step, "prepared", "", "succeed"),
+		"stopped by force": fmt.Sprintf(step, "succeed", "http://b", "prepared"),
+	} {
+		t.Run(name, func(t *testing.T) { is(t, submit(`{}`, record), assent.ErrRefused, assent.ErrOutcomeUnknown) })
+	}
 }

@@ -208,6 +208,10 @@ func TestDeriveGID(t *testing.T) {
 	if got := derive(strings.Repeat("订", 40)); !strings.HasPrefix(got, strings.Repeat("订", 21)+"-") {
 		t.Error(got)
 	}
+	refund := assent.WithBranch(t.Context(), &assent.Branch{GID: "order-1", BranchID: "01", Op: "compensate"})
+	if must(assent.DeriveGID(refund, "fee")) == derive("order-1") {
+		t.Error("a compensation has the gid of its action")
+	}
 	if _, err := assent.DeriveGID(t.Context(), "fee"); !errors.Is(err, assent.ErrUsage) {
 		t.Error(err)
 	}

@@ -125,7 +125,26 @@ func testFallbacks[Tx any](t *testing.T, b bank[Tx]) {
 		is(t, declared(pay(t.Name()))(delivery(t, "action")), assent.ErrUsage)
 	})
 
+	t.Run("reports a declaration that was not stored", func(t *testing.T) {
+		ctx, cancel := context.WithCancel(delivery(t, "action"))
+		is(t, refuse(errNoFunds)(ctx), assent.ErrFailure)
+		cancel()
+		err := barrier.DeclareFallback(ctx)
+		equal(t, err != nil && !assent.IsFailure(err), true)
+	})
+
+	t.Run("holds a bare handler to its declared fallback", func(t *testing.T) {
+		is(t, declared(refuse(errNoFunds))(delivery(t, "action")), assent.ErrFailure)
+		is(t, pay(t.Name())(delivery(t, "action")), assent.ErrFailure)
+	})
+
 	for _, r := range []receiver{message, oldStep} {
+		t.Run("runs "+r.name+" that turns refusals into errors", func(t *testing.T) {
+			expect(t, r, then(refuse(errNoFunds), context.DeadlineExceeded), 500, 500)
+			expect(t, r, pay(t.Name()), 200)
+			equal(t, b.balance(t.Name()), 1)
+		})
+
 		t.Run("runs "+r.name+" that has polled after a refusal", func(t *testing.T) {
 			expect(t, r, then(refuse(errNoFunds), assent.ErrOngoing), 425, 425)
 			expect(t, r, pay(t.Name()), 200)
