@@ -56,10 +56,10 @@ export class MemoryApi {
         path.replace(SEGMENT, () => segmentOf(path, pathname)) === pathname,
     );
     if (route === undefined) return textResponse(404, `a test cluster does not serve ${pathname}`);
-    const { status, body, code } = await this.#respond(route, request, coordinator);
+    const { status, body, code, headers } = await this.#respond(route, request, coordinator);
     return {
       status,
-      headers: code === undefined ? {} : { 'assent-code': code },
+      headers: { ...headers, ...(code !== undefined && { 'assent-code': code }) },
       body: Buffer.from(typeof body === 'string' ? body : body.parts.join('')),
     };
   }

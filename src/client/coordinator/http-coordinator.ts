@@ -110,18 +110,12 @@ export class HttpCoordinator implements Coordinator {
     await this.#mutate('prepare', request, options);
   }
 
-  async submit(
-    request: TransactionRequest,
-    options: CallOptions = {},
-  ): Promise<Outcome | undefined> {
-    return await this.#mutate('submit', request, options);
+  submit(request: TransactionRequest, options: CallOptions = {}): Promise<Outcome | undefined> {
+    return this.#mutate('submit', request, options);
   }
 
-  async abort(
-    request: TransactionRequest,
-    options: CallOptions = {},
-  ): Promise<Outcome | undefined> {
-    return await this.#mutate('abort', request, options);
+  abort(request: TransactionRequest, options: CallOptions = {}): Promise<Outcome | undefined> {
+    return this.#mutate('abort', request, options);
   }
 
   async registerBranch(

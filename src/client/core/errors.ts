@@ -74,6 +74,17 @@ export function markOutcomeUnknown<Thrown>(error: Thrown): Thrown {
   return error;
 }
 
+/** A copy has no private fields, so the getters of a subclass must read the original. */
+function gettersOf(error: Error): PropertyDescriptorMap {
+  const getters: PropertyDescriptorMap = {};
+  let type = Reflect.getPrototypeOf(error);
+  for (; type instanceof DtmError; type = Reflect.getPrototypeOf(type)) {
+    for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(type)))
+      if ('get' in member) getters[name] = { get: (): unknown => Reflect.get(error, name) };
+  }
+  return getters;
+}
+
 /**
  * The application's error for a transaction that has ended with this outcome. It may be a constant
  * that other requests throw too, so a copy of the same class gets the outcome `unknown`.
@@ -83,6 +94,7 @@ export function withOutcome<Thrown>(error: Thrown, outcome: Outcome, depth = 0):
   const saysNone = error instanceof DtmError && error.outcome === 'none';
   if (outcome === 'none' || !(isGroup || saysNone)) return error;
   const copy = Object.defineProperties(new Error(error.message), {
+    ...gettersOf(error),
     ...Object.getOwnPropertyDescriptors<object>(error),
     stack: { value: error.stack },
     outcome: { value: outcome, enumerable: true },

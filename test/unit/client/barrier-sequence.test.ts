@@ -239,3 +239,10 @@ describe('a pending refusal', () => {
     expect([await deliver(), paid(), await deliver(), paid()]).toEqual([409, [], 200, ['a']]);
   });
 });
+
+it('a handler that ignores the error of declareFallback does not succeed', async () => {
+  const { status } = await serveBranch('gid=g&trans_type=saga&branch_id=01&op=action', (branch) =>
+    branch.declareFallback().catch(() => 'paid'),
+  );
+  expect(status).toBe(500);
+});

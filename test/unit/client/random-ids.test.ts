@@ -1,7 +1,7 @@
 // Ids in handlers that do not follow from a position: derived ones, and those of `new DtmClient`.
 
 import { AsyncResource } from 'node:async_hooks';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import {
   AssentClient,
   Branch,
@@ -11,7 +11,9 @@ import {
   FailureError,
   serveBranch,
 } from '../../../src/client/index.ts';
+import { FakeServer } from './lib/fake-dtm.ts';
 import { QUERY, TCC } from './lib/repeated-calls.ts';
+import { LONG_TIMEOUTS } from './lib/timeouts.ts';
 import { S, world } from './typed-workflows/world.ts';
 
 async function started() {
@@ -48,6 +50,20 @@ it.each(STARTS)('a retry finds %s that an attempt has stored by position', async
   expect(await deliver(() => start(cluster.client))).toBe(2);
 });
 
+it('starts nothing while it cannot learn what an earlier attempt has stored', async () => {
+  const node = await FakeServer.start(() => ({ status: 403 }));
+  onTestFinished(() => node.stop());
+  const client = new DtmClient({ endpoints: [node.url], ...LONG_TIMEOUTS });
+  const errors: unknown[] = [];
+  await serveBranch(
+    QUERY,
+    () => message(client).submit(),
+    (error) => errors.push(error),
+  );
+  expect(errors).toMatchObject([{ outcome: 'unknown' }]);
+  expect(node.routes).toEqual(['query']);
+});
+
 it.each([{}, { requireIds: true }])(
   'a job that inherits the context of a failed call needs no gid, with %j',
   async (options) => {
@@ -68,8 +84,9 @@ it('every client is an AssentClient and a DtmClient', () => {
 });
 
 it('derives the same gid as the other SDKs, and cuts its prefix between characters', () => {
-  const derive = (gid: string) =>
-    new Branch({ gid, transactionType: 'saga', branchId: '01', op: 'action' }).deriveGid('fee');
+  const derive = (gid: string, op = 'action') =>
+    new Branch({ gid, transactionType: 'saga', branchId: '01', op }).deriveGid('fee');
   expect(derive('order-1')).toBe('order-1-24900af8c08195ef0fabcf8aedccb58e');
+  expect(derive('order-1', 'compensate')).not.toBe(derive('order-1'));
   expect(derive(`a${'😀'.repeat(20)}`)).toMatch(/^a😀{15}-[\da-f]{32}$/u);
 });
