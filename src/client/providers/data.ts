@@ -107,6 +107,7 @@ const stripe: ProviderRules = {
     path: '/error/code',
     except: [
       'charge_already_captured',
+      'idempotency_error',
       'idempotency_key_in_use',
       'lock_timeout',
       'payment_intent_unexpected_state',

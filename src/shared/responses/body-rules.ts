@@ -59,6 +59,9 @@ export function verdictByErrorCode(
   body: string,
 ): 'failure' | 'unknown' | undefined {
   if (rule === undefined || !UNLISTED_ERROR_STATUSES.includes(status)) return undefined;
+  // Stripe's error for a key that was used before has a type, and no code.
+  const type = parsedValueAt(body, rule.path.replace(/[^/]*$/, 'type'));
+  if (rule.except.some((one) => one === type)) return 'unknown';
   if (!isRefusedByBody({ path: rule.path, except: [] }, body)) return undefined;
   return isRefusedByBody(rule, body) ? 'failure' : 'unknown';
 }

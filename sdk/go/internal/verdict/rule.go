@@ -91,6 +91,11 @@ func (r Rule) refuses(status int, body string) bool {
 	var code any
 	if r.unlisted != nil && slices.Contains(unlistedErrorStatuses, status) {
 		code, _ = valueAt(body, r.unlisted.Path)
+		// Stripe's error for a key that was used before has a type, and no code.
+		parent := r.unlisted.Path[:strings.LastIndex(r.unlisted.Path, "/")+1]
+		if kind, _ := valueAt(body, parent+"type"); kind != nil && isExcepted(kind, r.unlisted.Except) {
+			code = kind
+		}
 	}
 	if code != nil && !isExcepted(code, r.unlisted.Except) {
 		return true
