@@ -137,7 +137,8 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     seed: 111,
     level: 'history',
-    found: 'the simulated transport gave a reply to a process that had died, whose repair went on',
+    found:
+      'a leader with two damaged files never accepted their records from a follower that needed its snapshot',
   },
   {
     seed: 370,

@@ -20,7 +20,7 @@ export { type MergeJob, type Merger, runMergeJob } from './merge-job.ts';
 export { backlogCount, stableFiles } from './merge-policy.ts';
 export { HistoryReceiver, indexBlocksOf, isPieceKey, pieceKeyAt, piecesOf } from './pieces.ts';
 export { byKey, indexPairsOf, type Pair } from './records.ts';
-export type { RecordPage } from './repair.ts';
+export type { MissingRecords, RecordPage } from './repair.ts';
 export { type Salvage, type SalvagedFile, salvageDamaged } from './salvage.ts';
 export { HistoryScrub } from './scrub.ts';
 export { vacuumHistory } from './vacuum.ts';

@@ -26,9 +26,15 @@ export interface RecordPage {
   readonly isComplete: boolean;
 }
 
+/** The records of a peer's page that this node can read nowhere else. */
+export interface MissingRecords extends RecordPage {
+  /** Whether some of them lie in a gap of another damaged file, and so may belong to that one. */
+  readonly isAmbiguous: boolean;
+}
+
 export interface RepairDeps {
   /** What peers have in `range`, and this node has nowhere else. Undefined if none responded. */
-  fetch(range: KeyRange): Promise<RecordPage | undefined>;
+  fetch(range: KeyRange): Promise<MissingRecords | undefined>;
   /** The time up to which the history has expired, as of the applied index. */
   watermarkMs(): number;
   nowMs(): number;
@@ -51,7 +57,7 @@ export async function repairFile(
   const writer = new RecordWriter(history.folder, deps.nowMs(), () => deps.pause());
   const view = history.view(damaged.file === undefined ? [] : [damaged.file]);
   try {
-    if (!(await copyAll(history, damaged, writer, deps))) return false;
+    if (!(await copyAll(damaged, writer, deps))) return false;
     await writer.finish();
     if (!(await deps.flush())) return false;
     history.repaired(damaged, writer.take());
@@ -76,12 +82,12 @@ async function reopen(history: History, damaged: DamagedFile): Promise<boolean> 
 
 /** Copies the file's records, and resolves to whether none can be missing (HP1). */
 async function copyAll(
-  history: History,
   damaged: DamagedFile,
   writer: RecordWriter,
   deps: RepairDeps,
 ): Promise<boolean> {
   let isComplete = true;
+  let isCountProof = true;
   for await (const part of salvage(damaged, () => deps.watermarkMs())) {
     await deps.pause();
     if (part.kind === 'records') {
@@ -93,10 +99,9 @@ async function copyAll(
       if (page === undefined) return false;
       await writer.add(page.records);
       isComplete &&= page.isComplete;
+      isCountProof &&= !page.isAmbiguous;
       gte = page.end;
     }
   }
-  // With a second damaged file, some of the counted records may belong to that other file.
-  const isCountProof = history.damaged.length === 1;
   return isComplete || (isCountProof && writer.count === damaged.stats.transactionCount);
 }

@@ -8,6 +8,7 @@ import {
   type DamagedFile,
   type History,
   HistoryDamage,
+  type MissingRecords,
   type PageBounds,
   type Pair,
   type RecordPage,
@@ -22,6 +23,7 @@ import {
   isErased,
   type Key,
   type KeyRange,
+  keyByExpiry,
   type ReadableState,
 } from '../state/index.ts';
 import type { SharedKv } from './shared-kv.ts';
@@ -142,14 +144,20 @@ export class HistoryReader {
    * Those records of a peer's `page` that are unexpired, and that this node lacks outside
    * `damaged`.
    */
-  async missingOf(gte: Key, page: RecordPage, damaged: DamagedFile): Promise<RecordPage> {
+  async missingOf(gte: Key, page: RecordPage, damaged: DamagedFile): Promise<MissingRecords> {
     const missing = new Map(page.records);
+    const otherGaps: KeyRange[] = [];
     for (let from = gte; from < page.end; ) {
-      const { records, end } = await this.records({ gte: from, lt: page.end }, damaged);
+      const { records, end, isComplete } = await this.records({ gte: from, lt: page.end }, damaged);
       for (const [key] of records) missing.delete(key);
+      if (!isComplete) otherGaps.push({ gte: from, lt: end });
       from = end;
     }
-    return { ...page, records: this.#visible([...missing]) };
+    const records = this.#visible([...missing]);
+    const isAmbiguous = records
+      .map(([key, record]) => keyByExpiry(expiryOfValue(record), key.slice(1)))
+      .some((key) => otherGaps.some((gap) => gap.gte <= key && key < gap.lt));
+    return { ...page, records, isAmbiguous };
   }
 
   #recent(range: KeyRange): readonly Pair[] {

@@ -351,6 +351,18 @@ it('the records of a second lost file do not make up the count of the first', as
   expect(a.store.historyDamage()).toHaveLength(2);
 });
 
+it('two lost files are repaired from a peer that is behind', async () => {
+  const [a, b] = await emptyPair();
+  await a.applyUpTo(COUNT);
+  await b.applyUpTo(24);
+  const pairs = await a.store.reader.range(ALL);
+  const [first] = a.store.historyPaths();
+  await a.restartAfter((disk, second) => {
+    for (const path of [first!, second]) disk.lose(path);
+  });
+  await a.expectRepaired(pairs);
+});
+
 it('a gap of several pages is fetched whole', async () => {
   const [a, b] = await emptyPair();
   const large = RECORDS.slice(0, 12).map(
