@@ -414,8 +414,10 @@ describe.each(SERVERS)('on %s', (database, start) => {
               };
             },
           });
-        await check((tx) => orm.add(tx, 1, -1));
-        await expect(check(() => orm.add(orm.outer, 1, -1))).rejects.toThrow('before a commit');
+        await check(async (tx) => orm.add(tx, 1, -1));
+        await expect(check(async () => orm.add(orm.outer, 1, -1))).rejects.toThrow(
+          'before a commit',
+        );
       });
     }
 

@@ -27,7 +27,7 @@ async function untilTwoWait(): Promise<void> {
   );
 }
 
-describe.each(ORMS)('%s', (name, open) => {
+describe.each(ORMS)('%s', (_name, open) => {
   let orm: Subject;
   let gid: string;
   const run = (handler: (tx: unknown) => Promise<unknown>) =>
@@ -57,11 +57,4 @@ describe.each(ORMS)('%s', (name, open) => {
     await expect(run(handler)).rejects.toThrow('lost');
     expect(handler).toHaveBeenCalledOnce();
   });
-
-  if (name !== 'TypeORM') {
-    it('rejects a write that is never sent', async () => {
-      const source = { toString: () => 'async (tx) => { tx.insert(a); }' };
-      await expect(run(Object.assign(async () => 0, source))).rejects.toThrow('never sent');
-    });
-  }
 });

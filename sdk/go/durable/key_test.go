@@ -3,6 +3,7 @@ package durable_test
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"testing"
 	"time"
@@ -50,5 +51,17 @@ func TestAKeyWithoutAProvider(t *testing.T) {
 		if state := must(h.Status(t.Context())).State; state != durable.RollingBack {
 			t.Fatalf("it is %s", state)
 		}
+	})
+
+	scene("keeps the rollback of a result that was not recorded open", func(t *testing.T, p *program) {
+		h := p.start(func(f flow) error {
+			_, err := durable.Step(f, "pay", func(context.Context) (float64, error) { return math.NaN(), nil },
+				durable.Compensate(func(context.Context, *float64) error { return nil }), durable.UsesKey())
+			return err
+		})
+		p.await(h, "could not be recorded")
+		check(h.Cancel(t.Context(), ""))
+		p.node.Skip(time.Hour)
+		p.await(h, "assent txn resolve")
 	})
 }

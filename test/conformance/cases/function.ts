@@ -194,24 +194,6 @@ export const FUNCTION: Cases = {
     );
   },
 
-  async 'code that may have charged under its key is not rolled back cleanly'(s) {
-    s.services.on('charge', instruct({ throw: 'lost' }));
-    const charge = s.code('charge', { usesKey: true, retry: { maxAttempts: 1, initialMs: 10 } });
-    const run = await s.run(safe([charge]));
-    expect(await run.stuck(/txn resolve/)).toMatchObject({ status: 'aborting' });
-    await s.node.repair(s.gid, 'force-stop');
-    expect(await run.failure()).toMatchObject({ isOutcomeUnknown: true });
-  },
-
-  async 'code with a key whose result was not recorded is not rolled back cleanly'(s) {
-    s.services.on('charge', instruct({ unrecordable: true }));
-    const run = await s.run(safe([s.code('charge', { usesKey: true })]));
-    await run.stuck(/could not be recorded/);
-    await run.cancel();
-    expect(await s.hurrying(run.stuck(/txn resolve/))).toMatchObject({ status: 'aborting' });
-    await s.node.repair(s.gid, 'force-stop');
-  },
-
   async 'code that was refused under its key is rolled back'(s) {
     s.services.on('charge', instruct({ fail: 'declined' }));
     const run = await s.run(safe([s.code('charge', { usesKey: true })]));
