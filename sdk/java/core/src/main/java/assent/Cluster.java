@@ -76,7 +76,7 @@ final class Cluster {
     } catch (ClusterError e) {
       // A retry of the handler may get through, so this attempt must not pay in another way.
       boolean isTransient = e.reason == Reason.UNAVAILABLE || e.status == 401 || e.status == 403;
-      throw isTransient && Attempt.isInCall() ? e.withUnknown(true) : e;
+      throw isTransient && Attempt.mayRepeat(body.path("gid").asText()) ? e.withUnknown(true) : e;
     }
   }
 

@@ -156,7 +156,7 @@ final class Coordinator {
               .orElse(e.outcome);
       if (outcome.isEmpty()) {
         // Rethrown, these would say that nothing was done.
-        if (isTcc && (Attempt.isInCall() || cause instanceof RejectedException)) {
+        if (isTcc && (Attempt.mayRepeat(gid) || cause instanceof RejectedException)) {
           throw new OutcomeUnknownException(
               "the abort of " + gid + " has failed, so a retry may commit it, after " + cause,
               e.code,

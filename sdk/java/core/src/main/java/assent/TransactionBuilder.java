@@ -134,7 +134,7 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
 
   /** A call can be retried for longer than the cluster keeps a finished transaction. */
   boolean isRemembered() {
-    return Attempt.isInCall();
+    return Attempt.mayRepeat(gid);
   }
 
   /** Returns the request for a cluster that cannot remember gids. */

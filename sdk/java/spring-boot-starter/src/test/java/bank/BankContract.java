@@ -118,6 +118,17 @@ abstract class BankContract extends HandoffContract {
   }
 
   @Test
+  void openInViewLeavesNoStaleEntityBetweenTransactions() throws Exception {
+    expect(200, "", call("/view/debit", "01", "action", move(5)));
+    assertEquals(145, balance());
+  }
+
+  @Test
+  void openInViewAppliesIfAnInterceptorRunsWithinIt() throws Exception {
+    expect(200, "north", call("/view/tenant", "01", "action", "{}"));
+  }
+
+  @Test
   void outsideBarrierKeepsItsWritesAndItsTransactionalListeners() throws Exception {
     expect(409, "over the limit", call("/elsewhere", "first.outside", "action", move(60)));
     expect(409, "", call("/elsewhere", "first.outside-event.1", "action", move(60)));

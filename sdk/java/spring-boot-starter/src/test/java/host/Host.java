@@ -41,6 +41,8 @@ import org.springframework.transaction.event.TransactionalEventListener;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RequestHeader;
 import org.springframework.web.bind.annotation.RestController;
+import org.springframework.web.context.request.RequestContextHolder;
+import org.springframework.web.context.request.ServletRequestAttributes;
 import org.springframework.web.method.HandlerMethod;
 import org.springframework.web.server.ResponseStatusException;
 import org.springframework.web.servlet.HandlerInterceptor;
@@ -125,14 +127,23 @@ class Host implements WebMvcConfigurer {
       switch (String.valueOf(tenant)) {
         case "closed" -> throw new ResponseStatusException(HttpStatus.CONFLICT, "FAILURE");
         case "locked" -> response.sendError(409);
-        case "anonymous" -> {
-          response.setStatus(200);
-          response.getWriter().append("Please log in").close();
-          response.flushBuffer();
-        }
+        case "refused" -> throw new RefusalException("FAILURE");
+        case "silent" -> response.flushBuffer();
+        case "redirected" -> response.sendRedirect("/actuator/health");
+        case "anonymous" -> askForLogin(response);
+        case "expired" ->
+            askForLogin(
+                ((ServletRequestAttributes) RequestContextHolder.currentRequestAttributes())
+                    .getResponse());
         default -> TENANT.set(tenant);
       }
       return Objects.equals(tenant, TENANT.get());
+    }
+
+    private static void askForLogin(HttpServletResponse response) throws IOException {
+      response.setStatus(200);
+      response.getWriter().append("Please log in").close();
+      response.flushBuffer();
     }
 
     @Override

@@ -117,10 +117,14 @@ class HostTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"closed", "locked", "anonymous"})
+  @ValueSource(
+      strings = {"closed", "refused", "locked", "silent", "redirected", "anonymous", "expired"})
   void anInterceptorStopsACallWithoutDecidingIt(String tenant) throws Exception {
     HttpResponse<String> response = get("/debit" + CALL, tenant);
-    expect(500, tenant.equals("closed") ? "failure" : "Tenants has stopped the call", response);
+    expect(
+        500,
+        tenant.matches("closed|refused") ? "failure" : "Tenants has stopped the call",
+        response);
     assertFalse(response.body().contains("FAILURE"));
   }
 

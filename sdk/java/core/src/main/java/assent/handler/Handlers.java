@@ -238,8 +238,8 @@ public final class Handlers {
       }
       Branch branch = incoming.branch();
       String name = String.join("\n", branch.gid(), branch.id(), branch.op());
-      return Attempt.with(
-          new Attempt(name, hasBarrier, incoming.traceHeaders()), () -> serve.apply(incoming));
+      return new Attempt(name, hasBarrier, incoming.traceHeaders())
+          .serve(branch.gid(), () -> serve.apply(incoming));
     };
   }
 }

@@ -5,11 +5,14 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 
 /** One run of a handler, which a retry may repeat. */
 public final class Attempt {
   private static final ThreadLocal<Attempt> CURRENT = new ThreadLocal<>();
+  private static final Map<Attempt, String> RUNNING_PREFIXES = new ConcurrentHashMap<>();
+  private static final AtomicBoolean HAS_WARNED = new AtomicBoolean();
 
   /** Work that throws at most {@code E}. */
   @FunctionalInterface
@@ -41,6 +44,24 @@ public final class Attempt {
     return current() != null;
   }
 
+  /**
+   * Returns whether a handler's retry may send a request for this gid again. On a thread that does
+   * not know its call, the gid can name it.
+   */
+  public static boolean mayRepeat(String gid) {
+    return isInCall() || RUNNING_PREFIXES.values().stream().anyMatch(gid::startsWith);
+  }
+
+  /** Runs the whole call, whose transaction has this gid. */
+  public <T, E extends Throwable> T serve(String gid, Work<T, E> work) throws E {
+    RUNNING_PREFIXES.put(this, gid + "-");
+    try {
+      return with(this, work);
+    } finally {
+      RUNNING_PREFIXES.remove(this);
+    }
+  }
+
   /** Runs {@code work} for an attempt, or outside all if that is null. */
   public static <T, E extends Throwable> T with(Attempt attempt, Work<T, E> work) throws E {
     Attempt before = CURRENT.get();
@@ -63,6 +84,15 @@ public final class Attempt {
   public static String nextSignalId(String workflow, String name) {
     Attempt attempt = current();
     if (attempt == null) {
+      // A pool's thread may serve any request, whose signal a handler's id could suppress.
+      if (!RUNNING_PREFIXES.isEmpty() && !HAS_WARNED.getAndSet(true)) {
+        System.getLogger("assent")
+            .log(
+                System.Logger.Level.WARNING,
+                "the signal {0} has no id. If a task of a handler sends it, a retry sends it again:"
+                    + " use RepeatableSignal, or call.executor(pool)",
+                name);
+      }
       return UUID.randomUUID().toString();
     }
     String signal = attempt.branch + "\n" + workflow + "\n" + name;

@@ -15,7 +15,9 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Function;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -67,20 +69,33 @@ class StartsInHandlersTest {
     assertEquals(List.of(true, false, false), remembered);
   }
 
+  @Test
+  void aGidThatNamesARunningCallIsRememberedOnAnyThread() throws IOException {
+    for (String gid : List.of("g-01-action", "g2", "other")) {
+      serveOnAnotherThread(() -> client.message(gid).add(STEP).submit());
+    }
+    client.message("g-later").add(STEP).submit();
+    assertEquals(List.of(true, false, false, false), remembered);
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {"prepare", "abort"})
   void aHandlerCannotRuleOutThatItsRetryPays(String route) throws IOException {
     deniedRoute = route;
-    Executable pay =
-        () ->
-            client
-                .tcc("payout")
-                .run(
-                    tries -> {
-                      throw new IllegalStateException("no funds");
-                    });
-    serve(() -> assertThrows(OutcomeUnknownException.class, pay));
-    assertFalse(assertThrows(RuntimeException.class, pay) instanceof OutcomeUnknownException);
+    Function<String, Executable> pay =
+        gid ->
+            () ->
+                client
+                    .tcc(gid)
+                    .run(
+                        tries -> {
+                          throw new IllegalStateException("no funds");
+                        });
+    serve(() -> assertThrows(OutcomeUnknownException.class, pay.apply("payout")));
+    serveOnAnotherThread(() -> assertThrows(OutcomeUnknownException.class, pay.apply("g-payout")));
+    assertFalse(
+        assertThrows(RuntimeException.class, pay.apply("payout"))
+            instanceof OutcomeUnknownException);
   }
 
   @ParameterizedTest
@@ -94,6 +109,10 @@ class StartsInHandlersTest {
     oldNodeSays = message;
     serve(() -> client.message("payout").add(STEP).submit());
     assertEquals(List.of(true, false), remembered);
+  }
+
+  private static void serveOnAnotherThread(Runnable work) throws IOException {
+    serve(() -> CompletableFuture.runAsync(work).join());
   }
 
   private static void serve(Runnable work) throws IOException {
