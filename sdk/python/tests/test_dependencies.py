@@ -103,6 +103,32 @@ async def test_without_a_barrier_the_response_follows_the_dependency(
     assert ((await bank.send("/plain")).status_code, bank.amounts()) == (status, amounts)
 
 
+async def test_what_follows_a_yield_runs_only_in_the_call_that_commits(bank):
+    handler = handler_of(bank, read, get_db(bank, after=bank.book))
+    statuses = [(await bank.call(handler)).status_code for _ in range(2)]
+    assert (statuses, bank.amounts()) == ([200, 200], [1])
+    bank.gid += "-late"
+    statuses = [(await bank.call(handler, op)).status_code for op in ("compensate", "action")]
+    assert (statuses, bank.amounts()) == ([200, 200], [])
+
+
+@pytest.mark.parametrize("scope", ["function", "request"])
+@pytest.mark.parametrize("translates", [False, True])
+async def test_a_dependency_cannot_change_the_response_to_a_repeat(async_bank, scope, translates):
+    async def catch():
+        try:
+            yield
+        except Exception as error:
+            if translates:
+                raise HTTPException(409) from error
+
+    async def handler(_: Annotated[None, Depends(catch, scope=scope)]) -> int:
+        return 7
+
+    responses = [await async_bank.call(handler) for _ in range(2)]
+    assert [(one.status_code, one.text) for one in responses] == [(200, "7")] * 2
+
+
 async def test_without_a_barrier_no_exception_handler_hides_a_failed_commit(async_bank):
     async_bank.app.add_exception_handler(HTTPException, lambda *_: JSONResponse({}))
 

@@ -153,6 +153,54 @@ async def test_each_outcome_is_stored_whoever_has_begun_the_transaction(bank, sc
     assert bank.amounts() == []
 
 
+async def test_what_a_dependency_has_added_commits_only_with_the_handler(bank):
+    def add_fee(session):
+        session.add(bank.entry(2))
+
+    works = (Mock(side_effect=KeyError), bank.book, bank.book)
+    statuses = [(await run(bank, work, prepare=add_fee)).status_code for work in works]
+    assert (statuses, bank.amounts()) == ([500, 200, 200], [2, 1])
+
+
+async def test_a_session_without_a_default_bind_must_have_the_barriers_engine(bank):
+    def elsewhere(_):
+        return Session(binds={Entry: bank.observer})
+
+    def by_mapper(engine):
+        return Session(binds={Entry: engine})
+
+    await bank.check_retried(await run(bank, bank.book, scope=elsewhere), "no default bind")
+    bank.gid += "-bound"
+    works = (lambda session: (bank.book(session), 1 / 0), bank.book, bank.book)
+    statuses = [(await run(bank, work, scope=by_mapper)).status_code for work in works]
+    assert (statuses, bank.amounts()) == ([500, 200, 200], [1])
+
+
+async def test_a_session_on_a_replica_fails_the_call(bank):
+    def as_replica(session):
+        scope = "" if bank.name == "POSTGRESQL" else "SESSION"
+        session.execute(text(f"SET {scope} TRANSACTION READ ONLY"))
+
+    response = await run(bank, bank.book, prepare=as_replica)
+    assert (response.status_code, bank.amounts()) == (500, [])
+    assert "read only" in response.text.lower().replace("-", " ")
+
+
+async def test_a_dependency_gets_its_session_back_as_it_was(bank):
+    sessions, close = [], Mock()
+
+    def prepare(session):
+        session.close = close
+        sessions.append(session)
+
+    assert (await run(bank, bank.book, prepare=prepare)).status_code == 200
+    assert [vars(sessions[0]).get(one) for one in ("begin", "commit", "close")] == [
+        None,
+        None,
+        close,
+    ]
+
+
 async def test_a_locking_read_refreshes_what_a_dependency_has_loaded(bank):
     loaded, query = [], select(Entry).filter_by(gid=bank.gid)
 

@@ -1,5 +1,6 @@
 """Transactions that a handler starts."""
 
+import asyncio
 import json
 import uuid
 
@@ -50,6 +51,22 @@ async def test_only_a_handlers_gid_is_remembered(async_bank, cluster, kind):
     assert (options[0], options[-1]) == ('{"gid_retention_ms_min":7776000000}', None)
 
 
+async def on_a_plain_thread(work, *arguments):
+    await asyncio.get_running_loop().run_in_executor(None, work, *arguments)
+
+
+async def test_a_gid_that_names_a_running_call_is_remembered_on_any_thread(async_bank, cluster):
+    client, sent = cluster
+
+    async def handler(call: Call) -> None:
+        for gid in (f"{call.gid}-01-payout", call.derive_gid("payout"), f"{call.gid}0", "other"):
+            await on_a_plain_thread(STARTS["saga"], client, gid)
+
+    await async_bank.call(handler)
+    STARTS["saga"](client, f"{async_bank.gid}-later")
+    assert ["gid_retention" in str(one) for one in sent] == [True, True, False, False, False]
+
+
 @pytest.mark.parametrize(
     "message",
     [
@@ -90,11 +107,13 @@ async def test_a_handler_cannot_rule_out_that_its_retry_pays(async_bank, lost):
             errors.append(isinstance(error, OutcomeUnknownError))
 
     async def handler(call: Call) -> None:
-        pay(f"{call.gid}-payout")
+        pay("payout")
+        await on_a_plain_thread(pay, f"{call.gid}-payout")
+        await on_a_plain_thread(pay, "other")
 
     await async_bank.call(handler)
     pay("outside")
-    assert errors == [True, False]
+    assert errors == [True, True, False, False]
 
 
 def call_of(gid):

@@ -15,14 +15,17 @@ T = TypeVar("T")
 current_attempt: ContextVar["Attempt | None"] = ContextVar("attempt", default=None)
 is_outside: ContextVar[bool] = ContextVar("is_outside", default=False)
 
+_running: set["Attempt"] = set()
 
-@dataclass
+
+@dataclass(eq=False)
 class Attempt:
     headers: Mapping[str, str] = field(default_factory=dict)
     path_params: Mapping[str, object] = field(default_factory=dict)
     session: object = None
     """The application's session, if the barrier is to run in its transaction."""
     barrier: object = None
+    gid: str | None = None
     is_open: bool = True
     has_committed: bool = False
     """Its function has committed with the barrier, or has succeeded without one."""
@@ -40,12 +43,14 @@ class Attempt:
 
     @contextmanager
     def running(self) -> Iterator[None]:
+        _running.add(self)
         try:
             with setting(current_attempt, self):
                 yield
         finally:
             # A task that it has started keeps the context, and may then serve other requests.
             self.is_open = False
+            _running.discard(self)
 
 
 @contextmanager
@@ -64,10 +69,15 @@ def open_attempt() -> Attempt | None:
     return attempt if attempt and attempt.is_open else None
 
 
-def is_repeatable() -> bool:
-    """Whether a retry of a handler may run this code again."""
-    attempt = open_attempt()
-    return attempt is not None and not attempt.has_committed
+def is_repeatable(gid: str = "") -> bool:
+    """Whether a retry of a handler may run this code, or send a request for `gid`, again."""
+    if attempt := open_attempt():
+        return not attempt.has_committed
+    # A plain thread has no context, but a gid can name the call to which it belongs.
+    return any(
+        one.gid and not one.has_committed and gid.startswith(f"{one.gid}-")
+        for one in _running.copy()
+    )
 
 
 def note_sent(idempotency_key: str) -> None:

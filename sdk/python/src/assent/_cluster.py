@@ -180,7 +180,7 @@ class Cluster:
         except ClusterError as error:
             # A retry of the handler may get through, so this attempt must not pay in another way.
             is_transient = error.reason is Reason.UNAVAILABLE or error.status in (401, 403)
-            if is_transient and is_repeatable():
+            if is_transient and is_repeatable(body.get("gid", "")):
                 raise error.with_unknown(True) from None
             raise
 

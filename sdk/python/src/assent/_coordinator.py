@@ -42,7 +42,7 @@ async def _send(cluster: Cluster, route: str, body: Object) -> Object:
     if route in ("prepare", "submit"):
         note_sent(body["gid"])
         # A call can be retried for longer than the cluster keeps a finished transaction.
-        if is_repeatable():
+        if is_repeatable(body["gid"]):
             try:
                 return await _post(cluster, route, remembered(body))
             except ClusterError as error:
@@ -118,7 +118,7 @@ async def abort(cluster: Cluster, body: Object, cause: BaseException) -> None:
             raise error_of(found.failure(), is_undone=False) from cause
         if not found or found.state not in BACKWARD:
             # A message's check-back has already ruled out its commit.
-            if body["trans_type"] == "tcc" and isinstance(cause, Exception) and is_repeatable():
+            if body["trans_type"] == "tcc" and isinstance(cause, Exception) and is_repeatable(gid):
                 message = f"the abort of {gid} has failed, so a retry may commit it"
                 raise OutcomeUnknownError(f"{message}, after {cause!r}") from cause
             _log.warning(

@@ -160,6 +160,7 @@ class Handler:
     ) -> Response:
         """It suspends only if the function is async."""
         branch = incoming.branch
+        attempt.gid = branch.gid
         with in_trace_of(incoming.headers):
             core = None
             try:

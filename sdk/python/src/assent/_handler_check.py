@@ -94,7 +94,7 @@ async def check_async_handler(
             raise AssertionError(warning.message)
 
 
-@dataclass
+@dataclass(eq=False)
 class _Attempt(Attempt):
     fails: bool = False
     sent: set[str] = field(default_factory=set)

@@ -113,9 +113,16 @@ class Transaction(ABC, Generic[S]):
         self._hooks.callback(event.remove, target, name, listener)
 
     def _override(self, name: str, method: Callable[..., object]) -> None:
-        """Change only the one session that the handler gets."""
-        vars(self._sync_session)[name] = method
-        self._hooks.callback(vars(self._sync_session).pop, name)
+        """Change only the one session that the handler gets, and only for this transaction.
+
+        An event can fail a commit but not defer it, and a proxy would miss the repositories and
+        the `scoped_session` that already hold the session.
+        """
+        own = vars(self._sync_session)
+        if name in own:
+            self._hooks.callback(own.update, {name: own[name]})
+        own[name] = method
+        self._hooks.callback(own.pop, name)
 
     def _check_open(self, *_: object) -> None:
         if self._is_closed or self.watch.is_outlived():
@@ -178,7 +185,7 @@ class HostTransaction(Transaction[S]):
 
     def begin(self) -> None:
         session, inner = self._sync_session, _InnerTransaction(self._sync_session)
-        session.flush()
+        # Its pending changes are flushed with the handler's, so that a repeat drops them.
         has_locks = self._connection.get_transaction() in _locking_transactions
         if self.is_mysql and not has_locks and not self._connection.in_nested_transaction():
             # Its snapshot may precede the commit of a call that this one is about to wait for.

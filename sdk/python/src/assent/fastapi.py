@@ -129,7 +129,9 @@ class BranchRouter(APIRouter):
             response = await (call() if is_async else run_in_threadpool(lambda: run_sync(call())))
             served.response = response
             if response.status != 200:
-                raise _UnsuccessfulError(f"the call has ended with {response.status}")
+                raise _NotCommittedError(f"the call has ended with {response.status}")
+            if not served.attempt.has_committed:
+                raise _NotCommittedError("the call has succeeded without running a handler")
             return Response()
 
         vars(endpoint)["__signature__"] = inspect.Signature([*shared, *own])
@@ -193,8 +195,8 @@ class _Served:
                 self.tasks.tasks.clear()
 
 
-class _UnsuccessfulError(Exception):
-    """Tells the dependencies with `yield` that the call has failed, so that they roll back."""
+class _NotCommittedError(Exception):
+    """Tells the dependencies with `yield` that no handler has committed, so that they roll back."""
 
 
 def _route_class(gate: Gate, barrier: object) -> type[APIRoute]:
@@ -210,7 +212,7 @@ def _route_class(gate: Gate, barrier: object) -> type[APIRoute]:
                     await with_dependencies(request)
                 except Exception as error:
                     _note_failure(served, error, has_barrier=has_barrier)
-                    raise _UnsuccessfulError from error
+                    raise _NotCommittedError from error
                 complete = background.BackgroundTask(served.complete, has_barrier=has_barrier)
                 return Response(background=complete)
 
@@ -242,7 +244,7 @@ def _route_class(gate: Gate, barrier: object) -> type[APIRoute]:
                     await super().handle(scope, replay, discard)
                 if not served.is_complete:
                     raise UsageError("a dependency has failed, and an exception handler has run")
-            except _UnsuccessfulError:
+            except _NotCommittedError:
                 pass
             except Exception as error:
                 _note_failure(served, error, has_barrier=has_barrier)
@@ -259,7 +261,7 @@ def _note_failure(served: _Served, error: Exception, *, has_barrier: bool) -> No
         served.response = _handler.failed(error, branch)
         if not has_barrier:
             served.attempt.has_committed = False
-    elif not isinstance(error, _UnsuccessfulError):
+    elif not isinstance(error, _NotCommittedError):
         _log.error("a dependency or background task has failed after %s", branch, exc_info=error)
 
 

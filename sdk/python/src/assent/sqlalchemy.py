@@ -8,7 +8,7 @@ from copy import copy
 from typing import Any, TypeVar, cast
 
 from sqlalchemy import Connection, Engine
-from sqlalchemy.exc import InvalidRequestError
+from sqlalchemy.exc import InvalidRequestError, UnboundExecutionError
 from sqlalchemy.ext.asyncio import (
     AsyncEngine,
     AsyncSession,
@@ -101,13 +101,24 @@ class _Source:
         try:
             if not session.in_transaction():
                 session.begin()
-            connection = session.connection()
+            connection = session.connection(self._bind_of(session))
         except InvalidRequestError:
             if self._session_engine is None:
                 raise
             return None
         self._session_engine = connection.engine
         return connection
+
+    def _bind_of(self, session: Session) -> dict[str, Any]:
+        try:
+            session.get_bind()
+        except UnboundExecutionError:
+            engine = getattr(self._engine, "sync_engine", self._engine)
+            # SQLAlchemy 2.0 keeps a session's binds private.
+            if engine in getattr(session, "binds", {}).values():
+                return {"bind": engine}
+            raise UsageError("the session has no default bind for the barrier's rows") from None
+        return {}
 
     def is_in_transaction(self) -> bool:
         return False
@@ -147,7 +158,8 @@ class _AsyncDatabase(_Source):
         kind: type[HostTransaction[Any] | OwnTransaction[Any]]
         try:
             if (session := self._session) and await session.run_sync(self._join):
-                kind, connection = HostTransaction, await session.connection()
+                bind = await session.run_sync(self._bind_of)
+                kind, connection = HostTransaction, await session.connection(bind)
             else:
                 engine = self._engine
                 if self._session_engine:
