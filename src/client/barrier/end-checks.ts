@@ -2,14 +2,13 @@
 // end as it did (sequence.ts BS1, BS2).
 
 import type { Branch } from '../branches/branch.ts';
-import { OngoingError, UsageError } from '../core/errors.ts';
+import { isRefusal, OngoingError, UsageError } from '../core/errors.ts';
 import type { RowStore } from './markers.ts';
 import { checkNoDuplicate, type Refusal, releaseMarker } from './pending.ts';
 import {
   type BarrierRow,
   checkStored,
   isFinalRefusal,
-  isRefusal,
   nameOf,
   noteOf,
   originOf,

@@ -122,11 +122,6 @@ export function checkStored(outcome: RefusalOutcome): void {
   throw new Error('another request has made or compensated the same call');
 }
 
-/** A failure that has left effects is none. */
-export function isRefusal(error: unknown): error is FailureError {
-  return error instanceof FailureError && error.outcome === 'none';
-}
-
 /** Whether the cluster takes a refusal of this branch for final. It retries the others. */
 export function isFinalRefusal(branch: Branch): boolean {
   const { hints, op, transactionType } = branch;

@@ -16,7 +16,7 @@
 //   BS4. So does a compensation that would undo something under a reused gid.
 
 import type { Branch } from '../branches/branch.ts';
-import { FailureError, messageOf, UsageError } from '../core/errors.ts';
+import { FailureError, isRefusal, messageOf, UsageError } from '../core/errors.ts';
 import { isPromise } from '../core/realms.ts';
 import { announceCommit, completedCommits } from './commit-channel.ts';
 import { requireNextCall, watchFallback, watchPivot } from './end-checks.ts';
@@ -39,7 +39,6 @@ import {
   checkStored,
   type InsertResult,
   isFinalRefusal,
-  isRefusal,
   MSG_OP,
   nameOf,
   REFUSED,

@@ -4,7 +4,7 @@
 // Invariant: `within` returns a value only after every call started in it has settled, and no
 // failure went unobserved.
 
-import { failureIn, messageOf, UsageError } from './errors.ts';
+import { failureIn, isRefusal, messageOf, UsageError } from './errors.ts';
 
 /** Records whether it is awaited: `await`, `return` and `Promise.all` all call `then`. */
 export class WatchedPromise<T> extends Promise<T> {
@@ -142,7 +142,7 @@ export class CallTracker {
   async #checkError(error: unknown): Promise<void> {
     const failure = failureIn(error);
     if (failure !== undefined) for (const check of this.#checks) await check(failure);
-    if (failure?.outcome !== 'none') for (const task of this.#afterError) await task(error);
+    if (!isRefusal(failure)) for (const task of this.#afterError) await task(error);
   }
 
   async #end(): Promise<void> {

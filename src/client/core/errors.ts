@@ -10,6 +10,16 @@ import { isAggregateError, isError, isUint8Array } from './realms.ts';
 /** `none`: nothing was done. `unknown`: it may have taken effect, so retry with the same gid. */
 export type Outcome = 'none' | 'unknown';
 
+/**
+ * What a rollback leaves. `uncompensated`: only branches of a TCC or a dtm workflow that have no
+ * compensation. They must have no effect, so the failure still refuses a call. But only the
+ * application knows that, so the outcome is `unknown`.
+ */
+export type Remains = Outcome | 'uncompensated';
+
+/** Global, because a program may have two copies of the client. */
+const STILL_REFUSES = Symbol.for('assent.stillRefuses');
+
 /** Reads the outcome that the cluster has stated. dtm and older nodes state none. */
 export function statedOutcome(value: unknown): Outcome | undefined {
   return value === 'none' || value === 'unknown' ? value : undefined;
@@ -71,6 +81,7 @@ export function extendInstanceOf(type: object, alsoMatches: (value: unknown) => 
 export function markOutcomeUnknown<Thrown>(error: Thrown): Thrown {
   if (isError(error) && 'outcome' in error && error.outcome === 'none')
     Reflect.set(error, 'outcome', 'unknown');
+  if (isRefusal(error)) Reflect.deleteProperty(error, STILL_REFUSES);
   return error;
 }
 
@@ -86,20 +97,21 @@ function gettersOf(error: Error): PropertyDescriptorMap {
 }
 
 /**
- * The application's error for a transaction that has ended with this outcome. It may be a constant
+ * The application's error for a transaction that has rolled back. It may be a constant
  * that other requests throw too, so a copy of the same class gets the outcome `unknown`.
  */
-export function withOutcome<Thrown>(error: Thrown, outcome: Outcome, depth = 0): Thrown {
+export function withOutcome<Thrown>(error: Thrown, remains: Remains, depth = 0): Thrown {
   const isGroup = isAggregateError(error) && depth < NESTING_MAX;
-  const saysNone = error instanceof DtmError && error.outcome === 'none';
-  if (outcome === 'none' || !(isGroup || saysNone)) return error;
+  const saysNone = error instanceof DtmError && (error.outcome === 'none' || isRefusal(error));
+  if (remains === 'none' || !(isGroup || saysNone)) return error;
   const copy = Object.defineProperties(new Error(error.message), {
     ...gettersOf(error),
     ...Object.getOwnPropertyDescriptors<object>(error),
     stack: { value: error.stack },
-    outcome: { value: outcome, enumerable: true },
+    outcome: { value: 'unknown', enumerable: true },
+    [STILL_REFUSES]: { value: remains === 'uncompensated', configurable: true },
     ...(isGroup && {
-      errors: { value: error.errors.map((one: unknown) => withOutcome(one, outcome, depth + 1)) },
+      errors: { value: error.errors.map((one: unknown) => withOutcome(one, remains, depth + 1)) },
     }),
   });
   return Object.setPrototypeOf(copy, Reflect.getPrototypeOf(error)) as Thrown;
@@ -130,13 +142,19 @@ export function wrappedFailureIn(error: unknown, depth = 0): FailureError | unde
 }
 
 /**
- * As `failureIn`, for the error of a handler or a step. A failure that has left effects, such as that
- * of a partly committed workflow, is no refusal: the caller's fallback would repeat them.
+ * A failure that has left effects, such as that of a partly committed workflow, is no refusal: the
+ * caller's fallback would repeat them.
  */
+export function isRefusal(error: unknown): error is FailureError {
+  if (!(error instanceof FailureError)) return false;
+  return error.outcome === 'none' || Reflect.get(error, STILL_REFUSES) === true;
+}
+
+/** As `failureIn`, for the error of a handler or a step. */
 export function refusalIn(error: unknown): FailureError | undefined {
   const failure = failureIn(error);
   if (failure === undefined || !isAggregateError(error))
-    return failure?.outcome === 'none' ? failure : undefined;
+    return isRefusal(failure) ? failure : undefined;
   return (error.errors as readonly unknown[]).every(refusalIn) ? failure : undefined;
 }
 

@@ -31,7 +31,9 @@ import {
   markOutcomeUnknown,
   messageOf,
   OngoingError,
+  type Outcome,
   RefusedError,
+  type Remains,
   UsageError,
   withOutcome,
 } from '../core/errors.ts';
@@ -331,13 +333,9 @@ export class WorkflowEngine {
       const error = failureIn(thrown);
       if (error === undefined) throw thrown;
       await run.finish('rollback');
-      const { outcome } = await this.#submit(
-        request,
-        'failed',
-        { reason: failureText(error), result: NO_DATA },
-        run,
-      );
-      throw withOutcome(error, outcome ?? run.outcomeOfRollback());
+      const end = { reason: failureText(error), result: NO_DATA };
+      const ended = await this.#submit(request, 'failed', end, run);
+      throw withOutcome(error, remainsOf(ended, run.outcomeOfRollback()));
     }
     promises.close();
     await run.finish('commit');
@@ -363,7 +361,7 @@ export class WorkflowEngine {
     status: 'succeed' | 'failed',
     end: { readonly reason: string; readonly result: Uint8Array },
     { context: { lease, signal } }: WorkflowRun,
-  ): Promise<Pick<WorkflowRecord, 'result' | 'outcome'>> {
+  ): Promise<Pick<WorkflowRecord, 'result' | 'outcome' | 'rollbackReason'>> {
     const { coordinator } = this.#context;
     const result = Buffer.from(end.result).toString('base64');
     const requestExtra = { status, rollback_reason: end.reason, result, ...lease.fields };
@@ -372,7 +370,7 @@ export class WorkflowEngine {
     try {
       const outcome = await coordinator.submit({ ...request, requestExtra }, { signal });
       lease.ended();
-      return { result: end.result, outcome };
+      return { result: end.result, outcome, rollbackReason: end.reason };
     } catch (error) {
       if (!(error instanceof DtmError) || error.code === 'CANCELLED') throw error;
       // dtm rejects the retry after a lost response, so the stored record decides.
@@ -424,15 +422,20 @@ function checkIsOwn({ gid, customData = '' }: TransactionRequest, record: Workfl
   if (recorded[1] !== requested[1]) throw gidTaken(gid, record, 'data');
 }
 
+/** `derived` is for dtm and older nodes, which state no outcome. */
+function remainsOf(
+  end: Pick<WorkflowRecord, 'outcome' | 'rollbackReason'>,
+  derived: Outcome,
+): Remains {
+  if (NOT_ROLLED_BACK.test(end.rollbackReason)) return end.outcome ?? 'unknown';
+  return (end.outcome ?? derived) === 'none' ? 'none' : 'uncompensated';
+}
+
 /** Undefined if the workflow has not finished. */
 function endedResult(record: WorkflowRecord): Uint8Array | undefined {
   if (record.status === 'failed') {
-    const { rollbackReason, progresses, outcome } = record;
-    const hasEffects = NOT_ROLLED_BACK.test(rollbackReason) || hasStepWithoutRollback(progresses);
-    throw withOutcome(
-      new FailureError(rollbackReason),
-      outcome ?? (hasEffects ? 'unknown' : 'none'),
-    );
+    const derived = hasStepWithoutRollback(record.progresses) ? 'unknown' : 'none';
+    throw withOutcome(new FailureError(record.rollbackReason), remainsOf(record, derived));
   }
   return record.status === 'succeed' ? record.result : undefined;
 }

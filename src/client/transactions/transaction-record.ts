@@ -157,12 +157,12 @@ export function parseTransactionRecord(
 
 /** dtm and older nodes state no outcome, so there it follows from the branches. */
 export function outcomeOfRollback(record: TransactionRecord): 'none' | 'unknown' {
-  return (
-    record.outcome ?? (record.notUndone.length > 0 || leavesEffects(record) ? 'unknown' : 'none')
-  );
+  return record.outcome ?? (leavesEffects(record) ? 'unknown' : 'none');
 }
 
-function leavesEffects({ transactionType, status, branches }: TransactionRecord): boolean {
+export function leavesEffects(record: TransactionRecord): boolean {
+  const { transactionType, status, branches, notUndone } = record;
+  if (notUndone.length > 0) return true;
   if (transactionType === 'workflow') return hasStepWithoutRollback(branches);
   // dtm's forced stop ends a transaction without its compensations.
   const isMissed = (undo: BranchRecord | undefined): boolean =>

@@ -17,6 +17,7 @@ import {
   messageOf,
   type Outcome,
   RefusedError,
+  type Remains,
   UnavailableError,
   withOutcome,
 } from '../core/errors.ts';
@@ -24,7 +25,7 @@ import { BranchIds } from '../core/gid.ts';
 import type { RequestId } from '../core/request-id.ts';
 import { inTurn } from '../legacy/turns.ts';
 import { prepareNew } from './prepare.ts';
-import { outcomeOfRollback } from './transaction-record.ts';
+import { leavesEffects, outcomeOfRollback } from './transaction-record.ts';
 
 const NOT_ABORTED = {
   submitted: 'another call with this gid has submitted it',
@@ -33,18 +34,22 @@ const NOT_ABORTED = {
 
 type Execute<T> = (transaction: TransactionSpec, branches: BranchContext) => Promise<T>;
 
-/** For dtm and older nodes, whose response to an abort states no outcome. */
-async function outcomeOfAbort(
+/** dtm and older nodes state no outcome. `own` follows from the branches that this client has called. */
+async function remainsAfterAbort(
   { coordinator }: Context,
   { gid, transactionType }: TransactionSpec,
-  { withoutCancel }: Required<Pick<BranchContext, 'withoutCancel'>>,
-): Promise<Outcome> {
-  if (transactionType === 'xa') return 'none';
-  if (withoutCancel.size > 0) return 'unknown';
-  if (!(coordinator instanceof HttpCoordinator)) return 'none';
+  stated: Outcome | undefined,
+  own: Remains,
+): Promise<Remains> {
+  if (stated === 'none' || transactionType === 'xa') return stated ?? 'none';
+  // Over gRPC, the abort of a force-stopped transaction fails, so every cancel is due.
+  if (!(coordinator instanceof HttpCoordinator)) return stated ? 'uncompensated' : own;
   // Only the record has the branches that participants have added.
   const record = await coordinator.query(gid).catch(() => undefined);
-  return record === undefined ? 'unknown' : outcomeOfRollback(record);
+  if (record === undefined) return 'unknown';
+  const branches = record.branches.filter(({ url }) => url !== '');
+  if (leavesEffects({ ...record, branches })) return 'unknown';
+  return (stated ?? outcomeOfRollback(record)) === 'none' ? own : 'uncompensated';
 }
 
 /** The cluster aborts if an earlier attempt with this gid has left other branches. */
@@ -69,14 +74,14 @@ async function prepareAndRun<T>(
     );
   } catch (error) {
     const { end, stated } = await abortAfter(context, transaction, messageOf(error));
+    const own = branches.withoutCancel.size > 0 ? 'uncompensated' : 'none';
     if (end === 'aborted') {
-      const outcome = stated ?? (await outcomeOfAbort(context, transaction, branches));
-      throw await prepared.reportRollback(withOutcome(error, outcome));
+      const remains = await remainsAfterAbort(context, transaction, stated, own);
+      throw await prepared.reportRollback(withOutcome(error, remains));
     }
     if (id.attempt !== undefined)
-      throw await prepared.reportRollback(
-        withOutcome(error, branches.withoutCancel.size > 0 ? 'unknown' : 'none'),
-        () => context.coordinator.abort(transaction),
+      throw await prepared.reportRollback(withOutcome(error, own), () =>
+        context.coordinator.abort(transaction),
       );
     // Only a handler or a step can be run again without the application's knowing.
     if (end === 'unknown' && !isInAttempt()) throw withOutcome(error, 'unknown');

@@ -79,7 +79,12 @@ it.each([{}, { requireIds: true }])(
 
 it('every client is an AssentClient and a DtmClient', () => {
   const options = { endpoints: [S] };
-  for (const client of [createClient(options), new DtmClient(options), new AssentClient(options)])
+  const clients: (AssentClient & DtmClient)[] = [
+    createClient(options),
+    new DtmClient(options),
+    new AssentClient(options),
+  ];
+  for (const client of clients)
     expect([client instanceof AssentClient, client instanceof DtmClient]).toEqual([true, true]);
 });
 

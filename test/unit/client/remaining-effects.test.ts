@@ -2,7 +2,13 @@
 
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { HttpCoordinator } from '../../../src/client/coordinator/http-coordinator.ts';
-import { createClient, FailureError, serveBranch } from '../../../src/client/index.ts';
+import { markOutcomeUnknown, withOutcome } from '../../../src/client/core/errors.ts';
+import {
+  createClient,
+  FailureError,
+  httpAnswerOf,
+  serveBranch,
+} from '../../../src/client/index.ts';
 import {
   outcomeOfRollback,
   parseTransactionRecord,
@@ -47,8 +53,8 @@ it.each([
   await expect(failed).rejects.toBeInstanceOf(SoldOut);
   await expect(failed).rejects.toMatchObject({ outcome, message: 'sold out', item: 'lamp' });
   expect(SOLD_OUT.outcome).toBe('none');
-  // The response to the abort has stated it.
-  expect(query).not.toHaveBeenCalled();
+  // The response to the abort has stated it. Only the record shows what remains.
+  expect(query).toHaveBeenCalledTimes(outcome === 'none' ? 0 : 1);
 });
 
 it.each(['none', 'unknown'])(
@@ -87,17 +93,68 @@ it.each([
   },
 );
 
-it('a handler does not refuse with a group of failures whose TCC leaves a try', async () => {
+it.each([
+  ['a failure', () => Promise.reject(SOLD_OUT)],
+  ['a group of failures', () => Promise.any([Promise.reject(SOLD_OUT)])],
+])('a handler refuses with %s of a TCC whose try only reads', async (_, fail) => {
   const { cluster } = await world();
   const handler = () =>
     cluster.client.tcc(
       async (tcc) => {
         await tcc.callBranch({ ...TCC, cancel: '' });
-        await Promise.any([Promise.reject(SOLD_OUT)]);
+        await fail();
       },
       { gid: 'hold' },
     );
-  expect(await cluster.run(serveBranch(QUERY, handler))).toMatchObject({ status: 500 });
+  expect(await cluster.run(serveBranch(QUERY, handler))).toMatchObject({ status: 409 });
+});
+
+it('a handler and its repeat refuse with the failure of a dtm workflow whose step only reads', async () => {
+  const { cluster } = await world();
+  const engine = cluster.client.workflows({ callback: S }).register('order', async (run) => {
+    await run.newBranch().call({ url: `${S}/price` });
+    throw SOLD_OUT;
+  });
+  const deliver = () => cluster.run(serveBranch(QUERY, () => engine.execute('order', 'g')));
+  expect([await deliver(), await deliver()]).toMatchObject([{ status: 409 }, { status: 409 }]);
+});
+
+it.each([
+  ['a cancel was never sent', { trans_type: 'tcc', status: 'failed' }],
+  ['the cluster lists a branch', { trans_type: 'tcc', status: 'aborting', not_undone: ['02'] }],
+  ['the record is missing', null],
+])('a handler does not refuse with the failure of a TCC if %s', async (_, transaction) => {
+  const client = await clientOfDtm({
+    transaction,
+    branches: [
+      { branch_id: '01', op: 'cancel', url: '', status: 'prepared' },
+      { branch_id: '02', op: 'cancel', url: S, status: 'prepared' },
+    ],
+  });
+  for (const fail of [
+    () => Promise.reject(SOLD_OUT),
+    () => Promise.any([Promise.reject(SOLD_OUT)]),
+  ]) {
+    const handler = () => client.tcc(fail, { gid: 'hold' });
+    expect(await serveBranch(QUERY, handler)).toMatchObject({ status: 500 });
+  }
+});
+
+it('a handler does not refuse with the failure of a force-stopped dtm workflow', async () => {
+  const client = await clientOfDtm({
+    transaction: { gid: 'g', status: 'failed', rollback_reason: 'force stopped by ann' },
+  });
+  const engine = client.workflows({ callback: S }).register('order', () => Promise.resolve(''));
+  expect(await serveBranch(QUERY, () => engine.execute('order', 'g'))).toMatchObject({
+    status: 500,
+  });
+});
+
+it('a failure no longer refuses once the operation around it has left an effect', () => {
+  const failure = withOutcome(SOLD_OUT, 'uncompensated');
+  expect(httpAnswerOf(withOutcome(failure, 'unknown')).status).toBe(500);
+  expect(httpAnswerOf(failure).status).toBe(409);
+  expect(httpAnswerOf(markOutcomeUnknown(failure)).status).toBe(500);
 });
 
 it.each([
